@@ -84,47 +84,47 @@ func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 // as a pointer.
 type throttledFS struct {
 	vfs.FS
-	rest func()
+	throttle func()
 }
 
 // Create implements [vfs.FS].
 func (c throttledFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := c.FS.Create(name, category)
 	if err == nil && category == "pebble-compaction" {
-		f = &throttledFile{File: f, rest: c.rest}
+		f = &throttledFile{File: f, throttle: c.throttle}
 	}
 	return f, err
 }
 
 type throttledFile struct {
 	vfs.File
-	rest    func()
-	written int // bytes written since the last sleep
+	throttle func()
+	written  int // bytes written since the last sleep
 }
 
 // Write implements [vfs.File].
 func (f *throttledFile) Write(p []byte) (int, error) {
-	if f.written += len(p); f.written >= writtenAtOnce {
+	if f.written += len(p); f.written >= throttleBytes {
 		f.written = 0
-		f.rest()
+		f.throttle()
 	}
 	return f.File.Write(p)
 }
 
-// A compaction sleeps for compactorRest after every writtenAtOnce bytes, which limits it to 64
+// A compaction sleeps for throttleSleep after every throttleBytes bytes, which limits it to 64
 // MiB/s.
 const (
-	writtenAtOnce = 512 << 10
-	compactorRest = 8 * time.Millisecond
+	throttleBytes = 512 << 10
+	throttleSleep = 8 * time.Millisecond
 )
 
-// rest sleeps to throttle a compaction, unless compactions are behind or the index is closing.
-func (x *Index) rest() {
+// throttle sleeps to throttle a compaction, unless compactions are behind or the index is closing.
+func (x *Index) throttle() {
 	if x.behind.Load() {
 		return
 	}
 	select {
-	case <-time.After(compactorRest):
+	case <-time.After(throttleSleep):
 	case <-x.closing:
 	case <-x.gone:
 	}

@@ -77,7 +77,7 @@ func TestCompactionsRest(t *testing.T) {
 			t.Fatal(err)
 		}
 		rests = 0
-		for range 4 * writtenAtOnce >> 10 {
+		for range 4 * throttleBytes >> 10 {
 			if _, err := f.Write(make([]byte, 1<<10)); err != nil {
 				t.Fatal(err)
 			}

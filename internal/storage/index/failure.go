@@ -25,21 +25,21 @@ func Damaged(err error) error {
 
 // damaged makes the next start rebuild the index. A marker file is needed because Open does not
 // always detect the damage that a read has found.
-func (x *Index) damaged(o *Options, what error) {
-	x.log.Error("index is damaged; it will be rebuilt when the node is restarted", "err", what)
+func (x *Index) damaged(o *Options, cause error) {
+	x.log.Error("index is damaged; it will be rebuilt when the node is restarted", "err", cause)
 	x.Distrust(o)
 }
 
 // Distrust makes the next start rebuild the index.
 func (x *Index) Distrust(o *Options) {
-	if err := vfs.WriteFile(o.FS, o.note(), nil); err != nil {
+	if err := vfs.WriteFile(o.FS, o.damageMarkerPath(), nil); err != nil {
 		x.log.Error("cannot mark the index as damaged: remove the index directory before you restart the node", "err", err)
 	}
 }
 
 // discardDamaged removes an index that was found to be damaged.
 func discardDamaged(o *Options, files *vfs.Waiting) error {
-	note := o.note()
+	note := o.damageMarkerPath()
 	if _, err := o.FS.Stat(note); err != nil {
 		return nil // there is no damage marker file
 	}
@@ -52,7 +52,7 @@ func discardDamaged(o *Options, files *vfs.Waiting) error {
 	return files.Remove(note)
 }
 
-func (x *Index) troubled(err error) {
+func (x *Index) setWriteError(err error) {
 	why := "the index cannot write: " + err.Error()
 	if x.trouble.Swap(&why) == nil {
 		x.log.Error("index cannot write; writes are rejected until it can", "err", err)
@@ -89,8 +89,8 @@ func (x *Index) Fatalf(format string, args ...any) {
 }
 
 // failed marks the index as failed, which stops all writes to it.
-func (x *Index) failed(what string) {
-	why := "the index has failed, restart the node: " + what
+func (x *Index) failed(cause string) {
+	why := "the index has failed, restart the node: " + cause
 	x.trouble.Store(&why)
 	x.log.Error("index failed; the backend rejects writes until the node is restarted", "err", why)
 	x.Abandon()

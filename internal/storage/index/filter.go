@@ -10,7 +10,7 @@ import (
 
 // idFilter identifies ids that have no object, so that the put of a new object needs no index
 // search. It is a list of in-memory Bloom filters. Each filter holds twice as many ids as the
-// previous one, up to mostIDs. The cap limits wasted memory, because the last filter may stay
+// previous one, up to maxIDsPerFilter. The cap limits wasted memory, because the last filter may stay
 // nearly empty. Ids are never removed.
 //
 // Commits add their ids before the rows become visible. [Index.collectIDs] adds the ids that
@@ -19,8 +19,8 @@ import (
 // Writers hold Index.mu for writing. Readers take no lock: they load one filterState, in which
 // bits are only ever set.
 type idFilter struct {
-	most  int64 // size limit in bytes, above which the filter is disabled; 0: disabled
-	state atomic.Pointer[filterState]
+	maxBytes int64 // size limit in bytes, above which the filter is disabled; 0: disabled
+	state    atomic.Pointer[filterState]
 }
 
 // idKey is the prefix of an id that index keys contain.
@@ -34,19 +34,19 @@ type filterState struct {
 
 // bloomPart is a Bloom filter in blocks of one cache line.
 type bloomPart struct {
-	words []uint64
-	ids   int64 // capacity
-	room  int64 // how many ids it can still take; guarded by Index.mu
+	words     []uint64
+	capacity  int64 // capacity
+	remaining int64 // how many ids it can still take; guarded by Index.mu
 }
 
 const (
-	blockWords = 8
-	bitsPerID  = 10
-	idProbes   = 6
-	firstIDs   = 64 << 10
-	mostIDs    = 4 << 20
-	maxFilter  = 64 << 20 // bytes: 50 million ids
-	probeBits  = 9        // bits needed to address one bit of a block
+	blockWords      = 8
+	bitsPerID       = 10
+	idProbes        = 6
+	firstIDs        = 64 << 10
+	maxIDsPerFilter = 4 << 20
+	maxFilter       = 64 << 20 // bytes: 50 million ids
+	probeBits       = 9        // bits needed to address one bit of a block
 
 	// A false positive costs a search, and every filter in the list is checked. Small filters
 	// are cheap, so they get more bits per id.
@@ -54,8 +54,8 @@ const (
 	smallBits = 16
 )
 
-func newIDFilter(most int64) *idFilter {
-	f := &idFilter{most: most}
+func newIDFilter(maxBytes int64) *idFilter {
+	f := &idFilter{maxBytes: maxBytes}
 	f.state.Store(new(filterState))
 	return f
 }
@@ -78,14 +78,14 @@ func (s *filterState) has(id *idKey) bool {
 // add adds an id.
 func (f *idFilter) add(id *idKey) {
 	s := f.state.Load()
-	if f.most == 0 || s.has(id) {
+	if f.maxBytes == 0 || s.has(id) {
 		return
 	}
 	n := len(s.parts)
-	if n == 0 || s.parts[n-1].room <= 0 {
+	if n == 0 || s.parts[n-1].remaining <= 0 {
 		next := int64(firstIDs)
 		if n > 0 {
-			next = min(2*s.parts[n-1].ids, mostIDs)
+			next = min(2*s.parts[n-1].capacity, maxIDsPerFilter)
 		}
 		if !f.reserve(next) {
 			return
@@ -93,7 +93,7 @@ func (f *idFilter) add(id *idKey) {
 		s = f.state.Load()
 	}
 	last := s.parts[len(s.parts)-1]
-	last.room--
+	last.remaining--
 	last.set(id)
 }
 
@@ -110,19 +110,19 @@ func (f *idFilter) reserve(ids int64) bool {
 	for _, p := range s.parts {
 		bytes += int64(len(p.words)) * 8
 	}
-	if bytes > f.most {
-		f.most = 0
+	if bytes > f.maxBytes {
+		f.maxBytes = 0
 		f.state.Store(new(filterState))
 		return false
 	}
-	p := &bloomPart{words: make([]uint64, blocks*blockWords), ids: ids, room: ids}
+	p := &bloomPart{words: make([]uint64, blocks*blockWords), capacity: ids, remaining: ids}
 	f.state.Store(&filterState{ready: s.ready, parts: append(s.parts[:len(s.parts):len(s.parts)], p)})
 	return true
 }
 
 // complete records that the filter contains all existing ids.
 func (f *idFilter) complete() {
-	if f.most > 0 {
+	if f.maxBytes > 0 {
 		f.state.Store(&filterState{ready: true, parts: f.state.Load().parts})
 	}
 }

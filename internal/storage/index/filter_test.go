@@ -53,7 +53,7 @@ func TestFilterGrows(t *testing.T) {
 	f := newIDFilter(maxFilter)
 	rng := rand.New(rand.NewPCG(4, 0))
 	total := int64(0)
-	for want := int64(firstIDs); f.most > 0; want = min(2*want, mostIDs) {
+	for want := int64(firstIDs); f.maxBytes > 0; want = min(2*want, maxIDsPerFilter) {
 		id := randomID(rng)
 		f.add((*idKey)(id[:keyLen]))
 		parts := f.state.Load().parts
@@ -61,11 +61,11 @@ func TestFilterGrows(t *testing.T) {
 			break
 		}
 		last := parts[len(parts)-1]
-		if last.ids != want || last.room != want-1 {
-			t.Fatalf("filter %d has room for %d of %d ids, want %d", len(parts), last.room, last.ids, want)
+		if last.capacity != want || last.remaining != want-1 {
+			t.Fatalf("filter %d has room for %d of %d ids, want %d", len(parts), last.remaining, last.capacity, want)
 		}
-		total += last.ids
-		last.room = 0 // as if it was full
+		total += last.capacity
+		last.remaining = 0 // as if it was full
 	}
 	if total < 50_000_000 {
 		t.Errorf("the filter is given up after %d ids", total)

@@ -15,7 +15,7 @@ const maxForkBytes = 256 << 20
 // The files argument is the file system of an [Open] call that is running concurrently. An unusable
 // index is replaced by an empty one.
 func OpenFork(o *Options, files *vfs.Waiting) (*Index, error) {
-	if _, err := o.FS.Stat(o.note()); err == nil {
+	if _, err := o.FS.Stat(o.damageMarkerPath()); err == nil {
 		return RebuildFork(o, files, errors.New("it was found to be damaged"))
 	}
 	x, err := fork(o, files, o.path())

@@ -77,7 +77,7 @@ func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
 			return nil, false, nil
 		case Skip:
 			if l.Prefix != "" {
-				return after(nameKey(nil, r.Bucket, l.Prefix)), true, nil
+				return prefixSuccessor(nameKey(nil, r.Bucket, l.Prefix)), true, nil
 			}
 		case Next:
 		}
@@ -87,21 +87,21 @@ func (x *Index) Keys(r Range, yield func(*Listing) Step) error {
 
 // Buckets calls yield, in order, for each bucket that sorts after the given name and has a name
 // row, until yield returns false. Each bucket costs one search.
-func (x *Index) Buckets(above string, yield func(bucket string) bool) error {
+func (x *Index) Buckets(startAfter string, yield func(bucket string) bool) error {
 	lower := []byte{rowName}
-	if above != "" {
-		lower = after(nameKey(nil, above, ""))
+	if startAfter != "" {
+		lower = prefixSuccessor(nameKey(nil, startAfter, ""))
 	}
 	return x.walk(lower, []byte{rowName + 1}, func(key, _ []byte) (seek []byte, more bool, err error) {
 		bucket, _, _ := bytes.Cut(key[1:], []byte{0})
 		name := string(bucket)
-		return after(nameKey(nil, name, "")), yield(name), nil
+		return prefixSuccessor(nameKey(nil, name, "")), yield(name), nil
 	})
 }
 
 // commonPrefix returns the common prefix of a key. The last argument is the previous result, which
 // is reused if the two are equal.
-func commonPrefix(key, prefix, delimiter, last string) string {
+func commonPrefix(key, prefix, delimiter, previous string) string {
 	if delimiter == "" {
 		return ""
 	}
@@ -110,8 +110,8 @@ func commonPrefix(key, prefix, delimiter, last string) string {
 		return ""
 	}
 	p := key[:len(prefix)+i+len(delimiter)]
-	if p == last {
-		return last
+	if p == previous {
+		return previous
 	}
 	return p
 }
@@ -143,16 +143,16 @@ func (s *Summary) tag() Tag {
 // keyBounds returns the inclusive lower and exclusive upper index keys for a page of a listing.
 func keyBounds(bucket, prefix, last string) (lower, upper []byte) {
 	lower = nameKey(nil, bucket, prefix)
-	upper = after(lower)
+	upper = prefixSuccessor(lower)
 	if last != "" && strings.Compare(last, prefix) >= 0 {
 		lower = append(nameKey(nil, bucket, last), 0)
 	}
 	return lower, upper
 }
 
-// after returns the first key that sorts after all keys with the given prefix. It does not modify
+// prefixSuccessor returns the first key that sorts after all keys with the given prefix. It does not modify
 // prefix. No such key exists for a prefix of only 0xff bytes, but no row key begins that way.
-func after(prefix []byte) []byte {
+func prefixSuccessor(prefix []byte) []byte {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i] != 0xff {
 			out := append([]byte(nil), prefix[:i+1]...)

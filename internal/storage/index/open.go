@@ -69,12 +69,12 @@ type Options struct {
 
 // The names in the backend's directory.
 const (
-	dirName    = "index"
-	damageNote = "index.damaged" // if this file exists, the index is rebuilt
+	dirName      = "index"
+	damageMarker = "index.damaged" // if this file exists, the index is rebuilt
 )
 
-func (o *Options) path() string { return o.FS.PathJoin(o.Dir, dirName) }
-func (o *Options) note() string { return o.FS.PathJoin(o.Dir, damageNote) }
+func (o *Options) path() string             { return o.FS.PathJoin(o.Dir, dirName) }
+func (o *Options) damageMarkerPath() string { return o.FS.PathJoin(o.Dir, damageMarker) }
 
 // Remove deletes a backend's index, so that the next Open creates an empty index.
 func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, dirName)) }
@@ -181,7 +181,7 @@ func (x *Index) belongsTo(backend foci.BackendID) error {
 
 func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 	opts := &pebble.Options{
-		FS: &throttledFS{unlocked{fs}, x.rest}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
+		FS: &throttledFS{unlocked{fs}, x.throttle}, FormatMajorVersion: format, DisableWAL: true, ReadOnly: o.ReadOnly,
 		MaxOpenFiles: 256,
 		MemTableSize: 256 << 10, // unused, because rows are ingested as whole tables
 		// Ids are random, so each compaction rewrites the whole level below. Merge many tables
@@ -190,7 +190,7 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 		CompactionConcurrencyRange: func() (int, int) { return 1, 1 },
 		Logger:                     x,
 		EventListener: &pebble.EventListener{
-			BackgroundError: func(err error) { x.troubled(err) },
+			BackgroundError: func(err error) { x.setWriteError(err) },
 			DataCorruption:  func(i pebble.DataCorruptionInfo) { x.damaged(o, i.Details) },
 			CompactionEnd: func(i pebble.CompactionInfo) {
 				if i.Err == nil {

@@ -100,7 +100,7 @@ type walk struct {
 	kind    int
 	upper   []byte
 	runs    [][]uint32
-	rest    [][]uint32 // the unread part of each run
+	unread  [][]uint32 // the unread part of each run
 	page    []walked   // the next rows
 }
 
@@ -137,19 +137,19 @@ func (w *walk) close() { w.t.walks.Add(-1) }
 func (w *walk) seek(key []byte) {
 	if w.runs == nil {
 		w.runs = w.t.kinds[w.kind].sorted(w.keys, w.arrived)
-		w.rest = make([][]uint32, len(w.runs))
+		w.unread = make([][]uint32, len(w.runs))
 	}
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	keys := w.t.keys // a run may refer to keys added after the snapshot
 	for i, run := range w.runs {
-		w.rest[i] = run[sort.Search(len(run), func(j int) bool { return bytes.Compare(keys[run[j]].key, key) >= 0 }):]
+		w.unread[i] = run[sort.Search(len(run), func(j int) bool { return bytes.Compare(keys[run[j]].key, key) >= 0 }):]
 	}
 	w.fill(firstPage)
 }
 
-// now returns the current row, or nil at the end.
-func (w *walk) now() *walked {
+// current returns the current row, or nil at the end.
+func (w *walk) current() *walked {
 	if len(w.page) == 0 {
 		return nil
 	}
@@ -165,10 +165,10 @@ func (w *walk) next() {
 }
 
 // fill fetches the next rows; Index.mu is held for reading.
-func (w *walk) fill(most int) {
+func (w *walk) fill(maxRows int) {
 	w.page = w.page[:0]
-	for len(w.page) < most {
-		k, ok := w.least()
+	for len(w.page) < maxRows {
+		k, ok := w.popSmallest()
 		if !ok {
 			return
 		}
@@ -184,11 +184,11 @@ func (w *walk) fill(most int) {
 	}
 }
 
-// least removes and returns the smallest remaining key.
-func (w *walk) least() (k uint32, ok bool) {
+// popSmallest removes and returns the smallest remaining key.
+func (w *walk) popSmallest() (k uint32, ok bool) {
 	var key []byte
 	at := -1
-	for i, rest := range w.rest {
+	for i, rest := range w.unread {
 		if len(rest) == 0 {
 			continue
 		}
@@ -199,6 +199,6 @@ func (w *walk) least() (k uint32, ok bool) {
 	if at < 0 || bytes.Compare(key, w.upper) >= 0 {
 		return 0, false
 	}
-	k, w.rest[at] = w.rest[at][0], w.rest[at][1:]
+	k, w.unread[at] = w.unread[at][0], w.unread[at][1:]
 	return k, true
 }

@@ -131,8 +131,8 @@ func (x *Index) Hint(g foci.Group, id *foci.ID) ([]byte, error) {
 
 // Hints calls yield for the hints that follow the given group and id, ordered by group and id,
 // until yield returns false.
-func (x *Index) Hints(g foci.Group, after *foci.ID, yield func(g foci.Group, id foci.ID, row []byte) bool) error {
-	return x.each(append(hintKey(nil, g, after), 0), []byte{rowHint + 1}, func(key, row []byte) (bool, error) {
+func (x *Index) Hints(g foci.Group, startID *foci.ID, yield func(g foci.Group, id foci.ID, row []byte) bool) error {
+	return x.each(append(hintKey(nil, g, startID), 0), []byte{rowHint + 1}, func(key, row []byte) (bool, error) {
 		g, id, ok := parseHintKey(key)
 		if !ok {
 			return false, badRow("hint")

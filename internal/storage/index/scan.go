@@ -88,7 +88,7 @@ func (s *scan) settle() bool {
 			s.key = s.db.Key()
 		}
 		for i, w := range s.walks {
-			r := w.now()
+			r := w.current()
 			if r == nil {
 				continue
 			}

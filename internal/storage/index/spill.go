@@ -110,7 +110,7 @@ func (x *Index) spill(t *table, spilled chan struct{}) {
 			if err == nil {
 				break
 			}
-			x.troubled(err)
+			x.setWriteError(err)
 		}
 		if x.Trouble() != "" {
 			failed++

@@ -84,14 +84,14 @@ func (f Watermarks) Below(ranges []ring.TokenRange, v foci.Version) (below []rin
 // All affected ranges get the highest of their raise counts, so that ranges with equal versions
 // merge. Otherwise the ranges would accumulate up to [MaxWatermarks].
 func (f Watermarks) Raise(from, to uint64, v foci.Version) Watermarks {
-	most := uint64(0)
+	maxDrops := uint64(0)
 	for i := range f {
 		if r := &f[i]; r.From <= to && from <= r.To {
-			most = max(most, r.Watermark.Drops)
+			maxDrops = max(maxDrops, r.Watermark.Drops)
 		}
 	}
 	return f.change(from, to, func(w record.Watermark) record.Watermark {
-		w.Drops = most
+		w.Drops = maxDrops
 		return w.Raise(v)
 	})
 }

@@ -17,14 +17,14 @@ const (
 	stepRecords = 1024
 )
 
-// lookCost is the approximate number of bytes that one index or log lookup reads from disk.
-const lookCost = 4 << 10
+// lookupCost is the approximate number of bytes that one index or log lookup reads from disk.
+const lookupCost = 4 << 10
 
-// errEnough ends a walk.
-var errEnough = errors.New("enough")
+// errStepLimit ends a walk.
+var errStepLimit = errors.New("enough")
 
-// part is what a step reads of one segment.
-type part struct {
+// segmentStep is what a step reads of one segment.
+type segmentStep struct {
 	s        *Scrubber
 	file     *segment.Reading
 	number   uint64
@@ -39,7 +39,7 @@ func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) 
 	if !ok {
 		return st.End, scrub.Outcome{Last: true}
 	}
-	p := &part{s: s, number: e, from: segment.HeaderSize}
+	p := &segmentStep{s: s, number: e, from: segment.HeaderSize}
 	if e == st.At.Segment {
 		p.from = max(st.At.Offset, segment.HeaderSize)
 	}
@@ -89,7 +89,7 @@ func (s *Scrubber) acquire(number uint64) (*segment.Reading, error) {
 
 // read verifies records until it reaches the given offset or the step limit. It leaves p.at at the
 // start of the next step.
-func (p *part) read(length uint32) {
+func (p *segmentStep) read(length uint32) {
 	var err error
 	if p.file, err = p.s.acquire(p.number); err == nil {
 		cached := p.file.Cached(p.from)
@@ -102,7 +102,7 @@ func (p *part) read(length uint32) {
 	switch {
 	case err == nil:
 		p.at = length
-	case errors.Is(err, errEnough):
+	case errors.Is(err, errStepLimit):
 	case !p.s.live(p.number): // it has been removed meanwhile
 		p.at, p.found = length, nil
 		p.s.cfg.Damage.Forget(p.number)
@@ -121,7 +121,7 @@ func (p *part) read(length uint32) {
 }
 
 // list replaces the damage entries for the range that was read with the new findings.
-func (p *part) list() {
+func (p *segmentStep) list() {
 	from := p.from
 	if from == segment.HeaderSize {
 		from = 0
@@ -131,28 +131,28 @@ func (p *part) list() {
 	}
 }
 
-func (p *part) bad(r damage.Record) {
+func (p *segmentStep) bad(r damage.Record) {
 	r.Segment, r.Seen = p.number, int64(p.s.now())
 	p.found = append(p.found, r)
 	p.out.Bad++
 }
 
 // gap records a range that holds no valid record.
-func (p *part) gap(from, to uint32) error {
+func (p *segmentStep) gap(from, to uint32) error {
 	p.bad(damage.Record{Offset: from, End: to})
 	return p.passed(to)
 }
 
 // record verifies a record whose head is valid.
-func (p *part) record(h *segment.Head, loc segment.Loc) error {
+func (p *segmentStep) record(h *segment.Head, loc segment.Loc) error {
 	end := loc.End().Offset
 	p.out.Records++
 	var err error
-	if p.s.buf, err = p.file.VerifyPayload(h, p.s.buf); err != nil && p.s.serves(h, loc) {
+	if p.s.buf, err = p.file.VerifyPayload(h, p.s.buf); err != nil && p.s.isServed(h, loc) {
 		p.bad(damage.Record{Offset: loc.Offset, End: end, ID: h.ID, Version: h.Version})
 	}
 	if h.Kind == segment.Object {
-		p.out.Cost += lookCost
+		p.out.Cost += lookupCost
 		if err := p.s.lookUp(h, loc); err != nil {
 			return err
 		}
@@ -160,9 +160,9 @@ func (p *part) record(h *segment.Head, loc segment.Loc) error {
 	return p.passed(end)
 }
 
-func (p *part) passed(at uint32) error {
+func (p *segmentStep) passed(at uint32) error {
 	if p.at = at; p.at-p.from >= stepBytes || p.out.Records >= stepRecords {
-		return errEnough
+		return errStepLimit
 	}
 	return nil
 }
@@ -176,19 +176,19 @@ func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
 		s.damaged(err)
 	case err != nil:
 		return err
-	case found && (placed.Loc == loc || s.pointsRight(&h.ID, &placed)):
+	case found && (placed.Loc == loc || s.rowIsValid(&h.ID, &placed)):
 	case !s.live(loc.Segment): // its rows are being deleted
 	case found:
-		s.dangling(&row{h.ID, placed})
+		s.reportDangling(&row{h.ID, placed})
 	case !s.dropped(&h.ID, &h.Entry, loc):
 		s.damaged(foci.Errorf(foci.Corrupt, "the index has no row for version %v of %s at offset %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
 	}
 	return nil
 }
 
-// serves reports whether reads still use this record. A compaction copy or a repair may have
+// isServed reports whether reads still use this record. A compaction copy or a repair may have
 // replaced it.
-func (s *Scrubber) serves(h *segment.Head, loc segment.Loc) bool {
+func (s *Scrubber) isServed(h *segment.Head, loc segment.Loc) bool {
 	if h.Kind != segment.Object {
 		return true
 	}

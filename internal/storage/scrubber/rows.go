@@ -35,14 +35,14 @@ func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outc
 		return cmp.Or(cmp.Compare(a.Loc.Segment, b.Loc.Segment), cmp.Compare(a.Loc.Offset, b.Loc.Offset))
 	})
 	for i := range rows {
-		if r := &rows[i]; !s.pointsRight(&r.id, &r.Placed) {
-			s.dangling(r)
+		if r := &rows[i]; !s.rowIsValid(&r.id, &r.Placed) {
+			s.reportDangling(r)
 		}
 	}
 	if err == nil && !more {
 		s.cfg.Damage.ForgetNameless()
 	}
-	return to, scrub.Outcome{Cost: int64(len(rows)) * lookCost, Last: !more}
+	return to, scrub.Outcome{Cost: int64(len(rows)) * lookupCost, Last: !more}
 }
 
 // rows returns the rows starting at the given cursor, and the cursor for the next step.
@@ -75,9 +75,9 @@ func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more 
 	return rows, next, more, errors.Join(err, failed)
 }
 
-// pointsRight reports whether a row points to a record of its transaction, or to a record that is
+// rowIsValid reports whether a row points to a record of its transaction, or to a record that is
 // known to be damaged.
-func (s *Scrubber) pointsRight(id *foci.ID, p *index.Placed) bool {
+func (s *Scrubber) rowIsValid(id *foci.ID, p *index.Placed) bool {
 	f, err := s.acquire(p.Loc.Segment)
 	if err != nil { // the whole segment may be listed as damaged
 		return s.cfg.Damage.Has(p.Loc.Segment, p.Loc.Offset)
@@ -96,9 +96,9 @@ func (s *Scrubber) pointsRight(id *foci.ID, p *index.Placed) bool {
 	return true
 }
 
-// dangling reports a row that does not point to its record. It ignores a row that has changed
+// reportDangling reports a row that does not point to its record. It ignores a row that has changed
 // since it was read, because the record was then moved or dropped.
-func (s *Scrubber) dangling(r *row) {
+func (s *Scrubber) reportDangling(r *row) {
 	now, found, err := s.row(&r.id, r.Entry.Version)
 	switch {
 	case errors.Is(err, index.ErrDamaged):

@@ -58,27 +58,27 @@ type Source interface {
 
 // Scrubber scrubs one backend.
 type Scrubber struct {
-	cfg   Config
-	wall  time.Duration // the clock at the start
-	begun time.Time     // start time, with a monotonic clock reading
-	asked chan struct{} // signals a requested pass; capacity 1
-	stop  chan struct{}
-	once  sync.Once
-	ended sync.WaitGroup
+	cfg       Config
+	wall      time.Duration // the clock at the start
+	begun     time.Time     // start time, with a monotonic clock reading
+	requested chan struct{} // signals a requested pass; capacity 1
+	stop      chan struct{}
+	once      sync.Once
+	ended     sync.WaitGroup
 
 	// Used only by the scrub goroutine:
 	buf  []byte
 	uses uint64 // number of times this scrubber has used Files
 	work uint64 // foreground work counter at the last check
 
-	mu    sync.Mutex // guards the fields below
-	m     *scrub.Machine
-	wrong string // describes the index damage; empty if none was found
+	mu          sync.Mutex // guards the fields below
+	m           *scrub.Machine
+	indexDamage string // describes the index damage; empty if none was found
 }
 
 // New returns a Scrubber for a backend and loads its saved position. Nothing runs before Start.
 func New(cfg Config) *Scrubber {
-	s := &Scrubber{cfg: cfg, asked: make(chan struct{}, 1), stop: make(chan struct{})}
+	s := &Scrubber{cfg: cfg, requested: make(chan struct{}, 1), stop: make(chan struct{})}
 	s.wall, s.begun = time.Duration(cfg.Now()), time.Now()
 	s.m = scrub.New(cfg.Config, s.load(), s.wall+cfg.Delay)
 	return s
@@ -110,7 +110,7 @@ func (s *Scrubber) Ask() {
 	s.m.Ask()
 	s.mu.Unlock()
 	select {
-	case s.asked <- struct{}{}:
+	case s.requested <- struct{}{}:
 	default:
 	}
 }
@@ -137,7 +137,7 @@ type Status struct {
 func (s *Scrubber) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return Status{State: s.m.State(), Limit: s.m.Limit(), Late: s.m.Late(s.now()), Next: s.m.NextPass(), Wrong: s.wrong, Wanted: s.m.Asked()}
+	return Status{State: s.m.State(), Limit: s.m.Limit(), Late: s.m.Late(s.now()), Next: s.m.NextPass(), Wrong: s.indexDamage, Wanted: s.m.Asked()}
 }
 
 // now is the time since 1970. It does not jump with the clock.
@@ -177,21 +177,21 @@ func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	}
 	defer s.cfg.Source.Done()
 	began := time.Now()
-	var told func(now time.Duration)
+	var applyResult func(now time.Duration)
 	switch step.Do {
 	case scrub.Begin:
-		told = s.begin()
+		applyResult = s.begin()
 	case scrub.ReadLog:
 		to, o := s.readLog(state)
 		o.Took = time.Since(began)
-		told = func(now time.Duration) { s.m.Read(now, to, o) }
+		applyResult = func(now time.Duration) { s.m.Read(now, to, o) }
 	default:
 		to, o := s.checkRows(state.Rows)
 		o.Took = time.Since(began)
 		if o.Last {
 			s.forgetRemoved()
 		}
-		told = func(now time.Duration) {
+		applyResult = func(now time.Duration) {
 			if s.m.Checked(now, to, o); o.Last {
 				s.report()
 			}
@@ -199,7 +199,7 @@ func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	told(s.now())
+	applyResult(s.now())
 	return true
 }
 
@@ -252,7 +252,7 @@ func (s *Scrubber) forgetRemoved() {
 func (s *Scrubber) report() {
 	st := s.m.State()
 	level := slog.LevelInfo
-	if st.Bad > 0 || s.wrong != "" {
+	if st.Bad > 0 || s.indexDamage != "" {
 		level = slog.LevelError
 	}
 	s.cfg.Log.Log(context.Background(), level, "scrub done", "pass", st.Pass,
@@ -271,7 +271,7 @@ func (s *Scrubber) pause(until time.Duration) bool {
 	select {
 	case <-due:
 		return true
-	case <-s.asked:
+	case <-s.requested:
 		return true
 	case <-s.stop:
 		return false
@@ -281,9 +281,9 @@ func (s *Scrubber) pause(until time.Duration) bool {
 // damaged notes that the index is wrong.
 func (s *Scrubber) damaged(err error) {
 	s.mu.Lock()
-	first := s.wrong == ""
+	first := s.indexDamage == ""
 	if first {
-		s.wrong = err.Error()
+		s.indexDamage = err.Error()
 	}
 	s.mu.Unlock()
 	if first {

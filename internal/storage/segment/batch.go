@@ -6,20 +6,20 @@ const copyLimit = 16 << 10
 
 // Batch encodes records for one write and one fsync. After Reset it reuses its memory.
 type Batch struct {
-	header  Header
-	synced  uint32
-	start   uint32
-	pos     uint32 // where the next record goes
-	buf     []byte
-	foreign []foreign
-	parts   [][]byte // slices of buf and of the foreign payloads, set during a write
+	header   Header
+	synced   uint32
+	start    uint32
+	pos      uint32 // where the next record goes
+	buf      []byte
+	external []externalPayload
+	parts    [][]byte // slices of buf and of the foreign payloads, set during a write
 }
 
-// foreign is a payload that stays in the caller's memory. The field after is the offset in
+// externalPayload is a payload that stays in the caller's memory. The field after is the offset in
 // Batch.buf at which the payload belongs.
-type foreign struct {
-	after   int
-	payload []byte
+type externalPayload struct {
+	bufOffset int
+	payload   []byte
 }
 
 // keepBuffer is the maximum buffer size that a batch keeps for reuse.
@@ -32,8 +32,8 @@ func (b *Batch) Reset(w *Writer) { b.reset(w.header, w.pos, w.synced) }
 func (b *Batch) ResetFirst(h Header) { b.reset(h, HeaderSize, HeaderSize) }
 
 func (b *Batch) reset(h Header, pos, synced uint32) {
-	clear(b.foreign)
-	b.foreign = b.foreign[:0]
+	clear(b.external)
+	b.external = b.external[:0]
 	b.buf = b.buf[:0]
 	if cap(b.buf) > keepBuffer {
 		b.buf = nil
@@ -49,7 +49,7 @@ func (b *Batch) Append(r *Record) Loc {
 	n := uint32(len(r.Payload))
 	loc := Loc{Segment: b.header.Number, Offset: b.pos, Head: uint32(len(b.buf) - before), Length: n}
 	if n > copyLimit {
-		b.foreign = append(b.foreign, foreign{after: len(b.buf), payload: r.Payload})
+		b.external = append(b.external, externalPayload{bufOffset: len(b.buf), payload: r.Payload})
 		b.buf = appendZeros(b.buf, pad8(n)-n)
 	} else {
 		b.buf = append(b.buf, r.Payload...)
@@ -78,7 +78,7 @@ const bulkPayload = 256 << 10
 // bulk reports whether most of the batch consists of payloads above bulkPayload.
 func (b *Batch) bulk() bool {
 	long := 0
-	for _, p := range b.foreign {
+	for _, p := range b.external {
 		if len(p.payload) > bulkPayload {
 			long += len(p.payload)
 		}
@@ -90,9 +90,9 @@ func (b *Batch) bulk() bool {
 func (b *Batch) gather() [][]byte {
 	b.parts = b.parts[:0]
 	from := 0
-	for _, p := range b.foreign {
-		b.parts = append(b.parts, b.buf[from:p.after], p.payload)
-		from = p.after
+	for _, p := range b.external {
+		b.parts = append(b.parts, b.buf[from:p.bufOffset], p.payload)
+		from = p.bufOffset
 	}
 	if from < len(b.buf) {
 		b.parts = append(b.parts, b.buf[from:])
@@ -102,6 +102,6 @@ func (b *Batch) gather() [][]byte {
 
 // release drops the references to the callers' payloads.
 func (b *Batch) release() {
-	clear(b.foreign)
+	clear(b.external)
 	clear(b.parts)
 }

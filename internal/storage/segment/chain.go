@@ -13,14 +13,14 @@ import (
 
 // Chain is the ordered list of a backend's segments, as found on disk at startup.
 type Chain struct {
-	fs      vfs.FS
-	dir     string
-	backend foci.BackendID
-	links   []link
-	list    list // the correct content of the manifest
-	written bool // both copies of the manifest on disk match list
-	noted   Pos  // the length note; zero: there is none
-	noteErr error
+	fs           vfs.FS
+	dir          string
+	backend      foci.BackendID
+	links        []link
+	list         list // the correct content of the manifest
+	written      bool // both copies of the manifest on disk match list
+	syncedEnd    Pos  // the length note; zero: there is none
+	syncedEndErr error
 }
 
 type link struct {
@@ -101,7 +101,7 @@ func read(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
 		c.links = append(c.links, l)
 	}
 	slices.SortFunc(c.links, func(a, b link) int { return cmp.Compare(a.header.Number, b.header.Number) })
-	c.noted, c.noteErr = readEnd(fs, dir, backend)
+	c.syncedEnd, c.syncedEndErr = readEnd(fs, dir, backend)
 	return c, nil
 }
 
@@ -159,8 +159,8 @@ func (c *Chain) at(number uint64) *link {
 // sealed lengths. A sealed length is stored both in the manifest and in the next segment's
 // header, unless that segment has been removed.
 func (c *Chain) check() error {
-	if c.noted.Segment > c.Newest() {
-		return corrupt("segment %d is missing: it had been synced up to byte %d", c.noted.Segment, c.noted.Offset)
+	if c.syncedEnd.Segment > c.Newest() {
+		return corrupt("segment %d is missing: it had been synced up to byte %d", c.syncedEnd.Segment, c.syncedEnd.Offset)
 	}
 	for i := range c.list.entries {
 		e := &c.list.entries[i]
@@ -217,7 +217,7 @@ func (c *Chain) Removing(number uint64) bool {
 
 // Noted returns the position in the length note, or an error if there is no valid note. Without
 // the note, records missing from the end of the log go undetected.
-func (c *Chain) Noted() (Pos, error) { return c.noted, c.noteErr }
+func (c *Chain) Noted() (Pos, error) { return c.syncedEnd, c.syncedEndErr }
 
 // HasFormat reports whether a segment of the log has that format.
 func (c *Chain) HasFormat(format uint32) bool {
@@ -246,7 +246,7 @@ type Tail struct {
 // and continues after that range. It fails with Corrupt if the start position is beyond the end of
 // the log. It fails with [ErrRemoved] if the segment of the start position has been removed, which
 // means that the caller's state predates the removal.
-func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, bad func(segment uint64, from, to uint32) error) (Tail, error) {
+func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, onDamage func(segment uint64, from, to uint32) error) (Tail, error) {
 	if from.Segment == 0 {
 		from = c.begin()
 	}
@@ -264,11 +264,11 @@ func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, bad func(segme
 		if number < from.Segment || number == newest || l.removing {
 			continue
 		}
-		if err := c.replaySealed(l, max(HeaderSize, from.within(number)), fn, bad); err != nil {
+		if err := c.replaySealed(l, max(HeaderSize, from.within(number)), fn, onDamage); err != nil {
 			return Tail{}, err
 		}
 	}
-	return c.replayNewest(newest, max(HeaderSize, from.within(newest)), fn, bad)
+	return c.replayNewest(newest, max(HeaderSize, from.within(newest)), fn, onDamage)
 }
 
 // begin returns the start of the first segment to replay. Earlier segments are being removed,
@@ -286,39 +286,39 @@ func (p Pos) within(segment uint64) uint32 {
 	return p.Offset
 }
 
-func (c *Chain) replaySealed(l *link, from uint32, fn func(*Head, Loc) error, bad func(uint64, uint32, uint32) error) error {
+func (c *Chain) replaySealed(l *link, from uint32, fn func(*Head, Loc) error, onDamage func(uint64, uint32, uint32) error) error {
 	number := l.header.Number
 	w, err := c.walk(number, from)
 	if err != nil {
 		return err
 	}
 	defer w.close()
-	return w.all(fn, func(from, to uint32) error { return bad(number, from, to) })
+	return w.all(fn, func(from, to uint32) error { return onDamage(number, from, to) })
 }
 
 // replayNewest reads the whole segment before it calls fn: only the last records
 // state how far the segment was synced.
-func (c *Chain) replayNewest(number uint64, from uint32, fn func(*Head, Loc) error, bad func(uint64, uint32, uint32) error) (t Tail, err error) {
+func (c *Chain) replayNewest(number uint64, from uint32, fn func(*Head, Loc) error, onDamage func(uint64, uint32, uint32) error) (t Tail, err error) {
 	w, err := c.walk(number, from)
 	if err != nil {
 		return t, err
 	}
 	defer w.close()
 	t.Proven = max(from, w.file.header.Synced)
-	t.Proven = max(t.Proven, c.noted.within(number))
+	t.Proven = max(t.Proven, c.syncedEnd.within(number))
 	for w.next() {
 		t.Proven = max(t.Proven, w.head.Synced)
 	}
-	claim, err := w.laterClaim()
+	claim, err := w.syncedAfterDamage()
 	if err != nil {
 		return t, err
 	}
 	t.Proven = max(t.Proven, claim)
-	if t.Whole, err = w.wholeFrom(t.Proven); err != nil {
+	if t.Whole, err = w.completeFrom(t.Proven); err != nil {
 		return t, err
 	}
 	w.rewind(from, t.Proven)
-	return t, w.all(fn, func(from, to uint32) error { return bad(number, from, to) })
+	return t, w.all(fn, func(from, to uint32) error { return onDamage(number, from, to) })
 }
 
 // ReadTail calls fn with each complete record of the tail, payload included.
@@ -334,7 +334,7 @@ func (c *Chain) ReadTail(t Tail, fn func(r *Record) error) error {
 	for _, loc := range t.Whole {
 		h, err := f.Read(loc)
 		if err != nil {
-			return atStart(err)
+			return recoveryError(err)
 		}
 		if err := fn(&h.Record); err != nil {
 			return err
@@ -343,9 +343,9 @@ func (c *Chain) ReadTail(t Tail, fn func(r *Record) error) error {
 	return nil
 }
 
-// isOfFounding reports whether name is a manifest or length note, which a new backend creates
+// isInitialFile reports whether name is a manifest or length note, which a new backend creates
 // along with its first segment.
-func isOfFounding(name string) bool {
+func isInitialFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	return name == endFile || slices.Contains(manifestFiles[:], name)
 }
@@ -369,7 +369,7 @@ func RemoveUnused(fs vfs.FS, dir string) error {
 			if info.Size() > HeaderSize || number != 1 {
 				return corrupt("%s holds records", name)
 			}
-		case !strings.HasSuffix(name, tmpSuffix) && !isOfFounding(name):
+		case !strings.HasSuffix(name, tmpSuffix) && !isInitialFile(name):
 			continue
 		}
 		unused = append(unused, path)

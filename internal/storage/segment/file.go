@@ -65,8 +65,8 @@ func (s *File) Read(loc Loc) (*Head, error) { return s.ReadLent(loc, nil) }
 
 // ReadLent is like Read but borrows the record's memory from a Lender. If the Lender is nil,
 // ReadLent allocates the memory.
-func (s *File) ReadLent(loc Loc, from Lender) (*Head, error) {
-	h, b, err := s.head(loc, loc.Length, from)
+func (s *File) ReadLent(loc Loc, lender Lender) (*Head, error) {
+	h, b, err := s.head(loc, loc.Length, lender)
 	if err != nil {
 		return nil, err
 	}
@@ -81,13 +81,13 @@ func (s *File) ReadHead(loc Loc) (*Head, error) {
 }
 
 // head reads the record's head and extra bytes after it.
-func (s *File) head(loc Loc, extra uint32, from Lender) (*Head, []byte, error) {
+func (s *File) head(loc Loc, extra uint32, lender Lender) (*Head, []byte, error) {
 	if loc.Head > MaxHead || loc.Length > foci.MaxPayload {
 		return nil, nil, s.damaged(loc.Offset, "its length in the index exceeds the maximum record size")
 	}
 	var b []byte
-	if from != nil {
-		b = from.Lend(int(loc.Head + extra))
+	if lender != nil {
+		b = lender.Lend(int(loc.Head + extra))
 	} else {
 		b = make([]byte, loc.Head+extra)
 	}
@@ -147,10 +147,10 @@ func (s *File) verify(h *Head, b []byte, first uint32) error {
 // errDamaged distinguishes wrong bytes from bytes that could not be read.
 var errDamaged = errors.New("damaged")
 
-// atStart classifies a read error during recovery. Normal reads treat an I/O error as damage,
+// recoveryError classifies a read error during recovery. Normal reads treat an I/O error as damage,
 // because other replicas exist. Recovery reports it as ReadOnly instead, so that a temporary disk
 // error does not mark the log as corrupt.
-func atStart(err error) error {
+func recoveryError(err error) error {
 	if err == nil || errors.Is(err, errDamaged) {
 		return err
 	}

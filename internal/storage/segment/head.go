@@ -60,9 +60,9 @@ func (g *Header) magic() []byte {
 // head is complete and valid. It builds no error, because a search after damage calls it for every
 // candidate position. Meta and Extension alias b. Name, and an id derived from Name, are set only
 // if the names argument is true.
-func (g *Header) parseHead(b []byte, offset uint32, names bool) (h Head, ok bool) {
+func (g *Header) parseHead(b []byte, offset uint32, withNames bool) (h Head, ok bool) {
 	if g.Format < 3 {
-		return g.parseOldHead(b, offset, names)
+		return g.parseOldHead(b, offset, withNames)
 	}
 	le := binary.LittleEndian
 	if len(b) < fixedSize || le.Uint32(b) != g.Salt {
@@ -81,7 +81,7 @@ func (g *Header) parseHead(b []byte, offset uint32, names bool) (h Head, ok bool
 	if headChecksum(b, offset) != le.Uint32(b[crcAt:]) {
 		return h, false
 	}
-	h.parts(b, &s, names)
+	h.parts(b, &s, withNames)
 	return h, true
 }
 

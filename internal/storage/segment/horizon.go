@@ -19,10 +19,10 @@ const (
 // follows reports whether h may follow g in a list: both Keep and Until must be larger.
 func (h Horizon) follows(g Horizon) bool { return g.Keep < h.Keep && g.Until < h.Until }
 
-// joined returns a copy of the list with h added. A horizon is omitted if another horizon covers
+// addHorizon returns a copy of the list with h added. A horizon is omitted if another horizon covers
 // it, that is, has an equal or lower Keep and an equal or later Until. Beyond MaxHorizons, the two
 // horizons with the lowest Keep are merged into one that covers both.
-func joined(all []Horizon, h Horizon) []Horizon {
+func addHorizon(all []Horizon, h Horizon) []Horizon {
 	out := append(slices.Clone(all), h)
 	slices.SortFunc(out, func(a, b Horizon) int { return a.Keep - b.Keep })
 	for i := 1; i < len(out); {

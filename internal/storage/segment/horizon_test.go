@@ -15,7 +15,7 @@ func TestHorizonsAreJoined(t *testing.T) {
 	} {
 		var got []Horizon
 		for _, h := range c.add {
-			got = joined(got, h)
+			got = addHorizon(got, h)
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%v became %v, want %v", c.add, got, c.want)
@@ -28,7 +28,7 @@ func TestHorizonsAreJoined(t *testing.T) {
 func TestHorizonsAreBounded(t *testing.T) {
 	var got []Horizon
 	for i := range MaxHorizons + 2 {
-		got = joined(got, Horizon{Until: int64(10 + i), Keep: i})
+		got = addHorizon(got, Horizon{Until: int64(10 + i), Keep: i})
 	}
 	if len(got) != MaxHorizons || got[0] != (Horizon{12, 0}) || got[1] != (Horizon{13, 3}) {
 		t.Errorf("%v", got)

@@ -57,15 +57,15 @@ func readManifest(fsys vfs.FS, dir string, backend foci.BackendID) (best list, s
 		return best, sound == len(manifestFiles), nil
 	case errors.Is(errs[0], fs.ErrNotExist) && errors.Is(errs[1], fs.ErrNotExist):
 		return best, false, foci.Errorf(foci.Corrupt, "the manifest of segments is missing: %w", err)
-	case slices.ContainsFunc(errs[:], isOfDisk):
+	case slices.ContainsFunc(errs[:], isIOError):
 		return best, false, foci.Errorf(foci.ReadOnly, "read the manifest of segments: %w", err)
 	default:
 		return best, false, foci.Errorf(foci.Corrupt, "no copy of the manifest of segments is valid: %w", err)
 	}
 }
 
-// isOfDisk reports whether a file could not be read although it is there.
-func isOfDisk(err error) bool {
+// isIOError reports whether a file could not be read although it is there.
+func isIOError(err error) bool {
 	var disk syscall.Errno
 	return errors.As(err, &disk) && disk != syscall.ENOENT
 }
@@ -136,7 +136,7 @@ func (m *Manifest) changes(dropped []Horizon, edit func([]Entry) ([]Entry, error
 	}
 	horizons := m.Horizons()
 	for _, h := range dropped {
-		horizons = joined(horizons, h)
+		horizons = addHorizon(horizons, h)
 	}
 	if err := m.write(edited, horizons); err != nil {
 		return err

@@ -81,11 +81,11 @@ func (c *Files) Pin(number uint64) (*Reading, error) { return c.enter(number) }
 // For a range without a valid record, Walk calls the bad function and continues after the range. If
 // that function returns an error, Walk stops with the error. If the function is nil, Walk stops
 // with Corrupt.
-func (s *File) Walk(from, end uint32, fn func(h *Head, loc Loc) error, bad func(from, to uint32) error) error {
+func (s *File) Walk(from, end uint32, fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
 	info, err := s.f.Stat()
 	if err != nil {
 		return err
 	}
 	w := &walker{file: s, size: uint32(min(info.Size(), MaxSize*2)), end: end, at: from}
-	return w.all(fn, bad)
+	return w.all(fn, onDamage)
 }

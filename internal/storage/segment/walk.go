@@ -80,7 +80,7 @@ func (w *walker) peek(at, n uint32) ([]byte, error) {
 
 // all calls fn for every record up to the end, and calls the bad function for each damaged range
 // between records.
-func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) error) error {
+func (w *walker) all(fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
 	number := w.file.header.Number
 	for {
 		for w.next() {
@@ -91,7 +91,7 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) 
 		if w.err != nil || w.at >= w.end {
 			return w.err
 		}
-		if bad == nil {
+		if onDamage == nil {
 			return w.file.damaged(w.at, "it does not match its checksum")
 		}
 		from := w.at
@@ -101,7 +101,7 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, bad func(from, to uint32) 
 		if w.err != nil {
 			return w.err
 		}
-		if err := bad(from, min(w.at, w.end)); err != nil {
+		if err := onDamage(from, min(w.at, w.end)); err != nil {
 			return err
 		}
 	}
@@ -140,21 +140,21 @@ func (w *walker) search(at uint32) bool {
 	return false
 }
 
-// laterClaim returns the highest synced offset stored in any record after the first damaged record.
+// syncedAfterDamage returns the highest synced offset stored in any record after the first damaged record.
 // It reads the rest of the file; a cleanly closed, intact segment has nothing there.
-func (w *walker) laterClaim() (uint32, error) {
-	claim, end := uint32(0), w.at
+func (w *walker) syncedAfterDamage() (uint32, error) {
+	synced, end := uint32(0), w.at
 	for at := end; w.search(at); at = w.at + 1 {
-		claim = max(claim, w.head.Synced)
+		synced = max(synced, w.head.Synced)
 	}
 	w.at = end
-	return claim, w.err
+	return synced, w.err
 }
 
-// wholeFrom returns the records starting at the given offset, up to the first record whose payload
+// completeFrom returns the records starting at the given offset, up to the first record whose payload
 // fails its checksums. The file may be truncated or torn at any point.
-func (w *walker) wholeFrom(proven uint32) ([]Loc, error) {
-	var whole []Loc
+func (w *walker) completeFrom(proven uint32) ([]Loc, error) {
+	var complete []Loc
 	var payload []byte
 	w.rewind(proven, w.size)
 	for w.next() {
@@ -164,9 +164,9 @@ func (w *walker) wholeFrom(proven uint32) ([]Loc, error) {
 			break
 		}
 		if err != nil {
-			return nil, atStart(err)
+			return nil, recoveryError(err)
 		}
-		whole = append(whole, w.head.Loc(w.file.header.Number))
+		complete = append(complete, w.head.Loc(w.file.header.Number))
 	}
-	return whole, w.err
+	return complete, w.err
 }

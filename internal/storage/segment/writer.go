@@ -42,7 +42,7 @@ func Create(fs vfs.FS, dir string, h Header, first *Batch) (*Writer, error) {
 		_ = fs.Remove(tmp)
 		return nil, err
 	}
-	if err := name(fs, tmp, fs.PathJoin(dir, fileName(h.Number))); err != nil {
+	if err := renameNew(fs, tmp, fs.PathJoin(dir, fileName(h.Number))); err != nil {
 		_ = f.Close()
 		return nil, foci.Errorf(foci.ReadOnly, "rename segment: %w", err)
 	}
@@ -53,9 +53,9 @@ func Create(fs vfs.FS, dir string, h Header, first *Batch) (*Writer, error) {
 	return w, nil
 }
 
-// name renames a new segment to its final name. It never replaces an existing segment, because that
+// renameNew renames a new segment to its final name. It never replaces an existing segment, because that
 // segment holds acknowledged records.
-func name(fs vfs.FS, tmp, name string) error {
+func renameNew(fs vfs.FS, tmp, name string) error {
 	if _, err := fs.Stat(name); err == nil {
 		_ = fs.Remove(tmp)
 		return &os.PathError{Op: "rename", Path: name, Err: os.ErrExist}

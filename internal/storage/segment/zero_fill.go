@@ -9,15 +9,15 @@ import (
 const (
 	// Bounds on the zeros that Ahead writes at a time. Within the bounds, Ahead writes as many
 	// bytes as the segment already has. Each extension costs one slow sync.
-	leastZeros = 256 << 10
-	mostZeros  = 1 << 20
+	minZeros = 256 << 10
+	maxZeros = 1 << 20
 
 	// shortBatch is the largest batch that triggers zero-filling. For larger batches, writing
 	// everything twice costs more than growing the file.
 	shortBatch = 128 << 10
 )
 
-var zeros [mostZeros]byte
+var zeros [maxZeros]byte
 
 // Ahead fills the space for the next short batches with zeros, without passing the offset that
 // limit gives. Those batches then overwrite allocated blocks, so their syncs do not have to write
@@ -25,8 +25,8 @@ var zeros [mostZeros]byte
 // exceeds shortBatch or has a payload above copyLimit. It ignores errors such as a full disk, which
 // the write of the batch reports.
 func (w *Writer) Ahead(b *Batch, limit int64) {
-	n := min(limit-int64(b.pos), max(int64(b.pos), leastZeros), mostZeros)
-	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.foreign) > 0 || n <= 0 {
+	n := min(limit-int64(b.pos), max(int64(b.pos), minZeros), maxZeros)
+	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.external) > 0 || n <= 0 {
 		return
 	}
 	if _, err := w.file.WriteAt(zeros[:n], int64(b.pos)); err == nil {
@@ -49,7 +49,7 @@ func (c *Chain) CutZeros(t Tail) {
 	if n := len(t.Whole); n > 0 {
 		end = t.Whole[n-1].end()
 	}
-	if l == nil || l.size <= end || l.size-end > mostZeros {
+	if l == nil || l.size <= end || l.size-end > maxZeros {
 		return
 	}
 	f, err := c.fs.OpenReadWrite(c.fs.PathJoin(c.dir, fileName(c.Newest())), "")

@@ -24,14 +24,14 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.relocate(batch, it)
 		return
 	case it.store == nil && it.rec.Copy:
-		c.carried(batch, it)
+		c.admitRewrittenControl(batch, it)
 		return
 	case it.store == nil:
 		c.admitControl(batch, it)
 		return
 	}
 	r := &it.store.Record
-	if err := c.outdated(it.store); err != nil {
+	if err := c.checkEpoch(it.store); err != nil {
 		c.refuse(it, err)
 		return
 	}
@@ -44,7 +44,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)
 		if err == nil && !it.store.Held {
-			err = c.promises.disowned(r.ID, r.Op, r.Version)
+			err = c.promises.checkAcknowledgeable(r.ID, r.Op, r.Version)
 		}
 	}
 	if err != nil {
@@ -52,7 +52,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		return
 	}
 	if found {
-		c.repeat(it, at.batch)
+		c.reportDuplicate(it, at.batch)
 		return
 	}
 	if err := c.validate(it.store, &o.sum.ReplicaState); err != nil {
@@ -93,10 +93,10 @@ func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) e
 // open returns the pending state of the item's object. The caller must call [plan.close]
 // afterwards. If the index cannot be read, open fails the item and returns nil.
 func (c *committer) open(it *item, id *foci.ID) *pendingObject {
-	if it.seen.batch < c.gone {
-		it.seen.known = false // the cached row may be stale
+	if it.cached.batch < c.lastReleased {
+		it.cached.known = false // the cached row may be stale
 	}
-	o, err := c.plan.open(id, &it.seen)
+	o, err := c.plan.open(id, &it.cached)
 	if err != nil {
 		c.refuse(it, err)
 		return nil
@@ -116,7 +116,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 	at, found := placed{Placed: index.Placed{Entry: r.Entry, Loc: it.from}}, true
 	var err error
 	// If the object has no pending records, compaction's view of the index is still current.
-	if !it.seen.known || len(o.entries) > 0 {
+	if !it.cached.known || len(o.entries) > 0 {
 		at, found, err = c.plan.find(o, &r.ID, r.Version)
 	}
 	if err != nil {
@@ -124,7 +124,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		return
 	}
 	if !found || at.Loc != it.from {
-		c.repeat(it, at.batch) // the new location must be visible before the segment is removed
+		c.reportDuplicate(it, at.batch) // the new location must be visible before the segment is removed
 		return
 	}
 	if it.drop {
@@ -140,9 +140,9 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// repeat reports a duplicate to the item's caller. If the original is in a pending batch, the
+// reportDuplicate reports a duplicate to the item's caller. If the original is in a pending batch, the
 // caller waits for that batch.
-func (c *committer) repeat(it *item, batch *commitBatch) {
+func (c *committer) reportDuplicate(it *item, batch *commitBatch) {
 	if batch != nil {
 		waits, err := batch.share(it)
 		if waits {

@@ -16,9 +16,9 @@ type applier struct {
 	dir     *Directory
 }
 
-// enter applies a batch to the index, which makes it visible. It blocks while the disk is full,
+// apply applies a batch to the index, which makes it visible. It blocks while the disk is full,
 // and may never return if the index fails during the call.
-func (a *applier) enter(batch *commitBatch) error {
+func (a *applier) apply(batch *commitBatch) error {
 	t := a.visible.totals.load()
 	t.Add(batch.totals)
 	if err := batch.rows.SetMeta(&index.Meta{Cursor: batch.end, Totals: t, Epoch: batch.epoch, Watermarks: batch.watermarks}); err != nil {
@@ -34,7 +34,7 @@ func (a *applier) enter(batch *commitBatch) error {
 	a.visible.segment.Store(batch.end.Segment)
 	a.visible.offset.Store(uint64(batch.end.Offset))
 	end := batch.end
-	a.dir.reached.Store(&end)
+	a.dir.visibleEnd.Store(&end)
 	f := batch.watermarks // copied because the batch is reused
 	a.visible.watermarks.Store(&f)
 	a.visible.epoch.Store(uint64(batch.epoch))
@@ -63,7 +63,7 @@ func (a *applier) answer(batch *commitBatch, err error) {
 	}
 	if first {
 		a.queue.finish(batch.items...)
-		a.queue.finish(batch.again...)
+		a.queue.finish(batch.duplicates...)
 	}
 	batch.mu.Unlock()
 	if !first {
@@ -75,7 +75,7 @@ func (a *applier) answer(batch *commitBatch, err error) {
 		}
 		batch.items[i].done(false, err)
 	}
-	for i := range batch.again {
-		batch.again[i].done(err == nil, err)
+	for i := range batch.duplicates {
+		batch.duplicates[i].done(err == nil, err)
 	}
 }

@@ -48,12 +48,12 @@ func TestNothingFollowsABatchThatIsNotIndexed(t *testing.T) {
 	bad := &commitBatch{number: 1, items: []item{it}, rows: refuses.NewRows()}
 	next := &commitBatch{number: 2, items: []item{it}, rows: takes.NewRows(), end: segment.Pos{Segment: 1, Offset: 4096}}
 	c := b.newCommitter()
-	c.entries.add(bad)
-	c.entries.add(next)
-	if !c.enter(bad) || !c.enter(next) {
+	c.pending.add(bad)
+	c.pending.add(next)
+	if !c.apply(bad) || !c.apply(next) {
 		t.Fatal("a worker has ended")
 	}
-	c.repeat(&it, bad)
+	c.reportDuplicate(&it, bad)
 	if len(got) != 3 {
 		t.Fatalf("%d of 3 callers were answered", len(got))
 	}

@@ -118,7 +118,7 @@ func TestNobodyWaitsForSpace(t *testing.T) {
 	disk := vfs.NewCrashable()
 	b, slow, heard := blocked(t, disk, records)
 	close(slow.goOn)
-	testwait.True(t, 20*time.Second, "all batches to be in the log", func() bool { return slow.syncs.Load() >= movingBatches })
+	testwait.True(t, 20*time.Second, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, records)
@@ -148,7 +148,7 @@ func TestLateRecordIsRefusedToo(t *testing.T) {
 	const records = 200
 	b, slow, heard := blocked(t, vfs.NewCrashable(), records)
 	close(slow.goOn)
-	testwait.True(t, 20*time.Second, "all batches to be in the log", func() bool { return slow.syncs.Load() >= movingBatches })
+	testwait.True(t, 20*time.Second, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, records)
@@ -206,17 +206,17 @@ func TestQuickCommitIsNotRefused(t *testing.T) {
 	for i := range batches {
 		batches[i] = &commitBatch{number: uint64(2 + i), rows: b.index.NewRows()}
 		batches[i].items = []item{{rec: &segment.Record{Kind: segment.Mark}, done: func(_ bool, err error) { heard[i] = append(heard[i], err) }}}
-		c.entries.add(batches[i])
+		c.pending.add(batches[i])
 	}
-	stuck := c.entries.oldest()
-	if !c.enter(batches[0]) {
+	stuck := c.pending.oldest()
+	if !c.apply(batches[0]) {
 		t.Fatal("the worker has ended")
 	}
-	c.refuseBehind(stuck)
+	c.refuseIfStuck(stuck)
 	if len(heard[0]) != 1 || heard[0][0] != nil || len(heard[1]) != 0 {
 		t.Errorf("the first moved and the second has just come: they heard %v", heard)
 	}
-	c.refuseBehind(c.entries.oldest())
+	c.refuseIfStuck(c.pending.oldest())
 	if len(heard[1]) != 1 || foci.KindOf(heard[1][0]) != foci.ReadOnly {
 		t.Errorf("the second does not move: it heard %v", heard[1])
 	}

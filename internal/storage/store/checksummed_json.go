@@ -7,13 +7,13 @@ import (
 	"hash/crc32"
 )
 
-// summed adds a checksum to a small JSON file that is replaced atomically. Embed it as the last
+// jsonChecksum adds a checksum to a small JSON file that is replaced atomically. Embed it as the last
 // field.
-type summed struct {
+type jsonChecksum struct {
 	Sum uint32 `json:"sum"` // CRC-32C of the file, computed with this field set to 0
 }
 
-func (s *summed) sum() *uint32 { return &s.Sum }
+func (s *jsonChecksum) sum() *uint32 { return &s.Sum }
 
 // encodeSummed encodes t, which embeds summed, with its checksum. The other fields of t must always
 // be encodable.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	movingBatches     = 3 // one being written, one waiting for the index, one being applied
-	rememberedBatches = 5 // applied batches that stay in the plan, because a queued item's cached row may predate them
+	pipelineDepth   = 3 // one being written, one waiting for the index, one being applied
+	retainedBatches = 5 // applied batches that stay in the plan, because a queued item's cached row may predate them
 )
 
 // committer writes the log. The fields above turn never change. The worker that holds turn has
@@ -33,29 +33,29 @@ type committer struct {
 
 	turn sync.Mutex // guards what follows
 
-	plan *plan
-	over bool              // the queue is closed and empty
-	free []*commitBatch    // batches that are available for reuse
-	past []*commitBatch    // applied batches that are still in the plan, oldest first
-	gone uint64            // number of the newest batch that has left the plan
-	next uint64            // number of the next batch
-	last int               // how many records the last batch had
-	back chan *commitBatch // receives batches that have been applied or have failed
+	plan         *plan
+	stopped      bool              // the queue is closed and empty
+	free         []*commitBatch    // batches that are available for reuse
+	retained     []*commitBatch    // applied batches that are still in the plan, oldest first
+	lastReleased uint64            // number of the newest batch that has left the plan
+	nextNumber   uint64            // number of the next batch
+	lastBatchLen int               // how many records the last batch had
+	returned     chan *commitBatch // receives batches that have been applied or have failed
 
-	log        segment.Batch // the encoded records of the current batch
-	manifest   *segment.Manifest
-	end        *segment.End
-	unnoted    segment.Pos      // position that could not be written to the length note; zero if none
-	created    *segment.Writer  // a segment that the manifest does not list yet; nil: none
-	writer     *segment.Writer  // nil: the next batch begins a new segment
-	prev       uint64           // the newest segment
-	sealed     uint32           // length of the newest segment, when writer is nil
-	watermarks index.Watermarks // watermarks after the last batch, whether or not that batch is visible yet
-	epoch      foci.Epoch
-	adopted    seal
-	unsure     bool // records have been written that no later Mark record proves to be synced
+	log          segment.Batch // the encoded records of the current batch
+	manifest     *segment.Manifest
+	end          *segment.End
+	unwrittenEnd segment.Pos      // position that could not be written to the length note; zero if none
+	created      *segment.Writer  // a segment that the manifest does not list yet; nil: none
+	writer       *segment.Writer  // nil: the next batch begins a new segment
+	prev         uint64           // the newest segment
+	sealed       uint32           // length of the newest segment, when writer is nil
+	watermarks   index.Watermarks // watermarks after the last batch, whether or not that batch is visible yet
+	epoch        foci.Epoch
+	adopted      seal
+	needsMark    bool // records have been written that no later Mark record proves to be synced
 
-	entries entries // has a lock of its own
+	pending pendingBatches // has a lock of its own
 }
 
 // take fills a batch from the queue and commits it. It returns a nil batch if nothing was
@@ -63,22 +63,22 @@ type committer struct {
 func (c *committer) take() (*commitBatch, bool) {
 	c.turn.Lock()
 	defer c.turn.Unlock()
-	if c.over {
+	if c.stopped {
 		return nil, false
 	}
-	batch := c.idle()
-	c.pace()
+	batch := c.freeBatch()
+	c.awaitMoreRecords()
 	var ok bool
 	batch.taken, ok = c.queue.take(batch.taken[:0], c.opts.MaxBatchRecords, c.opts.MaxBatchBytes)
-	c.settle()
+	c.reclaimApplied()
 	if !ok {
 		c.drain()
-		c.mark()
-		c.over = true
+		c.closeLog()
+		c.stopped = true
 		close(c.ended)
 		return nil, false
 	}
-	c.last = len(batch.taken)
+	c.lastBatchLen = len(batch.taken)
 	if !c.commit(batch) {
 		return nil, true
 	}
@@ -99,7 +99,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 	c.end.Sync() // sync the previous batch's length note; the disk is idle during admission
 	batch.rows = c.reader.index.NewRows()
 	c.log.Reset(c.writer)
-	batch.number = c.next
+	batch.number = c.nextNumber
 	c.plan.changes = &batch.changes
 	for i := range batch.taken {
 		c.admit(batch, &batch.taken[i])
@@ -110,42 +110,42 @@ func (c *committer) commit(batch *commitBatch) bool {
 		return false
 	}
 	batch.end, batch.watermarks, batch.epoch = c.log.End(), c.watermarks, c.epoch
-	err := c.countLiving(batch)
-	if err == nil && batch.forgets {
-		err = c.noteErased(batch)
+	err := c.addLiveCounts(batch)
+	if err == nil && batch.erasesData {
+		err = c.recordErased(batch)
 	}
 	if err == nil && !c.log.Empty() { // drops and promises write nothing to the log
 		err = c.write(batch)
-		c.unsure = true
+		c.needsMark = true
 	}
 	if err != nil {
 		_ = batch.rows.Close()
 		c.fail(batch, err)
 		return false
 	}
-	c.next++
-	c.entries.add(batch)
+	c.nextNumber++
+	c.pending.add(batch)
 	return true
 }
 
-// countLiving adds the new live counts of the changed segments to the batch.
-func (c *committer) countLiving(batch *commitBatch) (err error) {
+// addLiveCounts adds the new live counts of the changed segments to the batch.
+func (c *committer) addLiveCounts(batch *commitBatch) (err error) {
 	batch.live, err = c.plan.live.write(batch.rows, batch.live[:0])
 	return err
 }
 
 // prepare ensures that the current segment exists and has room for the batch.
 func (c *committer) prepare(batch *commitBatch) error {
-	if err := c.health.refusal(); err != nil {
+	if err := c.health.writeRefusal(); err != nil {
 		return err
 	}
-	if c.unnoted != (segment.Pos{}) {
-		if err := c.note(c.unnoted); err != nil {
+	if c.unwrittenEnd != (segment.Pos{}) {
+		if err := c.writeLengthNote(c.unwrittenEnd); err != nil {
 			return err
 		}
 	}
 	need := spaceOf(batch.taken)
-	if err := c.health.room(need); err != nil {
+	if err := c.health.checkFreeSpace(need); err != nil {
 		c.compaction.wake()
 		if c.refuseRegular(batch, err); len(batch.taken) == 0 {
 			return err
@@ -153,13 +153,13 @@ func (c *committer) prepare(batch *commitBatch) error {
 		need = spaceOf(batch.taken)
 	}
 	if c.writer != nil && c.writer.Len() > segment.HeaderSize && c.writer.Len()+need > c.opts.SegmentBytes {
-		c.seal()
+		c.sealSegment()
 		c.compaction.wake()
 	}
 	if c.writer != nil {
 		return nil
 	}
-	return c.begin()
+	return c.beginSegment()
 }
 
 func spaceOf(items []item) (bytes int64) {
@@ -187,29 +187,29 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 	batch.taken = kept
 }
 
-// begin creates the next segment and adds it to the manifest. If an earlier call failed to
+// beginSegment creates the next segment and adds it to the manifest. If an earlier call failed to
 // write the manifest, begin reuses the segment from that call.
-func (c *committer) begin() error {
+func (c *committer) beginSegment() error {
 	if c.created == nil {
 		h := segment.NewHeader(c.id, c.prev, c.sealed)
 		var none segment.Batch
 		none.ResetFirst(h)
 		w, err := segment.Create(c.opts.FS, c.opts.segmentsDir(), h, &none)
 		if err != nil {
-			return c.broken(err)
+			return c.writeError(err)
 		}
 		c.created, c.prev = w, h.Number
 	}
 	if err := c.manifest.Add(c.prev, c.sealed); err != nil {
-		return c.broken(err)
+		return c.writeError(err)
 	}
 	c.writer, c.created = c.created, nil
 	c.reader.visible.segmentCount.Store(uint64(c.manifest.Len()))
 	return nil
 }
 
-// seal ends the current segment at its last synced position.
-func (c *committer) seal() {
+// sealSegment ends the current segment at its last synced position.
+func (c *committer) sealSegment() {
 	c.sealed = c.writer.Synced()
 	_ = c.writer.Close() // all acknowledged data is already synced
 	c.writer = nil
@@ -224,31 +224,31 @@ func (c *committer) write(batch *commitBatch) error {
 		c.syncs.Observe(latency.Now() - began)
 	}
 	if err != nil {
-		c.seal()
-		return c.broken(err)
+		c.sealSegment()
+		return c.writeError(err)
 	}
-	if c.note(c.log.End()) == nil && slices.ContainsFunc(batch.items, func(it item) bool { return !it.reserved }) {
+	if c.writeLengthNote(c.log.End()) == nil && slices.ContainsFunc(batch.items, func(it item) bool { return !it.reserved }) {
 		c.health.full.Store(nil)
 	}
 	return nil
 }
 
-// note writes the synced end of the log to the length note. If that fails, the current batch is
+// writeLengthNote writes the synced end of the log to the length note. If that fails, the current batch is
 // still acknowledged, because its records are durable. Further batches are rejected until the
 // write succeeds, so the note is at most one batch behind.
-func (c *committer) note(end segment.Pos) error {
+func (c *committer) writeLengthNote(end segment.Pos) error {
 	err := c.end.Write(end)
 	if err == nil {
-		c.unnoted = segment.Pos{}
+		c.unwrittenEnd = segment.Pos{}
 		return nil
 	}
-	c.unnoted = end
-	return c.broken(err)
+	c.unwrittenEnd = end
+	return c.writeError(err)
 }
 
-// broken converts a failed write or fsync into the error for the callers. After a failed write, the
+// writeError converts a failed write or fsync into the error for the callers. After a failed write, the
 // next batch retries in a new segment. After a failed fsync, the backend stops writing.
-func (c *committer) broken(err error) error {
+func (c *committer) writeError(err error) error {
 	if segment.IsSyncError(err) {
 		return c.health.stop(&foci.Error{
 			Kind: foci.ReadOnly, Op: "commit", Where: c.opts.Dir, Msg: "writes are rejected", Err: err,
@@ -269,23 +269,23 @@ func (c *committer) broken(err error) error {
 func (c *committer) fail(batch *commitBatch, err error) {
 	refused := batch.taken
 	if batch.rows != nil { // items that were not admitted have already been answered
-		refused = append(batch.items, batch.again...)
+		refused = append(batch.items, batch.duplicates...)
 	}
 	c.queue.refuse(refused, err)
 	c.drain()
 	c.plan.forget()
-	c.plan.live = living{by: c.reader.visible.live.clone()}
-	for _, p := range c.past {
-		p.ids, c.gone = p.ids[:0], p.number
+	c.plan.live = liveCounter{bySegment: c.reader.visible.live.clone()}
+	for _, p := range c.retained {
+		p.ids, c.lastReleased = p.ids[:0], p.number
 	}
 	c.watermarks, c.epoch = *c.reader.visible.watermarks.Load(), foci.Epoch(c.reader.visible.epoch.Load())
 	c.recycle(batch)
 }
 
-// mark writes a [segment.Mark] record as the last record of a clean shutdown, and closes the log.
+// closeLog writes a [segment.Mark] record as the last record of a clean shutdown, and closes the log.
 // The Mark record proves that all earlier records were synced, so recovery does not mistake damage
 // to them for a torn write.
-func (c *committer) mark() {
+func (c *committer) closeLog() {
 	if c.created != nil {
 		_ = c.created.Close() // the segment is empty
 	}
@@ -293,13 +293,13 @@ func (c *committer) mark() {
 	if c.writer == nil {
 		return
 	}
-	if c.unsure && c.health.refusal() == nil {
+	if c.needsMark && c.health.writeRefusal() == nil {
 		var b segment.Batch
 		b.Reset(c.writer)
 		b.Append(&segment.Record{Kind: segment.Mark})
 		// Errors are ignored, because all records are already durable.
 		if c.writer.Write(&b) == nil && c.writer.Sync() == nil {
-			_ = c.note(b.End())
+			_ = c.writeLengthNote(b.End())
 		}
 	}
 	_ = c.writer.Close()

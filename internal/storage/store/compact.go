@@ -19,15 +19,15 @@ type sweep struct {
 	dispositions []disposition // what to do with each record, in log order; one byte each
 	record       int           // index of the record that walk is visiting
 
-	keep    uint64 // bytes of the records that must be rewritten, including control records
-	waits   uint64 // the part of keep that is history which cannot be dropped until an older record is gone
-	drops   bool   // the segment has records to drop
-	control bool   // the segment has control records
+	keepBytes     uint64 // bytes of the records that must be rewritten, including control records
+	deferredBytes uint64 // the part of keep that is history which cannot be dropped until an older record is gone
+	hasDrops      bool   // the segment has records to drop
+	hasControl    bool   // the segment has control records
 
 	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
-	settled          bool // the sweep omitted an Unhint record, so the hint's deletion must be flushed to the index
+	omittedUnhint    bool // the sweep omitted an Unhint record, so the hint's deletion must be flushed to the index
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.
@@ -46,17 +46,17 @@ func (k *compactor) compact(s compaction.Segment) error {
 	w.retention = k.history.retention()
 	err = w.copyAll(s)
 	file.Done()
-	if errors.Is(err, errNotWorth) {
+	if errors.Is(err, errTooLittleGarbage) {
 		return nil
 	}
-	if err == nil && w.settled { // the segment will not be replayed, so the hint deletion must be durable in the index
+	if err == nil && w.omittedUnhint { // the segment will not be replayed, so the hint deletion must be durable in the index
 		err = k.health.flushIndex()
 	}
 	if err == nil {
 		err = w.markRemoving()
 	}
 	if err != nil {
-		k.copied.leave(s.Number)
+		k.originals.markRemaining(s.Number)
 		return err
 	}
 	return w.finish()
@@ -66,7 +66,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 // segment as being removed, so after an error, [compactor.resume] or the next start completes the
 // removal.
 func (w *sweep) finish() error {
-	if w.drops {
+	if w.hasDrops {
 		file, err := w.k.reader.files.Acquire(w.number)
 		switch {
 		case errors.Is(err, segment.ErrRemoved): // the file is gone; only the manifest update is missing
@@ -90,7 +90,7 @@ func (k *compactor) resume() error {
 		if e.State != segment.Removing || k.chooser.Excluded()[e.Number] != "" {
 			continue
 		}
-		w := &sweep{k: k, number: e.Number, sealed: e.Sealed, drops: true}
+		w := &sweep{k: k, number: e.Number, sealed: e.Sealed, hasDrops: true}
 		if err := k.attempt(e.Number, w.finish); err != nil {
 			return err
 		}
@@ -100,19 +100,19 @@ func (k *compactor) resume() error {
 
 // copyAll copies every record of the segment that is still needed, control records first.
 func (w *sweep) copyAll(s compaction.Segment) error {
-	if err := w.lookAt(s); err != nil {
+	if err := w.classifyAll(s); err != nil {
 		return err
 	}
-	if w.keep > 0 {
-		if err := w.k.copied.note(w.number); err != nil {
+	if w.keepBytes > 0 {
+		if err := w.k.originals.addSource(w.number); err != nil {
 			return err
 		}
 	}
-	err := w.carryControl()
+	err := w.rewriteControl()
 	if err == nil {
 		err = w.walk(w.copy, dead, dropped)
 	}
-	return errors.Join(err, w.k.flight.wait())
+	return errors.Join(err, w.k.inFlight.wait())
 }
 
 // copy rewrites a record at the end of the log if the index still points at the record. It verifies
@@ -121,20 +121,20 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	if h.Kind != segment.Object {
 		return nil
 	}
-	if err := w.look(); err != nil {
+	if err := w.throttleLookup(); err != nil {
 		return err
 	}
-	p, seen, found, err := w.k.reader.placeOf(&h.ID, h.Version)
+	p, seen, found, err := w.k.reader.locate(&h.ID, h.Version)
 	if err != nil || !found || p.Loc != loc {
 		return err
 	}
-	whole, err := w.file.Read(loc)
+	complete, err := w.file.Read(loc)
 	if err != nil {
 		return err
 	}
-	rec := whole.Record
+	rec := complete.Record
 	rec.Copy = true
-	return w.send(item{rec: &rec, from: loc, seen: seen})
+	return w.send(item{rec: &rec, from: loc, cached: seen})
 }
 
 // send queues a compaction item, subject to the rate limit and the in-flight limits.
@@ -142,23 +142,23 @@ func (w *sweep) send(it item) error {
 	k := w.k
 	bytes := it.space()
 	busy := k.busy()
-	most, records := int64(maxFlight), maxFlightRecords
-	if busy && !k.pace.urgent {
-		most, records = busyFlight, busyRecords
-		if k.pace.pressed { // allow as many copies in the queue as foreground records
-			most, records = 4*busyFlight, max(busyRecords, k.queue.len()-k.flight.len())
+	maxBytes, maxRecords := int64(maxInFlightBytes), maxInFlightRecords
+	if busy && !k.limiter.urgent {
+		maxBytes, maxRecords = busyInFlightBytes, busyInFlightRecords
+		if k.limiter.backlogged { // allow as many copies in the queue as foreground records
+			maxBytes, maxRecords = 4*busyInFlightBytes, max(busyInFlightRecords, k.queue.len()-k.inFlight.len())
 		}
-		k.note(func(c *CompactionStats) { c.Paused = "others are served" })
+		k.updateStats(func(c *CompactionStats) { c.Paused = "others are served" })
 	} else {
-		k.note(func(c *CompactionStats) { c.Paused = "" })
+		k.updateStats(func(c *CompactionStats) { c.Paused = "" })
 	}
-	if !k.pace.wait(bytes, busy, k.closing) {
+	if !k.limiter.wait(bytes, busy, k.closing) {
 		return errClosed()
 	}
-	if err := k.flight.enter(bytes, most, records); err != nil {
+	if err := k.inFlight.enter(bytes, maxBytes, maxRecords); err != nil {
 		return err
 	}
-	k.pace.resume()
+	k.limiter.resume()
 	it.reserved = true
 	then := it.done
 	it.done = func(dup bool, err error) {
@@ -166,20 +166,20 @@ func (w *sweep) send(it item) error {
 			then(dup, err)
 		}
 		if err == nil && !dup {
-			k.note(func(c *CompactionStats) { c.Copied += uint64(bytes) })
+			k.updateStats(func(c *CompactionStats) { c.Copied += uint64(bytes) })
 		}
-		k.flight.leave(bytes, err)
+		k.inFlight.leave(bytes, err)
 	}
 	for {
 		err := k.queue.put(it)
 		if foci.KindOf(err) != foci.Busy {
 			if err != nil {
-				k.flight.leave(bytes, err)
+				k.inFlight.leave(bytes, err)
 			}
 			return err
 		}
-		if !k.sleep(fullQueue) {
-			k.flight.leave(bytes, errClosed())
+		if !k.sleep(fullQueueRetryDelay) {
+			k.inFlight.leave(bytes, errClosed())
 			return errClosed()
 		}
 	}
@@ -189,17 +189,17 @@ func (w *sweep) send(it item) error {
 // competes with both for CPU time.
 func (k *compactor) busy() bool {
 	now, reads := time.Now(), k.reader.files.Uses()
-	if reads != k.reads || k.queue.len() > k.flight.len() {
-		k.reads, k.idle = reads, now.Add(serving)
+	if reads != k.reads || k.queue.len() > k.inFlight.len() {
+		k.reads, k.idleAt = reads, now.Add(busyPeriod)
 	}
-	return now.Before(k.idle)
+	return now.Before(k.idleAt)
 }
 
-// serving is how long a backend counts as busy after its last foreground write or read.
-const serving = 10 * time.Millisecond
+// busyPeriod is how long a backend counts as busy after its last foreground write or read.
+const busyPeriod = 10 * time.Millisecond
 
-// fullQueue is how long compaction waits before it retries when the commit queue is full.
-const fullQueue = 5 * time.Millisecond
+// fullQueueRetryDelay is how long compaction waits before it retries when the commit queue is full.
+const fullQueueRetryDelay = 5 * time.Millisecond
 
 func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.closing) }
 
@@ -216,6 +216,6 @@ func (k *compactor) remove(number, bytes uint64) error {
 	}
 	k.reader.visible.segmentCount.Store(uint64(k.manifest.Len()))
 	k.chooser.Removed(number)
-	k.note(func(c *CompactionStats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })
+	k.updateStats(func(c *CompactionStats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })
 	return nil
 }

@@ -12,11 +12,11 @@ import (
 type disposition uint8
 
 const (
-	unknown disposition = iota // not classified yet
-	dead                       // no index row points to the record
-	copied                     // the record is current content or retained history
-	waits                      // the record is expired history, but is copied because an older record of its object still exists
-	dropped                    // the record is history beyond the retention
+	unknown  disposition = iota // not classified yet
+	dead                        // no index row points to the record
+	copied                      // the record is current content or retained history
+	deferred                    // the record is expired history, but is copied because an older record of its object still exists
+	dropped                     // the record is history beyond the retention
 )
 
 // classifier determines the disposition of a segment's records, in id order.
@@ -24,7 +24,7 @@ type classifier struct {
 	policy  *historyPolicy
 	segment uint64
 	now     int64
-	ids     *inOrder
+	ids     *sortedLookup
 
 	id      foci.ID // the object whose history was loaded last
 	reach   compaction.Reach
@@ -36,18 +36,18 @@ const maxHistory = 1 << 8
 
 // disposition classifies the object record at loc.
 func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition, error) {
-	seen, err := j.ids.look(&r.ID)
+	seen, err := j.ids.lookupRow(&r.ID)
 	if err != nil {
 		return unknown, err
 	}
 	s := &seen.sum
 	history := s.Total > 1 && r.Version.Less(s.ReplicaState.Base)
 	if history && r.ID != j.id {
-		if err := j.lookAt(&r.ID, r.Name.Bucket, s.ReplicaState.Base); err != nil {
+		if err := j.loadHistory(&r.ID, r.Name.Bucket, s.ReplicaState.Base); err != nil {
 			return unknown, err
 		}
 	}
-	p, found := j.recall(r)
+	p, found := j.findInHistory(r)
 	if !found {
 		p, found, err = j.ids.placeIn(s, &r.ID, r.Version)
 	}
@@ -61,13 +61,13 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 	case j.reach.Drops(&p.Entry):
 		return dropped, nil
 	case j.reach.Waits(&p.Entry):
-		return waits, nil
+		return deferred, nil
 	}
 	return copied, nil
 }
 
-// recall finds a record in the most recently loaded history.
-func (j *classifier) recall(r *record.Record) (p index.Placed, found bool) {
+// findInHistory finds a record in the most recently loaded history.
+func (j *classifier) findInHistory(r *record.Record) (p index.Placed, found bool) {
 	if r.ID == j.id {
 		for i := range j.history {
 			if j.history[i].Entry.Version == r.Version {
@@ -78,9 +78,9 @@ func (j *classifier) recall(r *record.Record) (p index.Placed, found bool) {
 	return p, false
 }
 
-// lookAt loads an object's history and computes which part may be dropped. It reads the index a
+// loadHistory loads an object's history and computes which part may be dropped. It reads the index a
 // second time only if the history exceeds maxHistory.
-func (j *classifier) lookAt(id *foci.ID, bucket string, base foci.Version) error {
+func (j *classifier) loadHistory(id *foci.ID, bucket string, base foci.Version) error {
 	cut := j.policy.retentionOf(bucket).Cut(j.now)
 	j.id, j.history = *id, j.history[:0]
 	all := true

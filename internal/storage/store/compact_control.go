@@ -13,24 +13,24 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// carryControl rewrites the segment's control records (hints, the epoch and watermarks) at the end
+// rewriteControl rewrites the segment's control records (hints, the epoch and watermarks) at the end
 // of the log, if they are still needed. This file calls such a rewrite "carrying" the record.
-func (w *sweep) carryControl() error {
-	if !w.control {
+func (w *sweep) rewriteControl() error {
+	if !w.hasControl {
 		return nil
 	}
 	clear(w.hints)
 	err := w.walk(func(h *segment.Head, _ segment.Loc) error {
-		if (h.Kind == segment.Hint || h.Kind == segment.Unhint) && w.first(h) {
-			return w.carryHint(hintOf(&h.Record))
+		if (h.Kind == segment.Hint || h.Kind == segment.Unhint) && w.firstOfHint(h) {
+			return w.rewriteHint(hintOf(&h.Record))
 		}
 		return nil
-	}, dead, copied, waits, dropped)
+	}, dead, copied, deferred, dropped)
 	if err == nil && w.epoch {
 		err = w.send(item{rec: &segment.Record{Kind: segment.Epoch, Copy: true}})
 	}
 	if err == nil && w.watermark {
-		err = w.carryWatermarks()
+		err = w.rewriteWatermarks()
 	}
 	return err
 }
@@ -40,8 +40,8 @@ func hintOf(r *segment.Record) Hint { return Hint{Group: groupOf(r), ID: r.ID} }
 // maxHintsSeen bounds the set that a sweep uses to avoid carrying the same hint twice.
 const maxHintsSeen = 1 << 14
 
-// first reports whether h is the first record in the segment for its hint.
-func (w *sweep) first(h *segment.Head) bool {
+// firstOfHint reports whether h is the first record in the segment for its hint.
+func (w *sweep) firstOfHint(h *segment.Head) bool {
 	k := hintOf(&h.Record)
 	if w.hints[k] {
 		return false
@@ -53,11 +53,11 @@ func (w *sweep) first(h *segment.Head) bool {
 	return true
 }
 
-// carries returns the bytes needed to carry a control record. If these bytes were not counted, a
+// rewriteCost returns the bytes needed to carry a control record. If these bytes were not counted, a
 // segment of control records would look like pure garbage. So would the segment that receives the
 // copies, and compaction would rewrite them endlessly. The epoch and the watermarks are counted
 // once per segment.
-func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err error) {
+func (w *sweep) rewriteCost(h *segment.Head, loc segment.Loc) (bytes uint64, err error) {
 	switch h.Kind {
 	case segment.Epoch:
 		if !w.epoch {
@@ -68,12 +68,12 @@ func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err err
 			w.watermark, bytes = true, uint64(len(w.k.reader.visible.watermarks.Load().Ranges()))*loc.Space()
 		}
 	case segment.Hint, segment.Unhint:
-		if !w.first(h) {
+		if !w.firstOfHint(h) {
 			return 0, nil
 		}
 		k := hintOf(&h.Record)
 		row, err := w.k.reader.index.Hint(k.Group, &k.ID)
-		if err == nil && (row != nil || !w.oldest()) {
+		if err == nil && (row != nil || !w.isOldestSegment()) {
 			bytes = loc.Space()
 		}
 		return bytes, err
@@ -81,15 +81,15 @@ func (w *sweep) carries(h *segment.Head, loc segment.Loc) (bytes uint64, err err
 	return bytes, nil
 }
 
-// oldest reports whether the sweep's segment is the first that a replay would read.
-func (w *sweep) oldest() bool {
+// isOldestSegment reports whether the sweep's segment is the first that a replay would read.
+func (w *sweep) isOldestSegment() bool {
 	all := w.k.manifest.Entries()
 	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.State == segment.Live })
 	return i >= 0 && all[i].Number == w.number
 }
 
-// carryWatermarks rewrites the watermark and the raise count of every range.
-func (w *sweep) carryWatermarks() error {
+// rewriteWatermarks rewrites the watermark and the raise count of every range.
+func (w *sweep) rewriteWatermarks() error {
 	for _, r := range w.k.reader.visible.watermarks.Load().Ranges() {
 		rec := watermarkRecord(r.From, r.To, r.Watermark.Version)
 		rec.Copy, rec.Absolute = true, true
@@ -100,9 +100,9 @@ func (w *sweep) carryWatermarks() error {
 	return nil
 }
 
-// carried adds a carried control record to the batch. Epochs and watermarks are written with
+// admitRewrittenControl adds a carried control record to the batch. Epochs and watermarks are written with
 // their current values, which may have changed since compaction read them.
-func (c *committer) carried(batch *commitBatch, it *item) {
+func (c *committer) admitRewrittenControl(batch *commitBatch, it *item) {
 	switch it.rec.Kind {
 	case segment.Epoch:
 		it.rec.Entry.Size = uint64(c.epoch)
@@ -132,33 +132,33 @@ func absoluteRecord(r index.WatermarkRange) *segment.Record {
 	return rec
 }
 
-// carryHint rewrites a hint that still exists. For a deleted hint it writes an Unhint record,
+// rewriteHint rewrites a hint that still exists. For a deleted hint it writes an Unhint record,
 // if an older segment could still contain the hint.
-func (w *sweep) carryHint(k Hint) error {
+func (w *sweep) rewriteHint(k Hint) error {
 	for {
-		done, err := w.tryHint(k)
+		done, err := w.tryRewriteHint(k)
 		if done || err != nil {
 			return err
 		}
-		if !w.k.sleep(hintMoves) {
+		if !w.k.sleep(hintRetryDelay) {
 			return errClosed()
 		}
 	}
 }
 
-// hintMoves is the delay before compaction retries a hint that is in use.
-const hintMoves = time.Millisecond
+// hintRetryDelay is the delay before compaction retries a hint that is in use.
+const hintRetryDelay = time.Millisecond
 
-// tryHint makes one attempt for carryHint. It returns false if the hint is being stored,
+// tryRewriteHint makes one attempt for carryHint. It returns false if the hint is being stored,
 // delivered or deleted.
-func (w *sweep) tryHint(k Hint) (done bool, err error) {
-	m, moving := w.k.hints.carry(k)
-	if moving {
+func (w *sweep) tryRewriteHint(k Hint) (done bool, err error) {
+	m, inUse := w.k.hints.reserve(k)
+	if inUse {
 		return false, nil
 	}
 	row, err := w.k.reader.index.Hint(k.Group, &k.ID)
-	if err != nil || row == nil && w.oldest() {
-		w.settled = true
+	if err != nil || row == nil && w.isOldestSegment() {
+		w.omittedUnhint = true
 		w.k.hints.endDeletion(k, m, err)
 		return true, err
 	}
@@ -173,7 +173,7 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	}
 	end := func(_ bool, err error) {
 		if row != nil {
-			w.k.hints.carried(k, m)
+			w.k.hints.release(k, m)
 		} else {
 			w.k.hints.endDeletion(k, m, err)
 		}
@@ -184,10 +184,10 @@ func (w *sweep) tryHint(k Hint) (done bool, err error) {
 	return true, err
 }
 
-// forgetRemoving completes the segment removals that a crash or shutdown interrupted. These
+// finishRemovals completes the segment removals that a crash or shutdown interrupted. These
 // segments were not replayed. Any row that still points into such a segment belongs to a dropped
 // record.
-func (r *replayer) forgetRemoving(m *segment.Manifest, fs vfs.FS) error {
+func (r *replayer) finishRemovals(m *segment.Manifest, fs vfs.FS) error {
 	for _, s := range m.Entries() {
 		if s.State != segment.Removing {
 			continue
@@ -225,7 +225,7 @@ func (r *replayer) forgetSegment(s segment.Entry, fs vfs.FS) error {
 		if h.Kind != segment.Object {
 			return nil
 		}
-		if failed = r.forget(&h.Record, loc); failed == nil && r.n >= replayRecords {
+		if failed = r.forget(&h.Record, loc); failed == nil && r.pendingRecords >= replayRecords {
 			failed = r.flush()
 		}
 		return failed
@@ -253,7 +253,7 @@ func damagedRemoval(err error) error {
 
 // forget deletes the row of a dropped record.
 func (r *replayer) forget(rec *segment.Record, loc segment.Loc) error {
-	o, err := r.plan.open(&rec.ID, &sighting{})
+	o, err := r.plan.open(&rec.ID, &cachedRow{})
 	if err != nil {
 		return err
 	}
@@ -267,6 +267,6 @@ func (r *replayer) forget(rec *segment.Record, loc segment.Loc) error {
 	if r.rows == nil {
 		r.rows = r.index.NewRows()
 	}
-	r.n++
+	r.pendingRecords++
 	return r.plan.remove(r.rows, o, &rec.Record, at, &r.meta.Totals)
 }

@@ -27,9 +27,9 @@ type originals struct {
 	log      *slog.Logger
 	manifest *segment.Manifest
 
-	mu    sync.Mutex // guards the fields below and the file
-	noted []uint64   // content of the file: segments from which records were copied
-	left  []uint64   // the noted segments that still exist after the compaction or repair that copied from them
+	mu        sync.Mutex // guards the fields below and the file
+	sources   []uint64   // content of the file: segments from which records were copied
+	remaining []uint64   // the noted segments that still exist after the compaction or repair that copied from them
 }
 
 // read loads the list of segments from its file. If that fails, any segment is assumed to hold
@@ -40,28 +40,28 @@ func (o *originals) read() {
 		return
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &o.noted)
+		err = json.Unmarshal(text, &o.sources)
 	}
 	if err != nil {
 		o.log.Warn("removed objects keep their tombstones until all current segments are compacted", "file", o.name(), "err", err)
-		o.noted = nil
+		o.sources = nil
 		for _, e := range o.manifest.Entries() {
-			o.noted = append(o.noted, e.Number)
+			o.sources = append(o.sources, e.Number)
 		}
 	}
-	o.left = slices.Clone(o.noted)
+	o.remaining = slices.Clone(o.sources)
 }
 
 func (o *originals) name() string { return o.opts.FS.PathJoin(o.opts.Dir, copiedFile) }
 
-// note durably records that records are about to be copied from a segment.
-func (o *originals) note(number uint64) error {
+// addSource durably records that records are about to be copied from a segment.
+func (o *originals) addSource(number uint64) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if slices.Contains(o.noted, number) {
+	if slices.Contains(o.sources, number) {
 		return nil
 	}
-	noted := append(slices.DeleteFunc(slices.Clone(o.noted), o.gone), number)
+	noted := append(slices.DeleteFunc(slices.Clone(o.sources), o.isRemoved), number)
 	text, err := json.Marshal(noted)
 	if err == nil {
 		err = vfs.WriteFile(o.opts.FS, o.name(), text)
@@ -69,16 +69,16 @@ func (o *originals) note(number uint64) error {
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", copiedFile, err)
 	}
-	o.noted = noted
+	o.sources = noted
 	return nil
 }
 
-// leave records that a segment remains although some of its records may have been copied.
-func (o *originals) leave(number uint64) {
+// markRemaining records that a segment remains although some of its records may have been copied.
+func (o *originals) markRemaining(number uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if slices.Contains(o.noted, number) && !slices.Contains(o.left, number) {
-		o.left = append(o.left, number)
+	if slices.Contains(o.sources, number) && !slices.Contains(o.remaining, number) {
+		o.remaining = append(o.remaining, number)
 	}
 }
 
@@ -86,12 +86,12 @@ func (o *originals) leave(number uint64) {
 func (o *originals) any() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.left = slices.DeleteFunc(o.left, o.gone)
-	return len(o.left) > 0
+	o.remaining = slices.DeleteFunc(o.remaining, o.isRemoved)
+	return len(o.remaining) > 0
 }
 
-// gone reports whether a segment is excluded from replay.
-func (o *originals) gone(number uint64) bool {
+// isRemoved reports whether a segment is excluded from replay.
+func (o *originals) isRemoved(number uint64) bool {
 	all := o.manifest.Entries()
 	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.Number == number })
 	return i < 0 || all[i].State == segment.Removing

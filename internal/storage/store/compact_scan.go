@@ -14,20 +14,20 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// lookAt classifies each record and totals the bytes to copy. It returns errNotWorth if the
+// classifyAll classifies each record and totals the bytes to copy. It returns errTooLittleGarbage if the
 // segment should be skipped.
-func (w *sweep) lookAt(s compaction.Segment) error {
-	err := w.walkByID(func(h *headAt) error {
+func (w *sweep) classifyAll(s compaction.Segment) error {
+	err := w.walkByID(func(h *locatedHead) error {
 		f, err := w.classifier.disposition(&h.Record, h.loc)
 		w.dispositions[h.record] = f
 		switch f {
-		case waits:
-			w.waits += h.loc.Space()
-			w.keep += h.loc.Space()
+		case deferred:
+			w.deferredBytes += h.loc.Space()
+			w.keepBytes += h.loc.Space()
 		case copied:
-			w.keep += h.loc.Space()
+			w.keepBytes += h.loc.Space()
 		case dropped:
-			w.drops = true
+			w.hasDrops = true
 		}
 		return err
 	}, func(h *segment.Head, loc segment.Loc) error {
@@ -35,24 +35,24 @@ func (w *sweep) lookAt(s compaction.Segment) error {
 		if h.Kind == segment.Object {
 			return nil
 		}
-		w.control = w.control || h.Kind != segment.Mark
-		bytes, err := w.carries(h, loc)
-		w.keep += bytes
+		w.hasControl = w.hasControl || h.Kind != segment.Mark
+		bytes, err := w.rewriteCost(h, loc)
+		w.keepBytes += bytes
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	if !w.k.chooser.Examined(time.Since(w.k.began), s, w.keep, w.waits, w.k.space()) {
-		return errNotWorth
+	if !w.k.chooser.Looked(time.Since(w.k.began), s, w.keepBytes, w.deferredBytes, w.k.space()) {
+		return errTooLittleGarbage
 	}
 	return nil
 }
 
 // drop deletes the rows of the records that were not copied.
 func (w *sweep) drop() error {
-	err := w.walkByID(func(h *headAt) error {
-		p, seen, found, err := w.classifier.ids.placeOf(&h.ID, h.Version)
+	err := w.walkByID(func(h *locatedHead) error {
+		p, seen, found, err := w.classifier.ids.locate(&h.ID, h.Version)
 		if err != nil || !found || p.Loc != h.loc {
 			return err
 		}
@@ -60,19 +60,19 @@ func (w *sweep) drop() error {
 			return foci.Errorf(foci.Internal, "content of %s was not copied from segment %d", h.ID.Short(), w.number)
 		}
 		rec := segment.Record{Kind: segment.Object, Record: h.Record}
-		return w.send(item{rec: &rec, from: h.loc, drop: true, seen: seen, done: func(dup bool, err error) {
+		return w.send(item{rec: &rec, from: h.loc, drop: true, cached: seen, done: func(dup bool, err error) {
 			if err == nil && !dup {
-				w.k.note(func(c *CompactionStats) { c.Dropped++ })
+				w.k.updateStats(func(c *CompactionStats) { c.Dropped++ })
 			}
 		}})
-	}, nil, except(invariant.On, dead, copied, waits)...) // with invariants on, check that no row points here any more
-	return errors.Join(err, w.k.flight.wait())
+	}, nil, skippable(invariant.On, dead, copied, deferred)...) // with invariants on, check that no row points here any more
+	return errors.Join(err, w.k.inFlight.wait())
 }
 
-// except returns the dispositions f, which a walk may skip. It returns nil, so that the walk skips
+// skippable returns the dispositions f, which a walk may skip. It returns nil, so that the walk skips
 // nothing, if the first argument is true.
-func except(none bool, f ...disposition) []disposition {
-	if none {
+func skippable(visitAll bool, f ...disposition) []disposition {
+	if visitAll {
 		return nil
 	}
 	return f
@@ -80,42 +80,42 @@ func except(none bool, f ...disposition) []disposition {
 
 // walk calls fn for each record of the segment, except for records that have one of the listed
 // dispositions.
-func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, but ...disposition) error {
+func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
 	w.record = -1
 	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
 		if err := w.k.stopped(); err != nil {
 			return err
 		}
-		if w.record++; w.record < len(w.dispositions) && slices.Contains(but, w.dispositions[w.record]) {
+		if w.record++; w.record < len(w.dispositions) && slices.Contains(skipped, w.dispositions[w.record]) {
 			return nil
 		}
 		return fn(h, loc)
 	}, nil)
 }
 
-// headAt is an object record that walkByID has found. It omits the record's metadata.
-type headAt struct {
+// locatedHead is an object record that walkByID has found. It omits the record's metadata.
+type locatedHead struct {
 	record.Record
 	loc    segment.Loc
 	record int // index of the record in the segment
 }
 
-// headsAtOnce is the number of records that walkByID sorts together, which takes a few MiB.
-// headsAtATime is the number that it looks up in one index snapshot.
+// headsPerSort is the number of records that walkByID sorts together, which takes a few MiB.
+// headsPerSnapshot is the number that it looks up in one index snapshot.
 const (
-	headsAtOnce  = 1 << 14
-	headsAtATime = 1 << 8
+	headsPerSort     = 1 << 14
+	headsPerSnapshot = 1 << 8
 )
 
 // walkByID is like walk but passes object records to fn in batches sorted by id. Neighboring ids
 // share index blocks, and reading a block costs more than all other work on a record. The optional
 // callback named each receives every record first, in log order.
-func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segment.Loc) error, but ...disposition) error {
-	var all []headAt
+func (w *sweep) walkByID(fn func(*locatedHead) error, inLogOrder func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
+	var all []locatedHead
 	sorted := func() error {
-		slices.SortFunc(all, func(a, b headAt) int { return bytes.Compare(a.ID[:], b.ID[:]) })
-		for some := range slices.Chunk(all, headsAtATime) {
-			if err := w.some(some, fn); err != nil {
+		slices.SortFunc(all, func(a, b locatedHead) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+		for some := range slices.Chunk(all, headsPerSnapshot) {
+			if err := w.visitSorted(some, fn); err != nil {
 				return err
 			}
 		}
@@ -123,68 +123,68 @@ func (w *sweep) walkByID(fn func(*headAt) error, each func(*segment.Head, segmen
 		return nil
 	}
 	err := w.walk(func(h *segment.Head, loc segment.Loc) error {
-		if each != nil {
-			if err := each(h, loc); err != nil {
+		if inLogOrder != nil {
+			if err := inLogOrder(h, loc); err != nil {
 				return err
 			}
 		}
 		if h.Kind != segment.Object {
 			return nil
 		}
-		all = append(all, headAt{h.Record.Record, loc, w.record})
+		all = append(all, locatedHead{h.Record.Record, loc, w.record})
 		all[len(all)-1].Meta = nil // it would alias the walk's memory
-		if len(all) < headsAtOnce {
+		if len(all) < headsPerSort {
 			return nil
 		}
 		return sorted()
-	}, but...)
+	}, skipped...)
 	if err != nil {
 		return err
 	}
 	return sorted()
 }
 
-// some opens an index snapshot and calls fn for each of the given records, which must be sorted by
+// visitSorted opens an index snapshot and calls fn for each of the given records, which must be sorted by
 // id.
-func (w *sweep) some(all []headAt, fn func(*headAt) error) (err error) {
-	if w.classifier.ids, err = w.k.reader.inOrder(); err != nil {
+func (w *sweep) visitSorted(all []locatedHead, fn func(*locatedHead) error) (err error) {
+	if w.classifier.ids, err = w.k.reader.sortedLookup(); err != nil {
 		return err
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
-		if err = w.look(); err == nil {
+		if err = w.throttleLookup(); err == nil {
 			err = fn(&all[i])
 		}
 	}
 	return errors.Join(err, w.classifier.ids.rows.Close())
 }
 
-// inOrder looks up objects in ascending id order in one index snapshot.
-type inOrder struct {
+// sortedLookup looks up objects in ascending id order in one index snapshot.
+type sortedLookup struct {
 	rows  *index.Ascending
 	batch uint64 // number of a batch that the snapshot includes; see sighting
 }
 
-func (rd *reader) inOrder() (*inOrder, error) {
+func (rd *reader) sortedLookup() (*sortedLookup, error) {
 	batch := rd.visible.batch.Load()
 	rows, err := rd.index.Ascending()
-	return &inOrder{rows, batch}, err
+	return &sortedLookup{rows, batch}, err
 }
 
-func (o *inOrder) look(id *foci.ID) (s sighting, err error) {
+func (o *sortedLookup) lookupRow(id *foci.ID) (s cachedRow, err error) {
 	s.sum, _, err = o.rows.Object(id)
 	s.batch, s.known = o.batch, err == nil
 	return s, err
 }
 
-// placeOf is like [reader.placeOf] but reads the snapshot.
-func (o *inOrder) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
-	if seen, err = o.look(id); err == nil {
+// locate is like [reader.locate] but reads the snapshot.
+func (o *sortedLookup) locate(id *foci.ID, v foci.Version) (p index.Placed, seen cachedRow, found bool, err error) {
+	if seen, err = o.lookupRow(id); err == nil {
 		p, found, err = o.placeIn(&seen.sum, id, v)
 	}
 	return p, seen, found, err
 }
 
-func (o *inOrder) placeIn(s *index.Summary, id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
+func (o *sortedLookup) placeIn(s *index.Summary, id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
 	if p, found, sure := placeIn(s, v); sure {
 		return p, found, nil
 	}
@@ -195,17 +195,17 @@ func (o *inOrder) placeIn(s *index.Summary, id *foci.ID, v foci.Version) (p inde
 	return p, found, err
 }
 
-// look waits until the rate limit allows an index lookup.
-func (w *sweep) look() error {
+// throttleLookup waits until the rate limit allows an index lookup.
+func (w *sweep) throttleLookup() error {
 	if err := w.k.stopped(); err != nil {
 		return err
 	}
-	if !w.k.pace.wait(lookCost, w.k.busy(), w.k.closing) {
+	if !w.k.limiter.wait(lookupCost, w.k.busy(), w.k.closing) {
 		return errClosed()
 	}
 	return nil
 }
 
-// lookCost is the number of bytes that the rate limiter charges for an index lookup, to account for
+// lookupCost is the number of bytes that the rate limiter charges for an index lookup, to account for
 // the lookup's CPU time.
-const lookCost = 512
+const lookupCost = 512

@@ -9,15 +9,15 @@ import (
 // Limits on the copies that compaction has in the commit queue. A single larger record is
 // allowed. The busy limits apply under foreground load, so that copies never dominate a batch.
 const (
-	maxFlight  = 4 * mib
-	busyFlight = 256 << 10
+	maxInFlightBytes  = 4 * mib
+	busyInFlightBytes = 256 << 10
 
-	maxFlightRecords = 512 // each record adds to the commit time of a batch
-	busyRecords      = 16
+	maxInFlightRecords  = 512 // each record adds to the commit time of a batch
+	busyInFlightRecords = 16
 )
 
-// flight counts the compaction records that are queued but not yet visible.
-type flight struct {
+// inFlightCopies counts the compaction records that are queued but not yet visible.
+type inFlightCopies struct {
 	mu      sync.Mutex // guards the fields below
 	changed sync.Cond
 	records int
@@ -26,10 +26,10 @@ type flight struct {
 }
 
 // enter waits until a record of the given size fits within the byte and record limits.
-func (f *flight) enter(bytes, most int64, records int) error {
+func (f *inFlightCopies) enter(bytes, maxBytes int64, maxRecords int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.err == nil && f.records > 0 && (f.bytes+bytes > most || f.records >= records) {
+	for f.err == nil && f.records > 0 && (f.bytes+bytes > maxBytes || f.records >= maxRecords) {
 		f.changed.Wait()
 	}
 	if f.err != nil {
@@ -40,7 +40,7 @@ func (f *flight) enter(bytes, most int64, records int) error {
 	return nil
 }
 
-func (f *flight) leave(bytes int64, err error) {
+func (f *inFlightCopies) leave(bytes int64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.records--
@@ -52,7 +52,7 @@ func (f *flight) leave(bytes int64, err error) {
 }
 
 // wait blocks until all records have finished, then returns and clears the first error.
-func (f *flight) wait() error {
+func (f *inFlightCopies) wait() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for f.records > 0 {
@@ -63,41 +63,41 @@ func (f *flight) wait() error {
 	return err
 }
 
-func (f *flight) len() int {
+func (f *inFlightCopies) len() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.records
 }
 
-// pace is the rate limiter of compaction. Only the compactor's goroutine uses it.
-type pace struct {
-	rate    *atomic.Int64 // bytes per second; negative means no limit
-	urgent  bool          // ignore the limit, because the disk is nearly full
-	pressed bool          // use the full rate even under foreground load, because garbage is growing
-	next    time.Time
-	resumed time.Time // start of the current stretch of work
+// rateLimiter is the rate limiter of compaction. Only the compactor's goroutine uses it.
+type rateLimiter struct {
+	rate       *atomic.Int64 // bytes per second; negative means no limit
+	urgent     bool          // ignore the limit, because the disk is nearly full
+	backlogged bool          // use the full rate even under foreground load, because garbage is growing
+	next       time.Time
+	resumed    time.Time // start of the current stretch of work
 }
 
-// busyRest is the ratio of rest time to work time under foreground load. It limits the CPU time
+// busySleepRatio is the ratio of rest time to work time under foreground load. It limits the CPU time
 // of compaction as well as its I/O.
-const busyRest = 7
+const busySleepRatio = 7
 
 // wait sleeps until the given number of bytes may be copied. It returns false if the stop channel
 // is closed meanwhile.
-func (p *pace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
+func (p *rateLimiter) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
 	rate := p.rate.Load()
 	if rate < 0 || p.urgent {
 		return true
 	}
 	now := time.Now()
-	rest := time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
-	if busy && !p.pressed {
-		rest = busyRest * max(rest, now.Sub(p.resumed))
+	delay := time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
+	if busy && !p.backlogged {
+		delay = busySleepRatio * max(delay, now.Sub(p.resumed))
 	}
 	if p.next.Before(now.Add(-paceSlack)) {
 		p.next = now.Add(-paceSlack)
 	}
-	p.next = p.next.Add(rest)
+	p.next = p.next.Add(delay)
 	d := p.next.Sub(now)
 	ok := d <= paceStep || sleep(d, stop)
 	p.resume()
@@ -105,7 +105,7 @@ func (p *pace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
 }
 
 // resume starts a new stretch of work. Earlier time does not count as work.
-func (p *pace) resume() { p.resumed = time.Now() }
+func (p *rateLimiter) resume() { p.resumed = time.Now() }
 
 // sleep waits for d. It returns false if stop is closed first.
 func sleep(d time.Duration, stop <-chan struct{}) bool {

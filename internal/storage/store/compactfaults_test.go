@@ -53,7 +53,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		disk, live := halfLive(t)
 		b := open(t, compactOptions(disk))
 		bad := live[10]
-		p, _, found, err := b.placeOf(&bad.ID, bad.Version)
+		p, _, found, err := b.locate(&bad.ID, bad.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
@@ -63,7 +63,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		if s.Left != 1 || s.Removed < 4 || !strings.Contains(s.Why, "damaged") {
 			t.Errorf("%s: %+v", what, s)
 		}
-		if again, _, _, err := b.placeOf(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
+		if again, _, _, err := b.locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
 			t.Errorf("%s: it was copied: %+v, %v", what, again.Loc, err)
 		}
 		for i := range live {

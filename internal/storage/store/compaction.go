@@ -45,21 +45,21 @@ type compactor struct {
 	history *historyPolicy
 	closing <-chan struct{}
 
-	manifest *segment.Manifest
-	chooser  compaction.Chooser
-	backlog  compaction.Backlog
-	copied   originals
-	flight   flight
-	pace     pace
-	began    time.Time
-	reads    uint64    // foreground read count at the last check
-	idle     time.Time // when the backend counts as idle if no more requests arrive
-	told     string    // the interruption that was logged last; empty if none
+	manifest   *segment.Manifest
+	chooser    compaction.Chooser
+	backlog    compaction.Backlog
+	originals  originals
+	inFlight   inFlightCopies
+	limiter    rateLimiter
+	began      time.Time
+	reads      uint64    // foreground read count at the last check
+	idleAt     time.Time // when the backend counts as idle if no more requests arrive
+	lastLogged string    // the interruption that was logged last; empty if none
 
-	ask   chan chan<- error // receives requests for a full compaction, each with a channel for the result
-	look  chan struct{}     // signals that the disk has become full or a segment was sealed
-	soon  chan struct{}     // like ask, but the caller does not wait for the end
-	ended chan struct{}
+	runRequests   chan chan<- error // receives requests for a full compaction, each with a channel for the result
+	wakeup        chan struct{}     // signals that the disk has become full or a segment was sealed
+	asyncRequests chan struct{}     // like ask, but the caller does not wait for the end
+	ended         chan struct{}
 
 	mu    sync.Mutex // guards stats
 	stats CompactionStats
@@ -93,15 +93,15 @@ func (b *Backend) startCompaction(m *segment.Manifest) {
 	k := &compactor{
 		opts: &b.opts, log: b.log, reader: &b.reader, health: &b.health, queue: b.queue,
 		hints: &b.hints, history: &b.history, closing: b.closing,
-		manifest: m, began: time.Now(), pace: pace{rate: &b.compaction.rate},
-		chooser: compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
-		ask:     make(chan chan<- error), look: make(chan struct{}, 1), soon: make(chan struct{}, 1), ended: make(chan struct{}),
+		manifest: m, began: time.Now(), limiter: rateLimiter{rate: &b.compaction.rate},
+		chooser:     compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
+		runRequests: make(chan chan<- error), wakeup: make(chan struct{}, 1), asyncRequests: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
-	k.copied.opts, k.copied.log, k.copied.manifest = &b.opts, b.log, m
-	k.copied.read()
-	k.flight.changed.L = &k.flight.mu
+	k.originals.opts, k.originals.log, k.originals.manifest = &b.opts, b.log, m
+	k.originals.read()
+	k.inFlight.changed.L = &k.inFlight.mu
 	b.compaction.running.Store(k)
-	k.look <- struct{}{} // check at startup, so that a node that restarts often still compacts
+	k.wakeup <- struct{}{} // check at startup, so that a node that restarts often still compacts
 	go k.work()
 }
 
@@ -116,11 +116,11 @@ func (cp *Compaction) Run() error {
 	k := cp.running.Load()
 	cp.reader.leaveUse()
 	if k == nil {
-		return cp.health.refusal()
+		return cp.health.writeRefusal()
 	}
 	ended := make(chan error, 1)
 	select {
-	case k.ask <- ended:
+	case k.runRequests <- ended:
 	case <-k.ended:
 		return errClosed()
 	}
@@ -131,17 +131,17 @@ func (cp *Compaction) Run() error {
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
 func (cp *Compaction) Request() error {
-	if err := cp.health.refusal(); err != nil {
+	if err := cp.health.writeRefusal(); err != nil {
 		return err
 	}
 	k := cp.running.Load()
 	if k == nil {
 		return foci.Errorf(foci.NotReady, "backend %s is starting", cp.id.Short())
 	}
-	k.note(func(c *CompactionStats) {
+	k.updateStats(func(c *CompactionStats) {
 		c.Asked = true
 		select {
-		case k.soon <- struct{}{}:
+		case k.asyncRequests <- struct{}{}:
 		default:
 		}
 	})
@@ -152,7 +152,7 @@ func (cp *Compaction) Request() error {
 func (cp *Compaction) wake() {
 	if k := cp.running.Load(); k != nil {
 		select {
-		case k.look <- struct{}{}:
+		case k.wakeup <- struct{}{}:
 		default:
 		}
 	}
@@ -163,39 +163,39 @@ func (k *compactor) work() {
 	every := time.NewTicker(compactEvery)
 	defer every.Stop()
 	for {
-		var asked chan<- error
-		wanted := false
+		var result chan<- error
+		requested := false
 		select {
 		case <-k.closing:
 			return
-		case asked = <-k.ask:
-			k.chooser.Reconsider()
-		case <-k.soon:
-			wanted = true
-			k.chooser.Reconsider()
-		case <-k.look:
+		case result = <-k.runRequests:
+			k.chooser.Again()
+		case <-k.asyncRequests:
+			requested = true
+			k.chooser.Again()
+		case <-k.wakeup:
 		case <-every.C:
 		}
 		var err error
-		if asked != nil || wanted || !k.opts.NoCompaction {
-			err = k.all()
+		if result != nil || requested || !k.opts.NoCompaction {
+			err = k.compactAll()
 		}
-		if wanted {
-			k.note(func(c *CompactionStats) {
-				c.Asked = len(k.soon) > 0 // another request may have arrived meanwhile
+		if requested {
+			k.updateStats(func(c *CompactionStats) {
+				c.Asked = len(k.asyncRequests) > 0 // another request may have arrived meanwhile
 				if err == nil {
 					c.Ended = k.opts.Now()
 				}
 			})
 		}
-		if asked != nil {
-			asked <- err
+		if result != nil {
+			result <- err
 		}
 	}
 }
 
-// all compacts segments until no segment has enough garbage.
-func (k *compactor) all() error {
+// compactAll compacts segments until no segment has enough garbage.
+func (k *compactor) compactAll() error {
 	if err := k.stopped(); err != nil {
 		return err
 	}
@@ -217,30 +217,30 @@ func (k *compactor) all() error {
 // temporary errors. After any other error, such as a read error, it marks the segment as skipped
 // and returns nil.
 func (k *compactor) attempt(number uint64, work func() error) error {
-	k.note(func(c *CompactionStats) { c.Running = number })
-	k.pace.resume()
+	k.updateStats(func(c *CompactionStats) { c.Running = number })
+	k.limiter.resume()
 	err := work()
-	k.note(func(c *CompactionStats) { c.Running, c.Paused = 0, "" })
+	k.updateStats(func(c *CompactionStats) { c.Running, c.Paused = 0, "" })
 	switch kind := foci.KindOf(err); {
 	case err == nil:
-		k.told = ""
+		k.lastLogged = ""
 		return nil
 	case kind == foci.Closed:
 		return err
 	case kind == foci.ReadOnly || kind == foci.Busy || kind == foci.NotReady:
-		if why := err.Error(); why != k.told { // log once, or a full disk would flood the log and the event list
-			k.told = why
+		if why := err.Error(); why != k.lastLogged { // log once, or a full disk would flood the log and the event list
+			k.lastLogged = why
 			k.log.Warn("compaction is interrupted", "segment", number, "err", err)
 		}
 		return err
 	}
 	k.log.Error("a segment cannot be compacted, it is left as it is", "segment", number, "err", err)
 	k.chooser.Leave(number, err.Error())
-	k.note(func(c *CompactionStats) { c.Why = err.Error() })
+	k.updateStats(func(c *CompactionStats) { c.Why = err.Error() })
 	return nil
 }
 
-func (k *compactor) note(change func(*CompactionStats)) {
+func (k *compactor) updateStats(change func(*CompactionStats)) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	change(&k.stats)
@@ -252,11 +252,11 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 		return compaction.Segment{}, false, err
 	}
 	all, _, live := k.segments()
-	k.note(func(c *CompactionStats) { c.Left = len(k.chooser.Excluded()) })
+	k.updateStats(func(c *CompactionStats) { c.Left = len(k.chooser.Left()) })
 	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
-	k.pace.urgent = space.Tight
-	k.pace.pressed = k.backlog.Presses(pending, live, uint64(k.opts.SegmentBytes))
+	k.limiter.urgent = space.Tight
+	k.limiter.backlogged = k.backlog.Presses(pending, live, uint64(k.opts.SegmentBytes))
 	return s, ok, nil
 }
 
@@ -304,7 +304,7 @@ func (k *compactor) stopped() error {
 		return k.health.noSpace(why)
 	}
 	if k.reader.index.IsFull() {
-		return k.health.noSpace(indexWaits)
+		return k.health.noSpace(indexFullMessage)
 	}
 	return nil
 }
@@ -336,4 +336,4 @@ func (cp *Compaction) addStats(s *Stats) {
 	s.Copied, s.Freed, s.Dropped, s.Left = c.Copied, c.Freed, c.Dropped, c.Left
 }
 
-var errNotWorth = errors.New("too little of the segment can be reclaimed yet")
+var errTooLittleGarbage = errors.New("too little of the segment can be reclaimed yet")

@@ -57,7 +57,7 @@ func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 	for id, log := range m.Logs {
 		base := log.ReplicaState().Base
 		for _, r := range log.From(foci.Version{}) {
-			_, _, found, err := b.placeOf(&id, r.Version)
+			_, _, found, err := b.locate(&id, r.Version)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,18 +22,18 @@ type Content struct {
 	parts  []payloadPart
 	size   int64
 
-	at    int64          // offset of the next byte to return
-	part  int            // index of the current part
-	done  uint32         // bytes of the current part that have been loaded
-	head  *segment.Head  // head of the current part; nil until it is read
-	block []byte         // verified bytes that come next
-	sum   uint32         // checksum of the block that was loaded last
-	known bool           // the field sum covers exactly the bytes that ReadAt returned last
-	spare *buffer.Buffer // memory of block
+	at       int64          // offset of the next byte to return
+	part     int            // index of the current part
+	done     uint32         // bytes of the current part that have been loaded
+	head     *segment.Head  // head of the current part; nil until it is read
+	block    []byte         // verified bytes that come next
+	sum      uint32         // checksum of the block that was loaded last
+	sumValid bool           // the field sum covers exactly the bytes that ReadAt returned last
+	spare    *buffer.Buffer // memory of block
 }
 
-// aheadFrom is the part size above which read-ahead is requested.
-const aheadFrom = 4 * segment.Block
+// readAheadThreshold is the part size above which read-ahead is requested.
+const readAheadThreshold = 4 * segment.Block
 
 // payloadPart is a range of one record's payload.
 type payloadPart struct {
@@ -70,13 +70,13 @@ func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 		return 0, foci.Errorf(foci.Invalid, "content must be read in order: byte %d is next, not %d", c.at, off)
 	}
 	n := 0
-	c.known = false
+	c.sumValid = false
 	for n < len(p) {
 		if len(c.block) == 0 {
 			if err := c.next(p[n:]); err != nil {
 				return n, err
 			}
-			c.known = c.known && n == 0 && len(c.block) == len(p)
+			c.sumValid = c.sumValid && n == 0 && len(c.block) == len(p)
 		}
 		k := copy(p[n:], c.block) // copies nothing if the block was read directly into p
 		n, c.block = n+k, c.block[k:]
@@ -87,7 +87,7 @@ func (c *Content) ReadAt(p []byte, off int64) (int, error) {
 
 // Sum returns the verified CRC32C of the bytes that ReadAt returned last. known is true only if
 // those bytes were exactly one block.
-func (c *Content) Sum() (sum uint32, known bool) { return c.sum, c.known }
+func (c *Content) Sum() (sum uint32, known bool) { return c.sum, c.sumValid }
 
 // Close releases the buffer and discards the unread content.
 func (c *Content) Close() error {
@@ -123,7 +123,7 @@ func (c *Content) next(p []byte) error {
 // load implements next. The block must exist, and the caller must have called enterUse.
 func (c *Content) load(p []byte) error {
 	first := true
-	return again(func() error {
+	return retryIfMoved(func() error {
 		if !first {
 			if err := c.follow(&c.parts[c.part]); err != nil {
 				return err
@@ -136,7 +136,7 @@ func (c *Content) load(p []byte) error {
 
 // follow finds the new location of a record that compaction has moved.
 func (c *Content) follow(part *payloadPart) error {
-	p, _, found, err := c.reader.placeOf(&c.id, part.version)
+	p, _, found, err := c.reader.locate(&c.id, part.version)
 	if err == nil && !found {
 		err = foci.Errorf(foci.Gone, "version %v was reclaimed while it was read: a newer one has replaced it", part.version)
 	}
@@ -159,7 +159,7 @@ func (c *Content) loadPart(p []byte) error {
 			return err
 		}
 	}
-	if c.done == 0 && part.n > aheadFrom {
+	if c.done == 0 && part.n > readAheadThreshold {
 		r.ReadAhead(c.head, part.off, part.n)
 	}
 	from := part.off + c.done
@@ -175,7 +175,7 @@ func (c *Content) loadPart(p []byte) error {
 		c.block = nil
 		return err
 	}
-	c.sum, c.known = c.head.Sum(from, n)
+	c.sum, c.sumValid = c.head.Sum(from, n)
 	if c.done += n; c.done == part.n {
 		c.part, c.done, c.head = c.part+1, 0, nil
 	}
@@ -193,7 +193,7 @@ func (b *Backend) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err erro
 		return rep, c, err
 	}
 	defer b.leaveUse()
-	err = again(func() error {
+	err = retryIfMoved(func() error {
 		*c = Content{reader: &b.reader, id: f.ID}
 		rep, err = b.openContent(f, c)
 		return err
@@ -202,7 +202,7 @@ func (b *Backend) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err erro
 }
 
 func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, err error) {
-	places, more, err := b.entries(f)
+	places, more, err := b.logEntries(f)
 	if err != nil || len(places) == 0 {
 		return rep, err
 	}
@@ -212,15 +212,15 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 		rep.Entries[i].Entry = places[i].Entry
 	}
 	a := fetchBuilder{reader: &b.reader, f: f, rep: &rep, content: c}
-	goOn := true
-	for i := 0; i < len(places) && goOn && err == nil; i++ {
-		goOn, err = a.add(i, &places[i])
+	proceed := true
+	for i := 0; i < len(places) && proceed && err == nil; i++ {
+		proceed, err = a.add(i, &places[i])
 	}
 	if err == nil {
-		err = a.voids(places)
+		err = a.addVoidMeta(places)
 	}
 	if err == nil {
-		rep.Since, err = b.history.since(f)
+		rep.Since, err = b.history.droppedBelow(f)
 	}
 	if err == nil && c.size > 0 {
 		err = c.load(nil)

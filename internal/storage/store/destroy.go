@@ -34,24 +34,24 @@ func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 		return false, err
 	}
 	defer g.reader.leaveUse()
-	seen, err := g.reader.look(&id, false)
+	seen, err := g.reader.lookupRow(&id, false)
 	if s := &seen.sum; s.Total > 0 {
 		k := g.compaction.running.Load()
-		return onlyTombstone(s) && s.ReplicaState.Base == v && k != nil && !k.copied.any(), err
+		return onlyTombstone(s) && s.ReplicaState.Base == v && k != nil && !k.originals.any(), err
 	}
 	return !g.reader.visible.watermark(id).Version.Less(v), err
 }
 
-// maxRaised is the number of watermark ranges at which Destroy stops creating new ones. Every
+// maxWatermarkRanges is the number of watermark ranges at which Destroy stops creating new ones. Every
 // commit writes all ranges to the index.
-const maxRaised = 16
+const maxWatermarkRanges = 16
 
-// raised returns the prefix range whose watermark must rise before the tombstones are destroyed. A
+// rangeToRaise returns the prefix range whose watermark must rise before the tombstones are destroyed. A
 // raise restarts the repairs of old records in its range, so the range normally spans only the
-// given ids, which the garbage collector picks close together. Once there are maxRaised watermark
+// given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark
 // ranges, the result spans all ids, which merges the ranges that have older watermarks.
-func (g *Garbage) raised(ids []foci.ID) (from, to uint64) {
-	if len(g.reader.visible.watermarks.Load().Ranges()) >= maxRaised {
+func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
+	if len(g.reader.visible.watermarks.Load().Ranges()) >= maxWatermarkRanges {
 		return 0, math.MaxUint64
 	}
 	from = math.MaxUint64
@@ -77,7 +77,7 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	from, to := g.raised(ids)
+	from, to := g.rangeToRaise(ids)
 	if err := g.watermarks.Raise(from, to, newest); err != nil {
 		return nil, err
 	}

@@ -76,15 +76,15 @@
 //	reader.life        read-locked to use the index and files; write-locked to close or replace the index
 //	committer.turn     the log writer and the plan
 //	PromiseStore.mu    the promise table and its file
-//	entries.mu         batches that are in the log but not yet in the index
+//	pendingBatches.mu         batches that are in the log but not yet in the index
 //	HintStore.mu       hints that are being stored, delivered or deleted
 //	commitBatch.mu     the result of a batch, and duplicates that wait for it
 //	queue.mu           records that are accepted but not yet visible
 //	sharedLive.mu      live record counts per segment
-//	sightingSlot.mu    one slot of the lookup cache
+//	rowCacheSlot.mu    one slot of the lookup cache
 //	Directory.fileMu   writes to backend.json and left.json
 //
-// None of these locks is taken under the compactor's locks (compactor.mu, flight.mu and
+// None of these locks is taken under the compactor's locks (compactor.mu, inFlightCopies.mu and
 // originals.mu). Everything else belongs to one goroutine, is set before the backend is shared, or
 // is atomic.
 package store

@@ -10,22 +10,22 @@ import (
 // erase deletes an object from the index, unless the object has received a record since Forget
 // or Destroy looked it up.
 func (c *committer) erase(batch *commitBatch, it *item) {
-	r, saw := &it.rec.Record, it.seen.sum
+	r, saw := &it.rec.Record, it.cached.sum
 	o := c.open(it, &r.ID)
 	if o == nil {
 		return
 	}
 	defer c.plan.close(&r.ID, o)
 	if o.sum.ReplicaState != saw.ReplicaState || o.sum.Total > saw.Total { // a lower total only means that compaction dropped history
-		c.repeat(it, nil)
+		c.reportDuplicate(it, nil)
 		return
 	}
-	if err := c.plan.all(o, &r.ID); err != nil {
+	if err := c.plan.collectAll(o, &r.ID); err != nil {
 		c.refuse(it, err)
 		return
 	}
 	destroyed := onlyTombstone(&o.sum) && !c.watermarks.Of(r.ID.Prefix()).Version.Less(o.sum.ReplicaState.Base)
-	batch.forgets = batch.forgets || !destroyed
+	batch.erasesData = batch.erasesData || !destroyed
 	if err := c.plan.erase(batch, o, r); err != nil {
 		panic(err) // as in admit
 	}
@@ -35,16 +35,16 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	batch.items, batch.ids, batch.erases = append(batch.items, *it), append(batch.ids, r.ID), true
 }
 
-// all collects every transaction of an object in p.stale.
-func (p *plan) all(o *pendingObject, id *foci.ID) (err error) {
+// collectAll collects every transaction of an object in p.stale.
+func (p *plan) collectAll(o *pendingObject, id *foci.ID) (err error) {
 	p.stale = p.stale[:0]
-	for at := range p.since(o, id, foci.Version{}, &err) {
+	for at := range p.transactionsFrom(o, id, foci.Version{}, &err) {
 		p.stale = append(p.stale, at)
 	}
 	return err
 }
 
-// erase deletes all rows of an object. The caller must have called [plan.all] first.
+// erase deletes all rows of an object. The caller must have called [plan.collectAll] first.
 func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) error {
 	rows, before := batch.rows, &o.sum
 	for i := range p.stale {
@@ -52,7 +52,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 		batch.totals.Records--
 		batch.totals.Bytes -= uint64(at.Entry.Length)
 		if !at.Entry.Version.Less(before.ReplicaState.Base) {
-			p.live.ends(at.Loc)
+			p.live.subtract(at.Loc)
 		}
 		if before.Total == 1 { // a single transaction has no version row
 			continue
@@ -69,13 +69,13 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 	}
 	batch.changes = p.change(batch.changes, &r.ID, before, &index.Summary{Set: before.Set})
 	o.sum, o.first = index.Summary{}, placed{}
-	o.entries = append(o.entries, placed{batch: batch, clear: true})
+	o.entries = append(o.entries, placed{batch: batch, erased: true})
 	return rows.DeleteObject(&r.ID)
 }
 
-// noteErased records in the batch that the erased records have no index rows on purpose.
+// recordErased records in the batch that the erased records have no index rows on purpose.
 // Otherwise a scrub would report the missing rows as damage.
-func (c *committer) noteErased(batch *commitBatch) error {
+func (c *committer) recordErased(batch *commitBatch) error {
 	end := c.log.End()
 	return batch.rows.SetForgotten(c.ranges.changeForgotten(func(f *index.Forgotten) index.Forgotten {
 		return index.Forgotten{Until: end, TokenRanges: f.TokenRanges}
@@ -93,8 +93,8 @@ func (r *Ranges) changeForgotten(change func(*index.Forgotten) index.Forgotten) 
 }
 
 // eraseItem returns an item that erases an object. h is any record of that object.
-func eraseItem(h *record.Record, seen sighting, done func(dup bool, err error)) item {
+func eraseItem(h *record.Record, seen cachedRow, done func(dup bool, err error)) item {
 	rec := &segment.Record{Kind: segment.Object}
 	rec.ID, rec.Name, rec.Op = h.ID, h.Name, h.Op
-	return item{rec: rec, erase: true, seen: seen, reserved: true, done: done}
+	return item{rec: rec, erase: true, cached: seen, reserved: true, done: done}
 }

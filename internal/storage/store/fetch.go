@@ -36,8 +36,8 @@ func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []
 	return rep, body, nil
 }
 
-// entries returns the requested part of the object's log, and whether more entries follow.
-func (rd *reader) entries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
+// logEntries returns the requested part of the object's log, and whether more entries follow.
+func (rd *reader) logEntries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
 	batch := rd.visible.batch.Load()
 	s, ok, err := rd.index.Object(&f.ID)
 	if err != nil || !ok || s.ReplicaState.Newest.Less(f.From) {
@@ -56,22 +56,22 @@ func (rd *reader) entries(f *wire.Fetch) (places []index.Placed, more bool, err 
 		}
 		return []index.Placed{s.Placed}, goesOn(e.Version), nil
 	}
-	places, more, err = rd.scanned(f, limit)
-	for i := 0; i < maxMoves && err == nil && len(places) == 0 && batch != rd.visible.batch.Load(); i++ {
+	places, more, err = rd.scanVersions(f, limit)
+	for i := 0; i < maxReadAttempts && err == nil && len(places) == 0 && batch != rd.visible.batch.Load(); i++ {
 		// Compaction may have dropped the history meanwhile, leaving only the object row.
 		batch = rd.visible.batch.Load()
 		if s, _, err = rd.index.Object(&f.ID); err == nil && s.Total == 1 {
-			return rd.entries(f)
+			return rd.logEntries(f)
 		}
 		if err == nil {
-			places, more, err = rd.scanned(f, limit)
+			places, more, err = rd.scanVersions(f, limit)
 		}
 	}
 	return places, more, err
 }
 
-// scanned reads the version rows in the requested range.
-func (rd *reader) scanned(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
+// scanVersions reads the version rows in the requested range.
+func (rd *reader) scanVersions(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
 	bounded := !f.To.IsZero()
 	err = rd.index.Versions(&f.ID, f.From, func(p index.Placed) bool {
 		if bounded && f.To.Less(p.Entry.Version) {
@@ -97,7 +97,7 @@ type fetchBuilder struct {
 
 // add adds the payload of entry i if it fits, and reports whether another entry may follow. The
 // head of the first entry is always read, because it has the object's name.
-func (c *fetchBuilder) add(i int, p *index.Placed) (goOn bool, err error) {
+func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	off, left := uint32(0), c.f.MaxBytes-uint32(c.content.size)
 	if i == 0 {
 		off = min(c.f.Offset, p.Entry.Length)
@@ -116,21 +116,21 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (goOn bool, err error) {
 	if i == 0 {
 		c.rep.Name = h.Name
 	}
-	whole := n == p.Entry.Length && c.f.MaxBytes > 0
-	if c.meta += len(h.Meta); whole && c.meta > maxFetchedMeta {
+	complete := n == p.Entry.Length && c.f.MaxBytes > 0
+	if c.meta += len(h.Meta); complete && c.meta > maxFetchedMeta {
 		return false, nil
 	}
 	c.content.add(p, h, off, n)
 	c.rep.Entries[i].Bytes = n
-	if whole || i == 0 {
+	if complete || i == 0 {
 		c.rep.Entries[i].Meta = bytes.Clone(h.Meta)
 	}
 	return off+n == p.Entry.Length && c.f.MaxBytes > 0, nil
 }
 
-// voids adds the metadata that void and ballot entries need, unless it is already present: the
+// addVoidMeta adds the metadata that void and ballot entries need, unless it is already present: the
 // version that a void cancels, or the operation that a ballot stands for.
-func (c *fetchBuilder) voids(places []index.Placed) error {
+func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 	for i := range places {
 		e := &c.rep.Entries[i]
 		if !e.Op.Voids() && !e.Op.IsBallot() || e.Meta != nil {

@@ -27,12 +27,12 @@ const forgetStep = 256
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
-func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, before foci.Epoch, pace func(objects int)) (objects int, err error) {
-	if err := r.health.refusal(); err != nil {
+func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, cutoffEpoch foci.Epoch, afterStep func(objects int)) (objects int, err error) {
+	if err := r.health.writeRefusal(); err != nil {
 		return 0, err
 	}
 	r.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(tokenRanges) })
-	f := &forgetting{ranges: r, ctx: ctx, pace: pace}
+	f := &forgetRun{ranges: r, ctx: ctx, afterStep: afterStep}
 	var canceled error
 	for _, a := range tokenRanges {
 		if err := f.tokenRange(a); foci.KindOf(err) == foci.Canceled && err != nil {
@@ -49,29 +49,29 @@ func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, befo
 	if err := r.health.flushIndex(); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	if err := r.noteLeft(f.gone, before); err != nil {
+	if err := r.saveForgotten(f.deletedRanges, cutoffEpoch); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
 	r.compaction.wake()
-	return f.objects, cmp.Or(canceled, f.left)
+	return f.objects, cmp.Or(canceled, f.firstErr)
 }
 
-// forgetting is one run of Forget.
-type forgetting struct {
-	ranges  *Ranges
-	ctx     context.Context
-	pace    func(objects int)
-	objects int
-	gone    []ring.TokenRange // token ranges that have been deleted completely
-	left    error             // error of the first object that could not be deleted
+// forgetRun is one run of Forget.
+type forgetRun struct {
+	ranges        *Ranges
+	ctx           context.Context
+	afterStep     func(objects int)
+	objects       int
+	deletedRanges []ring.TokenRange // token ranges that have been deleted completely
+	firstErr      error             // error of the first object that could not be deleted
 }
 
-func (f *forgetting) tokenRange(a ring.TokenRange) error {
+func (f *forgetRun) tokenRange(a ring.TokenRange) error {
 	after, last := a.IDs()
 	for {
 		ids, err := f.ranges.idsAfter(after, last)
 		if err == nil && len(ids) == 0 {
-			f.gone = append(f.gone, a)
+			f.deletedRanges = append(f.deletedRanges, a)
 		}
 		if err != nil || len(ids) == 0 {
 			return err
@@ -80,23 +80,23 @@ func (f *forgetting) tokenRange(a ring.TokenRange) error {
 		f.objects += n
 		if err != nil {
 			if p := after.Prefix(); p > a.First { // another object may have the prefix p
-				f.gone = append(f.gone, ring.TokenRange{First: a.First, Last: p - 1})
+				f.deletedRanges = append(f.deletedRanges, ring.TokenRange{First: a.First, Last: p - 1})
 			}
 			return err
 		}
-		f.pace(n)
+		f.afterStep(n)
 		after = ids[len(ids)-1]
 	}
 }
 
 // idsAfter returns the next objects and chunks in a range.
-func (r *Ranges) idsAfter(after, last foci.ID) (ids []foci.ID, err error) {
+func (r *Ranges) idsAfter(startID, endID foci.ID) (ids []foci.ID, err error) {
 	if err := r.reader.enterUse(); err != nil {
 		return nil, err
 	}
 	defer r.reader.leaveUse()
-	err = r.reader.index.Objects(after, last, func(id foci.ID, _ *index.Summary) bool {
-		if id != after {
+	err = r.reader.index.Objects(startID, endID, func(id foci.ID, _ *index.Summary) bool {
+		if id != startID {
 			ids = append(ids, id)
 		}
 		return len(ids) < forgetStep
@@ -105,7 +105,7 @@ func (r *Ranges) idsAfter(after, last foci.ID) (ids []foci.ID, err error) {
 }
 
 // step deletes the given objects, waits for the result, and returns the number deleted.
-func (f *forgetting) step(ids []foci.ID) (n int, err error) {
+func (f *forgetRun) step(ids []foci.ID) (n int, err error) {
 	type outcome struct {
 		stays bool
 		err   error
@@ -114,10 +114,10 @@ func (f *forgetting) step(ids []foci.ID) (n int, err error) {
 	sent := 0
 	for i := range ids {
 		var r *record.Record
-		var seen sighting
+		var seen cachedRow
 		r, seen, err = f.ranges.reader.anyRecord(&ids[i])
 		if foci.KindOf(err) == foci.Corrupt {
-			f.left, err = cmp.Or(f.left, err), nil
+			f.firstErr, err = cmp.Or(f.firstErr, err), nil
 			continue
 		}
 		if err != nil {
@@ -142,7 +142,7 @@ func (f *forgetting) step(ids []foci.ID) (n int, err error) {
 }
 
 // send queues an item. It waits while the queue has no room.
-func (f *forgetting) send(it item) error {
+func (f *forgetRun) send(it item) error {
 	for {
 		if err := f.ctx.Err(); err != nil {
 			return foci.Errorf(foci.Canceled, "%w", err)
@@ -150,7 +150,7 @@ func (f *forgetting) send(it item) error {
 		if err := f.ranges.queue.put(it); foci.KindOf(err) != foci.Busy {
 			return err
 		}
-		if !sleep(fullQueue, f.ranges.closing) {
+		if !sleep(fullQueueRetryDelay, f.ranges.closing) {
 			return errClosed()
 		}
 	}

@@ -14,35 +14,35 @@ import (
 )
 
 const (
-	leftFile           = "left.json"
-	maxLeftBytes       = 16 << 20
-	maxLeft            = 64      // most entries in left.json; older entries are discarded
-	maxForgottenRanges = 1 << 18 // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
+	leftFile            = "left.json"
+	maxLeftBytes        = 16 << 20
+	maxForgottenEntries = 64      // most entries in left.json; older entries are discarded
+	maxForgottenRanges  = 1 << 18 // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
 )
 
-// left is the content of left.json: the token ranges that Forget has deleted. The index has the
+// forgottenRanges is the content of left.json: the token ranges that Forget has deleted. The index has the
 // same information but can be lost. Without this file, an index rebuild would restore the
 // forgotten records from the log. If the backend then owned the range again, objects that the
 // cluster has since deleted would reappear.
-type left struct {
-	Times []leaving `json:"times"`
-	Sum   *uint32   `json:"sum"` // CRC-32C of the encoded Times; absent in the oldest files
+type forgottenRanges struct {
+	Times []forgottenEntry `json:"times"`
+	Sum   *uint32          `json:"sum"` // CRC-32C of the encoded Times; absent in the oldest files
 }
 
-func (l *left) sum() uint32 {
+func (l *forgottenRanges) sum() uint32 {
 	text, _ := json.Marshal(l.Times) // numbers can always be encoded
 	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
 }
 
-// leaving describes one call of Forget.
-type leaving struct {
+// forgottenEntry describes one call of Forget.
+type forgottenEntry struct {
 	Before      foci.Epoch  `json:"before"` // records of earlier epochs are ignored
 	TokenRanges [][2]uint64 `json:"arcs"`   // first and last prefix, ascending
 }
 
 // has reports whether replay must ignore a record with this prefix and epoch.
-func (l *left) has(prefix uint64, e foci.Epoch) bool {
-	return l != nil && slices.ContainsFunc(l.Times, func(t leaving) bool {
+func (l *forgottenRanges) has(prefix uint64, e foci.Epoch) bool {
+	return l != nil && slices.ContainsFunc(l.Times, func(t forgottenEntry) bool {
 		if e >= t.Before {
 			return false
 		}
@@ -52,7 +52,7 @@ func (l *left) has(prefix uint64, e foci.Epoch) bool {
 }
 
 // tokenRanges returns the token ranges of all entries.
-func (l *left) tokenRanges() (all []ring.TokenRange) {
+func (l *forgottenRanges) tokenRanges() (all []ring.TokenRange) {
 	for i := range l.Times {
 		all = append(all, l.Times[i].tokenRanges()...)
 	}
@@ -61,16 +61,16 @@ func (l *left) tokenRanges() (all []ring.TokenRange) {
 
 // with returns a copy of l with one more entry. Ranges that the new entry supersedes are
 // removed from older entries.
-func (l *left) with(tokenRanges []ring.TokenRange, before foci.Epoch) *left {
-	times, n := []leaving{leavingOf(tokenRanges, before)}, len(tokenRanges)
+func (l *forgottenRanges) with(tokenRanges []ring.TokenRange, before foci.Epoch) *forgottenRanges {
+	times, n := []forgottenEntry{newForgottenEntry(tokenRanges, before)}, len(tokenRanges)
 	if l == nil {
-		return &left{Times: times}
+		return &forgottenRanges{Times: times}
 	}
 	for _, t := range slices.Backward(l.Times) {
 		if t.Before <= before {
-			t = leavingOf(ring.Outside(slices.Concat(ring.Outside(t.tokenRanges()), tokenRanges)), t.Before)
+			t = newForgottenEntry(ring.Outside(slices.Concat(ring.Outside(t.tokenRanges()), tokenRanges)), t.Before)
 		}
-		if n += len(t.TokenRanges); len(times) == maxLeft || n > maxForgottenRanges {
+		if n += len(t.TokenRanges); len(times) == maxForgottenEntries || n > maxForgottenRanges {
 			break
 		}
 		if len(t.TokenRanges) > 0 {
@@ -78,32 +78,32 @@ func (l *left) with(tokenRanges []ring.TokenRange, before foci.Epoch) *left {
 		}
 	}
 	slices.Reverse(times)
-	return &left{Times: times}
+	return &forgottenRanges{Times: times}
 }
 
-func leavingOf(tokenRanges []ring.TokenRange, before foci.Epoch) leaving {
-	t := leaving{Before: before}
+func newForgottenEntry(tokenRanges []ring.TokenRange, before foci.Epoch) forgottenEntry {
+	t := forgottenEntry{Before: before}
 	for _, a := range tokenRanges {
 		t.TokenRanges = append(t.TokenRanges, [2]uint64{a.First, a.Last})
 	}
 	return t
 }
 
-func (t *leaving) tokenRanges() (all []ring.TokenRange) {
+func (t *forgottenEntry) tokenRanges() (all []ring.TokenRange) {
 	for _, a := range t.TokenRanges {
 		all = append(all, ring.TokenRange{First: a[0], Last: a[1]})
 	}
 	return all
 }
 
-// readLeft reads left.json. It returns nil if the file does not exist, which is the usual case.
-func (r *Ranges) readLeft() (*left, error) {
+// readForgotten reads left.json. It returns nil if the file does not exist, which is the usual case.
+func (r *Ranges) readForgotten() (*forgottenRanges, error) {
 	name := r.opts.FS.PathJoin(r.opts.Dir, leftFile)
 	text, err := vfs.ReadFile(r.opts.FS, name, maxLeftBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	l := new(left)
+	l := new(forgottenRanges)
 	if err == nil {
 		err = json.Unmarshal(text, l)
 	}
@@ -119,17 +119,19 @@ func (r *Ranges) readLeft() (*left, error) {
 	return l, nil
 }
 
-// noteLeft adds an entry to left.json unless the entry exists. It does so even if this call of
+// saveForgotten adds an entry to left.json unless the entry exists. It does so even if this call of
 // Forget deleted nothing, because an earlier call may have stopped before writing the file.
-func (r *Ranges) noteLeft(tokenRanges []ring.TokenRange, before foci.Epoch) error {
+func (r *Ranges) saveForgotten(tokenRanges []ring.TokenRange, cutoffEpoch foci.Epoch) error {
 	r.dir.fileMu.Lock()
 	defer r.dir.fileMu.Unlock()
-	was, now := r.left.Load(), leavingOf(tokenRanges, before)
-	noted := was != nil && slices.ContainsFunc(was.Times, func(t leaving) bool { return t.Before >= before && slices.Equal(t.TokenRanges, now.TokenRanges) })
-	if len(tokenRanges) == 0 || noted {
+	previous, entry := r.forgottenFile.Load(), newForgottenEntry(tokenRanges, cutoffEpoch)
+	exists := previous != nil && slices.ContainsFunc(previous.Times, func(t forgottenEntry) bool {
+		return t.Before >= cutoffEpoch && slices.Equal(t.TokenRanges, entry.TokenRanges)
+	})
+	if len(tokenRanges) == 0 || exists {
 		return nil
 	}
-	l := was.with(tokenRanges, before)
+	l := previous.with(tokenRanges, cutoffEpoch)
 	sum := l.sum()
 	l.Sum = &sum
 	text, err := json.Marshal(l)
@@ -139,6 +141,6 @@ func (r *Ranges) noteLeft(tokenRanges []ring.TokenRange, before foci.Epoch) erro
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", leftFile, err)
 	}
-	r.left.Store(l)
+	r.forgottenFile.Store(l)
 	return nil
 }

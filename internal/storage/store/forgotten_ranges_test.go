@@ -110,7 +110,7 @@ func TestLeftIsChecked(t *testing.T) {
 		if err := vfs.WriteFile(disk, name, text); err != nil {
 			t.Fatal(err)
 		}
-		if l, err := b.ranges.readLeft(); err == nil && !reflect.DeepEqual(l.Times, b.ranges.left.Load().Times) {
+		if l, err := b.ranges.readForgotten(); err == nil && !reflect.DeepEqual(l.Times, b.ranges.forgottenFile.Load().Times) {
 			t.Fatalf("%s is read", text)
 		}
 	}

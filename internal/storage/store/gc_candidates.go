@@ -19,22 +19,22 @@ const gcStep = 16 << 10
 // the after argument of another call. The scan is complete when next equals the last argument.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (g *Garbage) GCCandidates(after, last foci.ID, chunks, tombstones int64) (found []record.Record, next foci.ID, err error) {
+func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombstoneTime int64) (found []record.Record, nextID foci.ID, err error) {
 	if err := g.reader.enterUse(); err != nil {
-		return nil, next, err
+		return nil, nextID, err
 	}
 	defer g.reader.leaveUse()
 	var places []index.Placed
 	var ids []foci.ID
-	next, rows := last, 0
-	err = g.reader.index.Objects(after, last, func(id foci.ID, s *index.Summary) bool {
+	nextID, rows := endID, 0
+	err = g.reader.index.Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
 		e := &s.Entry
-		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= chunks
-		if id != after && (chunk || onlyTombstone(s) && e.Version.Time <= tombstones) {
+		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= maxChunkTime
+		if id != startID && (chunk || onlyTombstone(s) && e.Version.Time <= maxTombstoneTime) {
 			places, ids = append(places, s.Placed), append(ids, id)
 		}
 		if rows++; rows == gcStep {
-			next = id
+			nextID = id
 		}
 		return rows < gcStep
 	})
@@ -43,26 +43,26 @@ func (g *Garbage) GCCandidates(after, last foci.ID, chunks, tombstones int64) (f
 			found = append(found, *h)
 		}
 	}
-	return found, next, err
+	return found, nextID, err
 }
 
 // ReferencesUpload reports whether a retained record of an object references an upload. Records that
 // compaction may drop are ignored; see [compaction.Retention].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (named bool, err error) {
+func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (referenced bool, err error) {
 	if err := g.reader.enterUse(); err != nil {
 		return false, err
 	}
 	defer g.reader.leaveUse()
-	err = again(func() error {
+	err = retryIfMoved(func() error {
 		heads, err := g.manifestHeads(&id)
-		for i := 0; i < len(heads) && err == nil && !named; i++ {
-			named, err = g.headReferences(&id, &heads[i], upload)
+		for i := 0; i < len(heads) && err == nil && !referenced; i++ {
+			referenced, err = g.headReferences(&id, &heads[i], upload)
 		}
 		return err
 	})
-	return named, err
+	return referenced, err
 }
 
 // manifestHeads returns the locations of an object's retained transactions whose content is in chunks.
@@ -71,7 +71,7 @@ func (g *Garbage) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
 	if err != nil || !ok {
 		return nil, err
 	}
-	from, err := g.history.cut(id, foci.Version{}, g.history.present)
+	from, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
 	add := func(p index.Placed) bool {
 		if p.Entry.Manifest && !p.Entry.Version.Less(from) {
 			heads = append(heads, p)

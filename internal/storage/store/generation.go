@@ -21,8 +21,8 @@ type Directory struct {
 	fileMu       sync.Mutex               // held while backend.json or left.json is written
 	identity     atomic.Pointer[identity] // content of backend.json
 	keepsHistory atomic.Bool
-	began        atomic.Pointer[segment.Pos] // end of the log at Open
-	reached      atomic.Pointer[segment.Pos] // end of the newest visible batch; nil: none since Open
+	endAtOpen    atomic.Pointer[segment.Pos] // end of the log at Open
+	visibleEnd   atomic.Pointer[segment.Pos] // end of the newest visible batch; nil: none since Open
 }
 
 // Birth returns the disk generation, a random id that distinguishes this directory from earlier
@@ -57,7 +57,7 @@ func (d *Directory) Rebirth() error {
 func (d *Directory) updateIdentity(change func(*identity) error) error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()
-	if err := d.health.refusal(); err != nil {
+	if err := d.health.writeRefusal(); err != nil {
 		return err // a directory that is still being opened may be in the middle of a migration
 	}
 	id := *d.identity.Load()
@@ -74,29 +74,31 @@ func (d *Directory) updateIdentity(change func(*identity) error) error {
 // LogEndAtOpen returns the end of the log at the time of Open, or zero if the log is damaged. The
 // position is never before a position that LogEnd returned in an earlier run, unless the directory
 // was rolled back to an older copy.
-func (d *Directory) LogEndAtOpen() (segment uint64, offset int64) { return place(d.began.Load()) }
+func (d *Directory) LogEndAtOpen() (segment uint64, offset int64) {
+	return splitPos(d.endAtOpen.Load())
+}
 
 // LogEnd returns a position that the log has durably reached. It never decreases for a given
 // directory.
 func (d *Directory) LogEnd() (segment uint64, offset int64) {
-	if p := d.reached.Load(); p != nil {
-		return place(p)
+	if p := d.visibleEnd.Load(); p != nil {
+		return splitPos(p)
 	}
 	return d.LogEndAtOpen()
 }
 
-func place(p *segment.Pos) (segment uint64, offset int64) {
+func splitPos(p *segment.Pos) (segment uint64, offset int64) {
 	if p == nil {
 		return 0, 0
 	}
 	return p.Segment, int64(p.Offset)
 }
 
-// noteLogEndAtOpen records the end of the log before recovery copies the tail to a new segment.
-func (d *Directory) noteLogEndAtOpen(newest uint64, tail *segment.Tail) {
+// setLogEndAtOpen records the end of the log before recovery copies the tail to a new segment.
+func (d *Directory) setLogEndAtOpen(newest uint64, tail *segment.Tail) {
 	end := segment.Pos{Segment: newest, Offset: tail.Proven}
 	if n := len(tail.Whole); n > 0 {
 		end = tail.Whole[n-1].End()
 	}
-	d.began.CompareAndSwap(nil, &end)
+	d.endAtOpen.CompareAndSwap(nil, &end)
 }

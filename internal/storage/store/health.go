@@ -21,8 +21,8 @@ type health struct {
 	inMemory atomic.Pointer[foci.Error] // why writes are rejected after a start on a full disk
 }
 
-// refusal returns the reason why the backend rejects records, or nil if it accepts them.
-func (h *health) refusal() error {
+// writeRefusal returns the reason why the backend rejects records, or nil if it accepts them.
+func (h *health) writeRefusal() error {
 	if err := h.committerError(); err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (h *health) refusal() error {
 		return h.noSpace(why)
 	}
 	if h.reader.index.IsFull() {
-		return h.noSpace(indexWaits)
+		return h.noSpace(indexFullMessage)
 	}
 	return nil
 }
@@ -65,13 +65,13 @@ func (h *health) stop(why *foci.Error) error {
 	return h.stopped.Load()
 }
 
-// room returns an error if a write would leave less than the reserved free space.
-func (h *health) room(need int64) error {
+// checkFreeSpace returns an error if a write would leave less than the reserved free space.
+func (h *health) checkFreeSpace(bytes int64) error {
 	if h.opts.ReserveBytes < 0 {
 		return nil
 	}
 	free, ok := vfs.Free(h.opts.FS, h.opts.Dir)
-	if !ok || free >= uint64(need+h.opts.ReserveBytes) {
+	if !ok || free >= uint64(bytes+h.opts.ReserveBytes) {
 		return nil
 	}
 	e := &foci.Error{
@@ -95,7 +95,7 @@ func (h *health) flushIndex() error {
 		case <-x.Gone():
 			return h.noSpace(index.ErrGone.Error())
 		case <-x.Full():
-			return h.noSpace(indexWaits)
+			return h.noSpace(indexFullMessage)
 		case <-h.closing:
 			return errClosed()
 		}

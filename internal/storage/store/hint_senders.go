@@ -30,19 +30,19 @@ func senderOf(row []byte) share.Who {
 	return share.Who{Member: true}
 }
 
-// giver returns the peer whose quota a hint is charged to.
-func giver(w share.Who) share.Who {
+// quotaOwner returns the peer whose quota a hint is charged to.
+func quotaOwner(w share.Who) share.Who {
 	if w.Member {
 		return share.Who{Member: true}
 	}
 	return w
 }
 
-// count charges one hint to a peer's quota, or returns why the quota is exhausted.
-func (h *HintStore) count(w share.Who) (why string, ok bool) {
+// chargeQuota charges one hint to a peer's quota, or returns why the quota is exhausted.
+func (h *HintStore) chargeQuota(w share.Who) (why string, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := h.pool.Join(giver(w))
+	p := h.pool.Join(quotaOwner(w))
 	defer h.pool.Leave(p)
 	if ok = h.pool.Take(p, 1); !ok {
 		h.refused++
@@ -51,18 +51,18 @@ func (h *HintStore) count(w share.Who) (why string, ok bool) {
 	return "", true
 }
 
-// uncount returns one hint to a peer's quota.
-func (h *HintStore) uncount(w share.Who) {
+// refundQuota returns one hint to a peer's quota.
+func (h *HintStore) refundQuota(w share.Who) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := h.pool.Join(giver(w))
+	p := h.pool.Join(quotaOwner(w))
 	defer h.pool.Leave(p)
 	h.pool.Give(p, 1)
 }
 
-// restore charges a stored hint to its sender's quota at startup, ignoring the limits.
-func restore(pool *share.Pool, w share.Who) {
-	p := pool.Join(giver(w))
+// chargeStoredHint charges a stored hint to its sender's quota at startup, ignoring the limits.
+func chargeStoredHint(pool *share.Pool, w share.Who) {
+	p := pool.Join(quotaOwner(w))
 	defer pool.Leave(p)
 	pool.Force(p, 1)
 }

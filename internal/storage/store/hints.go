@@ -44,24 +44,24 @@ type HintStore struct {
 	mu      sync.Mutex  // guards the fields below
 	pool    *share.Pool // counts stored and pending hints per sender
 	refused uint64      // hints rejected by the quota
-	moving  map[Hint]*movingHint
+	active  map[Hint]*activeHint
 	missed  map[Hint]foci.Version // oldest missed version; without an entry, any transaction may be missing
 }
 
-// movingHint is the state of a hint that is being stored, looked up, delivered or deleted. Only
+// activeHint is the state of a hint that is being stored, looked up, delivered or deleted. Only
 // one of these operations runs on a hint at a time.
-type movingHint struct {
-	followed bool          // the hint is being delivered
-	again    bool          // the hint arrived again during delivery
-	waiting  []func(error) // callers that are waiting for the hint to become durable
-	by       share.Who     // sender of the first waiting call
-	row      share.Who     // sender that the index row names
-	missed   object.Missed // versions reported by the waiting calls, or by calls during delivery
-	brings   foci.Version  // oldest version that the current delivery covers
+type activeHint struct {
+	delivering    bool          // the hint is being delivered
+	arrivedAgain  bool          // the hint arrived again during delivery
+	waiting       []func(error) // callers that are waiting for the hint to become durable
+	sender        share.Who     // sender of the first waiting call
+	rowSender     share.Who     // sender that the index row names
+	missed        object.Missed // versions reported by the waiting calls, or by calls during delivery
+	deliveredFrom foci.Version  // oldest version that the current delivery covers
 }
 
-func (h *HintStore) init(most int) {
-	h.pool, h.moving, h.missed = share.New(int64(most)), map[Hint]*movingHint{}, map[Hint]foci.Version{}
+func (h *HintStore) init(maxHints int) {
+	h.pool, h.active, h.missed = share.New(int64(maxHints)), map[Hint]*activeHint{}, map[Hint]foci.Version{}
 }
 
 func (h *HintStore) stats() (n int, refused uint64) {
@@ -77,14 +77,14 @@ func (h *HintStore) stats() (n int, refused uint64) {
 // Kinds of errors: NotFound (this backend has no record of the object), TooLarge
 // (the backend's or the peer's hint quota is exhausted), Busy, ReadOnly, NotReady,
 // Corrupt, Closed.
-func (h *HintStore) Add(k Hint, v foci.Version, by share.Who, done func(error)) {
-	if err := h.add(k, v, by, done); err != nil {
+func (h *HintStore) Add(k Hint, v foci.Version, sender share.Who, done func(error)) {
+	if err := h.add(k, v, sender, done); err != nil {
 		done(err)
 	}
 }
 
-func (h *HintStore) add(k Hint, v foci.Version, by share.Who, done func(error)) error {
-	if err := h.health.refusal(); err != nil {
+func (h *HintStore) add(k Hint, v foci.Version, sender share.Who, done func(error)) error {
+	if err := h.health.writeRefusal(); err != nil {
 		return err
 	}
 	if err := h.reader.enterUse(); err != nil {
@@ -97,39 +97,39 @@ func (h *HintStore) add(k Hint, v foci.Version, by share.Who, done func(error)) 
 		}
 		return err
 	}
-	if wait := h.give(k, v, by, done); !wait {
+	if wait := h.register(k, v, sender, done); !wait {
 		return nil
 	}
 	row, err := h.reader.index.Hint(k.Group, &k.ID)
 	if err != nil || row != nil {
-		h.kept(k, false, err)
+		h.finishStore(k, false, err)
 		return nil
 	}
-	h.write(k, by)
+	h.write(k, sender)
 	return nil
 }
 
-// give registers a caller of Add and reports whether that caller must store the hint. If not,
+// register registers a caller of Add and reports whether that caller must store the hint. If not,
 // done has been called or will be called by the operation in progress.
-func (h *HintStore) give(k Hint, v foci.Version, by share.Who, done func(error)) bool {
+func (h *HintStore) register(k Hint, v foci.Version, sender share.Who, done func(error)) bool {
 	h.mu.Lock()
-	m := h.moving[k]
+	m := h.active[k]
 	if m == nil {
-		m = &movingHint{waiting: []func(error){done}, by: by}
+		m = &activeHint{waiting: []func(error){done}, sender: sender}
 		m.missed.Add(v)
-		h.moving[k] = m
+		h.active[k] = m
 		h.mu.Unlock()
 		return true
 	}
 	m.missed.Add(v)
-	if m.followed {
-		m.again = true // the hint's row must not be deleted
+	if m.delivering {
+		m.arrivedAgain = true // the hint's row must not be deleted
 		h.mu.Unlock()
 		done(nil)
 		return false
 	}
 	if len(m.waiting) == 0 {
-		m.by = by
+		m.sender = sender
 	}
 	m.waiting = append(m.waiting, done)
 	h.mu.Unlock()
@@ -137,36 +137,36 @@ func (h *HintStore) give(k Hint, v foci.Version, by share.Who, done func(error))
 }
 
 // write queues the log record that stores a hint.
-func (h *HintStore) write(k Hint, by share.Who) {
-	if why, ok := h.count(by); !ok {
-		h.kept(k, true, &foci.Error{
+func (h *HintStore) write(k Hint, sender share.Who) {
+	if why, ok := h.chargeQuota(sender); !ok {
+		h.finishStore(k, true, &foci.Error{
 			Kind: foci.TooLarge, Where: "backend " + h.id.Short(), Msg: "its hints are at the limit: " + why,
 			Fix: "start the group that is unreachable; anti-entropy repairs the writes that have no hint",
 		})
 		return
 	}
 	rec := hintRecord(segment.Hint, k)
-	rec.Meta = senderTag(by)
+	rec.Meta = senderTag(sender)
 	err := h.queue.put(item{rec: rec, done: func(_ bool, err error) {
 		if err != nil {
-			h.uncount(by)
+			h.refundQuota(sender)
 		}
-		h.kept(k, true, err)
+		h.finishStore(k, true, err)
 	}})
 	if err != nil {
-		h.uncount(by)
-		h.kept(k, true, err)
+		h.refundQuota(sender)
+		h.finishStore(k, true, err)
 	}
 }
 
-// kept runs the callbacks that wait for a hint. anew is true if the hint had no index row until
+// finishStore runs the callbacks that wait for a hint. anew is true if the hint had no index row until
 // this call.
-func (h *HintStore) kept(k Hint, anew bool, err error) {
+func (h *HintStore) finishStore(k Hint, isNew bool, err error) {
 	h.mu.Lock()
-	m := h.moving[k]
-	delete(h.moving, k)
+	m := h.active[k]
+	delete(h.active, k)
 	if err == nil {
-		h.note(k, m.missed, anew)
+		h.recordMissed(k, m.missed, isNew)
 	}
 	h.mu.Unlock()
 	for _, done := range m.waiting {
@@ -177,12 +177,12 @@ func (h *HintStore) kept(k Hint, anew bool, err error) {
 // maxMissed bounds the entries in HintStore.missed, which take about 100 bytes each.
 const maxMissed = 16 << 10
 
-// note records, in memory only, the oldest version that a hint's group has missed. anew means
+// recordMissed records, in memory only, the oldest version that a hint's group has missed. anew means
 // that the group had missed nothing earlier. h.mu must be held.
-func (h *HintStore) note(k Hint, m object.Missed, anew bool) {
+func (h *HintStore) recordMissed(k Hint, m object.Missed, isNew bool) {
 	from, known := h.missed[k]
 	switch {
-	case !m.Any, !known && (!anew || len(h.missed) >= maxMissed):
+	case !m.Any, !known && (!isNew || len(h.missed) >= maxMissed):
 		return
 	case known:
 		m.Add(from)
@@ -199,18 +199,18 @@ func (h *HintStore) note(k Hint, m object.Missed, anew bool) {
 //
 // end is nil if another operation is using the hint, or if the hint has been deleted since it
 // was listed.
-func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(brought bool)) {
+func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(delivered bool)) {
 	if h.reader.enterUse() != nil {
 		return from, nil
 	}
 	defer h.reader.leaveUse()
-	m := new(movingHint) // while its row is looked up, callers of Add wait
+	m := new(activeHint) // while its row is looked up, callers of Add wait
 	h.mu.Lock()
-	if h.moving[k] != nil {
+	if h.active[k] != nil {
 		h.mu.Unlock()
 		return from, nil
 	}
-	h.moving[k] = m
+	h.active[k] = m
 	h.mu.Unlock()
 	row, err := h.reader.index.Hint(k.Group, &k.ID)
 	if err != nil || row == nil {
@@ -220,34 +220,34 @@ func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(brought b
 	h.mu.Lock()
 	from = h.missed[k]
 	delete(h.missed, k)
-	m.row, m.brings = senderOf(row), from
+	m.rowSender, m.deliveredFrom = senderOf(row), from
 	given := m.waiting
-	m.followed, m.again, m.waiting = true, len(given) > 0, nil
+	m.delivering, m.arrivedAgain, m.waiting = true, len(given) > 0, nil
 	h.mu.Unlock()
 	for _, done := range given {
 		done(nil) // the hint's row has not been deleted
 	}
-	return from, func(brought bool) { h.endDelivery(k, m, brought) }
+	return from, func(delivered bool) { h.endDelivery(k, m, delivered) }
 }
 
 // endDelivery finishes a delivery. It deletes the hint if the delivery was complete and the hint
 // did not arrive again meanwhile.
-func (h *HintStore) endDelivery(k Hint, m *movingHint, brought bool) {
+func (h *HintStore) endDelivery(k Hint, m *activeHint, delivered bool) {
 	h.mu.Lock()
-	m.followed = false
-	if !brought || m.again {
-		if !brought {
-			m.missed.Add(m.brings)
+	m.delivering = false
+	if !delivered || m.arrivedAgain {
+		if !delivered {
+			m.missed.Add(m.deliveredFrom)
 		}
-		h.note(k, m.missed, true)
-		delete(h.moving, k)
+		h.recordMissed(k, m.missed, true)
+		delete(h.active, k)
 		h.mu.Unlock()
 		return
 	}
 	h.mu.Unlock()
 	dropped := func(_ bool, err error) {
 		if err == nil {
-			h.uncount(m.row)
+			h.refundQuota(m.rowSender)
 		}
 		h.endDeletion(k, m, err)
 	}
@@ -258,40 +258,40 @@ func (h *HintStore) endDelivery(k Hint, m *movingHint, brought bool) {
 
 // endDeletion finishes a deletion. If the same hint arrived during the deletion, endDeletion stores
 // the hint again.
-func (h *HintStore) endDeletion(k Hint, m *movingHint, err error) {
+func (h *HintStore) endDeletion(k Hint, m *activeHint, err error) {
 	h.mu.Lock()
-	wanted, by := len(m.waiting) > 0, m.by
+	wanted, sender := len(m.waiting) > 0, m.sender
 	if !wanted {
-		delete(h.moving, k)
+		delete(h.active, k)
 	}
 	h.mu.Unlock()
 	switch {
 	case !wanted:
 	case err != nil: // the row may or may not exist, so fail the waiting callers
-		h.kept(k, false, err)
+		h.finishStore(k, false, err)
 	default:
-		h.write(k, by)
+		h.write(k, sender)
 	}
 }
 
-// carry reserves a hint so that compaction can rewrite it or its deletion. The result moving is
+// reserve reserves a hint so that compaction can rewrite it or its deletion. The result moving is
 // true, and nothing is reserved, if another operation is using the hint.
-func (h *HintStore) carry(k Hint) (m *movingHint, moving bool) {
+func (h *HintStore) reserve(k Hint) (m *activeHint, inUse bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.moving[k] != nil {
+	if h.active[k] != nil {
 		return nil, true
 	}
-	m = new(movingHint)
-	h.moving[k] = m
+	m = new(activeHint)
+	h.active[k] = m
 	return m, false
 }
 
-// carried releases the reservation that [HintStore.carry] made, for a hint that still exists.
-func (h *HintStore) carried(k Hint, m *movingHint) {
+// release releases the reservation that [HintStore.reserve] made, for a hint that still exists.
+func (h *HintStore) release(k Hint, m *activeHint) {
 	h.mu.Lock()
-	delete(h.moving, k)
-	h.note(k, m.missed, false)
+	delete(h.active, k)
+	h.recordMissed(k, m.missed, false)
 	given := m.waiting
 	h.mu.Unlock()
 	for _, done := range given {
@@ -303,12 +303,12 @@ func (h *HintStore) carried(k Hint, m *movingHint) {
 // the zero Hint to start at the beginning.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (h *HintStore) List(after Hint, limit int) (list []GivenHint, err error) {
+func (h *HintStore) List(startKey Hint, limit int) (list []GivenHint, err error) {
 	if err := h.reader.enterUse(); err != nil {
 		return nil, err
 	}
 	defer h.reader.leaveUse()
-	err = h.reader.index.Hints(after.Group, &after.ID, func(g foci.Group, id foci.ID, row []byte) bool {
+	err = h.reader.index.Hints(startKey.Group, &startKey.ID, func(g foci.Group, id foci.ID, row []byte) bool {
 		list = append(list, GivenHint{Hint{g, id}, senderOf(row)})
 		return len(list) < limit
 	})
@@ -333,10 +333,10 @@ func (b *Backend) Exceeds(id foci.ID, from foci.Version, n int) (bool, error) {
 }
 
 // countHints counts the stored hints per sender at startup, ignoring the quotas.
-func countHints(x *index.Index, most int) (*share.Pool, error) {
-	pool := share.New(int64(most))
+func countHints(x *index.Index, maxHints int) (*share.Pool, error) {
+	pool := share.New(int64(maxHints))
 	err := x.Hints(0, new(foci.ID), func(_ foci.Group, _ foci.ID, row []byte) bool {
-		restore(pool, senderOf(row))
+		chargeStoredHint(pool, senderOf(row))
 		return true
 	})
 	return pool, err

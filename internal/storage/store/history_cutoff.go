@@ -9,26 +9,26 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// since returns the version below which compaction has dropped, or may drop, transactions of
+// droppedBelow returns the version below which compaction has dropped, or may drop, transactions of
 // the object. It returns zero if the log is complete or f requests no history. Call it after
 // reading the log.
-func (hp *historyPolicy) since(f *wire.Fetch) (foci.Version, error) {
-	return hp.cut(&f.ID, f.From, func() []compaction.Cut { return append(hp.horizons(), hp.present()...) })
+func (hp *historyPolicy) droppedBelow(f *wire.Fetch) (foci.Version, error) {
+	return hp.cutoff(&f.ID, f.From, func() []compaction.Cut { return append(hp.pastCutoffs(), hp.currentCutoffs()...) })
 }
 
-// mayLack reports whether a record may legitimately have no index row, because compaction,
+// mayLackRow reports whether a record may legitimately have no index row, because compaction,
 // Forget or Destroy deleted it.
-func (hp *historyPolicy) mayLack(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
+func (hp *historyPolicy) mayLackRow(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
 	if hp.ranges.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.visible.watermark(*id).Version.Less(e.Version) {
 		return true, nil
 	}
-	cut, err := hp.cut(id, e.Version, hp.horizons)
+	cut, err := hp.cutoff(id, e.Version, hp.pastCutoffs)
 	return e.Version.Less(cut), err
 }
 
-// horizons returns the cuts (per-object history cutoffs) below which past compactions may have
+// pastCutoffs returns the cuts (per-object history cutoffs) below which past compactions may have
 // dropped history.
-func (hp *historyPolicy) horizons() (cuts []compaction.Cut) {
+func (hp *historyPolicy) pastCutoffs() (cuts []compaction.Cut) {
 	if dropped := hp.dropped.Load(); dropped != nil {
 		for _, h := range *dropped {
 			cuts = append(cuts, compaction.CutAt(h.Until, h.Keep))
@@ -37,16 +37,16 @@ func (hp *historyPolicy) horizons() (cuts []compaction.Cut) {
 	return cuts
 }
 
-// cut returns the version below which an object's history may be dropped: the newest version that
+// cutoff returns the version below which an object's history may be dropped: the newest version that
 // is selected by any of the history cutoffs that the usual function returns. It returns zero unless
 // the from argument is older than the object's base. If the bucket has its own retention, cut uses
 // only that retention, because that retention has applied since the object's first record.
-func (hp *historyPolicy) cut(id *foci.ID, from foci.Version, usual func() []compaction.Cut) (newest foci.Version, err error) {
+func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, defaultCutoffs func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := hp.reader.index.Object(id)
-	if err != nil || !ok || !from.Less(s.ReplicaState.Base) {
+	if err != nil || !ok || !startVersion.Less(s.ReplicaState.Base) {
 		return newest, err
 	}
-	r, own, err := hp.ownRetention(id, &s)
+	r, own, err := hp.bucketRetention(id, &s)
 	if err != nil {
 		return newest, err
 	}
@@ -54,7 +54,7 @@ func (hp *historyPolicy) cut(id *foci.ID, from foci.Version, usual func() []comp
 	if own {
 		cuts = []compaction.Cut{r.Cut(hp.opts.Now())}
 	} else {
-		cuts = usual()
+		cuts = defaultCutoffs()
 	}
 	add := func(p index.Placed) bool {
 		settled := true
@@ -81,7 +81,7 @@ func (hp *historyPolicy) cut(id *foci.ID, from foci.Version, usual func() []comp
 // horizon of the history that is dropped with it.
 func (w *sweep) markRemoving() error {
 	m := w.k.manifest
-	if !w.drops {
+	if !w.hasDrops {
 		return m.MarkRemoving(w.number)
 	}
 	r := w.retention

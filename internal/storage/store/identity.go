@@ -22,9 +22,9 @@ const (
 )
 
 const (
-	dirFormat        = 2
-	keepingFormat    = 3 // dirFormat with KeepHistory set
-	maxIdentityBytes = 4 << 10
+	dirFormat         = 2
+	keepHistoryFormat = 3 // dirFormat with KeepHistory set
+	maxIdentityBytes  = 4 << 10
 )
 
 // identity is the content of backend.json.
@@ -66,7 +66,7 @@ func identify(o *Options) (identity, error) {
 	path := o.FS.PathJoin(o.Dir, IdentityFile)
 	b, err := vfs.ReadFile(o.FS, path, maxIdentityBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		id, err := found(o, path)
+		id, err := createBackend(o, path)
 		if vfs.IsFull(err) {
 			err = &foci.Error{
 				Kind: foci.ReadOnly, Op: "make backend", Where: o.Dir, Msg: "the disk is full", Err: err,
@@ -92,7 +92,7 @@ func identify(o *Options) (identity, error) {
 		}
 	}
 	switch {
-	case have.Format < 1 || have.Format > have.keeping(have.KeepHistory).Format:
+	case have.Format < 1 || have.Format > have.withKeepHistory(have.KeepHistory).Format:
 		return refuse("its format is not known to this program")
 	case have.Cluster != o.Cluster:
 		return refuse("it belongs to cluster " + quote(have.Cluster) + ", but this node belongs to " + quote(o.Cluster))
@@ -107,9 +107,9 @@ func quote(s string) string {
 	return string(b)
 }
 
-// found creates a new backend. It writes backend.json last, so every directory with that file
+// createBackend creates a new backend. It writes backend.json last, so every directory with that file
 // has had a first segment, and a missing segment is always detected.
-func found(o *Options, path string) (identity, error) {
+func createBackend(o *Options, path string) (identity, error) {
 	segments := o.FS.PathJoin(o.Dir, segmentsDir)
 	if err := segment.RemoveUnused(o.FS, segments); err != nil {
 		return identity{}, &foci.Error{

@@ -37,7 +37,7 @@ func (d *Directory) KeepHistory() error {
 		return nil
 	}
 	err := d.updateIdentity(func(id *identity) error {
-		*id = id.keeping(true)
+		*id = id.withKeepHistory(true)
 		return nil
 	})
 	if err == nil {
@@ -46,11 +46,11 @@ func (d *Directory) KeepHistory() error {
 	return err
 }
 
-// keeping returns the identity with KeepHistory set to the given value, and with the matching
+// withKeepHistory returns the identity with KeepHistory set to the given value, and with the matching
 // directory format.
-func (id identity) keeping(history bool) identity {
+func (id identity) withKeepHistory(history bool) identity {
 	if id.Format, id.KeepHistory = dirFormat, history; history {
-		id.Format = keepingFormat
+		id.Format = keepHistoryFormat
 	}
 	return id
 }
@@ -66,12 +66,12 @@ func (d *Directory) decideHistory(chain *segment.Chain) {
 // compaction starts. Existing segments are not changed. The manifest has been written already; if
 // the process ends before backend.json is replaced, the next start writes the manifest again.
 func (d *Directory) migrate(fs vfs.FS) error {
-	was := *d.identity.Load()
-	id, path := was.keeping(d.KeepsHistory()), fs.PathJoin(d.opts.Dir, IdentityFile)
+	previous := *d.identity.Load()
+	id, path := previous.withKeepHistory(d.KeepsHistory()), fs.PathJoin(d.opts.Dir, IdentityFile)
 	switch {
-	case id == was:
+	case id == previous:
 		return nil
-	case was.KeepHistory && !id.KeepHistory:
+	case previous.KeepHistory && !id.KeepHistory:
 		// The operator may have configured the retention to free a full disk, so this write
 		// must neither wait for space nor fail the start.
 		if err := id.write(d.opts.FS, path); err != nil {
@@ -80,7 +80,7 @@ func (d *Directory) migrate(fs vfs.FS) error {
 		}
 	default:
 		d.log.Info("the directory is migrated to a new format; older programs cannot open it any more",
-			"from", was.Format, "to", id.Format, "keeps_history", id.KeepHistory)
+			"from", previous.Format, "to", id.Format, "keeps_history", id.KeepHistory)
 		if err := id.write(fs, path); err != nil {
 			return err
 		}

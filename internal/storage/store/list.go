@@ -34,15 +34,15 @@ func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
 	err = b.index.Keys(r, p.add)
 	b.addWatermarks(l.Bucket, rep.Keys)
 	if l.Describe != 0 {
-		b.describe(l.Bucket, &p, l.Describe)
+		b.addMetadata(l.Bucket, &p, l.Describe)
 	}
 	return rep, err
 }
 
-// describe adds metadata to the listed keys that belong to the given [wire.Share]. It skips keys
+// addMetadata adds metadata to the listed keys that belong to the given [wire.Share]. It skips keys
 // that cannot be read or have changed since they were listed; the requester reads the metadata of
 // those keys from a quorum.
-func (b *Backend) describe(bucket string, p *page, share wire.Share) {
+func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 	size := 0
 	for i := range p.Keys {
 		k := &p.Keys[i]
@@ -53,7 +53,7 @@ func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 		if !share.Has(&id) {
 			continue
 		}
-		rec := b.base(&id, k.ReplicaState.Base, p.places[i])
+		rec := b.baseRecord(&id, k.ReplicaState.Base, p.places[i])
 		if rec == nil {
 			continue
 		}
@@ -65,16 +65,16 @@ func (b *Backend) describe(bucket string, p *page, share wire.Share) {
 	}
 }
 
-// base returns an object's base record without its payload, or nil if it cannot be read. The at
+// baseRecord returns an object's base record without its payload, or nil if it cannot be read. The at
 // argument is the location that the listing saw. If that location is zero or the record has moved,
 // base looks the record up in the index, which takes three times as long.
-func (rd *reader) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record.Record) {
-	if at != (segment.Loc{}) {
-		if h, err := rd.head(id, at); err == nil && h.Version == v {
+func (rd *reader) baseRecord(id *foci.ID, v foci.Version, listedLoc segment.Loc) (rec *record.Record) {
+	if listedLoc != (segment.Loc{}) {
+		if h, err := rd.head(id, listedLoc); err == nil && h.Version == v {
 			return &h.Record.Record
 		}
 	}
-	err := again(func() (err error) {
+	err := retryIfMoved(func() (err error) {
 		_, rec, err = rd.stat(*id)
 		return err
 	})
@@ -88,36 +88,36 @@ func (rd *reader) base(id *foci.ID, v foci.Version, at segment.Loc) (rec *record
 // this backend. Deleted keys count. It stops when yield returns false.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Buckets(above string, yield func(bucket string) bool) error {
+func (b *Backend) Buckets(startAfter string, yield func(bucket string) bool) error {
 	if err := b.enterUse(); err != nil {
 		return err
 	}
 	defer b.leaveUse()
-	return b.index.Buckets(above, yield)
+	return b.index.Buckets(startAfter, yield)
 }
 
 // page collects the response to List.
 type page struct {
 	*wire.ListReply
-	limit   int
-	removed bool          // a removed key counts as proof that its common prefix exists
-	rows    int           // number of rows read
-	passed  string        // key of the last row, if it was a deleted key skipped under a common prefix
-	places  []segment.Loc // the [index.Listing.Loc] of each key
+	limit      int
+	removed    bool          // a removed key counts as proof that its common prefix exists
+	rows       int           // number of rows read
+	skippedKey string        // key of the last row, if it was a deleted key skipped under a common prefix
+	places     []segment.Loc // the [index.Listing.Loc] of each key
 }
 
 func (p *page) add(k *index.Listing) index.Step {
 	if len(p.Keys) == p.limit || p.rows == maxScanned {
-		p.More, p.Until = true, p.passed
+		p.More, p.Until = true, p.skippedKey
 		return index.Stop
 	}
 	p.rows++
 	evidence := p.removed || k.ReplicaState.Exists()
 	if k.Prefix != "" && !evidence {
-		p.passed = k.Key
+		p.skippedKey = k.Key
 		return index.Next
 	}
-	p.passed = ""
+	p.skippedKey = ""
 	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, ReplicaState: k.ReplicaState, Tag: tagOf(&k.Tag), Skips: k.Prefix != ""})
 	p.places = append(p.places, k.Loc)
 	return index.Skip
@@ -148,8 +148,8 @@ func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
 	}
 }
 
-// states is Scan without watermarks.
-func (b *Backend) states(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
+// scanStates is Scan without watermarks.
+func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
 	if err := b.enterUse(); err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (b *Backend) Sums(set uint32) *sums.Keeper { return b.sums.Of(set) }
 // has records older than its current content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, earlier bool) bool) error {
+func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, hasHistory bool) bool) error {
 	if err := b.enterUse(); err != nil {
 		return err
 	}

@@ -88,11 +88,11 @@ func TestPlaceOfListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, place := range map[string]segment.Loc{"known": s.Loc, "unknown": {}, "removed": {Segment: 99, Offset: 64, Head: 64}, "another": at.Loc} {
-		if got := b.base(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
+		if got := b.baseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := b.base(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
+	if got := b.baseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
 		t.Errorf("of another version: %+v", got)
 	}
 }

@@ -11,35 +11,35 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// living counts the live records of each segment as the plan changes. Chunks and records at or
+// liveCounter counts the live records of each segment as the plan changes. Chunks and records at or
 // above their object's base are live. It is not safe for concurrent use.
-type living struct {
-	by      map[uint64]index.Live
-	changed []uint64 // segment numbers, possibly with duplicates
+type liveCounter struct {
+	bySegment map[uint64]index.Live
+	changed   []uint64 // segment numbers, possibly with duplicates
 }
 
-// begins adds a record to its segment's live count.
-func (l *living) begins(at segment.Loc) {
-	n := l.by[at.Segment]
+// add adds a record to its segment's live count.
+func (l *liveCounter) add(at segment.Loc) {
+	n := l.bySegment[at.Segment]
 	n.Records++
 	n.Bytes += at.Space()
 	l.set(at.Segment, n)
 }
 
-// ends subtracts a superseded or copied record from its segment's live count.
-func (l *living) ends(at segment.Loc) {
-	n := l.by[at.Segment]
+// subtract subtracts a superseded or copied record from its segment's live count.
+func (l *liveCounter) subtract(at segment.Loc) {
+	n := l.bySegment[at.Segment]
 	invariant.Check(n.Records > 0 && n.Bytes >= at.Space(), "a segment loses no more than lives in it")
 	n.Records--
 	n.Bytes -= at.Space()
 	l.set(at.Segment, n)
 }
 
-func (l *living) set(segment uint64, n index.Live) {
+func (l *liveCounter) set(segment uint64, n index.Live) {
 	if n == (index.Live{}) {
-		delete(l.by, segment)
+		delete(l.bySegment, segment)
 	} else {
-		l.by[segment] = n
+		l.bySegment[segment] = n
 	}
 	if len(l.changed) == 0 || l.changed[len(l.changed)-1] != segment {
 		l.changed = append(l.changed, segment)
@@ -48,12 +48,12 @@ func (l *living) set(segment uint64, n index.Live) {
 
 // write writes the index rows of the segments whose counts have changed since the last call, and
 // appends those segments to dst.
-func (l *living) write(rows *index.Rows, dst []segmentLive) ([]segmentLive, error) {
+func (l *liveCounter) write(rows *index.Rows, dst []segmentLive) ([]segmentLive, error) {
 	slices.Sort(l.changed)
 	l.changed = slices.Compact(l.changed)
 	for _, n := range l.changed {
-		dst = append(dst, segmentLive{n, l.by[n]})
-		if err := rows.SetLive(n, l.by[n]); err != nil {
+		dst = append(dst, segmentLive{n, l.bySegment[n]})
+		if err := rows.SetLive(n, l.bySegment[n]); err != nil {
 			return dst, err
 		}
 	}
@@ -69,14 +69,14 @@ type segmentLive struct {
 
 // sharedLive holds the per-segment live counts that match the index, for concurrent readers.
 type sharedLive struct {
-	mu sync.Mutex // guards by
-	by map[uint64]index.Live
+	mu        sync.Mutex // guards by
+	bySegment map[uint64]index.Live
 }
 
 func (s *sharedLive) store(by map[uint64]index.Live) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.by = by
+	s.bySegment = by
 }
 
 // change makes the changes of a batch visible.
@@ -85,9 +85,9 @@ func (s *sharedLive) change(all []segmentLive) {
 	defer s.mu.Unlock()
 	for i := range all {
 		if all[i].Live == (index.Live{}) {
-			delete(s.by, all[i].segment)
+			delete(s.bySegment, all[i].segment)
 		} else {
-			s.by[all[i].segment] = all[i].Live
+			s.bySegment[all[i].segment] = all[i].Live
 		}
 	}
 }
@@ -95,40 +95,40 @@ func (s *sharedLive) change(all []segmentLive) {
 func (s *sharedLive) clone() map[uint64]index.Live {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return maps.Clone(s.by)
+	return maps.Clone(s.bySegment)
 }
 
 // move changes a transaction's location. The from argument is the old location, and the at argument
 // holds the new location.
-func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, from segment.Loc, at placed) error {
+func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, oldLoc segment.Loc, moved placed) error {
 	if !r.Version.Less(o.sum.ReplicaState.Base) {
-		p.live.ends(from)
-		p.live.begins(at.Loc)
+		p.live.subtract(oldLoc)
+		p.live.add(moved.Loc)
 	}
-	o.entries = append(o.entries, at)
+	o.entries = append(o.entries, moved)
 	if o.first.Entry.Version == r.Version {
-		o.first.Placed = at.Placed
+		o.first.Placed = moved.Placed
 	}
 	if o.sum.Total > 1 {
-		if err := rows.SetVersion(&r.ID, &at.Placed); err != nil {
+		if err := rows.SetVersion(&r.ID, &moved.Placed); err != nil {
 			return err
 		}
 	}
 	if !o.sum.Sole || o.sum.Entry.Version != r.Version {
 		return nil
 	}
-	o.sum.Placed = at.Placed
+	o.sum.Placed = moved.Placed
 	return setListed(rows, r, &o.sum)
 }
 
 // remove deletes the rows of a transaction below the object's base. The at argument is the result
 // of [plan.find].
-func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, at placed, t *index.Totals) error {
+func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, target placed, t *index.Totals) error {
 	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--
 	t.Bytes -= uint64(r.Length)
-	at.gone = true
-	o.entries = append(o.entries, at)
+	target.dropped = true
+	o.entries = append(o.entries, target)
 	if o.first.Entry.Version == r.Version {
 		o.first = placed{}
 	}

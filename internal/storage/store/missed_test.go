@@ -66,7 +66,7 @@ func TestMissedIsBounded(t *testing.T) {
 	var m object.Missed
 	m.Add(foci.Version{Time: 1})
 	for i := range maxMissed + 1 {
-		h.note(Hint{Group: foci.Group(i)}, m, true)
+		h.recordMissed(Hint{Group: foci.Group(i)}, m, true)
 	}
 	if n := len(h.missed); n != maxMissed || !h.missed[Hint{Group: maxMissed}].IsZero() {
 		t.Errorf("%d are kept", n)

@@ -9,30 +9,30 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// attempt opens the index and runs recovery on its own goroutine, which blocks while the disk
+// openAttempt opens the index and runs recovery on its own goroutine, which blocks while the disk
 // is full. Meanwhile the backend serves reads from an index whose changes stay in memory. The
 // backend accepts writes once the attempt has finished.
-type attempt struct {
+type openAttempt struct {
 	files *vfs.Waiting
-	done  chan recovered
+	done  chan openResult
 }
 
-// recovered is the result of an attempt. index is nil if the index could not be opened.
-type recovered struct {
+// openResult is the result of an attempt. index is nil if the index could not be opened.
+type openResult struct {
 	index     *index.Index
 	committer *committer
 	replayer  *replayer
 	err       error
 }
 
-// attempt starts opening the index in the background.
-func (b *Backend) attempt() *attempt {
-	a := &attempt{files: vfs.WaitForSpace(b.opts.FS, b.opts.spaceRetry), done: make(chan recovered, 1)}
+// startOpenAttempt starts opening the index in the background.
+func (b *Backend) startOpenAttempt() *openAttempt {
+	a := &openAttempt{files: vfs.WaitForSpace(b.opts.FS, b.opts.spaceRetry), done: make(chan openResult, 1)}
 	go func() { a.done <- b.openAndRecover(a.files) }()
 	return a
 }
 
-func (b *Backend) openAndRecover(files *vfs.Waiting) (r recovered) {
+func (b *Backend) openAndRecover(files *vfs.Waiting) (r openResult) {
 	if r.index, r.err = index.Open(b.indexOptions(), files); r.err != nil {
 		return r
 	}
@@ -58,7 +58,7 @@ func (b *Backend) indexOptions() *index.Options {
 }
 
 // openFull opens a backend for reading while its disk is full. The attempt keeps running.
-func (b *Backend) openFull(a *attempt) error {
+func (b *Backend) openFull(a *openAttempt) error {
 	x, err := index.OpenFork(b.indexOptions(), a.files)
 	if err == nil {
 		err = b.replayInMemory(x, a.files)
@@ -75,7 +75,7 @@ func (b *Backend) openFull(a *attempt) error {
 		return nil
 	case x != nil && foci.KindOf(err) == foci.Corrupt:
 		a.files.CutAll()
-		b.damaged(x, err)
+		b.markLogDamaged(x, err)
 		return nil
 	case x != nil:
 		x.Close()
@@ -95,7 +95,7 @@ func (noRemoveFS) Remove(string) error { return nil }
 
 // replayInMemory replays the log into an in-memory index. It makes the tail durable in place,
 // because there is no space for a copy. The files argument is the file system of the background
-// [attempt], which can resume at any time. replayInMemory freezes that file system so that the
+// [openAttempt], which can resume at any time. replayInMemory freezes that file system so that the
 // attempt cannot create a segment between the directory listing and the read of the manifest.
 func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	var chain *segment.Chain
@@ -108,7 +108,7 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	}
 	r, tail, err := b.replay(x, chain, x.Bounded)
 	if err == nil {
-		err = r.lost
+		err = r.damageErr
 	}
 	if err != nil {
 		return err
@@ -137,8 +137,8 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 }
 
 // promote waits for the attempt, then replaces the in-memory index with the real one.
-func (b *Backend) promote(a *attempt) {
-	var r recovered
+func (b *Backend) promote(a *openAttempt) {
+	var r openResult
 	select {
 	case r = <-a.done:
 	case <-b.closing:

@@ -122,14 +122,14 @@ func (o *Options) fill() error {
 	return o.fillCompaction()
 }
 
-const usualCompactRate = 32 * mib
+const defaultCompactRate = 32 * mib
 
 func (o *Options) fillCompaction() error {
 	if o.CompactGarbage == 0 {
 		o.CompactGarbage = 40
 	}
 	if o.CompactRate == 0 {
-		o.CompactRate = usualCompactRate
+		o.CompactRate = defaultCompactRate
 	}
 	o.retentionSet = o.HistoryVersions != 0 || o.HistoryAge != 0
 	if o.HistoryAge == 0 {

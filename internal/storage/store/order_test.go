@@ -12,20 +12,20 @@ func TestBatchesComeBackInOrder(t *testing.T) {
 	b := &Backend{queue: newQueue(&Options{})}
 	for range 20_000 {
 		c := b.newCommitter()
-		var batches [movingBatches]*commitBatch
+		var batches [pipelineDepth]*commitBatch
 		for i := range batches {
 			batches[i] = &commitBatch{number: uint64(i + 1)}
-			c.entries.add(batches[i])
+			c.pending.add(batches[i])
 		}
 		for _, batch := range batches {
-			before := batch.before
+			before := batch.previousDone
 			go func() {
 				<-before
 				c.finish(batch, nil)
 			}()
 		}
 		for i := range batches {
-			if got := <-c.back; got.number != uint64(i+1) {
+			if got := <-c.returned; got.number != uint64(i+1) {
 				t.Fatalf("batch %d came back as number %d", got.number, i+1)
 			}
 		}

@@ -28,8 +28,8 @@ func (b *Backend) newCommitter() *committer {
 	return &committer{
 		opts: &b.opts, id: b.id, queue: b.queue, reader: &b.reader, health: &b.health, promises: &b.promises,
 		seals: &b.seals, ranges: &b.ranges, compaction: &b.compaction, syncs: &b.syncs, ended: b.ended,
-		applier: &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir},
-		back:    make(chan *commitBatch, movingBatches),
+		applier:  &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir},
+		returned: make(chan *commitBatch, pipelineDepth),
 	}
 }
 

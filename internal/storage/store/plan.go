@@ -18,8 +18,8 @@ type plan struct {
 	index   *index.Index
 	objects map[foci.ID]*pendingObject
 	spare   []*pendingObject
-	live    living
-	stale   []index.Placed // records that the last call of plan.next found superseded, or that plan.all collected
+	live    liveCounter
+	stale   []index.Placed // records that the last call of plan.next found superseded, or that plan.collectAll collected
 
 	setOf func(bucket string) uint32
 
@@ -42,19 +42,19 @@ type pendingObject struct {
 // was copied or dropped, the newest entry applies.
 type placed struct {
 	index.Placed
-	batch *commitBatch
-	gone  bool
-	clear bool // marks an erase of the object and all earlier entries; not a transaction
+	batch   *commitBatch
+	dropped bool
+	erased  bool // marks an erase of the object and all earlier entries; not a transaction
 }
 
 // newPlan returns a plan for an index with the given per-segment live counts.
 func newPlan(x *index.Index, live map[uint64]index.Live, setOf func(bucket string) uint32) *plan {
-	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*pendingObject), live: living{by: live}}
+	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*pendingObject), live: liveCounter{bySegment: live}}
 }
 
 // open returns the object's state including its pending records. If seen holds a cached row, open
 // skips the index lookup.
-func (p *plan) open(id *foci.ID, seen *sighting) (*pendingObject, error) {
+func (p *plan) open(id *foci.ID, seen *cachedRow) (*pendingObject, error) {
 	if o := p.objects[*id]; o != nil {
 		return o, nil
 	}
@@ -118,10 +118,10 @@ func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, o
 	}
 	for i := len(o.entries) - 1; i >= 0; i-- {
 		switch e := &o.entries[i]; {
-		case e.clear: // the index rows are about to be erased
+		case e.erased: // the index rows are about to be erased
 			return at, false, nil
 		case e.Entry.Version == v:
-			return *e, !e.gone, nil
+			return *e, !e.dropped, nil
 		}
 	}
 	if o.first.Entry.Version == v {
@@ -142,7 +142,7 @@ func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, o
 func (p *plan) next(o *pendingObject, id *foci.ID, e *record.Entry) (index.Summary, error) {
 	var err error
 	before := &o.sum.ReplicaState
-	replicaState := object.Applied(*before, e, entriesOf(p.since(o, id, e.Version.Next(), &err)))
+	replicaState := object.Applied(*before, e, entriesOf(p.transactionsFrom(o, id, e.Version.Next(), &err)))
 	p.stale = p.stale[:0]
 	if err == nil && replicaState.Base != before.Base && o.sum.Total > 0 {
 		err = p.superseded(o, id, e.Version)
@@ -159,7 +159,7 @@ func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err er
 		}
 		return nil
 	}
-	for at := range p.since(o, id, o.sum.ReplicaState.Base, &err) {
+	for at := range p.transactionsFrom(o, id, o.sum.ReplicaState.Base, &err) {
 		if at.Entry.Version.Less(v) {
 			p.stale = append(p.stale, at)
 		}
@@ -177,19 +177,19 @@ func entriesOf(all iter.Seq[index.Placed]) iter.Seq[record.Entry] {
 	}
 }
 
-// since iterates over the object's transactions at or after the given version, with their latest
+// transactionsFrom iterates over the object's transactions at or after the given version, with their latest
 // locations, in no particular order.
-func (p *plan) since(o *pendingObject, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
+func (p *plan) transactionsFrom(o *pendingObject, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
 	return func(yield func(index.Placed) bool) {
 		seen := make(map[foci.Version]bool, 1+len(o.entries))
 		want := func(at *placed) bool {
 			v := at.Entry.Version
 			first := !seen[v]
 			seen[v] = true
-			return first && !at.gone && !v.Less(from)
+			return first && !at.dropped && !v.Less(from)
 		}
 		for i := len(o.entries) - 1; i >= 0; i-- {
-			if at := &o.entries[i]; at.clear || want(at) && !yield(at.Placed) {
+			if at := &o.entries[i]; at.erased || want(at) && !yield(at.Placed) {
 				return
 			}
 		}
@@ -213,23 +213,23 @@ func (p *plan) since(o *pendingObject, id *foci.ID, from foci.Version, failed *e
 
 // add writes the rows of a new record and replaces the object's summary with the after argument,
 // which must be the result of [plan.next].
-func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, after index.Summary, at placed, t *index.Totals) error {
+func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated index.Summary, at placed, t *index.Totals) error {
 	before := &o.sum
 	t.Records++
 	t.Bytes += uint64(r.Length)
-	if !r.Version.Less(after.ReplicaState.Base) {
-		p.live.begins(at.Loc)
+	if !r.Version.Less(updated.ReplicaState.Base) {
+		p.live.add(at.Loc)
 	}
 	for i := range p.stale {
-		p.live.ends(p.stale[i].Loc)
+		p.live.subtract(p.stale[i].Loc)
 	}
 	switch {
-	case before.Total == 0, after.ReplicaState.Count == 1 && (after.ReplicaState.Base == r.Version || before.ReplicaState.Count == 0):
-		after.Sole, after.Placed = true, index.Placed{Entry: r.Entry, Loc: at.Loc}
-	case after.ReplicaState.Count == 1: // r is a void above the sole record, or history
-		after.Sole, after.Placed = before.Sole, before.Placed
+	case before.Total == 0, updated.ReplicaState.Count == 1 && (updated.ReplicaState.Base == r.Version || before.ReplicaState.Count == 0):
+		updated.Sole, updated.Placed = true, index.Placed{Entry: r.Entry, Loc: at.Loc}
+	case updated.ReplicaState.Count == 1: // r is a void above the sole record, or history
+		updated.Sole, updated.Placed = before.Sole, before.Placed
 	}
-	if after.Set = p.setOf(r.Name.Bucket); before.Total == 0 {
+	if updated.Set = p.setOf(r.Name.Bucket); before.Total == 0 {
 		t.Objects++
 	}
 	if before.Total == 1 {
@@ -238,17 +238,17 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, after i
 			return err
 		}
 	}
-	if after.Total > 1 {
+	if updated.Total > 1 {
 		if err := rows.SetVersion(&r.ID, &index.Placed{Entry: r.Entry, Loc: at.Loc}); err != nil {
 			return err
 		}
 	}
 	if p.changes != nil {
-		*p.changes = p.change(*p.changes, &r.ID, before, &after)
+		*p.changes = p.change(*p.changes, &r.ID, before, &updated)
 	}
-	o.sum = after
+	o.sum = updated
 	o.entries = append(o.entries, at)
-	return setListed(rows, r, &after)
+	return setListed(rows, r, &updated)
 }
 
 // setListed writes the object row and the listing row of r's object. Chunks have no listing

@@ -13,15 +13,15 @@ import (
 // seconds.
 //
 // Kinds of errors: the same as for Put.
-func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, error) {
+func (b *Backend) Prepare(m *wire.Prepare, sender share.Who) (*wire.PrepareReply, error) {
 	if m.Ballot.IsZero() {
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
 		return rep, b.fillReplicaState(m, rep)
 	}
-	if err := b.health.refusal(); err != nil {
+	if err := b.health.writeRefusal(); err != nil {
 		return nil, err
 	}
-	it := item{prepare: &preparing{m: m, by: by}, reserved: true}
+	it := item{prepare: &prepareRequest{m: m, sender: sender}, reserved: true}
 	ended := make(chan error, 1)
 	it.done = func(_ bool, err error) { ended <- err }
 	if err := b.queue.put(it); err != nil {
@@ -38,10 +38,10 @@ func (b *Backend) Prepare(m *wire.Prepare, by share.Who) (*wire.PrepareReply, er
 	return rep, nil
 }
 
-// preparing is a Prepare request that is waiting in the commit queue.
-type preparing struct {
+// prepareRequest is a Prepare request that is waiting in the commit queue.
+type prepareRequest struct {
 	m      *wire.Prepare
-	by     share.Who
+	sender share.Who
 	outbid foci.Version
 }
 
@@ -49,7 +49,7 @@ type preparing struct {
 // rejected.
 func (c *committer) promise(batch *commitBatch, it *item) {
 	m := it.prepare.m
-	if err := c.outdated(&wire.Store{Target: m.Target, Record: record.Record{ID: m.ID}}); err != nil {
+	if err := c.checkEpoch(&wire.Store{Target: m.Target, Record: record.Record{ID: m.ID}}); err != nil {
 		c.refuse(it, err)
 		return
 	}
@@ -65,7 +65,7 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 	p := c.promises
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, outbid, err := p.table.Prepare(m, it.prepare.by, newest, c.opts.Now())
+	n, outbid, err := p.table.Prepare(m, it.prepare.sender, newest, c.opts.Now())
 	if err == nil {
 		err = p.persist(&n)
 	}
@@ -80,7 +80,7 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 // fillReplicaState adds the replica state and log to a Prepare response. If a record newer than
 // the ballot has arrived meanwhile, it reports the ballot as outbid instead.
 func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) error {
-	for range maxMoves {
+	for range maxReadAttempts {
 		v, _, err := b.Query(m.ID, 0)
 		if err != nil {
 			return err

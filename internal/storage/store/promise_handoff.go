@@ -9,11 +9,11 @@ import (
 
 // HandoffState returns the compare-and-set promises that the next owner of tokenRanges must honor.
 // If the all argument is true, the result includes the promises for individual objects.
-func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, all bool) (q wire.HandoffState) {
-	if p.any.Load() {
+func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, includeObjects bool) (q wire.HandoffState) {
+	if p.hasPromises.Load() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		q = p.table.HandoffState(tokenRanges, all)
+		q = p.table.HandoffState(tokenRanges, includeObjects)
 	}
 	return q
 }
@@ -39,8 +39,8 @@ func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 // change is durable.
 //
 // Kinds of errors: ReadOnly.
-func (p *PromiseStore) TakeOver(h *promise.TransferTracker) error {
-	if !p.any.Load() {
+func (p *PromiseStore) TakeOver(h *promise.Heir) error {
+	if !p.hasPromises.Load() {
 		return nil
 	}
 	p.mu.Lock()
@@ -49,11 +49,11 @@ func (p *PromiseStore) TakeOver(h *promise.TransferTracker) error {
 	return p.persist(&n)
 }
 
-// disowned returns an error if the backend must not acknowledge a version, even though the backend
+// checkAcknowledgeable returns an error if the backend must not acknowledge a version, even though the backend
 // stores that version. This happens if the record came from a range transfer and a previous owner
 // may have promised to reject it.
-func (p *PromiseStore) disowned(id foci.ID, op record.Op, v foci.Version) error {
-	if !p.any.Load() {
+func (p *PromiseStore) checkAcknowledgeable(id foci.ID, op record.Op, v foci.Version) error {
+	if !p.hasPromises.Load() {
 		return nil
 	}
 	p.mu.Lock()

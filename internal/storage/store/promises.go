@@ -29,7 +29,7 @@ const (
 type PromiseStore struct {
 	opts *Options
 
-	any atomic.Bool // the backend has made at least one promise
+	hasPromises atomic.Bool // the backend has made at least one promise
 
 	mu        sync.Mutex // guards the fields below
 	table     *promise.Table
@@ -37,41 +37,41 @@ type PromiseStore struct {
 	unwritten bool // the last write of the file failed
 }
 
-// promisesText is the content of promises.json.
-type promisesText struct {
+// promisesJSON is the content of promises.json.
+type promisesJSON struct {
 	Mark   int64          `json:"mark"`             // nanoseconds since 1970
-	Ahead  []promisedText `json:"ahead"`            // by id
-	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Inheritance]
-	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.UnconfirmedRange] values: token ranges whose records may not have taken effect
-	summed
+	Ahead  []promisedJSON `json:"ahead"`            // by id
+	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Estate]
+	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.Doubt] values: token ranges whose records may not have taken effect
+	jsonChecksum
 }
 
-type promisedText struct {
+type promisedJSON struct {
 	ID     []byte       `json:"id"`
 	Ballot foci.Version `json:"ballot"`
 	Taken  foci.Version `json:"taken,omitzero"`
 }
 
-// doubtsText encodes and decodes promisesText.Doubts.
-type doubtsText []wire.UnconfirmedRange
+// encodedDoubts encodes and decodes promisesJSON.Doubts.
+type encodedDoubts []wire.Doubt
 
 // Append appends the wire encoding of d to b.
-func (d doubtsText) Append(b []byte) []byte { return wire.AppendUnconfirmed(b, d) }
+func (d encodedDoubts) Append(b []byte) []byte { return wire.AppendDoubts(b, d) }
 
 // Decode reads the wire encoding from r.
-func (d *doubtsText) Decode(r *codec.Reader) { *d = wire.DecodeUnconfirmed(r) }
+func (d *encodedDoubts) Decode(r *codec.Reader) { *d = wire.DecodeDoubts(r) }
 
 // load loads promises.json if it exists.
 func (p *PromiseStore) load() error {
 	name := p.opts.FS.PathJoin(p.opts.Dir, promisesFile)
-	var t promisesText
-	var doubts doubtsText
+	var t promisesJSON
+	var doubts encodedDoubts
 	text, err := vfs.ReadFile(p.opts.FS, name, maxPromisesBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		err = nil
 	case err == nil:
-		p.any.Store(true)
+		p.hasPromises.Store(true)
 		if err = decodeSummed(text, &t); err == nil && len(t.Doubts) > 0 {
 			err = codec.Unmarshal(t.Doubts, &doubts)
 		}
@@ -97,15 +97,15 @@ func (p *PromiseStore) persist(n *promise.Update) error {
 	if n.IsZero() && !p.unwritten {
 		return nil
 	}
-	p.any.Store(true)
+	p.hasPromises.Store(true)
 	p.durable.Apply(n)
-	t := promisesText{Mark: p.durable.Mark, Taken: p.durable.Taken}
+	t := promisesJSON{Mark: p.durable.Mark, Taken: p.durable.Taken}
 	for _, id := range slices.SortedFunc(maps.Keys(p.durable.Ahead), func(a, b foci.ID) int { return bytes.Compare(a[:], b[:]) }) {
 		a := p.durable.Ahead[id]
-		t.Ahead = append(t.Ahead, promisedText{id[:], a.Ballot, a.Taken})
+		t.Ahead = append(t.Ahead, promisedJSON{id[:], a.Ballot, a.Taken})
 	}
 	if len(p.durable.Doubts) > 0 {
-		t.Doubts = doubtsText(p.durable.Doubts).Append(nil)
+		t.Doubts = encodedDoubts(p.durable.Doubts).Append(nil)
 	}
 	err := vfs.WriteFile(p.opts.FS, p.opts.FS.PathJoin(p.opts.Dir, promisesFile), encodeSummed(&t))
 	if p.unwritten = err != nil; err != nil {
@@ -116,7 +116,7 @@ func (p *PromiseStore) persist(n *promise.Update) error {
 
 // validate checks a new record against the promises.
 func (p *PromiseStore) validate(s *wire.Store) error {
-	if !p.any.Load() && !s.Record.Op.IsBallot() {
+	if !p.hasPromises.Load() && !s.Record.Op.IsBallot() {
 		return nil
 	}
 	p.mu.Lock()
@@ -132,7 +132,7 @@ func (p *PromiseStore) validate(s *wire.Store) error {
 // ballot's time can be trusted, because that time passed the same clock check when the ballot was
 // promised.
 func (p *PromiseStore) addEvidence(s *wire.Store) {
-	if !p.any.Load() {
+	if !p.hasPromises.Load() {
 		return
 	}
 	p.mu.Lock()
@@ -144,7 +144,7 @@ func (p *PromiseStore) addEvidence(s *wire.Store) {
 
 // Of returns the promises for an object, which are sent along with its replica state v.
 func (p *PromiseStore) Of(id foci.ID, v *record.ReplicaState) (w wire.Promises) {
-	if p.any.Load() && v.BaseOp != record.OpChunk { // chunks never have promises
+	if p.hasPromises.Load() && v.BaseOp != record.OpChunk { // chunks never have promises
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		w.Promised, w.Inherited = p.table.Of(id), p.table.Inherited(id)

@@ -16,7 +16,7 @@ import (
 // Kinds of errors: Busy (the queue is full), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
-	err := b.health.refusal()
+	err := b.health.writeRefusal()
 	if err == nil {
 		err = checkShape(s)
 	}
@@ -39,12 +39,12 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	visible := b.visible.batch.Load()
 	// Use a cached row only if it is recent: the plan must still hold all later batches when the record
 	// leaves the queue.
-	if seen, ok := b.sightings.recall(&s.Record.ID, visible-min(visible, rememberedBatches/2)); ok {
-		it.seen = seen
+	if seen, ok := b.rowCache.get(&s.Record.ID, visible-min(visible, retainedBatches/2)); ok {
+		it.cached = seen
 		return b.queue.put(it)
 	}
 	var err error
-	if it.seen, err = b.look(&s.Record.ID, true); err != nil {
+	if it.cached, err = b.lookupRow(&s.Record.ID, true); err != nil {
 		return err
 	}
 	return b.queue.put(it)

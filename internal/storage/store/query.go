@@ -15,28 +15,28 @@ import (
 // rec is always nil, even for empty content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Query(id foci.ID, inline uint32) (v record.ReplicaState, rec *record.Record, err error) {
-	return b.QueryLent(id, inline, nil)
+func (b *Backend) Query(id foci.ID, maxInline uint32) (v record.ReplicaState, rec *record.Record, err error) {
+	return b.QueryLent(id, maxInline, nil)
 }
 
 // QueryLent is like Query but borrows the memory for rec from a Lender. If the Lender is nil,
 // QueryLent allocates the memory.
-func (b *Backend) QueryLent(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
+func (b *Backend) QueryLent(id foci.ID, maxInline uint32, lender segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
 	if err := b.enterUse(); err != nil {
 		return v, nil, err
 	}
 	defer b.leaveUse()
-	err = again(func() error {
-		v, rec, err = b.query(id, inline, from)
+	err = retryIfMoved(func() error {
+		v, rec, err = b.query(id, maxInline, lender)
 		return err
 	})
 	return v, rec, err
 }
 
-// again calls the read function, and retries if compaction removed a segment between the index
+// retryIfMoved calls the read function, and retries if compaction removed a segment between the index
 // lookup and the read. The retry finds the record's new location.
-func again(read func() error) (err error) {
-	for range maxMoves {
+func retryIfMoved(read func() error) (err error) {
+	for range maxReadAttempts {
 		if err = read(); !errors.Is(err, segment.ErrRemoved) {
 			break
 		}
@@ -44,21 +44,21 @@ func again(read func() error) (err error) {
 	return err
 }
 
-// maxMoves bounds the attempts to read a record that keeps moving. Each move takes the
+// maxReadAttempts bounds the attempts to read a record that keeps moving. Each move takes the
 // compaction of a whole segment.
-const maxMoves = 4
+const maxReadAttempts = 4
 
-func (rd *reader) query(id foci.ID, inline uint32, from segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
-	var seen sighting
+func (rd *reader) query(id foci.ID, maxInline uint32, lender segment.Lender) (v record.ReplicaState, rec *record.Record, err error) {
+	var seen cachedRow
 	v, err = rd.replicaState(&id, false, &seen)
 	s := &seen.sum
-	if err != nil || inline == 0 {
+	if err != nil || maxInline == 0 {
 		return v, nil, err
 	}
-	if !s.Sole || s.ReplicaState.BaseOp == 0 || s.ReplicaState.BaseOp.IsTombstone() || s.Loc.Length > inline {
+	if !s.Sole || s.ReplicaState.BaseOp == 0 || s.ReplicaState.BaseOp.IsTombstone() || s.Loc.Length > maxInline {
 		return v, nil, nil
 	}
-	h, err := rd.read(&id, s.Loc, from)
+	h, err := rd.read(&id, s.Loc, lender)
 	if err != nil {
 		return v, nil, err
 	}
@@ -74,7 +74,7 @@ func (b *Backend) ReplicaState(id foci.ID) (v record.ReplicaState, err error) {
 		return v, err
 	}
 	defer b.leaveUse()
-	return b.replicaState(&id, true, new(sighting))
+	return b.replicaState(&id, true, new(cachedRow))
 }
 
 // Stat is like Query but returns metadata. rec is the base record (a put, restore or chunk)
@@ -86,7 +86,7 @@ func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 		return v, nil, err
 	}
 	defer b.leaveUse()
-	err = again(func() error {
+	err = retryIfMoved(func() error {
 		v, rec, err = b.stat(id)
 		return err
 	})
@@ -94,7 +94,7 @@ func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 }
 
 func (rd *reader) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
-	var seen sighting
+	var seen cachedRow
 	v, err = rd.replicaState(&id, false, &seen)
 	s := &seen.sum
 	if err != nil || v.BaseOp == 0 || v.BaseOp.IsTombstone() {
@@ -115,12 +115,12 @@ func (rd *reader) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 }
 
 // replicaState returns the replica state and caches the row. Set absent if the object probably does
-// not exist; see [reader.look].
-func (rd *reader) replicaState(id *foci.ID, absent bool, seen *sighting) (v record.ReplicaState, err error) {
-	if *seen, err = rd.look(id, absent); err != nil {
+// not exist; see [reader.lookupRow].
+func (rd *reader) replicaState(id *foci.ID, likelyAbsent bool, seen *cachedRow) (v record.ReplicaState, err error) {
+	if *seen, err = rd.lookupRow(id, likelyAbsent); err != nil {
 		return v, err
 	}
-	rd.sightings.note(id, *seen)
+	rd.rowCache.put(id, *seen)
 	// Read the watermark after the object. The watermark is raised before any record is destroyed, so
 	// either the object or the watermark shows the destroyed version.
 	v = seen.sum.ReplicaState
@@ -147,11 +147,11 @@ func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveStat
 	// Check the queue before the index, so that a record that leaves the queue in between is
 	// found in the index. A resent record can be in both.
 	w, waits := b.queue.find(id, v)
-	has, _, found, err := b.placeOf(&id, v)
+	has, _, found, err := b.locate(&id, v)
 	switch {
 	case err != nil:
 		return wire.HaveNo, err
-	case found && b.promises.disowned(id, has.Entry.Op, v) != nil:
+	case found && b.promises.checkAcknowledgeable(id, has.Entry.Op, v) != nil:
 		return wire.HaveNo, nil
 	case found:
 		return haveState(has.Entry.Hash == h, wire.HaveStored), nil

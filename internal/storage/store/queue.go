@@ -18,17 +18,17 @@ type item struct {
 	drop    bool            // drop the record; nothing is written to the log
 	erase   bool            // delete all rows of the object; a batch writes one Mark record for all its erases
 	seal    *seal           // set for an epoch record
-	prepare *preparing      // promise a ballot; nothing is written to the log
+	prepare *prepareRequest // promise a ballot; nothing is written to the log
 	bytes   int64           // size in the log and in the queue; set by queue.put
-	seen    sighting
+	cached  cachedRow
 
 	reserved bool // may use the reserved disk space, because the item helps to free space
 	done     func(dup bool, err error)
 }
 
-// sighting is a cached object row that reflects all batches up to at least its batch number. It
+// cachedRow is a cached object row that reflects all batches up to at least its batch number. It
 // saves the committer an index lookup.
-type sighting struct {
+type cachedRow struct {
 	known bool
 	batch uint64
 	sum   index.Summary
@@ -50,17 +50,17 @@ func (i *item) space() int64 {
 	return i.record().Space()
 }
 
-// waiting identifies a transaction that was accepted but is not yet visible.
-type waiting struct {
+// queuedKey identifies a transaction that was accepted but is not yet visible.
+type queuedKey struct {
 	id      foci.ID
 	version foci.Version
 }
 
-// waiter describes a queued transaction. n counts its copies in the queue.
-type waiter struct {
-	hash record.Hash
-	op   record.Op
-	n    int
+// queuedRecord describes a queued transaction. n counts its copies in the queue.
+type queuedRecord struct {
+	hash   record.Hash
+	op     record.Op
+	copies int
 }
 
 // queue holds accepted items until they are visible or rejected. Both the number of records and
@@ -74,12 +74,12 @@ type queue struct {
 	items   []item // items that no worker has taken yet
 	records int    // unfinished items, including those that a worker has taken
 	bytes   int64
-	waiting map[waiting]waiter
+	waiting map[queuedKey]queuedRecord
 	closed  bool
 }
 
 func newQueue(o *Options) *queue {
-	q := &queue{maxRecords: o.MaxQueueRecords, maxBytes: o.MaxQueueBytes, waiting: make(map[waiting]waiter)}
+	q := &queue{maxRecords: o.MaxQueueRecords, maxBytes: o.MaxQueueBytes, waiting: make(map[queuedKey]queuedRecord)}
 	q.arrived.L = &q.mu
 	return q
 }
@@ -114,12 +114,12 @@ func (q *queue) put(items ...item) error {
 }
 
 func (q *queue) count(r *record.Record, n int) {
-	k := waiting{r.ID, r.Version}
+	k := queuedKey{r.ID, r.Version}
 	w := q.waiting[k]
-	if w.n == 0 {
+	if w.copies == 0 {
 		w.hash, w.op = r.Hash, r.Op
 	}
-	if w.n += n; w.n == 0 {
+	if w.copies += n; w.copies == 0 {
 		delete(q.waiting, k)
 		return
 	}
@@ -134,19 +134,19 @@ func (q *queue) take(dst []item, maxRecords int, maxBytes int64) ([]item, bool) 
 	for len(q.items) == 0 && !q.closed {
 		q.arrived.Wait()
 	}
-	return q.first(dst, maxRecords, maxBytes)
+	return q.takeLocked(dst, maxRecords, maxBytes)
 }
 
-// rest removes and returns all items that no worker has taken. It does not wait.
-func (q *queue) rest() []item {
+// takeAll removes and returns all items that no worker has taken. It does not wait.
+func (q *queue) takeAll() []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	items, _ := q.first(nil, q.maxRecords, q.maxBytes)
+	items, _ := q.takeLocked(nil, q.maxRecords, q.maxBytes)
 	return items
 }
 
-// first moves the next items into dst; q.mu is held.
-func (q *queue) first(dst []item, maxRecords int, maxBytes int64) ([]item, bool) {
+// takeLocked moves the next items into dst; q.mu is held.
+func (q *queue) takeLocked(dst []item, maxRecords int, maxBytes int64) ([]item, bool) {
 	n, bytes := 0, int64(0)
 	for n < len(q.items) && n < maxRecords {
 		bytes += q.items[n].bytes
@@ -177,10 +177,10 @@ func (q *queue) finish(items ...item) {
 }
 
 // find looks up a transaction that is accepted but not yet visible.
-func (q *queue) find(id foci.ID, v foci.Version) (w waiter, ok bool) {
+func (q *queue) find(id foci.ID, v foci.Version) (w queuedRecord, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	w, ok = q.waiting[waiting{id, v}]
+	w, ok = q.waiting[queuedKey{id, v}]
 	return w, ok
 }
 
@@ -206,35 +206,35 @@ func (q *queue) close() {
 
 func errClosed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
 
-// sightings caches the rows that queries have just read. A put requests the replica state right
+// rowCache caches the rows that queries have just read. A put requests the replica state right
 // before it writes, so the write can reuse that lookup. The caller of recall must check that
 // the plan still covers the sighting's batch.
-type sightings struct{ slots [1024]sightingSlot }
+type rowCache struct{ slots [1024]rowCacheSlot }
 
-type sightingSlot struct {
+type rowCacheSlot struct {
 	mu sync.Mutex // guards the fields below
 	id foci.ID
-	s  sighting
+	s  cachedRow
 }
 
-func (t *sightings) slot(id *foci.ID) *sightingSlot {
+func (t *rowCache) slot(id *foci.ID) *rowCacheSlot {
 	return &t.slots[id.Prefix()%uint64(len(t.slots))]
 }
 
-// note caches a sighting, replacing the previous content of its slot.
-func (t *sightings) note(id *foci.ID, s sighting) {
+// put caches a sighting, replacing the previous content of its slot.
+func (t *rowCache) put(id *foci.ID, s cachedRow) {
 	k := t.slot(id)
 	k.mu.Lock()
 	k.id, k.s = *id, s
 	k.mu.Unlock()
 }
 
-// recall returns the object's cached row if the row includes the given batch.
-func (t *sightings) recall(id *foci.ID, batch uint64) (s sighting, ok bool) {
+// get returns the object's cached row if the row includes the given batch.
+func (t *rowCache) get(id *foci.ID, minBatch uint64) (s cachedRow, ok bool) {
 	k := t.slot(id)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.s, k.s.known && k.id == *id && k.s.batch >= batch
+	return k.s, k.s.known && k.id == *id && k.s.batch >= minBatch
 }
 
 // refuse fails items that have been taken from the queue.
@@ -248,7 +248,7 @@ func (q *queue) refuse(items []item, err error) {
 // commitControl queues a control record and waits until it is durable. A seal is queued even while the
 // index waits for space: the seal must take effect after the writes that were queued earlier.
 func commitControl(q *queue, h *health, it item) error {
-	check := h.refusal
+	check := h.writeRefusal
 	if it.seal != nil {
 		check = h.committerError
 	}

@@ -19,7 +19,7 @@ type Ranges struct {
 	compaction *Compaction
 	closing    <-chan struct{}
 
-	forgotten atomic.Pointer[index.Forgotten] // ranges that Forget has deleted
-	left      atomic.Pointer[left]            // content of left.json, for index rebuilds; nil: none
-	takeover  atomic.Pointer[takeoverText]    // progress saved since Open; nil: none
+	forgotten     atomic.Pointer[index.Forgotten]      // ranges that Forget has deleted
+	forgottenFile atomic.Pointer[forgottenRanges]      // content of left.json, for index rebuilds; nil: none
+	progress      atomic.Pointer[transferProgressJSON] // progress saved since Open; nil: none
 }

@@ -19,9 +19,9 @@ type reader struct {
 	index  *index.Index
 	files  *segment.Files
 
-	notReady  error // set once, by Open, if the log is damaged
-	visible   visibleState
-	sightings sightings
+	notReady error // set once, by Open, if the log is damaged
+	visible  visibleState
+	rowCache rowCache
 }
 
 // enterUse keeps the index and the segment files open until leaveUse is called.
@@ -40,12 +40,12 @@ func (rd *reader) enterUse() error {
 
 func (rd *reader) leaveUse() { rd.life.RUnlock() }
 
-// look reads an object's row, or the zero Summary if there is none, together with the number of a
+// lookupRow reads an object's row, or the zero Summary if there is none, together with the number of a
 // batch that the row is known to include. Set absent if the object probably does not exist, which
 // selects a lookup that is faster for that case.
-func (rd *reader) look(id *foci.ID, absent bool) (s sighting, err error) {
+func (rd *reader) lookupRow(id *foci.ID, likelyAbsent bool) (s cachedRow, err error) {
 	s.batch = rd.visible.batch.Load()
-	if absent {
+	if likelyAbsent {
 		s.sum, err = rd.index.Absent(id)
 	} else {
 		s.sum, _, err = rd.index.Object(id)
@@ -54,9 +54,9 @@ func (rd *reader) look(id *foci.ID, absent bool) (s sighting, err error) {
 	return s, err
 }
 
-// placeOf returns the log location of a visible transaction, and the object's row.
-func (rd *reader) placeOf(id *foci.ID, v foci.Version) (p index.Placed, seen sighting, found bool, err error) {
-	if seen, err = rd.look(id, false); err != nil {
+// locate returns the log location of a visible transaction, and the object's row.
+func (rd *reader) locate(id *foci.ID, v foci.Version) (p index.Placed, seen cachedRow, found bool, err error) {
+	if seen, err = rd.lookupRow(id, false); err != nil {
 		return p, seen, false, err
 	}
 	if p, found, sure := placeIn(&seen.sum, v); sure {
@@ -81,13 +81,13 @@ func (rd *reader) head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
 }
 
 // read reads and verifies a whole record.
-func (rd *reader) read(id *foci.ID, loc segment.Loc, from segment.Lender) (*segment.Head, error) {
+func (rd *reader) read(id *foci.ID, loc segment.Loc, lender segment.Lender) (*segment.Head, error) {
 	f, err := rd.files.Acquire(loc.Segment)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Done()
-	h, err := f.ReadLent(loc, from)
+	h, err := f.ReadLent(loc, lender)
 	if err == nil {
 		err = sameObject(h, id)
 	}
@@ -96,13 +96,13 @@ func (rd *reader) read(id *foci.ID, loc segment.Loc, from segment.Lender) (*segm
 
 // anyRecord returns the object's row and the head of any of its records. Callers need the head for
 // the object's name. r is nil if there is no such object.
-func (rd *reader) anyRecord(id *foci.ID) (r *record.Record, seen sighting, err error) {
+func (rd *reader) anyRecord(id *foci.ID) (r *record.Record, seen cachedRow, err error) {
 	if err := rd.enterUse(); err != nil {
 		return nil, seen, err
 	}
 	defer rd.leaveUse()
-	err = again(func() (err error) {
-		if seen, err = rd.look(id, false); err != nil || seen.sum.Total == 0 {
+	err = retryIfMoved(func() (err error) {
+		if seen, err = rd.lookupRow(id, false); err != nil || seen.sum.Total == 0 {
 			return err
 		}
 		r, err = rd.anyHead(id, &seen.sum)

@@ -29,26 +29,26 @@ type replayer struct {
 	damage       *damage.List
 	closing      <-chan struct{}
 
-	index     *index.Index
-	plan      *plan
-	rows      *index.Rows
-	n         int
-	meta      index.Meta
-	forgotten index.Forgotten
-	leaves    bool        // records were skipped because of left.json
-	from      segment.Pos // where the replay began
-	chain     *segment.Chain
-	lost      error // error for the first damaged range of the log
-	segments  int
-	grown     bool         // transactions were added
-	hints     *share.Pool  // counts the stored hints
-	after     func() error // called after each batch of rows, if not nil
+	index             *index.Index
+	plan              *plan
+	rows              *index.Rows
+	pendingRecords    int
+	meta              index.Meta
+	forgotten         index.Forgotten
+	skippedForgotten  bool        // records were skipped because of left.json
+	from              segment.Pos // where the replay began
+	chain             *segment.Chain
+	damageErr         error // error for the first damaged range of the log
+	segments          int
+	addedTransactions bool         // transactions were added
+	hints             *share.Pool  // counts the stored hints
+	afterFlush        func() error // called after each batch of rows, if not nil
 }
 
 // replay replays the synced records that the index lacks.
 //
 // It fails with Corrupt if the log is damaged. Any other error comes from the disk.
-func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() error) (*replayer, segment.Tail, error) {
+func (b *Backend) replay(x *index.Index, chain *segment.Chain, afterFlush func() error) (*replayer, segment.Tail, error) {
 	live, err := x.Live()
 	if err != nil {
 		return nil, segment.Tail{}, err
@@ -57,7 +57,7 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() erro
 	horizons := chain.Horizons()
 	b.history.dropped.Store(&horizons)
 	r := b.newReplayer(x, newPlan(x, live, b.setOf))
-	r.chain, r.after, r.segments = chain, after, chain.Len()
+	r.chain, r.afterFlush, r.segments = chain, afterFlush, chain.Len()
 	if r.meta, err = x.Meta(); err == nil {
 		r.forgotten, err = x.Forgotten()
 	}
@@ -65,9 +65,9 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, after func() erro
 		return nil, segment.Tail{}, err
 	}
 	r.from = r.meta.Cursor
-	tail, err := chain.Replay(r.from, r.record, r.bad)
-	if err == nil && r.lost == nil {
-		b.dir.noteLogEndAtOpen(chain.Newest(), &tail)
+	tail, err := chain.Replay(r.from, r.record, r.reportDamage)
+	if err == nil && r.damageErr == nil {
+		b.dir.setLogEndAtOpen(chain.Newest(), &tail)
 	}
 	if errors.Is(err, segment.ErrRemoved) { // the index is older than the removal
 		err = index.Damaged(err)
@@ -89,9 +89,9 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 		b.log.Warn("the length note is written again: this start could not detect records missing at the end of the log", "reason", err)
 	}
 	r, tail, err := b.replay(x, chain, nil)
-	if err == nil && r.lost != nil {
+	if err == nil && r.damageErr != nil {
 		if err = r.finish(); err == nil {
-			return nil, r, r.lost
+			return nil, r, r.damageErr
 		}
 	}
 	if err != nil {
@@ -105,12 +105,12 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 		return nil, nil, err
 	}
 	c := b.newCommitter()
-	c.plan, c.next, c.manifest, c.prev, c.sealed = r.plan, 1, manifest, chain.Newest(), tail.Proven
-	if err := c.rewrite(r, chain, tail, fs); err != nil {
+	c.plan, c.nextNumber, c.manifest, c.prev, c.sealed = r.plan, 1, manifest, chain.Newest(), tail.Proven
+	if err := c.rewriteTail(r, chain, tail, fs); err != nil {
 		return nil, nil, err
 	}
 	chain.CutZeros(tail)
-	if err := r.forgetRemoving(manifest, fs); err != nil {
+	if err := r.finishRemovals(manifest, fs); err != nil {
 		return nil, nil, err
 	}
 	if err := r.finish(); err != nil {
@@ -135,10 +135,10 @@ func (b *Backend) load(fs vfs.FS) (*segment.Chain, error) {
 	return segment.Load(fs, b.opts.segmentsDir(), b.id)
 }
 
-// unchanged returns the index's cursor from before the replay, or zero if the replay added
+// cursorIfUnchanged returns the index's cursor from before the replay, or zero if the replay added
 // transactions.
-func (r *replayer) unchanged() segment.Pos {
-	if r.grown {
+func (r *replayer) cursorIfUnchanged() segment.Pos {
+	if r.addedTransactions {
 		return segment.Pos{}
 	}
 	return r.from
@@ -157,7 +157,7 @@ func (b *Backend) install(r *replayer, segments int) {
 	b.index = r.index
 	b.visible.segmentCount.Store(uint64(segments))
 	b.visible.totals.store(r.meta.Totals)
-	b.visible.live.store(maps.Clone(r.plan.live.by))
+	b.visible.live.store(maps.Clone(r.plan.live.bySegment))
 	b.visible.segment.Store(r.meta.Cursor.Segment)
 	b.visible.offset.Store(uint64(r.meta.Cursor.Offset))
 	b.visible.watermarks.Store(&r.meta.Watermarks)
@@ -168,10 +168,10 @@ func (b *Backend) install(r *replayer, segments int) {
 	b.hints.mu.Unlock()
 }
 
-// rewrite copies the tail of the log into a new segment and indexes it there. The old bytes cannot
+// rewriteTail copies the tail of the log into a new segment and indexes it there. The old bytes cannot
 // be trusted: an fsync of them may have failed before the restart, and the operating system does
 // not report that failure again.
-func (c *committer) rewrite(r *replayer, chain *segment.Chain, tail segment.Tail, fs vfs.FS) error {
+func (c *committer) rewriteTail(r *replayer, chain *segment.Chain, tail segment.Tail, fs vfs.FS) error {
 	h := segment.NewHeader(c.id, c.prev, c.sealed)
 	var first segment.Batch
 	first.ResetFirst(h)
@@ -193,7 +193,7 @@ func (c *committer) rewrite(r *replayer, chain *segment.Chain, tail segment.Tail
 	if err = c.manifest.Add(h.Number, h.PrevLen); err != nil {
 		return err
 	}
-	c.prev, c.unsure = h.Number, true
+	c.prev, c.needsMark = h.Number, true
 	for i := range copies {
 		if err := r.add(&copies[i], places[i]); err != nil {
 			return err
@@ -207,25 +207,25 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 	if err := r.add(&h.Record, loc); err != nil {
 		return err
 	}
-	if r.lost == nil {
+	if r.damageErr == nil {
 		r.meta.Cursor = loc.End()
 	}
-	if r.n < replayRecords {
+	if r.pendingRecords < replayRecords {
 		return nil
 	}
 	return r.flush()
 }
 
-// bad records a synced range of the log that holds no valid record. The affected objects are
+// reportDamage records a synced range of the log that holds no valid record. The affected objects are
 // unknown, so no replica state of this backend can be trusted. The rest of the log is still
 // indexed. The index cursor stays before the damaged range, and the next start rebuilds the index,
 // so the damage is found again.
-func (r *replayer) bad(number uint64, from, to uint32) error {
-	if r.lost == nil {
+func (r *replayer) reportDamage(number uint64, from, to uint32) error {
+	if r.damageErr == nil {
 		r.index.Distrust(r.indexOptions)
 	}
-	if r.lost == nil {
-		r.lost = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, but are not a valid record", from, to, number)
+	if r.damageErr == nil {
+		r.damageErr = foci.Errorf(foci.Corrupt, "bytes %d to %d of segment %d had been synced, but are not a valid record", from, to, number)
 	}
 	r.log.Error("log is damaged", "segment", number, "from", from, "to", to)
 	r.damage.Add(damage.Record{Segment: number, Offset: from, End: to, Seen: r.opts.Now()})
@@ -236,7 +236,7 @@ func (r *replayer) add(rec *segment.Record, loc segment.Loc) error {
 	if r.rows == nil {
 		r.rows = r.index.NewRows()
 	}
-	r.n++
+	r.pendingRecords++
 	switch rec.Kind {
 	case segment.Epoch:
 		r.meta.Epoch = max(r.meta.Epoch, foci.Epoch(rec.Entry.Size))
@@ -263,14 +263,14 @@ func (r *replayer) watermark(rec *segment.Record) {
 // acknowledged one and stays, with two exceptions that update the location: the new record is a
 // copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
-	if l := r.ranges.left.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
+	if l := r.ranges.forgottenFile.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}
-		if !r.leaves {
-			r.leaves, r.forgotten = true, r.forgotten.With(l.tokenRanges())
+		if !r.skippedForgotten {
+			r.skippedForgotten, r.forgotten = true, r.forgotten.With(l.tokenRanges())
 		}
 		return nil
 	}
-	o, err := r.plan.open(&rec.ID, &sighting{})
+	o, err := r.plan.open(&rec.ID, &cachedRow{})
 	if err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 		}
 		return nil
 	}
-	r.grown = true
+	r.addedTransactions = true
 	after, err := r.plan.next(o, &rec.ID, &rec.Entry)
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func (r *replayer) flush() error {
 	if err := r.rows.SetMeta(&r.meta); err != nil {
 		return err
 	}
-	if r.leaves {
+	if r.skippedForgotten {
 		if err := r.rows.SetForgotten(&r.forgotten); err != nil {
 			return err
 		}
@@ -314,10 +314,10 @@ func (r *replayer) flush() error {
 		return err
 	}
 	_ = r.rows.Close()
-	r.rows, r.n = nil, 0
+	r.rows, r.pendingRecords = nil, 0
 	r.plan.forget()
-	if r.after != nil {
-		return r.after()
+	if r.afterFlush != nil {
+		return r.afterFlush()
 	}
 	return nil
 }

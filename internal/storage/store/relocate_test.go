@@ -44,13 +44,13 @@ func TestCopiedTwice(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	r := storetest.Record(record.OpPut, "key", 1, []byte("content"), nil)
 	stores(t, b, storetest.NewModel(), r)
-	old, _, _, err := b.placeOf(&r.ID, r.Version)
+	old, _, _, err := b.locate(&r.ID, r.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 2)
 	it := item{rec: &segment.Record{Kind: segment.Object, Copy: true, Record: r}, from: old.Loc, done: func(_ bool, err error) {
-		now, _, _, lookErr := b.placeOf(&r.ID, r.Version)
+		now, _, _, lookErr := b.locate(&r.ID, r.Version)
 		if err == nil && lookErr == nil && now.Loc == old.Loc {
 			err = fmt.Errorf("its row still points to %+v", now.Loc)
 		}
@@ -74,7 +74,7 @@ func TestReplayOfMovedBases(t *testing.T) {
 	r := b.newReplayer(b.index, newPlan(b.index, map[uint64]index.Live{}, defaultBuckets{}.SetOf))
 	next := storetest.Record(record.OpAppend, "key", 2, nil, nil)
 	so := index.Summary{Total: record.MaxCount, ReplicaState: record.ReplicaState{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
-	if _, err := r.plan.open(&next.ID, &sighting{known: true, sum: so}); err != nil {
+	if _, err := r.plan.open(&next.ID, &cachedRow{known: true, sum: so}); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.add(&segment.Record{Kind: segment.Object, Record: next}, segment.Loc{Segment: 9, Offset: 64}); err != nil {
@@ -90,7 +90,7 @@ func counted(t *testing.T, b *Backend, m *storetest.Model) map[uint64]index.Live
 	all := map[uint64]index.Live{}
 	for id, log := range m.Logs {
 		for _, r := range log.From(log.ReplicaState().Base) {
-			p, _, found, err := b.placeOf(&id, r.Version)
+			p, _, found, err := b.locate(&id, r.Version)
 			if err != nil || !found {
 				t.Fatalf("%v of %s: %v, %v", r.Version, id.Short(), found, err)
 			}
@@ -161,7 +161,7 @@ func countLiving(t *testing.T, seed uint64) {
 		id, log := r.ID, m.Logs[r.ID]
 		have := log.From(foci.Version{})
 		was := have[rng.IntN(len(have))]
-		p, _, found, err := b.placeOf(&id, was.Version)
+		p, _, found, err := b.locate(&id, was.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}

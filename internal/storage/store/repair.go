@@ -49,17 +49,17 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 }
 
 // replace stores a transaction again, replacing its record at the given location.
-func (g *Integrity) replace(r *record.Record, from segment.Loc, seen sighting) error {
+func (g *Integrity) replace(r *record.Record, from segment.Loc, seen cachedRow) error {
 	if k := g.compaction.running.Load(); k != nil {
-		if err := k.copied.note(from.Segment); err != nil {
+		if err := k.originals.addSource(from.Segment); err != nil {
 			return err
 		}
-		k.copied.leave(from.Segment)
+		k.originals.markRemaining(from.Segment)
 	}
 	ended := make(chan error, 1)
 	// Write the record as a compaction copy, so that it replaces the original.
 	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.visible.currentEpoch(), Record: *r}
-	if err := g.queue.put(item{rec: rec, from: from, seen: seen, done: func(_ bool, err error) { ended <- err }}); err != nil {
+	if err := g.queue.put(item{rec: rec, from: from, cached: seen, done: func(_ bool, err error) { ended <- err }}); err != nil {
 		return err
 	}
 	return <-ended
@@ -67,15 +67,15 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc, seen sighting) e
 
 // findDamaged returns the location of a transaction's record if the record is damaged. It
 // returns zero if the record is intact or absent.
-func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, seen sighting, err error) {
-	if err := g.health.refusal(); err != nil {
+func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, seen cachedRow, err error) {
+	if err := g.health.writeRefusal(); err != nil {
 		return at, seen, err
 	}
 	if err := g.reader.enterUse(); err != nil {
 		return at, seen, err
 	}
 	defer g.reader.leaveUse()
-	p, seen, found, err := g.reader.placeOf(&r.ID, r.Version)
+	p, seen, found, err := g.reader.locate(&r.ID, r.Version)
 	if err != nil || !found {
 		return at, seen, err
 	}

@@ -42,14 +42,14 @@ func (hp *historyPolicy) retentionOf(bucket string) compaction.Retention {
 	return hp.retention()
 }
 
-// present returns the cut (history cutoff) below which compaction may currently drop history.
-func (hp *historyPolicy) present() []compaction.Cut {
+// currentCutoffs returns the cut (history cutoff) below which compaction may currently drop history.
+func (hp *historyPolicy) currentCutoffs() []compaction.Cut {
 	return []compaction.Cut{hp.retention().Cut(hp.opts.Now())}
 }
 
-// ownRetention returns the retention of an object's bucket, if the bucket overrides the
+// bucketRetention returns the retention of an object's bucket, if the bucket overrides the
 // default. It reads the bucket name from the log only if some bucket has an override.
-func (hp *historyPolicy) ownRetention(id *foci.ID, s *index.Summary) (r compaction.Retention, own bool, err error) {
+func (hp *historyPolicy) bucketRetention(id *foci.ID, s *index.Summary) (r compaction.Retention, overridden bool, err error) {
 	all := hp.opts.Buckets().Retentions()
 	if len(all) == 0 {
 		return r, false, nil
@@ -58,6 +58,6 @@ func (hp *historyPolicy) ownRetention(id *foci.ID, s *index.Summary) (r compacti
 	if err != nil || h == nil {
 		return r, false, err
 	}
-	r, own = all[h.Name.Bucket]
-	return r, own, nil
+	r, overridden = all[h.Name.Bucket]
+	return r, overridden, nil
 }

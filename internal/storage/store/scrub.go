@@ -51,7 +51,7 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 // work.
 func (b *Backend) SetRates(scrub, compact int64) {
 	if compact == 0 {
-		compact = usualCompactRate
+		compact = defaultCompactRate
 	}
 	b.integrity.scrubRate.Store(scrub)
 	b.compaction.rate.Store(compact)
@@ -66,7 +66,7 @@ func (b *Backend) SetRates(scrub, compact int64) {
 func (g *Integrity) RequestScrub() error {
 	s := g.scrub.Load()
 	if s == nil {
-		if err := g.health.refusal(); err != nil {
+		if err := g.health.writeRefusal(); err != nil {
 			return err
 		}
 		return foci.Errorf(foci.NotReady, "backend %s is starting", g.id.Short())
@@ -126,5 +126,5 @@ func (s *scrubSource) IndexDamaged(err error) {
 }
 
 func (s *scrubSource) Dropped(id *foci.ID, e *record.Entry, loc segment.Loc) (bool, error) {
-	return s.history.mayLack(id, e, loc)
+	return s.history.mayLackRow(id, e, loc)
 }

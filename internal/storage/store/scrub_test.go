@@ -317,10 +317,10 @@ func TestRatesChange(t *testing.T) {
 	b := open(t, o)
 	defer b.Close()
 	b.SetRates(3<<20, 4<<20)
-	if read, copied := b.Integrity().ScrubStatus().Limit, b.compaction.running.Load().pace.rate.Load(); read != 3<<20 || copied != 4<<20 {
+	if read, copied := b.Integrity().ScrubStatus().Limit, b.compaction.running.Load().limiter.rate.Load(); read != 3<<20 || copied != 4<<20 {
 		t.Errorf("%d and %d bytes a second, want 3 MiB and 4 MiB", read, copied)
 	}
-	if b.SetRates(0, 0); b.compaction.rate.Load() != usualCompactRate {
+	if b.SetRates(0, 0); b.compaction.rate.Load() != defaultCompactRate {
 		t.Errorf("0 is %d bytes a second, want the usual rate", b.compaction.rate.Load())
 	}
 }

@@ -13,8 +13,8 @@ import (
 // seal is the cutoff by which the committer rejects writes that were routed by an outdated layout.
 // Every write admitted before the seal takes effect precedes the layout's epoch record in the log.
 type seal struct {
-	epoch foci.Epoch                     // epoch of the layout
-	since func(prefix uint64) foci.Epoch // returns the epoch in which the owners of an id prefix last changed
+	epoch      foci.Epoch                     // epoch of the layout
+	ownedSince func(prefix uint64) foci.Epoch // returns the epoch in which the owners of an id prefix last changed
 }
 
 // sealOf returns a seal that rejects all writes from epochs before e.
@@ -28,11 +28,11 @@ type Sealed foci.Epoch
 
 func (s Sealed) Error() string { return fmt.Sprintf("the layout here is of epoch %d", uint64(s)) }
 
-// refuses returns an error if the owners of the record's id have changed since the write's
+// check returns an error if the owners of the record's id have changed since the write's
 // epoch. Duplicates of stored records are rejected too, because an acknowledgment counts toward
 // a quorum.
-func (s *seal) refuses(m *wire.Store) error {
-	if m.Epoch >= s.since(m.Record.ID.Prefix()) {
+func (s *seal) check(m *wire.Store) error {
+	if m.Epoch >= s.ownedSince(m.Record.ID.Prefix()) {
 		return nil
 	}
 	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("the write request uses the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}
@@ -51,8 +51,8 @@ func (s *seal) refuses(m *wire.Store) error {
 //
 // Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
 // durable, and Adopt can be called again.
-func (b *Backend) Adopt(e foci.Epoch, since func(prefix uint64) foci.Epoch) error {
-	return b.seals.commit(seal{e, since})
+func (b *Backend) Adopt(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) error {
+	return b.seals.commit(seal{e, ownedSince})
 }
 
 // Epoch returns the highest layout epoch that the backend has adopted.
@@ -79,12 +79,12 @@ func (l *sealer) commit(s seal) error {
 	return err
 }
 
-// outdated returns an error if the newest layout passed to Adopt rejects the write.
-func (c *committer) outdated(m *wire.Store) error {
+// checkEpoch returns an error if the newest layout passed to Adopt rejects the write.
+func (c *committer) checkEpoch(m *wire.Store) error {
 	if s := c.seals.unlogged.Load(); s != nil && s.epoch > c.adopted.epoch {
-		return s.refuses(m)
+		return s.check(m)
 	}
-	return c.adopted.refuses(m)
+	return c.adopted.check(m)
 }
 
 func epochItem(s seal) item {
@@ -105,9 +105,9 @@ func (c *committer) adopt(batch *commitBatch, it *item) (known bool) {
 		return false
 	}
 	if batch == nil || len(batch.items) == 0 {
-		batch = c.entries.last()
+		batch = c.pending.last()
 	}
-	c.repeat(it, batch)
+	c.reportDuplicate(it, batch)
 	return true
 }
 

@@ -181,7 +181,7 @@ func TestSealWhileTheIndexIsFull(t *testing.T) {
 	<-b.index.Full()
 	_ = b.Adopt(5, func(uint64) foci.Epoch { return 5 })
 	full.Store(false)
-	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.refusal() == nil })
+	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.writeRefusal() == nil })
 	heard := make(chan error, 1)
 	b.Put(&wire.Store{Target: wire.Target{Epoch: 4}, Record: small(1)}, func(_ bool, err error) { heard <- err })
 	wantKind(t, <-heard, foci.StaleLayout)

@@ -23,7 +23,7 @@ func TestSentAgainAfterDrop(t *testing.T) {
 	if err := b.index.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	p, _, found, err := b.placeOf(&old.ID, old.Version)
+	p, _, found, err := b.locate(&old.ID, old.Version)
 	if err != nil || !found || p.Loc.Segment != 2 {
 		t.Fatalf("it is at %v: %v, %v", p.Loc, found, err)
 	}

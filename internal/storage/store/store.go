@@ -90,22 +90,22 @@ func (b *Backend) open() error {
 	b.connectParts()
 	b.visible.watermarks.Store(new(index.Watermarks))
 	b.ranges.forgotten.Store(new(index.Forgotten))
-	l, err := b.ranges.readLeft()
+	l, err := b.ranges.readForgotten()
 	if err != nil {
 		return err
 	}
-	b.ranges.left.Store(l)
+	b.ranges.forgottenFile.Store(l)
 	if err := b.promises.load(); err != nil {
 		return err
 	}
 	b.sums = sums.NewSets(sums.Config{
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Key: digest.KeyOf(b.opts.Cluster), Log: b.log,
-		Scan: b.states, Objects: func() uint64 { return b.visible.totals.load().Objects },
+		Scan: b.scanStates, Objects: func() uint64 { return b.visible.totals.load().Objects },
 	})
-	a := b.attempt()
+	a := b.startOpenAttempt()
 	select {
 	case r := <-a.done:
-		err := b.opened(r)
+		err := b.finishOpen(r)
 		if err != nil {
 			a.files.CutAll()
 		}
@@ -115,8 +115,8 @@ func (b *Backend) open() error {
 	}
 }
 
-// opened continues [Open] with the result of the attempt to open the index.
-func (b *Backend) opened(r recovered) error {
+// finishOpen continues [Open] with the result of the attempt to open the index.
+func (b *Backend) finishOpen(r openResult) error {
 	switch {
 	case r.err == nil:
 		b.install(r.replayer, r.committer.manifest.Len())
@@ -125,7 +125,7 @@ func (b *Backend) opened(r recovered) error {
 		if r.replayer != nil {
 			b.install(r.replayer, r.replayer.segments)
 		}
-		b.damaged(r.index, r.err)
+		b.markLogDamaged(r.index, r.err)
 	case r.index != nil:
 		r.index.Close()
 		return foci.Errorf(foci.ReadOnly, "open backend %s: %w", b.opts.Dir, r.err)
@@ -135,8 +135,8 @@ func (b *Backend) opened(r recovered) error {
 	return nil
 }
 
-// damaged makes the backend fail all requests with NotReady.
-func (b *Backend) damaged(x *index.Index, err error) {
+// markLogDamaged makes the backend fail all requests with NotReady.
+func (b *Backend) markLogDamaged(x *index.Index, err error) {
 	b.index = x
 	b.notReady = &foci.Error{
 		Kind: foci.NotReady, Op: "open backend", Where: b.opts.Dir, Msg: "the log is damaged", Err: err,
@@ -146,16 +146,16 @@ func (b *Backend) damaged(x *index.Index, err error) {
 	close(b.ended)
 }
 
-func (b *Backend) start(r recovered) {
-	b.sums.Start(r.replayer.meta.Cursor, r.replayer.unchanged(), b.opts.Buckets().Sets())
+func (b *Backend) start(r openResult) {
+	b.sums.Start(r.replayer.meta.Cursor, r.replayer.cursorIfUnchanged(), b.opts.Buckets().Sets())
 	c := r.committer
 	c.plan.key = digest.KeyOf(b.opts.Cluster)
 	c.adopted = sealOf(c.epoch)
 	b.startScrub(c.manifest)
-	for range movingBatches {
+	for range pipelineDepth {
 		c.free = append(c.free, new(commitBatch))
 	}
-	for range movingBatches {
+	for range pipelineDepth {
 		go c.work()
 	}
 	go c.watch()
@@ -181,7 +181,7 @@ func (b *Backend) Stats() Stats {
 	if b.notReady != nil {
 		s.NotReady = b.notReady.Error()
 	}
-	if err := b.health.refusal(); err != nil {
+	if err := b.health.writeRefusal(); err != nil {
 		s.ReadOnly = err.Error()
 	} else if e := b.health.full.Load(); e != nil {
 		s.ReadOnly = e.Error()
@@ -227,10 +227,10 @@ func (b *Backend) awaitEnd() {
 			x.Abandon()
 			<-b.ended
 			return
-		case <-time.After(awaitEndLook): // promote may have replaced the index
+		case <-time.After(indexRecheckInterval): // promote may have replaced the index
 		}
 	}
 }
 
-// awaitEndLook is how often Close checks whether the index has been replaced.
-const awaitEndLook = time.Second
+// indexRecheckInterval is how often Close checks whether the index has been replaced.
+const indexRecheckInterval = time.Second

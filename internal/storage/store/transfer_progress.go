@@ -14,13 +14,13 @@ const (
 	maxTakeoverBytes = 1 << 20
 )
 
-// takeoverText is the content of takeover.json.
-type takeoverText struct {
+// transferProgressJSON is the content of takeover.json.
+type transferProgressJSON struct {
 	Segment  uint64 `json:"segment"` // the transferred data precedes this log position
 	Offset   int64  `json:"offset"`
 	At       int64  `json:"at"` // nanoseconds since 1970
 	Progress []byte `json:"progress"`
-	summed
+	jsonChecksum
 }
 
 // SaveTransferProgress saves the progress of a range transfer, replacing the previous value. All data
@@ -28,10 +28,10 @@ type takeoverText struct {
 //
 // Kinds of errors: ReadOnly, NotReady, Closed, TooLarge.
 func (r *Ranges) SaveTransferProgress(progress []byte) error {
-	if err := r.health.refusal(); err != nil {
+	if err := r.health.writeRefusal(); err != nil {
 		return err
 	}
-	t := takeoverText{At: r.opts.Now(), Progress: progress}
+	t := transferProgressJSON{At: r.opts.Now(), Progress: progress}
 	t.Segment, t.Offset = r.dir.LogEnd()
 	text := encodeSummed(&t)
 	if len(text) > maxTakeoverBytes {
@@ -40,7 +40,7 @@ func (r *Ranges) SaveTransferProgress(progress []byte) error {
 	if err := vfs.WriteFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, takeoverFile), text); err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", takeoverFile, err)
 	}
-	r.takeover.Store(&t)
+	r.progress.Store(&t)
 	return nil
 }
 
@@ -48,10 +48,10 @@ func (r *Ranges) SaveTransferProgress(progress []byte) error {
 // value. A value from an earlier run is ignored if it is ahead of the log, which means that the
 // log was rolled back or truncated.
 func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
-	t := r.takeover.Load()
+	t := r.progress.Load()
 	if t == nil {
 		var err error
-		if t, err = r.readTakeover(); err != nil {
+		if t, err = r.readProgress(); err != nil {
 			r.log.Warn("the backend restarts its range transfer from the beginning", "file", takeoverFile, "err", err)
 		}
 		if t == nil {
@@ -64,12 +64,12 @@ func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
 	return t.Progress, time.Duration(r.opts.Now() - t.At)
 }
 
-func (r *Ranges) readTakeover() (*takeoverText, error) {
+func (r *Ranges) readProgress() (*transferProgressJSON, error) {
 	text, err := vfs.ReadFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, takeoverFile), maxTakeoverBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	var t takeoverText
+	var t transferProgressJSON
 	if err == nil {
 		err = decodeSummed(text, &t)
 	}

@@ -15,20 +15,20 @@ import (
 func (c *committer) work() {
 	for {
 		batch, ok := c.take()
-		if !ok || batch != nil && !c.enter(batch) {
+		if !ok || batch != nil && !c.apply(batch) {
 			return
 		}
 	}
 }
 
-// enter makes a batch visible and answers its callers. It returns false if the index failed
+// apply makes a batch visible and answers its callers. It returns false if the index failed
 // meanwhile and [committer.watch] answered instead; the worker must then exit.
-func (c *committer) enter(batch *commitBatch) bool {
-	<-batch.before
-	err := c.entries.begin(batch)
+func (c *committer) apply(batch *commitBatch) bool {
+	<-batch.previousDone
+	err := c.pending.begin(batch)
 	if err == nil {
-		err = c.applier.enter(batch)
-		if !c.entries.end(batch, err) {
+		err = c.applier.apply(batch)
+		if !c.pending.end(batch, err) {
 			return false
 		}
 	}
@@ -40,9 +40,9 @@ func (c *committer) enter(batch *commitBatch) bool {
 // committer. The next batch proceeds only afterwards, so batches return in log order.
 func (c *committer) finish(batch *commitBatch, err error) {
 	c.applier.settle(batch, err)
-	c.entries.remove(batch)
-	entered := batch.entered // copied because the batch may be reused once it is sent to c.back
-	c.back <- batch          // this send never blocks
+	c.pending.remove(batch)
+	entered := batch.applyDone // copied because the batch may be reused once it is sent to c.back
+	c.returned <- batch        // this send never blocks
 	close(entered)
 }
 
@@ -55,69 +55,69 @@ func (c *committer) watch() {
 		case <-c.ended:
 			return
 		case <-x.Gone():
-			if batch := c.entries.fail(index.ErrGone); batch != nil {
+			if batch := c.pending.fail(index.ErrGone); batch != nil {
 				c.finish(batch, index.ErrGone)
 			}
 			return
 		case <-x.Full():
-			c.relieve()
+			c.awaitIndexProgress()
 		}
 	}
 }
 
-// fullLook is how long the index may wait for disk space before callers get an error. The delay
+// fullDiskGrace is how long the index may wait for disk space before callers get an error. The delay
 // gives the index a chance to recover. If no batch has callers left to answer, relieve waits 20
 // times as long.
-const fullLook = time.Millisecond
+const fullDiskGrace = time.Millisecond
 
-const indexWaits = "the disk is full, the index waits for space"
+const indexFullMessage = "the disk is full, the index waits for space"
 
-// relieve waits briefly and checks whether batches are still being applied to the index despite the
+// awaitIndexProgress waits briefly and checks whether batches are still being applied to the index despite the
 // full disk. If not, it fails all waiting callers. Records that are already in the log stay there
 // and are applied when space is available.
-func (c *committer) relieve() {
-	stuck, look := c.entries.oldest(), fullLook
+func (c *committer) awaitIndexProgress() {
+	stuck, look := c.pending.oldest(), fullDiskGrace
 	if stuck == 0 {
-		look = 20 * fullLook
+		look = 20 * fullDiskGrace
 	}
 	select {
 	case <-time.After(look):
-		c.refuseBehind(stuck)
+		c.refuseIfStuck(stuck)
 	case <-c.ended:
 	case <-c.reader.index.Gone():
 	}
 }
 
-// refuseBehind fails all pending batches and queued records if the index has made no progress. The
+// refuseIfStuck fails all pending batches and queued records if the index has made no progress. The
 // stuck argument is the number of the oldest unanswered batch at the previous check, which must
 // still be the oldest. It is 0 if all batches had been answered; records may have been queued since
 // then.
-func (c *committer) refuseBehind(stuck uint64) {
-	if now := c.entries.oldest(); now != stuck || !c.reader.index.IsFull() || c.entries.none() {
+func (c *committer) refuseIfStuck(previousOldest uint64) {
+	if now := c.pending.oldest(); now != previousOldest || !c.reader.index.IsFull() || c.pending.none() {
 		return
 	}
-	why := c.health.noSpace(indexWaits)
+	why := c.health.noSpace(indexFullMessage)
 	if trouble := c.reader.index.Trouble(); trouble != "" {
 		why = c.health.noSpace(trouble)
 	}
-	for _, it := range c.entries.claim(why) {
+	for _, it := range c.pending.claim(why) {
 		c.queue.finish(it)
 		it.done(false, why)
 	}
-	c.queue.refuse(c.queue.rest(), why)
+	c.queue.refuse(c.queue.takeAll(), why)
 }
 
-// entries tracks the batches that are in the log but not yet in the index.
-type entries struct {
+// pendingBatches tracks the batches that are in the log but not yet in the index.
+type pendingBatches struct {
 	mu      sync.Mutex     // guards the fields below
-	moving  []*commitBatch // pending batches, oldest first
+	batches []*commitBatch // pending batches, oldest first
 	current *commitBatch   // the batch that is being applied
 	newest  <-chan struct{}
 	err     error // once set, no more batches are applied
 }
 
 // add appends a batch to the pending batches.
-func (e *entries) add(batch *commitBatch) {
+func (e *pendingBatches) add(batch *commitBatch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.newest == nil { // this is the first batch
@@ -125,14 +125,14 @@ func (e *entries) add(batch *commitBatch) {
 		close(none)
 		e.newest = none
 	}
-	batch.before, batch.entered = e.newest, make(chan struct{})
-	e.newest = batch.entered
-	e.moving = append(e.moving, batch)
+	batch.previousDone, batch.applyDone = e.newest, make(chan struct{})
+	e.newest = batch.applyDone
+	e.batches = append(e.batches, batch)
 }
 
 // begin marks a batch as being applied. It fails if an earlier batch failed, because the cursor
 // must not skip that batch.
-func (e *entries) begin(batch *commitBatch) error {
+func (e *pendingBatches) begin(batch *commitBatch) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.err == nil {
@@ -141,9 +141,9 @@ func (e *entries) begin(batch *commitBatch) error {
 	return e.err
 }
 
-// end records the result of applying a batch. It returns false if [entries.fail] has taken the
+// end records the result of applying a batch. It returns false if [pendingBatches.fail] has taken the
 // batch.
-func (e *entries) end(batch *commitBatch, err error) bool {
+func (e *pendingBatches) end(batch *commitBatch, err error) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.current != batch {
@@ -157,7 +157,7 @@ func (e *entries) end(batch *commitBatch, err error) bool {
 }
 
 // fail stops all further batches and returns the batch that is being applied, if any.
-func (e *entries) fail(err error) *commitBatch {
+func (e *pendingBatches) fail(err error) *commitBatch {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	batch := e.current
@@ -166,18 +166,18 @@ func (e *entries) fail(err error) *commitBatch {
 }
 
 // remove drops a batch from the pending batches, after which the batch may be reused.
-func (e *entries) remove(batch *commitBatch) {
+func (e *pendingBatches) remove(batch *commitBatch) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.moving = slices.DeleteFunc(e.moving, func(m *commitBatch) bool { return m == batch })
+	e.batches = slices.DeleteFunc(e.batches, func(m *commitBatch) bool { return m == batch })
 }
 
 // oldest is the number of the oldest batch whose callers have not been
 // answered, 0 if there is none.
-func (e *entries) oldest() uint64 {
+func (e *pendingBatches) oldest() uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, batch := range e.moving {
+	for _, batch := range e.batches {
 		if !batch.answered() {
 			return batch.number
 		}
@@ -187,28 +187,28 @@ func (e *entries) oldest() uint64 {
 
 // last returns the newest batch that is waiting to be applied to the index, or nil if there is
 // none.
-func (e *entries) last() *commitBatch {
+func (e *pendingBatches) last() *commitBatch {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(e.moving) == 0 {
+	if len(e.batches) == 0 {
 		return nil
 	}
-	return e.moving[len(e.moving)-1]
+	return e.batches[len(e.batches)-1]
 }
 
 // none reports whether no batch is waiting to be applied to the index.
-func (e *entries) none() bool {
+func (e *pendingBatches) none() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return len(e.moving) == 0
+	return len(e.batches) == 0
 }
 
 // claim finishes all pending batches with err and returns the items whose callers still need an
 // answer.
-func (e *entries) claim(err error) (all []item) {
+func (e *pendingBatches) claim(err error) (all []item) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, batch := range e.moving {
+	for _, batch := range e.batches {
 		all = append(all, batch.claim(err)...)
 	}
 	return all

@@ -15,12 +15,12 @@ import (
 // the depth of the tree.
 //
 // Kinds of errors: Busy while the sums are not complete, Invalid.
-func (k *Keeper) Answer(w digest.Which, q *digest.Request, ranges []ring.TokenRange) (sums []record.Sum, depth int, err error) {
-	if depth, few := k.uncounted(ranges); few {
+func (k *Keeper) Answer(w digest.Which, q *digest.Question, ranges []ring.TokenRange) (sums []record.Sum, depth int, err error) {
+	if depth, few := k.canScanDirectly(ranges); few {
 		sums, err := q.Count(depth, func(add func(uint64, record.Sum)) error { return k.each(w, ranges, add) })
 		return sums, depth, err
 	}
-	sums, parts, depth, err := k.whole(w, q, ranges)
+	sums, parts, depth, err := k.completeLeafSums(w, q, ranges)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -41,9 +41,9 @@ func (k *Keeper) Answer(w digest.Which, q *digest.Request, ranges []ring.TokenRa
 // ranges and should not have to wait.
 const fewObjects = 4096
 
-// uncounted reports whether the sums are incomplete and the token ranges hold few objects. It
+// canScanDirectly reports whether the sums are incomplete and the token ranges hold few objects. It
 // also returns the depth that the tree will have.
-func (k *Keeper) uncounted(ranges []ring.TokenRange) (depth int, few bool) {
+func (k *Keeper) canScanDirectly(ranges []ring.TokenRange) (depth int, few bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree != nil || k.next == nil {
@@ -70,12 +70,12 @@ func (k *Keeper) each(w digest.Which, ranges []ring.TokenRange, add func(prefix 
 	return nil
 }
 
-func (k *Keeper) whole(w digest.Which, q *digest.Request, ranges []ring.TokenRange) (sums []record.Sum, parts []digest.Part, depth int, err error) {
+func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Question, ranges []ring.TokenRange) (sums []record.Sum, parts []digest.Part, depth int, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree == nil {
 		if w == digest.All { // the requester is receiving a range transfer, so the scan should hurry; anti-entropy can wait
-			k.asked = time.Now()
+			k.lastUrgentRequest = time.Now()
 		}
 		return nil, nil, 0, &foci.Error{
 			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are being rebuilt from the index", Fix: "wait", RetryAfter: askAgain,
@@ -88,11 +88,11 @@ func (k *Keeper) whole(w digest.Which, q *digest.Request, ranges []ring.TokenRan
 // Objects calls yield, in id order, for the objects after the given id that lie in both the
 // cells and the token ranges, until yield returns false. It skips objects that add nothing to
 // the sums selected by w. cells must be ascending.
-func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, ranges []ring.TokenRange, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, ranges []ring.TokenRange, startID foci.ID, yield func(*wire.ObjectSum) bool) error {
 	for _, c := range cells {
 		for _, a := range digest.Within(ranges, digest.Span(level, c)) {
 			enough := false
-			err := k.objects(w, a, after, func(o *wire.ObjectSum) bool {
+			err := k.objects(w, a, startID, func(o *wire.ObjectSum) bool {
 				enough = !yield(o)
 				return !enough
 			})
@@ -105,13 +105,13 @@ func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, ranges []rin
 }
 
 // objects yields the objects in token range a whose ids are greater than the after argument.
-func (k *Keeper) objects(w digest.Which, a ring.TokenRange, after foci.ID, yield func(*wire.ObjectSum) bool) error {
-	if after.Prefix() > a.Last {
+func (k *Keeper) objects(w digest.Which, a ring.TokenRange, startID foci.ID, yield func(*wire.ObjectSum) bool) error {
+	if startID.Prefix() > a.Last {
 		return nil
 	}
 	from, to := a.IDs()
-	if bytes.Compare(from[:], after[:]) < 0 {
-		from = after
+	if bytes.Compare(from[:], startID[:]) < 0 {
+		from = startID
 	}
 	return k.cfg.Scan(from, to, func(id foci.ID, set uint32, v *record.ReplicaState) bool {
 		if set != k.set {
@@ -119,6 +119,6 @@ func (k *Keeper) objects(w digest.Which, a ring.TokenRange, after foci.ID, yield
 		}
 		n := k.cfg.Key.Object(&id, v)
 		sum := n.Of(w)
-		return id == after || sum == (record.Sum{}) || yield(&wire.ObjectSum{ID: id, Sum: sum})
+		return id == startID || sum == (record.Sum{}) || yield(&wire.ObjectSum{ID: id, Sum: sum})
 	})
 }

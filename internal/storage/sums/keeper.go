@@ -41,12 +41,12 @@ type Keeper struct {
 	once sync.Once
 	scan sync.WaitGroup
 
-	mu     sync.Mutex   // guards the fields below
-	tree   *digest.Tree // nil: not complete yet
-	next   *digest.Tree // being filled by a scan; nil: there is none
-	filled int          // the scan has started on all leaves of next below this index
-	at     segment.Pos  // the sums cover the log up to this position
-	asked  time.Time    // when a backend receiving a range transfer last requested sums that were incomplete
+	mu                sync.Mutex   // guards the fields below
+	tree              *digest.Tree // nil: not complete yet
+	next              *digest.Tree // being filled by a scan; nil: there is none
+	filled            int          // the scan has started on all leaves of next below this index
+	at                segment.Pos  // the sums cover the log up to this position
+	lastUrgentRequest time.Time    // when a backend receiving a range transfer last requested sums that were incomplete
 }
 
 // Status describes the sums.

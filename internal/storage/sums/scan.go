@@ -101,7 +101,7 @@ func (k *Keeper) fill(depth int) error {
 func (k *Keeper) awaited() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.tree == nil && time.Since(k.asked) < atOnce
+	return k.tree == nil && time.Since(k.lastUrgentRequest) < atOnce
 }
 
 // read adds the objects of the leaves [i, i+step) to the tree being built.
