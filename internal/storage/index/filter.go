@@ -36,7 +36,7 @@ type filterState struct {
 type bloomPart struct {
 	words     []uint64
 	capacity  int64 // capacity
-	remaining int64 // how many ids it can still take; guarded by Index.mu
+	remaining int64 // how many more ids fit; guarded by Index.mu
 }
 
 const (

@@ -99,8 +99,8 @@ func (x *Index) Buckets(startAfter string, yield func(bucket string) bool) error
 	})
 }
 
-// commonPrefix returns the common prefix of a key. The last argument is the previous result, which
-// is reused if the two are equal.
+// commonPrefix returns the common prefix of a key. previous is the result for the preceding key,
+// and is returned if the two results are equal.
 func commonPrefix(key, prefix, delimiter, previous string) string {
 	if delimiter == "" {
 		return ""

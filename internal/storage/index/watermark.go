@@ -59,7 +59,7 @@ func (f Watermarks) Below(ranges []ring.TokenRange, v foci.Version) (below []rin
 		return nil
 	}
 	for _, a := range ranges {
-		next, open := a.First, true // the part of a that is not yet looked at
+		next, open := a.First, true // the unexamined part of a starts at next; open is false if no such part remains
 		for i := range f {
 			r := &f[i]
 			part, ok := ring.TokenRange{First: r.From, Last: r.To}.Within(ring.TokenRange{First: next, Last: a.Last})
@@ -113,7 +113,7 @@ func (f Watermarks) change(from, to uint64, raise func(record.Watermark) record.
 		}
 		out = append(out, WatermarkRange{from, to, v})
 	}
-	next, open := from, true // the part of from..to that is not yet in out
+	next, open := from, true // the part of from..to that is not yet in out starts at next; open is false if no such part remains
 	fill := func(until uint64) {
 		add(next, until, raise(record.Watermark{}))
 		if open = until != to; open {

@@ -23,7 +23,7 @@ const lookupCost = 4 << 10
 // errStepLimit ends a walk.
 var errStepLimit = errors.New("enough")
 
-// segmentStep is what a step reads of one segment.
+// segmentStep is the state of one scrub step, which reads a range of one segment.
 type segmentStep struct {
 	s        *Scrubber
 	file     *segment.Reading
@@ -81,7 +81,7 @@ func (s *Scrubber) live(number uint64) bool {
 	return false
 }
 
-// acquire opens a segment for reading. Its caller calls Done.
+// acquire opens a segment for reading. The caller must call Done on the result.
 func (s *Scrubber) acquire(number uint64) (*segment.Reading, error) {
 	s.uses++
 	return s.cfg.Files.Acquire(number)

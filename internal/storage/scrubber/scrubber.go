@@ -24,7 +24,7 @@ const DefaultDelay = time.Minute
 // Config configures the Scrubber of one backend.
 type Config struct {
 	scrub.Config
-	Delay   time.Duration // from Start to the first step, unless a pass is asked for
+	Delay   time.Duration // from Start to the first step, unless a pass is requested
 	FS      vfs.FS
 	Dir     string // the backend's directory
 	Backend foci.BackendID
@@ -130,7 +130,7 @@ type Status struct {
 	Next  time.Duration // start of the next scheduled pass, since 1970; 0 if a pass is running or none is scheduled
 	Wrong string        // describes the index damage; empty if none was found since the start
 
-	Wanted bool // a pass was asked for, and has not ended
+	Wanted bool // a requested pass has not finished yet
 }
 
 // Status returns the current state of the scrub.
@@ -278,7 +278,8 @@ func (s *Scrubber) pause(until time.Duration) bool {
 	}
 }
 
-// damaged notes that the index is wrong.
+// damaged records that the index disagrees with the log, and reports the first such finding to the
+// backend.
 func (s *Scrubber) damaged(err error) {
 	s.mu.Lock()
 	first := s.indexDamage == ""

@@ -15,7 +15,7 @@ type Batch struct {
 	parts    [][]byte // slices of buf and of the foreign payloads, set during a write
 }
 
-// externalPayload is a payload that stays in the caller's memory. The field after is the offset in
+// externalPayload is a payload that stays in the caller's memory. bufOffset is the offset in
 // Batch.buf at which the payload belongs.
 type externalPayload struct {
 	bufOffset int
@@ -25,7 +25,7 @@ type externalPayload struct {
 // keepBuffer is the maximum buffer size that a batch keeps for reuse.
 const keepBuffer = 4 << 20
 
-// Reset begins a batch at the end of what w has written.
+// Reset starts an empty batch at the current end of w's segment.
 func (b *Batch) Reset(w *Writer) { b.reset(w.header, w.pos, w.synced) }
 
 // ResetFirst starts the first batch of a new segment.

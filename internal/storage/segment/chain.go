@@ -242,9 +242,9 @@ type Tail struct {
 // Replay calls fn, in order, for every record that is known to be synced, starting at the given
 // position. It returns the tail. fn must not retain any part of h.
 //
-// For damage in synced data, Replay calls the bad function with the range that has no valid record,
-// and continues after that range. It fails with Corrupt if the start position is beyond the end of
-// the log. It fails with [ErrRemoved] if the segment of the start position has been removed, which
+// For damage in synced data, Replay calls onDamage with the range that has no valid record, and
+// continues after that range. It fails with Corrupt if the start position is beyond the end of the
+// log. It fails with [ErrRemoved] if the segment of the start position has been removed, which
 // means that the caller's state predates the removal.
 func (c *Chain) Replay(from Pos, fn func(h *Head, loc Loc) error, onDamage func(segment uint64, from, to uint32) error) (Tail, error) {
 	if from.Segment == 0 {

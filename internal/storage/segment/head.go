@@ -59,7 +59,7 @@ func (g *Header) magic() []byte {
 // parseHead decodes the head at the start of b, which was read at offset. ok is false unless the
 // head is complete and valid. It builds no error, because a search after damage calls it for every
 // candidate position. Meta and Extension alias b. Name, and an id derived from Name, are set only
-// if the names argument is true.
+// if withNames is true.
 func (g *Header) parseHead(b []byte, offset uint32, withNames bool) (h Head, ok bool) {
 	if g.Format < 3 {
 		return g.parseOldHead(b, offset, withNames)

@@ -11,7 +11,7 @@ type State uint8
 
 // The states of segments.
 const (
-	Live     State = 1 // it is a part of the log
+	Live     State = 1 // the segment is part of the log
 	Removing State = 2 // the segment's needed records have been copied; it is not replayed, and is deleted once it has no readers
 )
 

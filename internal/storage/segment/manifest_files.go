@@ -64,7 +64,7 @@ func readManifest(fsys vfs.FS, dir string, backend foci.BackendID) (best list, s
 	}
 }
 
-// isIOError reports whether a file could not be read although it is there.
+// isIOError reports whether err is an operating system error other than a missing file.
 func isIOError(err error) bool {
 	var disk syscall.Errno
 	return errors.As(err, &disk) && disk != syscall.ENOENT

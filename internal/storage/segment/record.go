@@ -105,7 +105,7 @@ func (r *Record) storesSize() bool { return r.Entry.Size != uint64(len(r.Payload
 
 func (r *Record) storesMore() bool { return len(r.Meta)+len(r.Extension) > 0 }
 
-// Space is what the record takes in a segment, in bytes.
+// Space returns the number of bytes that the record takes in a segment.
 func (r *Record) Space() int64 {
 	s := r.shape()
 	return int64(s.head() + pad8(s.payload))

@@ -78,9 +78,9 @@ func (c *Files) Pin(number uint64) (*Reading, error) { return c.enter(number) }
 // Walk calls fn for the head of each record in the offset range [from, end). The end offset must be
 // the sealed length or a record boundary. fn must not retain any part of h.
 //
-// For a range without a valid record, Walk calls the bad function and continues after the range. If
-// that function returns an error, Walk stops with the error. If the function is nil, Walk stops
-// with Corrupt.
+// For a range without a valid record, Walk calls onDamage and continues after the range. If
+// onDamage returns an error, Walk stops with the error. If onDamage is nil, Walk stops with
+// Corrupt.
 func (s *File) Walk(from, end uint32, fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
 	info, err := s.f.Stat()
 	if err != nil {

@@ -78,8 +78,8 @@ func (w *walker) peek(at, n uint32) ([]byte, error) {
 	return w.buf[at-w.base:], nil
 }
 
-// all calls fn for every record up to the end, and calls the bad function for each damaged range
-// between records.
+// all calls fn for every record up to the end, and calls onDamage for each damaged range between
+// records.
 func (w *walker) all(fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
 	number := w.file.header.Number
 	for {

@@ -124,7 +124,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		return
 	}
 	if !found || at.Loc != it.from {
-		c.reportDuplicate(it, at.batch) // the new location must be visible before the segment is removed
+		c.reportDuplicate(it, at.batch) // wait for a pending copy: its location must be visible before the old segment is removed
 		return
 	}
 	if it.drop {

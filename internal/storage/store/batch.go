@@ -26,7 +26,7 @@ type commitBatch struct {
 	live       []segmentLive    // new live counts of the segments that the batch changes
 	changes    []digest.Change  // changes to the digest sums
 	erases     bool             // the batch erases objects
-	erasesData bool             // the batch erases an object other than a lone tombstone that the watermark covers
+	erasesData bool             // the batch erases at least one object that is more than a tombstone covered by the watermark
 	watermarks index.Watermarks // the watermarks after this batch
 	epoch      foci.Epoch
 

@@ -12,11 +12,11 @@ import (
 
 const (
 	pipelineDepth   = 3 // one being written, one waiting for the index, one being applied
-	retainedBatches = 5 // applied batches that stay in the plan, because a queued item's cached row may predate them
+	retainedBatches = 5 // applied batches that stay in the plan, because a queued item may carry an index row that was read before they were applied
 )
 
 // committer writes the log. The fields above turn never change. The worker that holds turn has
-// exclusive use of the other fields, except for entries.
+// exclusive use of the other fields, except for pending.
 type committer struct {
 	opts       *Options
 	id         foci.BackendID
@@ -53,7 +53,7 @@ type committer struct {
 	watermarks   index.Watermarks // watermarks after the last batch, whether or not that batch is visible yet
 	epoch        foci.Epoch
 	adopted      seal
-	needsMark    bool // records have been written that no later Mark record proves to be synced
+	needsMark    bool // records were written, so a Mark record must follow at shutdown, to prove that they were synced
 
 	pending pendingBatches // has a lock of its own
 }

@@ -20,14 +20,14 @@ type sweep struct {
 	record       int           // index of the record that walk is visiting
 
 	keepBytes     uint64 // bytes of the records that must be rewritten, including control records
-	deferredBytes uint64 // the part of keep that is history which cannot be dropped until an older record is gone
+	deferredBytes uint64 // the part of keepBytes that is expired history but cannot be dropped until an older record is gone
 	hasDrops      bool   // the segment has records to drop
 	hasControl    bool   // the segment has control records
 
 	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
-	omittedUnhint    bool // the sweep omitted an Unhint record, so the hint's deletion must be flushed to the index
+	omittedUnhint    bool // the sweep did not rewrite an Unhint record, so the index must be flushed to make that hint's deletion durable
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.

@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// rewriteControl rewrites the segment's control records (hints, the epoch and watermarks) at the end
-// of the log, if they are still needed. This file calls such a rewrite "carrying" the record.
+// rewriteControl rewrites the segment's control records (hints, the epoch and watermarks) at the
+// end of the log, if they are still needed.
 func (w *sweep) rewriteControl() error {
 	if !w.hasControl {
 		return nil
@@ -37,7 +37,7 @@ func (w *sweep) rewriteControl() error {
 
 func hintOf(r *segment.Record) Hint { return Hint{Group: groupOf(r), ID: r.ID} }
 
-// maxHintsSeen bounds the set that a sweep uses to avoid carrying the same hint twice.
+// maxHintsSeen bounds the set that a sweep uses to avoid rewriting the same hint twice.
 const maxHintsSeen = 1 << 14
 
 // firstOfHint reports whether h is the first record in the segment for its hint.
@@ -53,10 +53,10 @@ func (w *sweep) firstOfHint(h *segment.Head) bool {
 	return true
 }
 
-// rewriteCost returns the bytes needed to carry a control record. If these bytes were not counted, a
-// segment of control records would look like pure garbage. So would the segment that receives the
-// copies, and compaction would rewrite them endlessly. The epoch and the watermarks are counted
-// once per segment.
+// rewriteCost returns the bytes needed to rewrite a control record. If these bytes were not
+// counted, a segment of control records would look like pure garbage. So would the segment that
+// receives the copies, and compaction would rewrite them endlessly. The epoch and the watermarks
+// are counted once per segment.
 func (w *sweep) rewriteCost(h *segment.Head, loc segment.Loc) (bytes uint64, err error) {
 	switch h.Kind {
 	case segment.Epoch:
@@ -100,8 +100,9 @@ func (w *sweep) rewriteWatermarks() error {
 	return nil
 }
 
-// admitRewrittenControl adds a carried control record to the batch. Epochs and watermarks are written with
-// their current values, which may have changed since compaction read them.
+// admitRewrittenControl adds a control record that compaction rewrites to the batch. Epochs and
+// watermarks are written with their current values, which may have changed since compaction read
+// them.
 func (c *committer) admitRewrittenControl(batch *commitBatch, it *item) {
 	switch it.rec.Kind {
 	case segment.Epoch:
@@ -149,7 +150,7 @@ func (w *sweep) rewriteHint(k Hint) error {
 // hintRetryDelay is the delay before compaction retries a hint that is in use.
 const hintRetryDelay = time.Millisecond
 
-// tryRewriteHint makes one attempt for carryHint. It returns false if the hint is being stored,
+// tryRewriteHint makes one attempt for rewriteHint. It returns false if the hint is being stored,
 // delivered or deleted.
 func (w *sweep) tryRewriteHint(k Hint) (done bool, err error) {
 	m, inUse := w.k.hints.reserve(k)

@@ -69,8 +69,7 @@ func (w *sweep) drop() error {
 	return errors.Join(err, w.k.inFlight.wait())
 }
 
-// skippable returns the dispositions f, which a walk may skip. It returns nil, so that the walk skips
-// nothing, if the first argument is true.
+// skippable returns the dispositions that a walk may skip: f, or none if visitAll is true.
 func skippable(visitAll bool, f ...disposition) []disposition {
 	if visitAll {
 		return nil
@@ -78,8 +77,8 @@ func skippable(visitAll bool, f ...disposition) []disposition {
 	return f
 }
 
-// walk calls fn for each record of the segment, except for records that have one of the listed
-// dispositions.
+// walk calls fn for each record of the segment, except for records that have a disposition that is
+// listed in skipped.
 func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
 	w.record = -1
 	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
@@ -108,8 +107,8 @@ const (
 )
 
 // walkByID is like walk but passes object records to fn in batches sorted by id. Neighboring ids
-// share index blocks, and reading a block costs more than all other work on a record. The optional
-// callback named each receives every record first, in log order.
+// share index blocks, and reading a block costs more than all other work on a record. If inLogOrder
+// is not nil, it receives every record first, in log order.
 func (w *sweep) walkByID(fn func(*locatedHead) error, inLogOrder func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
 	var all []locatedHead
 	sorted := func() error {
@@ -161,7 +160,7 @@ func (w *sweep) visitSorted(all []locatedHead, fn func(*locatedHead) error) (err
 // sortedLookup looks up objects in ascending id order in one index snapshot.
 type sortedLookup struct {
 	rows  *index.Ascending
-	batch uint64 // number of a batch that the snapshot includes; see sighting
+	batch uint64 // number of a batch that the snapshot includes; see cachedRow
 }
 
 func (rd *reader) sortedLookup() (*sortedLookup, error) {

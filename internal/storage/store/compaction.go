@@ -58,7 +58,7 @@ type compactor struct {
 
 	runRequests   chan chan<- error // receives requests for a full compaction, each with a channel for the result
 	wakeup        chan struct{}     // signals that the disk has become full or a segment was sealed
-	asyncRequests chan struct{}     // like ask, but the caller does not wait for the end
+	asyncRequests chan struct{}     // like runRequests, but the caller does not wait for the end
 	ended         chan struct{}
 
 	mu    sync.Mutex // guards stats

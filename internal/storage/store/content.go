@@ -28,7 +28,7 @@ type Content struct {
 	head     *segment.Head  // head of the current part; nil until it is read
 	block    []byte         // verified bytes that come next
 	sum      uint32         // checksum of the block that was loaded last
-	sumValid bool           // the field sum covers exactly the bytes that ReadAt returned last
+	sumValid bool           // sum covers exactly the bytes that ReadAt returned last
 	spare    *buffer.Buffer // memory of block
 }
 

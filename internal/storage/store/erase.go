@@ -29,7 +29,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	if err := c.plan.erase(batch, o, r); err != nil {
 		panic(err) // as in admit
 	}
-	if !batch.erases { // advance the log position, or sums saved before the erase would look current
+	if !batch.erases { // saved digest sums are matched by log position, so an erase must advance that position
 		c.log.Append(&segment.Record{Kind: segment.Mark})
 	}
 	batch.items, batch.ids, batch.erases = append(batch.items, *it), append(batch.ids, r.ID), true

@@ -128,8 +128,9 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	return off+n == p.Entry.Length && c.f.MaxBytes > 0, nil
 }
 
-// addVoidMeta adds the metadata that void and ballot entries need, unless it is already present: the
-// version that a void cancels, or the operation that a ballot stands for.
+// addVoidMeta adds the metadata of void and ballot entries that have none yet. A void's metadata
+// names the version that the void cancels. A ballot's metadata names the operation that the ballot
+// stands for.
 func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 	for i := range places {
 		e := &c.rep.Entries[i]

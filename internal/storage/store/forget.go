@@ -17,13 +17,12 @@ const forgetStep = 256
 // Hints for them are kept. Use it for ranges that have moved to other backends: it writes no
 // tombstones and raises no watermark. Compaction reclaims the space later.
 //
-// Forget works in steps. After each step it calls the pace function, which may block, with the
-// number of objects deleted in that step. An object that receives a record during its deletion is
-// kept.
+// Forget works in steps. After each step it calls afterStep, which may block, with the number of
+// objects deleted in that step. An object that receives a record during its deletion is kept.
 //
 // After a successful call, neither a restart nor an index rebuild brings the objects back, because
-// replay ignores the records in these ranges whose epoch is lower than the before argument. A
-// layout of that epoch or a later one may assign the ranges to the backend again.
+// replay ignores the records in these ranges whose epoch is lower than cutoffEpoch. A layout of
+// that epoch or a later one may assign the ranges to the backend again.
 //
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.

@@ -12,11 +12,11 @@ import (
 const gcStep = 16 << 10
 
 // GCCandidates returns the heads of garbage collection candidates: non-empty chunks, and tombstones
-// that are their object's only record. The chunks and tombstones arguments give the latest version
+// that are their object's only record. maxChunkTime and maxTombstoneTime are the latest version
 // time to include for each kind, in Unix nanoseconds. Unreadable records are skipped.
 //
-// One call scans a limited number of rows in (after, last]. To continue, pass the result next as
-// the after argument of another call. The scan is complete when next equals the last argument.
+// One call scans a limited number of rows in (startID, endID]. To continue, pass nextID as the
+// startID of another call. The scan is complete when nextID equals endID.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombstoneTime int64) (found []record.Record, nextID foci.ID, err error) {

@@ -159,8 +159,8 @@ func (h *HintStore) write(k Hint, sender share.Who) {
 	}
 }
 
-// finishStore runs the callbacks that wait for a hint. anew is true if the hint had no index row until
-// this call.
+// finishStore runs the callbacks that wait for a hint. isNew is true if the hint had no index row
+// until this call.
 func (h *HintStore) finishStore(k Hint, isNew bool, err error) {
 	h.mu.Lock()
 	m := h.active[k]
@@ -177,8 +177,8 @@ func (h *HintStore) finishStore(k Hint, isNew bool, err error) {
 // maxMissed bounds the entries in HintStore.missed, which take about 100 bytes each.
 const maxMissed = 16 << 10
 
-// recordMissed records, in memory only, the oldest version that a hint's group has missed. anew means
-// that the group had missed nothing earlier. h.mu must be held.
+// recordMissed records, in memory only, the oldest version that a hint's group has missed. isNew
+// means that the group had missed nothing earlier. h.mu must be held.
 func (h *HintStore) recordMissed(k Hint, m object.Missed, isNew bool) {
 	from, known := h.missed[k]
 	switch {
@@ -192,10 +192,9 @@ func (h *HintStore) recordMissed(k Hint, m object.Missed, isNew bool) {
 	}
 }
 
-// BeginDelivery starts the delivery of a hint. The result from is the oldest version that the group
-// may have missed, or zero if that is unknown. The caller must call the end function afterwards.
-// Passing true reports that the group has received everything from that version on, and deletes the
-// hint.
+// BeginDelivery starts the delivery of a hint. It returns the oldest version that the group may
+// have missed, or zero if that is unknown. The caller must call end afterwards. If the group has
+// received everything from that version on, pass delivered as true, which deletes the hint.
 //
 // end is nil if another operation is using the hint, or if the hint has been deleted since it
 // was listed.
@@ -274,8 +273,9 @@ func (h *HintStore) endDeletion(k Hint, m *activeHint, err error) {
 	}
 }
 
-// reserve reserves a hint so that compaction can rewrite it or its deletion. The result moving is
-// true, and nothing is reserved, if another operation is using the hint.
+// reserve gives compaction exclusive use of a hint, so that compaction can rewrite the hint's
+// record or the record of its deletion. If another operation is using the hint, inUse is true and
+// nothing is reserved.
 func (h *HintStore) reserve(k Hint) (m *activeHint, inUse bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -287,7 +287,8 @@ func (h *HintStore) reserve(k Hint) (m *activeHint, inUse bool) {
 	return m, false
 }
 
-// release releases the reservation that [HintStore.reserve] made, for a hint that still exists.
+// release ends a reservation made by [HintStore.reserve], after compaction has rewritten the hint's
+// record.
 func (h *HintStore) release(k Hint, m *activeHint) {
 	h.mu.Lock()
 	delete(h.active, k)

@@ -26,8 +26,8 @@ func (hp *historyPolicy) mayLackRow(id *foci.ID, e *record.Entry, at segment.Loc
 	return e.Version.Less(cut), err
 }
 
-// pastCutoffs returns the cuts (per-object history cutoffs) below which past compactions may have
-// dropped history.
+// pastCutoffs returns the retention rules that earlier compactions applied. Each rule selects the
+// version of an object below which history may already be gone.
 func (hp *historyPolicy) pastCutoffs() (cuts []compaction.Cut) {
 	if dropped := hp.dropped.Load(); dropped != nil {
 		for _, h := range *dropped {
@@ -37,10 +37,11 @@ func (hp *historyPolicy) pastCutoffs() (cuts []compaction.Cut) {
 	return cuts
 }
 
-// cutoff returns the version below which an object's history may be dropped: the newest version that
-// is selected by any of the history cutoffs that the usual function returns. It returns zero unless
-// the from argument is older than the object's base. If the bucket has its own retention, cut uses
-// only that retention, because that retention has applied since the object's first record.
+// cutoff returns the version below which an object's history may be dropped. Each rule from
+// defaultCutoffs selects one version, and the newest of those versions is the result. If the
+// object's bucket has its own retention, only that retention is used, because it has applied since
+// the object's first record. The result is zero unless startVersion is older than the object's
+// base.
 func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, defaultCutoffs func() []compaction.Cut) (newest foci.Version, err error) {
 	s, ok, err := hp.reader.index.Object(id)
 	if err != nil || !ok || !startVersion.Less(s.ReplicaState.Base) {

@@ -65,9 +65,9 @@ func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 	}
 }
 
-// baseRecord returns an object's base record without its payload, or nil if it cannot be read. The at
-// argument is the location that the listing saw. If that location is zero or the record has moved,
-// base looks the record up in the index, which takes three times as long.
+// baseRecord returns an object's base record without its payload, or nil if it cannot be read.
+// listedLoc is the location that the listing saw. If listedLoc is zero or the record has moved,
+// baseRecord looks the record up in the index, which takes three times as long.
 func (rd *reader) baseRecord(id *foci.ID, v foci.Version, listedLoc segment.Loc) (rec *record.Record) {
 	if listedLoc != (segment.Loc{}) {
 		if h, err := rd.head(id, listedLoc); err == nil && h.Version == v {
@@ -148,7 +148,8 @@ func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
 	}
 }
 
-// scanStates is Scan without watermarks.
+// scanStates is like [Backend.Scan], but it reports each object's set of groups and leaves out the
+// watermarks.
 func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
 	if err := b.enterUse(); err != nil {
 		return err
@@ -162,8 +163,8 @@ func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *reco
 func (b *Backend) Sums(set uint32) *sums.Keeper { return b.sums.Of(set) }
 
 // Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns
-// false. The earlier argument of fn is true if the object belongs to the given set of groups and
-// has records older than its current content.
+// false. hasHistory is true if the object belongs to the given set of groups and has records older
+// than its current content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, hasHistory bool) bool) error {

@@ -98,8 +98,7 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 	return maps.Clone(s.bySegment)
 }
 
-// move changes a transaction's location. The from argument is the old location, and the at argument
-// holds the new location.
+// move changes a transaction's location from oldLoc to moved.Loc.
 func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, oldLoc segment.Loc, moved placed) error {
 	if !r.Version.Less(o.sum.ReplicaState.Base) {
 		p.live.subtract(oldLoc)
@@ -121,8 +120,8 @@ func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, oldLoc
 	return setListed(rows, r, &o.sum)
 }
 
-// remove deletes the rows of a transaction below the object's base. The at argument is the result
-// of [plan.find].
+// remove deletes the rows of a transaction below the object's base. target must be the result of
+// [plan.find].
 func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, target placed, t *index.Totals) error {
 	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--

@@ -211,8 +211,8 @@ func (p *plan) transactionsFrom(o *pendingObject, id *foci.ID, from foci.Version
 	}
 }
 
-// add writes the rows of a new record and replaces the object's summary with the after argument,
-// which must be the result of [plan.next].
+// add writes the rows of a new record and replaces the object's summary with updated, which must be
+// the result of [plan.next].
 func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated index.Summary, at placed, t *index.Totals) error {
 	before := &o.sum
 	t.Records++

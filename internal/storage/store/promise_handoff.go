@@ -8,7 +8,7 @@ import (
 )
 
 // HandoffState returns the compare-and-set promises that the next owner of tokenRanges must honor.
-// If the all argument is true, the result includes the promises for individual objects.
+// If includeObjects is true, the result includes the promises for individual objects.
 func (p *PromiseStore) HandoffState(tokenRanges []wire.TokenRange, includeObjects bool) (q wire.HandoffState) {
 	if p.hasPromises.Load() {
 		p.mu.Lock()

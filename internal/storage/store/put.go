@@ -37,8 +37,8 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	defer b.leaveUse()
 	it := item{store: s, done: done}
 	visible := b.visible.batch.Load()
-	// Use a cached row only if it is recent: the plan must still hold all later batches when the record
-	// leaves the queue.
+	// A cached row lacks the changes of later batches, which the committer takes from the plan. The
+	// plan holds only the last few batches, so use the row only if it is recent.
 	if seen, ok := b.rowCache.get(&s.Record.ID, visible-min(visible, retainedBatches/2)); ok {
 		it.cached = seen
 		return b.queue.put(it)

@@ -11,8 +11,8 @@ import (
 )
 
 // Query returns this replica's state of an object. If the content is a single put or restore whose
-// payload size does not exceed the inline argument, Query also returns that record. If inline is 0,
-// rec is always nil, even for empty content.
+// payload size does not exceed maxInline, Query also returns that record. If maxInline is 0, rec is
+// always nil, even for empty content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Query(id foci.ID, maxInline uint32) (v record.ReplicaState, rec *record.Record, err error) {
@@ -114,8 +114,8 @@ func (rd *reader) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 	return v, &h.Record.Record, nil
 }
 
-// replicaState returns the replica state and caches the row. Set absent if the object probably does
-// not exist; see [reader.lookupRow].
+// replicaState returns the replica state and caches the row. Set likelyAbsent if the object
+// probably does not exist; see [reader.lookupRow].
 func (rd *reader) replicaState(id *foci.ID, likelyAbsent bool, seen *cachedRow) (v record.ReplicaState, err error) {
 	if *seen, err = rd.lookupRow(id, likelyAbsent); err != nil {
 		return v, err

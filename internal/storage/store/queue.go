@@ -56,7 +56,8 @@ type queuedKey struct {
 	version foci.Version
 }
 
-// queuedRecord describes a queued transaction. n counts its copies in the queue.
+// queuedRecord describes a queued transaction. A resent transaction can be in the queue several
+// times.
 type queuedRecord struct {
 	hash   record.Hash
 	op     record.Op
@@ -207,8 +208,8 @@ func (q *queue) close() {
 func errClosed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
 
 // rowCache caches the rows that queries have just read. A put requests the replica state right
-// before it writes, so the write can reuse that lookup. The caller of recall must check that
-// the plan still covers the sighting's batch.
+// before it writes, so the write can reuse that lookup. A cached row is usable only while the plan
+// still holds every later batch, so the caller of get passes the oldest acceptable batch number.
 type rowCache struct{ slots [1024]rowCacheSlot }
 
 type rowCacheSlot struct {
@@ -221,7 +222,7 @@ func (t *rowCache) slot(id *foci.ID) *rowCacheSlot {
 	return &t.slots[id.Prefix()%uint64(len(t.slots))]
 }
 
-// put caches a sighting, replacing the previous content of its slot.
+// put caches a row, replacing the previous content of its slot.
 func (t *rowCache) put(id *foci.ID, s cachedRow) {
 	k := t.slot(id)
 	k.mu.Lock()
@@ -229,7 +230,7 @@ func (t *rowCache) put(id *foci.ID, s cachedRow) {
 	k.mu.Unlock()
 }
 
-// get returns the object's cached row if the row includes the given batch.
+// get returns the object's cached row if the row reflects at least the batch with number minBatch.
 func (t *rowCache) get(id *foci.ID, minBatch uint64) (s cachedRow, ok bool) {
 	k := t.slot(id)
 	k.mu.Lock()

@@ -40,9 +40,9 @@ func (rd *reader) enterUse() error {
 
 func (rd *reader) leaveUse() { rd.life.RUnlock() }
 
-// lookupRow reads an object's row, or the zero Summary if there is none, together with the number of a
-// batch that the row is known to include. Set absent if the object probably does not exist, which
-// selects a lookup that is faster for that case.
+// lookupRow reads an object's row, or the zero Summary if there is none, together with the number
+// of a batch that the row is known to include. Set likelyAbsent if the object probably does not
+// exist, which selects a lookup that is faster for that case.
 func (rd *reader) lookupRow(id *foci.ID, likelyAbsent bool) (s cachedRow, err error) {
 	s.batch = rd.visible.batch.Load()
 	if likelyAbsent {

@@ -135,8 +135,8 @@ func (b *Backend) load(fs vfs.FS) (*segment.Chain, error) {
 	return segment.Load(fs, b.opts.segmentsDir(), b.id)
 }
 
-// cursorIfUnchanged returns the index's cursor from before the replay, or zero if the replay added
-// transactions.
+// cursorIfUnchanged returns the log position at which the replay began, or zero if the replay added
+// transactions. Digest sums that were saved at the returned position are still valid.
 func (r *replayer) cursorIfUnchanged() segment.Pos {
 	if r.addedTransactions {
 		return segment.Pos{}

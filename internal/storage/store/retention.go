@@ -42,7 +42,7 @@ func (hp *historyPolicy) retentionOf(bucket string) compaction.Retention {
 	return hp.retention()
 }
 
-// currentCutoffs returns the cut (history cutoff) below which compaction may currently drop history.
+// currentCutoffs returns the retention rule that a compaction would apply at this moment.
 func (hp *historyPolicy) currentCutoffs() []compaction.Cut {
 	return []compaction.Cut{hp.retention().Cut(hp.opts.Now())}
 }

@@ -39,15 +39,16 @@ func (s *seal) check(m *wire.Store) error {
 }
 
 // Adopt switches the backend to the layout of epoch e. From then on, a write fails with StaleLayout
-// and [Sealed] if its epoch is lower than the epoch that the since function returns for the prefix
-// of its id. When Adopt returns, the epoch is durable and every write admitted earlier is visible.
-// A reader therefore sees everything that older layouts will ever store here.
+// and [Sealed] if its epoch is lower than ownedSince(prefix of its id), which is the epoch in which
+// the owners of that prefix last changed. When Adopt returns, the epoch is durable and every write
+// admitted earlier is visible. A reader therefore sees everything that older layouts will ever
+// store here.
 //
 // Adopting the current epoch writes no record, and adopting a lower epoch changes nothing.
 // Between startup and the first call, the epoch in the log applies to all ids. Adopt may use
 // the reserved disk space, so that ranges can move off a full disk.
 //
-// The function since must be fast, and its results must not change.
+// ownedSince must be fast, and its results must not change.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
 // durable, and Adopt can be called again.

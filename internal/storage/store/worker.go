@@ -65,9 +65,9 @@ func (c *committer) watch() {
 	}
 }
 
-// fullDiskGrace is how long the index may wait for disk space before callers get an error. The delay
-// gives the index a chance to recover. If no batch has callers left to answer, relieve waits 20
-// times as long.
+// fullDiskGrace is how long the index may wait for disk space before callers get an error. The
+// delay gives the index a chance to recover. If no batch has callers left to answer,
+// awaitIndexProgress waits 20 times as long.
 const fullDiskGrace = time.Millisecond
 
 const indexFullMessage = "the disk is full, the index waits for space"
@@ -88,10 +88,9 @@ func (c *committer) awaitIndexProgress() {
 	}
 }
 
-// refuseIfStuck fails all pending batches and queued records if the index has made no progress. The
-// stuck argument is the number of the oldest unanswered batch at the previous check, which must
-// still be the oldest. It is 0 if all batches had been answered; records may have been queued since
-// then.
+// refuseIfStuck fails all pending batches and queued records if the index has made no progress.
+// previousOldest is the number of the oldest unanswered batch at the previous check, or 0 if there
+// was none. The index counts as stuck if that number is unchanged.
 func (c *committer) refuseIfStuck(previousOldest uint64) {
 	if now := c.pending.oldest(); now != previousOldest || !c.reader.index.IsFull() || c.pending.none() {
 		return
@@ -172,8 +171,8 @@ func (e *pendingBatches) remove(batch *commitBatch) {
 	e.batches = slices.DeleteFunc(e.batches, func(m *commitBatch) bool { return m == batch })
 }
 
-// oldest is the number of the oldest batch whose callers have not been
-// answered, 0 if there is none.
+// oldest returns the number of the oldest batch whose callers have not been answered, or 0 if there
+// is none.
 func (e *pendingBatches) oldest() uint64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()

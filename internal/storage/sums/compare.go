@@ -104,7 +104,7 @@ func (k *Keeper) Objects(w digest.Which, level int, cells []uint32, ranges []rin
 	return nil
 }
 
-// objects yields the objects in token range a whose ids are greater than the after argument.
+// objects yields the objects in token range a whose ids are greater than startID.
 func (k *Keeper) objects(w digest.Which, a ring.TokenRange, startID foci.ID, yield func(*wire.ObjectSum) bool) error {
 	if startID.Prefix() > a.Last {
 		return nil
