@@ -77,7 +77,7 @@ func (x *Index) end() {
 	close(x.closing) // stop retrying failed spills
 	if x.trouble.Load() == nil && x.files != nil && !x.readOnly {
 		if err := x.Flush(); err != nil {
-			x.log.Warn("index not written out, it will be replayed from the log", "err", err)
+			x.log.Warn("cannot flush the index; the next start replays the missing records from the log", "err", err)
 		}
 	}
 	x.mu.RLock()

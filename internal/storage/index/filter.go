@@ -201,7 +201,7 @@ func (x *Index) collectIDs(collected chan struct{}) {
 		return more, nil
 	})
 	if err != nil {
-		x.log.Warn("the ids of the index cannot be collected: puts are slower", "err", err)
+		x.log.Warn("cannot build the index's filter of object ids; puts of new objects are slower until the node is restarted", "err", err)
 		return
 	}
 	if more && x.collect(ids) {

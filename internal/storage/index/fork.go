@@ -16,7 +16,7 @@ const maxForkBytes = 256 << 20
 // index is replaced by an empty one.
 func OpenFork(o *Options, files *vfs.Waiting) (*Index, error) {
 	if _, err := o.FS.Stat(o.damageMarkerPath()); err == nil {
-		return RebuildFork(o, files, errors.New("it was found to be damaged"))
+		return RebuildFork(o, files, errors.New("an earlier run marked the index as damaged"))
 	}
 	x, err := fork(o, files, o.path())
 	if err == nil {

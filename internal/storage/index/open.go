@@ -100,8 +100,8 @@ func Open(o *Options, files *vfs.Waiting) (*Index, error) {
 	var disk syscall.Errno
 	if errors.As(err, &disk) && disk != syscall.ENOENT {
 		return nil, &foci.Error{
-			Kind: foci.ReadOnly, Op: "open index", Where: o.path(), Err: err, Msg: "cannot be opened",
-			Fix: "free space or repair the disk; the directory may be removed, it is rebuilt from the log",
+			Kind: foci.ReadOnly, Op: "open index", Where: o.path(), Err: err, Msg: "the index cannot be opened",
+			Fix: "free space or repair the disk; you can also remove the index directory, which is rebuilt from the log",
 		}
 	}
 	return Rebuild(o, files, err)
@@ -172,9 +172,9 @@ func (x *Index) belongsTo(backend foci.BackendID) error {
 		}
 		return errors.Join(rows.Commit(), rows.Close())
 	case !bytes.HasPrefix(whose, backend[:]):
-		return errors.New("it belongs to another backend")
+		return errors.New("the index belongs to another backend")
 	case !bytes.Equal(whose, want):
-		return errors.New("its rows have a different format")
+		return errors.New("the index has a row format that this version of Foci does not use")
 	}
 	return nil
 }

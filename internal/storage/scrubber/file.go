@@ -70,10 +70,10 @@ func (s *Scrubber) load() scrub.State {
 		err = d.parse(b)
 	}
 	if err == nil && d.backend != s.cfg.Backend {
-		err = foci.Errorf(foci.Corrupt, "it belongs to backend %v", d.backend)
+		err = foci.Errorf(foci.Corrupt, "the scrub position file belongs to backend %v", d.backend)
 	}
 	if err != nil {
-		s.cfg.Log.Warn("the position of the scrub is lost; the pass starts over", "err", err)
+		s.cfg.Log.Warn("cannot use the saved scrub position; the scrub starts over", "err", err)
 		return scrub.State{}
 	}
 	listed, over := d.bad.All()
@@ -88,7 +88,7 @@ func (s *Scrubber) save() {
 	s.m.Saved(s.now(), true)
 	s.mu.Unlock()
 	if err := vfs.WriteFile(s.cfg.FS, s.path(), d.append(nil)); err != nil {
-		s.cfg.Log.Warn("the position of the scrub is not saved: after a restart the pass resumes from an earlier position", "err", err)
+		s.cfg.Log.Warn("cannot save the scrub position; after a restart the scrub resumes from an earlier position", "err", err)
 		s.mu.Lock()
 		s.m.Saved(s.now(), false)
 		s.mu.Unlock()

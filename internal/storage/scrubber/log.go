@@ -21,7 +21,7 @@ const (
 const lookupCost = 4 << 10
 
 // errStepLimit ends a walk.
-var errStepLimit = errors.New("enough")
+var errStepLimit = errors.New("the scrub step has reached its limit")
 
 // segmentStep is the state of one scrub step, which reads a range of one segment.
 type segmentStep struct {

@@ -28,7 +28,7 @@ func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outc
 		if errors.Is(err, index.ErrDamaged) {
 			s.damaged(err)
 		}
-		s.cfg.Log.Warn("the rest of the index is not compared with the log", "err", err)
+		s.cfg.Log.Warn("the scrub cannot read the index; the remaining rows are not checked in this pass", "err", err)
 		more = false
 	}
 	slices.SortFunc(rows, func(a, b row) int {

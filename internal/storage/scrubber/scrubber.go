@@ -229,7 +229,7 @@ func (s *Scrubber) begin() func(time.Duration) {
 		s.m.Begun(now, scrub.Place(end), total)
 		s.cfg.Log.Debug("scrub begins", "pass", s.m.State().Pass, "bytes", total, "limit", s.m.Limit())
 		if s.m.Late(now) {
-			s.cfg.Log.Warn("the log cannot be scrubbed in its period: the rate limit is too low", "bytes", total, "limit", s.m.Limit(), "every", s.cfg.Every)
+			s.cfg.Log.Warn("the scrub cannot finish within its period; raise the scrub rate or lengthen the period", "bytes", total, "limit", s.m.Limit(), "every", s.cfg.Every)
 		}
 	}
 }

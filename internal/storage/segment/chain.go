@@ -96,7 +96,7 @@ func read(fs vfs.FS, dir string, backend foci.BackendID) (*Chain, error) {
 			return nil, err
 		}
 		if l.header.Backend != backend {
-			return nil, corrupt("segment %d belongs to backend %v, this is %v", number, l.header.Backend, backend)
+			return nil, corrupt("segment %d belongs to backend %v, but this is backend %v", number, l.header.Backend, backend)
 		}
 		c.links = append(c.links, l)
 	}
@@ -140,7 +140,7 @@ func (c *Chain) checkListed() error {
 		}
 	}
 	if n := len(c.links); n > 0 && c.links[n-1].header.Number > c.list.newest().Number {
-		return corrupt("segment %d is missing, segment %d is there", c.list.newest().Number+1, c.links[n-1].header.Number)
+		return corrupt("segment %d is missing, although the later segment %d exists", c.list.newest().Number+1, c.links[n-1].header.Number)
 	}
 	c.links = links
 	return nil
@@ -160,7 +160,7 @@ func (c *Chain) at(number uint64) *link {
 // header, unless that segment has been removed.
 func (c *Chain) check() error {
 	if c.syncedEnd.Segment > c.Newest() {
-		return corrupt("segment %d is missing: it had been synced up to byte %d", c.syncedEnd.Segment, c.syncedEnd.Offset)
+		return corrupt("segment %d is missing, although the length note says that it was synced up to byte %d", c.syncedEnd.Segment, c.syncedEnd.Offset)
 	}
 	for i := range c.list.entries {
 		e := &c.list.entries[i]
@@ -171,20 +171,20 @@ func (c *Chain) check() error {
 		h := &l.header
 		switch {
 		case h.Prev != h.Number-1:
-			return corrupt("segment %d says that it follows segment %d", h.Number, h.Prev)
+			return corrupt("the header of segment %d names the wrong predecessor, segment %d", h.Number, h.Prev)
 		case h.Synced < HeaderSize || h.Synced > l.size:
-			return corrupt("segment %d is shorter than the %d bytes it began with", h.Number, h.Synced)
+			return corrupt("segment %d is shorter than the %d bytes that were synced when it was created", h.Number, h.Synced)
 		case i == len(c.list.entries)-1:
 			continue
 		}
 		if next := c.at(e.Number + 1); next != nil {
 			if e.Sealed != 0 && e.Sealed != next.header.PrevLen {
-				return corrupt("segment %d was sealed with %d bytes, segment %d says %d", e.Number, e.Sealed, next.header.Number, next.header.PrevLen)
+				return corrupt("segment %d has a final length of %d bytes in the manifest, but the header of segment %d gives %d bytes", e.Number, e.Sealed, next.header.Number, next.header.PrevLen)
 			}
 			e.Sealed = next.header.PrevLen
 		}
 		if l.sealed = e.Sealed; l.sealed > l.size || l.sealed < h.Synced {
-			return corrupt("segment %d has %d bytes, it was sealed with %d", e.Number, l.size, l.sealed)
+			return corrupt("segment %d has %d bytes, but its recorded final length is %d", e.Number, l.size, l.sealed)
 		}
 	}
 	return nil

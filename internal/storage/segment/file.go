@@ -23,7 +23,7 @@ func OpenFile(fs vfs.FS, dir string, number uint64) (*File, error) {
 	}
 	h, err := readHeader(f)
 	if err == nil && h.Number != number {
-		err = corrupt("file of segment %d says that it is segment %d", number, h.Number)
+		err = corrupt("the file of segment %d has the header of segment %d", number, h.Number)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -100,7 +100,7 @@ func (s *File) head(loc Loc, extra uint32, lender Lender) (*Head, []byte, error)
 		return nil, nil, s.damaged(loc.Offset, "its head does not match its checksum")
 	}
 	if n < len(b) {
-		return nil, nil, s.damaged(loc.Offset, "the file ends within it")
+		return nil, nil, s.damaged(loc.Offset, "the file ends in the middle of the record")
 	}
 	return &h, b[loc.Head:], nil
 }
@@ -123,7 +123,7 @@ func (s *File) AppendRange(dst []byte, h *Head, off, n uint32) ([]byte, error) {
 		return dst[:at], foci.Errorf(foci.Corrupt, "read record at %d of segment %d: %w", h.Offset, s.header.Number, err)
 	}
 	if got < int(to-from) {
-		return dst[:at], s.damaged(h.Offset, "the file ends within it")
+		return dst[:at], s.damaged(h.Offset, "the file ends in the middle of the record")
 	}
 	if err := s.verify(h, dst[at:], first); err != nil {
 		return dst[:at], err

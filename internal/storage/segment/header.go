@@ -60,7 +60,7 @@ func parseHeader(b []byte) (h Header, err error) {
 	}
 	h.Format = binary.LittleEndian.Uint32(b[8:])
 	if h.Format == 0 || h.Format > Format {
-		return h, corrupt("segment has format %d, this program knows 1 to %d", h.Format, Format)
+		return h, corrupt("segment has format %d, but this program supports formats 1 to %d", h.Format, Format)
 	}
 	h.Salt = binary.LittleEndian.Uint32(b[12:])
 	copy(h.Backend[:], b[16:32])

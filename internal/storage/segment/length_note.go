@@ -59,13 +59,13 @@ func parseEnd(b []byte, backend foci.BackendID) (p Pos, err error) {
 	case checksum(b[:endSize-4]) != le.Uint32(b[endSize-4:]):
 		return p, corrupt("checksum of the length note does not match")
 	case le.Uint32(b[8:]) != endFormat || le.Uint32(b[40:]) != 0:
-		return p, corrupt("length note has format %d, this program knows %d", le.Uint32(b[8:]), endFormat)
+		return p, corrupt("length note has format %d, but this program supports format %d", le.Uint32(b[8:]), endFormat)
 	case foci.BackendID(b[16:32]) != backend:
-		return p, corrupt("length note belongs to backend %v, this is %v", foci.BackendID(b[16:32]), backend)
+		return p, corrupt("length note belongs to backend %v, but this is backend %v", foci.BackendID(b[16:32]), backend)
 	}
 	p = Pos{Segment: le.Uint64(b[32:]), Offset: le.Uint32(b[12:])}
 	if p.Segment == 0 || p.Offset < HeaderSize {
-		return Pos{}, corrupt("length note of %d bytes in segment %d", p.Offset, p.Segment)
+		return Pos{}, corrupt("the length note has an invalid position: offset %d of segment %d", p.Offset, p.Segment)
 	}
 	return p, nil
 }

@@ -71,12 +71,12 @@ func parseManifest(b []byte, backend foci.BackendID) (l list, err error) {
 	case checksum(b[:n-4]) != le.Uint32(b[n-4:]):
 		return l, corrupt("checksum of the manifest does not match")
 	case le.Uint32(b[8:]) != manifestFormat:
-		return l, corrupt("manifest has format %d, this program knows %d", le.Uint32(b[8:]), manifestFormat)
+		return l, corrupt("manifest has format %d, but this program supports format %d", le.Uint32(b[8:]), manifestFormat)
 	case foci.BackendID(b[16:32]) != backend:
-		return l, corrupt("manifest belongs to backend %v, this is %v", foci.BackendID(b[16:32]), backend)
+		return l, corrupt("manifest belongs to backend %v, but this is backend %v", foci.BackendID(b[16:32]), backend)
 	case le.Uint32(b[12:]) == 0 || le.Uint32(b[12:]) > MaxSegments || le.Uint64(b[40:]) > MaxHorizons ||
 		(uint64(le.Uint32(b[12:]))+le.Uint64(b[40:]))*entrySize != uint64(n-manifestHead-4):
-		return l, corrupt("manifest of %d bytes lists %d segments and %d horizons", n, le.Uint32(b[12:]), le.Uint64(b[40:]))
+		return l, corrupt("invalid manifest: its size of %d bytes does not fit %d segments and %d history cutoffs", n, le.Uint32(b[12:]), le.Uint64(b[40:]))
 	}
 	l.sequence = le.Uint64(b[32:])
 	l.entries = make([]Entry, le.Uint32(b[12:]))
@@ -88,18 +88,18 @@ func parseManifest(b []byte, backend foci.BackendID) (l list, err error) {
 		last := i == len(l.entries)-1
 		switch {
 		case e.Number <= before:
-			return list{}, corrupt("manifest lists segment %d after %d", e.Number, before)
+			return list{}, corrupt("invalid manifest: segment %d is listed after segment %d", e.Number, before)
 		case state != uint32(Live) && (last || state != uint32(Removing)):
-			return list{}, corrupt("manifest lists segment %d with state %d", e.Number, state)
+			return list{}, corrupt("invalid manifest: segment %d cannot have state %d", e.Number, state)
 		case last != (e.Sealed == 0) || e.Sealed > 0 && e.Sealed < HeaderSize:
-			return list{}, corrupt("manifest lists segment %d with %d bytes", e.Number, e.Sealed)
+			return list{}, corrupt("invalid manifest: segment %d cannot have a length of %d bytes", e.Number, e.Sealed)
 		}
 		l.entries[i], before = e, e.Number
 	}
 	for at := b[manifestHead+len(l.entries)*entrySize : len(b)-4]; len(at) > 0; at = at[entrySize:] {
 		h := Horizon{Until: int64(le.Uint64(at)), Keep: int(le.Uint32(at[8:]))}
 		if le.Uint32(at[12:]) != 0 || h.Keep > MaxKeep || len(l.horizons) > 0 && !h.follows(l.horizons[len(l.horizons)-1]) {
-			return list{}, corrupt("manifest has a horizon that keeps %d versions until %d", h.Keep, h.Until)
+			return list{}, corrupt("invalid manifest: bad history cutoff (%d versions, time %d)", h.Keep, h.Until)
 		}
 		l.horizons = append(l.horizons, h)
 	}

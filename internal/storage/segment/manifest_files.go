@@ -76,10 +76,10 @@ func (m *Manifest) Add(number uint64, sealed uint32) error {
 	return m.change(func(l []Entry) ([]Entry, error) {
 		newest := &l[len(l)-1]
 		if number != newest.Number+1 || sealed < HeaderSize {
-			return nil, foci.Errorf(foci.Internal, "segment %d, sealing %d bytes, cannot follow segment %d", number, sealed, newest.Number)
+			return nil, foci.Errorf(foci.Internal, "cannot add segment %d to the manifest: it records a predecessor of %d bytes, and the newest listed segment is %d", number, sealed, newest.Number)
 		}
 		if len(l) >= MaxSegments {
-			return nil, foci.Errorf(foci.ReadOnly, "the log has %d segments, more are not allowed", len(l))
+			return nil, foci.Errorf(foci.ReadOnly, "the log has reached the limit of %d segments", len(l))
 		}
 		newest.Sealed = sealed
 		return append(l, Entry{Number: number, State: Live}), nil
@@ -94,7 +94,7 @@ func (m *Manifest) MarkRemoving(number uint64, dropped ...Horizon) error {
 	return m.changes(dropped, func(l []Entry) ([]Entry, error) {
 		i, ok := find(l, number)
 		if !ok || i == len(l)-1 {
-			return nil, foci.Errorf(foci.Internal, "segment %d of %d to %d cannot be removed", number, l[0].Number, l[len(l)-1].Number)
+			return nil, foci.Errorf(foci.Internal, "cannot remove segment %d: it is the newest segment or is not in the manifest, which lists segments %d to %d", number, l[0].Number, l[len(l)-1].Number)
 		}
 		l[i].State = Removing
 		return l, nil

@@ -32,7 +32,7 @@ func (c *Files) Remove(number uint64, stop <-chan struct{}) error {
 		select {
 		case <-idle:
 		case <-stop:
-			return foci.Errorf(foci.Closed, "segment %d is being read", number)
+			return foci.Errorf(foci.Closed, "segment %d was not removed: the backend closed while the segment was being read", number)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, onDamage func(from, to uin
 			return w.err
 		}
 		if onDamage == nil {
-			return w.file.damaged(w.at, "it does not match its checksum")
+			return w.file.damaged(w.at, "the record does not match its checksum")
 		}
 		from := w.at
 		if !w.search(from + 1) {

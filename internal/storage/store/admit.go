@@ -173,7 +173,7 @@ func (c *committer) admitControl(batch *commitBatch, it *item) {
 	case segment.Watermark:
 		raised := c.watermarks.Raise(watermarkOf(it.rec))
 		if len(raised) > index.MaxWatermarks {
-			c.refuse(it, foci.Errorf(foci.TooLarge, "the watermarks of a backend may have at most %d ranges", index.MaxWatermarks))
+			c.refuse(it, foci.Errorf(foci.TooLarge, "cannot raise the watermark: the backend would exceed its limit of %d watermark ranges", index.MaxWatermarks))
 			return
 		}
 		c.watermarks = raised

@@ -257,7 +257,7 @@ func (c *committer) writeError(err error) error {
 	}
 	e := &foci.Error{
 		Kind: foci.ReadOnly, Op: "commit", Where: c.opts.Dir, Msg: "cannot write to the disk", Err: err,
-		Fix: "free space on the disk; writing resumes by itself",
+		Fix: "free space on the disk; writes then resume automatically",
 	}
 	c.health.full.Store(e)
 	return e

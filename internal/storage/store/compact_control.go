@@ -263,7 +263,7 @@ func (r *replayer) forget(rec *segment.Record, loc segment.Loc) error {
 		return err
 	}
 	if !rec.Version.Less(o.sum.ReplicaState.Base) {
-		return foci.Errorf(foci.Corrupt, "content of %s is only in segment %d, which was being removed", rec.ID.Short(), loc.Segment)
+		return foci.Errorf(foci.Corrupt, "the only copy of the content of object %s is in segment %d, which compaction was removing", rec.ID.Short(), loc.Segment)
 	}
 	if r.rows == nil {
 		r.rows = r.index.NewRows()

@@ -43,7 +43,7 @@ func (o *originals) read() {
 		err = json.Unmarshal(text, &o.sources)
 	}
 	if err != nil {
-		o.log.Warn("removed objects keep their tombstones until all current segments are compacted", "file", o.name(), "err", err)
+		o.log.Warn("cannot read the list of partly compacted segments; tombstones are kept until all current segments have been compacted", "file", o.name(), "err", err)
 		o.sources = nil
 		for _, e := range o.manifest.Entries() {
 			o.sources = append(o.sources, e.Number)

@@ -57,7 +57,7 @@ func (w *sweep) drop() error {
 			return err
 		}
 		if !h.Version.Less(seen.sum.ReplicaState.Base) {
-			return foci.Errorf(foci.Internal, "content of %s was not copied from segment %d", h.ID.Short(), w.number)
+			return foci.Errorf(foci.Internal, "compaction did not copy the content of object %s out of segment %d", h.ID.Short(), w.number)
 		}
 		rec := segment.Record{Kind: segment.Object, Record: h.Record}
 		return w.send(item{rec: &rec, from: h.loc, drop: true, cached: seen, done: func(dup bool, err error) {

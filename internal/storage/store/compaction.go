@@ -234,7 +234,7 @@ func (k *compactor) attempt(number uint64, work func() error) error {
 		}
 		return err
 	}
-	k.log.Error("a segment cannot be compacted, it is left as it is", "segment", number, "err", err)
+	k.log.Error("cannot compact a segment; compaction skips the segment", "segment", number, "err", err)
 	k.chooser.Leave(number, err.Error())
 	k.updateStats(func(c *CompactionStats) { c.Why = err.Error() })
 	return nil

@@ -138,7 +138,7 @@ func (c *Content) load(p []byte) error {
 func (c *Content) follow(part *payloadPart) error {
 	p, _, found, err := c.reader.locate(&c.id, part.version)
 	if err == nil && !found {
-		err = foci.Errorf(foci.Gone, "version %v was reclaimed while it was read: a newer one has replaced it", part.version)
+		err = foci.Errorf(foci.Gone, "version %v was replaced by a newer version and reclaimed during the read; read the object again", part.version)
 	}
 	part.loc, c.head = p.Loc, nil
 	return err

@@ -113,7 +113,7 @@ func (r *Ranges) readForgotten() (*forgottenRanges, error) {
 	if err != nil {
 		return nil, &foci.Error{
 			Kind: foci.ReadOnly, Op: "open backend", Where: name, Msg: "the file cannot be read", Err: err,
-			Fix: "remove the file, unless the index is also lost: in that case objects that were removed on other backends may reappear",
+			Fix: "remove the file and restart the node; if the index is also lost, objects that were deleted on other backends may then reappear",
 		}
 	}
 	return l, nil

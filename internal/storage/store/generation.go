@@ -65,7 +65,7 @@ func (d *Directory) updateIdentity(change func(*identity) error) error {
 		return err
 	}
 	if err := id.write(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, IdentityFile)); err != nil {
-		return foci.Errorf(foci.ReadOnly, "backend %s: its identity cannot be written: %w", d.opts.Dir, err)
+		return foci.Errorf(foci.ReadOnly, "backend %s: cannot write the identity file: %w", d.opts.Dir, err)
 	}
 	d.identity.Store(&id)
 	return nil

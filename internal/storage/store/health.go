@@ -53,7 +53,7 @@ func (h *health) committerError() error {
 func (h *health) noSpace(why string) *foci.Error {
 	return &foci.Error{
 		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: why,
-		Fix: "free space on the disk; writing resumes by itself",
+		Fix: "free space on the disk; writes then resume automatically",
 	}
 }
 
@@ -76,7 +76,7 @@ func (h *health) checkFreeSpace(bytes int64) error {
 	}
 	e := &foci.Error{
 		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: "the disk is full",
-		Fix: "free space on the disk; writing resumes by itself",
+		Fix: "free space on the disk; writes then resume automatically",
 	}
 	h.full.Store(e)
 	return e

@@ -140,7 +140,7 @@ func (h *HintStore) register(k Hint, v foci.Version, sender share.Who, done func
 func (h *HintStore) write(k Hint, sender share.Who) {
 	if why, ok := h.chargeQuota(sender); !ok {
 		h.finishStore(k, true, &foci.Error{
-			Kind: foci.TooLarge, Where: "backend " + h.id.Short(), Msg: "its hints are at the limit: " + why,
+			Kind: foci.TooLarge, Where: "backend " + h.id.Short(), Msg: "the hint limit is reached: " + why,
 			Fix: "start the group that is unreachable; anti-entropy repairs the writes that have no hint",
 		})
 		return

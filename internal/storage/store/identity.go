@@ -50,7 +50,7 @@ func lock(o *Options) (io.Closer, error) {
 	}
 	if errors.Is(err, syscall.EAGAIN) {
 		return nil, &foci.Error{
-			Kind: foci.Busy, Op: "open backend", Where: o.Dir, Msg: "another process has it open", Err: err,
+			Kind: foci.Busy, Op: "open backend", Where: o.Dir, Msg: "another process is using the directory", Err: err,
 			Fix: "stop that process, or give this node a directory of its own",
 		}
 	}
@@ -82,7 +82,7 @@ func identify(o *Options) (identity, error) {
 	if err := json.Unmarshal(b, &have); err != nil || have.Backend.IsZero() {
 		return have, &foci.Error{
 			Kind: foci.Corrupt, Op: "open backend", Where: path, Msg: "not a valid backend identity file", Err: err,
-			Fix: "restore the file, or give the node an empty directory, which is filled from the other groups as a new backend",
+			Fix: "restore the file, or give the node an empty directory; the empty directory becomes a new backend that is filled from the other groups",
 		}
 	}
 	refuse := func(msg string) (identity, error) {
@@ -93,11 +93,11 @@ func identify(o *Options) (identity, error) {
 	}
 	switch {
 	case have.Format < 1 || have.Format > have.withKeepHistory(have.KeepHistory).Format:
-		return refuse("its format is not known to this program")
+		return refuse("the directory has a format that this version of Foci does not support")
 	case have.Cluster != o.Cluster:
-		return refuse("it belongs to cluster " + quote(have.Cluster) + ", but this node belongs to " + quote(o.Cluster))
+		return refuse("the directory belongs to cluster " + quote(have.Cluster) + ", but this node belongs to " + quote(o.Cluster))
 	case !o.ID.IsZero() && o.ID != have.Backend:
-		return refuse("it is backend " + have.Backend.String() + ", expected " + o.ID.String())
+		return refuse("the directory holds backend " + have.Backend.String() + ", expected " + o.ID.String())
 	}
 	return have, nil
 }
@@ -113,7 +113,7 @@ func createBackend(o *Options, path string) (identity, error) {
 	segments := o.FS.PathJoin(o.Dir, segmentsDir)
 	if err := segment.RemoveUnused(o.FS, segments); err != nil {
 		return identity{}, &foci.Error{
-			Kind: foci.Corrupt, Op: "open backend", Where: o.Dir, Msg: "there are records, but no " + IdentityFile, Err: err,
+			Kind: foci.Corrupt, Op: "open backend", Where: o.Dir, Msg: "the directory has records but no " + IdentityFile, Err: err,
 			Fix: "restore the file, or give the node an empty directory",
 		}
 	}

@@ -79,7 +79,7 @@ func (d *Directory) migrate(fs vfs.FS) error {
 			return nil
 		}
 	default:
-		d.log.Info("the directory is migrated to a new format; older programs cannot open it any more",
+		d.log.Info("migrating the directory to a new format, which older versions of Foci cannot open",
 			"from", previous.Format, "to", id.Format, "keeps_history", id.KeepHistory)
 		if err := id.write(fs, path); err != nil {
 			return err

@@ -132,7 +132,7 @@ func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
 	}
 	b.install(r, chain.Len())
 	b.health.inMemory.Store(b.health.noSpace("the disk is full, or index files cannot be created on it"))
-	b.log.Error("the backend serves reads, but rejects writes until it can write its index", "err", b.health.inMemory.Load())
+	b.log.Error("the backend cannot write its index; reads are served, but writes are rejected until the index is writable", "err", b.health.inMemory.Load())
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (b *Backend) promote(a *openAttempt) {
 	b.start(r)
 	b.health.inMemory.Store(nil)
 	old.Close()
-	b.log.Info("there is space again: writes are accepted")
+	b.log.Info("disk space is available again; the backend accepts writes")
 }
 
 // refuseQueued fails all queued items of a backend whose workers never started. The queue must

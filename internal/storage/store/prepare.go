@@ -102,5 +102,5 @@ func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) erro
 			return b.addFenced(m.ID, rep)
 		}
 	}
-	return &foci.Error{Kind: foci.Busy, Msg: "the object changes faster than it can be read"}
+	return &foci.Error{Kind: foci.Busy, Msg: "cannot read a consistent state of the object, because concurrent writes keep changing it"}
 }

@@ -79,7 +79,7 @@ func (p *PromiseStore) load() error {
 	if err != nil {
 		return &foci.Error{
 			Kind: foci.ReadOnly, Op: "open backend", Where: name, Msg: "the file cannot be read", Err: err,
-			Fix: "restore it, or replace the backend's directory by an empty one: without the file a compare-and-set may be lost",
+			Fix: "restore the file, or replace the backend's directory with an empty one; do not just remove the file, because a compare-and-set could then be lost",
 		}
 	}
 	p.durable = promise.Durable{Mark: t.Mark, Ahead: map[foci.ID]promise.Ahead{}, Inheritance: promise.Inheritance{Taken: t.Taken, Doubts: doubts}}

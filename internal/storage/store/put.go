@@ -61,7 +61,7 @@ func checkShape(s *wire.Store) error {
 		return foci.Errorf(foci.TooLarge, "record %v of %v: payload of %d and metadata of %d bytes, at most %d and %d are allowed",
 			r.Version, r.Name, len(r.Payload), len(r.Meta), foci.MaxPayload, foci.MaxMetaLen)
 	case r.Op != record.OpChunk && !placed && r.ID != foci.ObjectID(r.Name):
-		return foci.Errorf(foci.Invalid, "record %v of %v: id does not belong to the name", r.Version, r.Name)
+		return foci.Errorf(foci.Invalid, "record %v of %v: the object id does not match the name", r.Version, r.Name)
 	}
 	return r.Name.Validate()
 }

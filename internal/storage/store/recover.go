@@ -83,10 +83,10 @@ func (b *Backend) recover(x *index.Index, fs vfs.FS) (*committer, *replayer, err
 		return nil, nil, err
 	}
 	if !chain.Sound() {
-		b.log.Warn("the manifest of segments is written again: a copy was missing, damaged or outdated")
+		b.log.Warn("rewriting the manifest of segments, because one of its two copies was missing, damaged or outdated")
 	}
 	if _, err := chain.Noted(); err != nil && b.format >= dirFormat {
-		b.log.Warn("the length note is written again: this start could not detect records missing at the end of the log", "reason", err)
+		b.log.Warn("rewriting the length note (the file segments/end); without a valid note, this start cannot detect records that are missing from the end of the log", "reason", err)
 	}
 	r, tail, err := b.replay(x, chain, nil)
 	if err == nil && r.damageErr != nil {
@@ -280,7 +280,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	}
 	if found {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
-			r.log.Error("log holds a version twice; the first copy is used", "id", rec.ID.Short(), "err", err)
+			r.log.Error("the log has two different records for one version; using the first record", "id", rec.ID.Short(), "err", err)
 		} else if rec.Copy || r.chain.Removing(at.Loc.Segment) {
 			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}})
 		}

@@ -30,7 +30,7 @@ func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 // NotReady, Busy, Closed.
 func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 	if r.ID != bad.ID || r.Version != bad.Version {
-		return foci.Errorf(foci.Invalid, "found version %v of %s, want version %v of %s", r.Version, r.ID.Short(), bad.Version, bad.ID.Short())
+		return foci.Errorf(foci.Invalid, "the copy for the repair is version %v of %s, but the damaged record is version %v of %s", r.Version, r.ID.Short(), bad.Version, bad.ID.Short())
 	}
 	if err := r.Check(); err != nil {
 		return err

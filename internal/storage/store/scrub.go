@@ -121,7 +121,7 @@ func (s *scrubSource) Visible() segment.Pos      { return s.sums.At() }
 func (s *scrubSource) Work() uint64              { return s.reader.visible.batch.Load() + s.reader.files.Uses() }
 
 func (s *scrubSource) IndexDamaged(err error) {
-	s.log.Error("index is wrong; it will be rebuilt from the log when the node is restarted", "err", err)
+	s.log.Error("the index disagrees with the log; restart the node to rebuild the index", "err", err)
 	s.reader.index.Distrust(s.indexOptions)
 }
 

@@ -142,7 +142,7 @@ func (b *Backend) markLogDamaged(x *index.Index, err error) {
 		Kind: foci.NotReady, Op: "open backend", Where: b.opts.Dir, Msg: "the log is damaged", Err: err,
 		Fix: "restore the missing files if you have a copy; a replaced disk is a new backend and needs a new layout",
 	}
-	b.log.Error("backend does not answer", "err", b.notReady)
+	b.log.Error("the backend rejects all requests because its log is damaged", "err", b.notReady)
 	close(b.ended)
 }
 
@@ -207,7 +207,7 @@ func (b *Backend) Close() error {
 	}
 	b.closed = true
 	if err := b.sums.Save(); err != nil {
-		b.log.Warn("digest sums are not saved: the next start rebuilds them from the index", "err", err)
+		b.log.Warn("cannot save the digest sums; the next start rebuilds them from the index", "err", err)
 	}
 	b.index.Close()
 	return errors.Join(b.files.Close(), b.lock.Close())

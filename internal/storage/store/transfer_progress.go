@@ -52,7 +52,7 @@ func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
 	if t == nil {
 		var err error
 		if t, err = r.readProgress(); err != nil {
-			r.log.Warn("the backend restarts its range transfer from the beginning", "file", takeoverFile, "err", err)
+			r.log.Warn("cannot read the saved progress of the range transfer; the transfer restarts from the beginning", "file", takeoverFile, "err", err)
 		}
 		if t == nil {
 			return nil, 0

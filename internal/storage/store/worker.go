@@ -70,7 +70,7 @@ func (c *committer) watch() {
 // awaitIndexProgress waits 20 times as long.
 const fullDiskGrace = time.Millisecond
 
-const indexFullMessage = "the disk is full, the index waits for space"
+const indexFullMessage = "the disk is full, and the index is waiting for space"
 
 // awaitIndexProgress waits briefly and checks whether batches are still being applied to the index despite the
 // full disk. If not, it fails all waiting callers. Records that are already in the log stay there

@@ -129,7 +129,7 @@ func (s *space) wait(more int) {
 }
 
 // errCut is the outcome of a change after Cut.
-var errCut = errors.New("the file system has been cut off")
+var errCut = errors.New("file access was stopped because the index or the backend was closed or has failed")
 
 // change runs op and retries it while the disk is full.
 func (w *Waiting) change(op func() error) error {
