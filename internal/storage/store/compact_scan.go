@@ -43,7 +43,7 @@ func (w *sweep) classifyAll(s compaction.Segment) error {
 	if err != nil {
 		return err
 	}
-	if !w.k.chooser.Looked(time.Since(w.k.began), s, w.keepBytes, w.deferredBytes, w.k.space()) {
+	if !w.k.chooser.Examined(time.Since(w.k.began), s, w.keepBytes, w.deferredBytes, w.k.space()) {
 		return errTooLittleGarbage
 	}
 	return nil

@@ -169,10 +169,10 @@ func (k *compactor) work() {
 		case <-k.closing:
 			return
 		case result = <-k.runRequests:
-			k.chooser.Again()
+			k.chooser.Reconsider()
 		case <-k.asyncRequests:
 			requested = true
-			k.chooser.Again()
+			k.chooser.Reconsider()
 		case <-k.wakeup:
 		case <-every.C:
 		}
@@ -235,7 +235,7 @@ func (k *compactor) attempt(number uint64, work func() error) error {
 		return err
 	}
 	k.log.Error("cannot compact a segment; compaction skips the segment", "segment", number, "err", err)
-	k.chooser.Leave(number, err.Error())
+	k.chooser.Exclude(number, err.Error())
 	k.updateStats(func(c *CompactionStats) { c.Why = err.Error() })
 	return nil
 }
@@ -252,11 +252,11 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 		return compaction.Segment{}, false, err
 	}
 	all, _, live := k.segments()
-	k.updateStats(func(c *CompactionStats) { c.Left = len(k.chooser.Left()) })
+	k.updateStats(func(c *CompactionStats) { c.Left = len(k.chooser.Excluded()) })
 	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
 	k.limiter.urgent = space.Tight
-	k.limiter.backlogged = k.backlog.Presses(pending, live, uint64(k.opts.SegmentBytes))
+	k.limiter.backlogged = k.backlog.Urgent(pending, live, uint64(k.opts.SegmentBytes))
 	return s, ok, nil
 }
 

@@ -39,7 +39,7 @@ func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 // change is durable.
 //
 // Kinds of errors: ReadOnly.
-func (p *PromiseStore) TakeOver(h *promise.Heir) error {
+func (p *PromiseStore) TakeOver(h *promise.TransferTracker) error {
 	if !p.hasPromises.Load() {
 		return nil
 	}

@@ -41,8 +41,8 @@ type PromiseStore struct {
 type promisesJSON struct {
 	Mark   int64          `json:"mark"`             // nanoseconds since 1970
 	Ahead  []promisedJSON `json:"ahead"`            // by id
-	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Estate]
-	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.Doubt] values: token ranges whose records may not have taken effect
+	Taken  foci.Version   `json:"taken,omitzero"`   // as in [promise.Inheritance]
+	Doubts []byte         `json:"doubts,omitempty"` // encoded [wire.UnconfirmedRange] values: token ranges whose records may not have taken effect
 	jsonChecksum
 }
 
@@ -53,13 +53,13 @@ type promisedJSON struct {
 }
 
 // encodedDoubts encodes and decodes promisesJSON.Doubts.
-type encodedDoubts []wire.Doubt
+type encodedDoubts []wire.UnconfirmedRange
 
 // Append appends the wire encoding of d to b.
-func (d encodedDoubts) Append(b []byte) []byte { return wire.AppendDoubts(b, d) }
+func (d encodedDoubts) Append(b []byte) []byte { return wire.AppendUnconfirmed(b, d) }
 
 // Decode reads the wire encoding from r.
-func (d *encodedDoubts) Decode(r *codec.Reader) { *d = wire.DecodeDoubts(r) }
+func (d *encodedDoubts) Decode(r *codec.Reader) { *d = wire.DecodeUnconfirmed(r) }
 
 // load loads promises.json if it exists.
 func (p *PromiseStore) load() error {

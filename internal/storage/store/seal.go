@@ -26,7 +26,9 @@ func sealOf(e foci.Epoch) seal {
 // the backend has adopted.
 type Sealed foci.Epoch
 
-func (s Sealed) Error() string { return fmt.Sprintf("the backend has adopted the layout of epoch %d", uint64(s)) }
+func (s Sealed) Error() string {
+	return fmt.Sprintf("the backend has adopted the layout of epoch %d", uint64(s))
+}
 
 // check returns an error if the owners of the record's id have changed since the write's
 // epoch. Duplicates of stored records are rejected too, because an acknowledgment counts toward

@@ -15,7 +15,7 @@ import (
 // the depth of the tree.
 //
 // Kinds of errors: Busy while the sums are not complete, Invalid.
-func (k *Keeper) Answer(w digest.Which, q *digest.Question, ranges []ring.TokenRange) (sums []record.Sum, depth int, err error) {
+func (k *Keeper) Answer(w digest.Which, q *digest.Request, ranges []ring.TokenRange) (sums []record.Sum, depth int, err error) {
 	if depth, few := k.canScanDirectly(ranges); few {
 		sums, err := q.Count(depth, func(add func(uint64, record.Sum)) error { return k.each(w, ranges, add) })
 		return sums, depth, err
@@ -70,7 +70,7 @@ func (k *Keeper) each(w digest.Which, ranges []ring.TokenRange, add func(prefix 
 	return nil
 }
 
-func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Question, ranges []ring.TokenRange) (sums []record.Sum, parts []digest.Part, depth int, err error) {
+func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Request, ranges []ring.TokenRange) (sums []record.Sum, parts []digest.Part, depth int, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree == nil {
