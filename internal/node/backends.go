@@ -20,46 +20,46 @@ import (
 // whose directory was emptied or cannot be opened is recorded as refused, and the others are still
 // served. During startup, a failure to open is fatal if the disk did not cause it, or if no backend
 // could be opened.
-func (n *Node) openBackends(s *layout.Snapshot) error {
-	if n.cfg.Role != foci.RoleData || s == nil {
+func (bs *backendSet) openBackends(s *layout.Snapshot) error {
+	if bs.cfg.Role != foci.RoleData || s == nil {
 		return nil
 	}
-	mine := s.BackendsOf(n.id.Node)
+	mine := s.BackendsOf(bs.self)
 	without := map[foci.BackendID]refused{}
-	dirs, err := n.assign(s, mine, without)
+	dirs, err := bs.assign(s, mine, without)
 	if err != nil {
 		return err
 	}
-	if err := n.checkGroups(mine, dirs); err != nil {
+	if err := bs.checkGroups(mine, dirs); err != nil {
 		return err
 	}
 	var failed []error
 	for i, lb := range mine {
-		if dirs[i] == "" || n.served.find(lb.ID).Backend != nil {
+		if dirs[i] == "" || bs.find(lb.ID).Backend != nil {
 			continue
 		}
-		if err := n.emptied(dirs[i], lb.ID); err != nil {
+		if err := bs.emptied(dirs[i], lb.ID); err != nil {
 			without[lb.ID] = refused{why: err, dir: dirs[i], emptied: true}
 			continue
 		}
-		b, err := n.open(dirs[i], lb, s)
+		b, err := bs.open(dirs[i], lb, s)
 		switch {
 		case err == nil:
-			n.serveBackend(b, s, false)
-		case n.lives == nil && !ofDisk(err): // the node is starting
+			bs.serveBackend(b, s, false)
+		case bs.lives == nil && !ofDisk(err): // the node is starting
 			return err
 		default:
 			without[lb.ID] = refused{why: err, dir: dirs[i]}
 			failed = append(failed, err)
 		}
 	}
-	if n.lives == nil && len(failed) > 0 && len(n.served.list()) == 0 {
+	if bs.lives == nil && len(failed) > 0 && len(bs.list()) == 0 {
 		return failed[0]
 	}
 	for id, r := range without {
-		event.Of(n.log, event.Disk).Error("a backend is not served", "backend", id.Short(), "err", r.why)
+		event.Of(bs.log, event.Disk).Error("a backend is not served", "backend", id.Short(), "err", r.why)
 	}
-	n.served.refused.Store(&without)
+	bs.refused.Store(&without)
 	return nil
 }
 
@@ -75,32 +75,32 @@ func ofDisk(err error) bool {
 
 // serveBackend starts serving an opened backend. The lost argument reports whether the backend's
 // directory replaces a lost directory.
-func (n *Node) serveBackend(b opened, s *layout.Snapshot, lost bool) {
-	n.adoptLayout(b.Backend, s)
-	if n.lives != nil { // nil during startup, where the rollback detector is later created with all open backends
-		n.lives.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
+func (bs *backendSet) serveBackend(b opened, s *layout.Snapshot, lost bool) {
+	bs.adoptLayout(b.Backend, s)
+	if bs.lives != nil { // nil during startup, where the rollback detector is later created with all open backends
+		bs.lives.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
 	st := b.Stats()
 	b.cache.latest.Store(&st)
 	b.disk.Start(b.Shed)
-	n.served.add(b.ID(), b)
+	bs.add(b.ID(), b)
 	if st.NotReady != "" {
-		event.Of(n.log, event.Disk).Error("backend is not ready", "dir", b.dir, "why", st.NotReady)
+		event.Of(bs.log, event.Disk).Error("backend is not ready", "dir", b.dir, "why", st.NotReady)
 	}
 }
 
 // openNew opens the backends that a newer layout adds to the node. If that fails, the node still
 // uses the layout, and tries again at its next start.
-func (n *Node) openNew(s *layout.Snapshot) {
-	n.served.mu.Lock()
-	defer n.served.mu.Unlock()
-	before := maps.Clone(n.id.Backends)
-	err := n.openBackends(s)
-	if err == nil && !maps.Equal(before, n.id.Backends) {
-		err = n.save()
+func (bs *backendSet) openNew(s *layout.Snapshot) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	before := maps.Clone(bs.id.Backends)
+	err := bs.openBackends(s)
+	if err == nil && !maps.Equal(before, bs.id.Backends) {
+		err = bs.save()
 	}
 	if err != nil {
-		n.log.Error("the backends of the new layout are not served", "epoch", s.Epoch, "err", err)
+		bs.log.Error("the backends of the new layout are not served", "epoch", s.Epoch, "err", err)
 	}
 }
 
@@ -109,13 +109,13 @@ func (n *Node) openNew(s *layout.Snapshot) {
 // group, and, if no directories are configured, a subdirectory of the node's directory. A backend
 // without a directory is an error in the first layout. In later layouts such a backend gets the
 // directory "" and is added to the map in the last argument.
-func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[foci.BackendID]refused) ([]string, error) {
+func (bs *backendSet) assign(s *layout.Snapshot, mine []*layout.Backend, without map[foci.BackendID]refused) ([]string, error) {
 	taken := map[string]bool{}
 	dirs := make([]string, len(mine))
-	for kept, id := range n.id.Backends {
+	for kept, id := range bs.id.Backends {
 		for i, lb := range mine {
 			if lb.ID == id {
-				dirs[i] = n.dirOf(kept)
+				dirs[i] = bs.dirOf(kept)
 				taken[dirs[i]] = true
 			}
 		}
@@ -124,7 +124,7 @@ func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[fo
 		if dirs[i] != "" {
 			continue
 		}
-		if dir := n.heldDir(lb); dir != "" {
+		if dir := bs.heldDir(lb); dir != "" {
 			dirs[i], taken[dir] = dir, true
 		}
 	}
@@ -132,7 +132,7 @@ func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[fo
 		if dirs[i] != "" {
 			continue
 		}
-		if dirs[i] = n.freeDir(s.Layout, lb, taken); dirs[i] == "" {
+		if dirs[i] = bs.freeDir(s.Layout, lb, taken); dirs[i] == "" {
 			err := &foci.Error{
 				Kind: foci.Invalid, Where: "backend " + lb.ID.Short() + " of group " + groupText(lb.Group),
 				Msg: "no directory is configured for it", Fix: "add a [[backend]] with its group to foci.toml and restart the node",
@@ -151,16 +151,16 @@ func (n *Node) assign(s *layout.Snapshot, mine []*layout.Backend, without map[fo
 // checkGroups returns an error if a directory's configured group differs from its backend's group
 // in the layout. An unused configured directory is only logged, because it may be meant for a later
 // layout.
-func (n *Node) checkGroups(mine []*layout.Backend, dirs []string) error {
-	for _, b := range n.cfg.Backends {
+func (bs *backendSet) checkGroups(mine []*layout.Backend, dirs []string) error {
+	for _, b := range bs.cfg.Backends {
 		i := slices.IndexFunc(dirs, func(d string) bool { return filepath.Clean(d) == filepath.Clean(b.Dir) })
 		switch {
 		case i < 0:
-			n.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", n.layout.Epoch())
+			bs.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", bs.layout.Epoch())
 		case b.Group != 0 && b.Group != mine[i].Group:
 			return &foci.Error{
 				Kind: foci.Invalid, Where: b.Dir,
-				Msg: fmt.Sprintf("is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, mine[i].ID.Short(), mine[i].Group, n.layout.Epoch()),
+				Msg: fmt.Sprintf("is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, mine[i].ID.Short(), mine[i].Group, bs.layout.Epoch()),
 				Fix: fmt.Sprintf("write group = %d in its [[backend]], or leave group out", mine[i].Group),
 			}
 		}
@@ -171,66 +171,66 @@ func (n *Node) checkGroups(mine []*layout.Backend, dirs []string) error {
 // heldDir returns the directory, from the configuration or the layout, that already holds backend
 // lb, or "". It does not read the configured directories of served backends, whose disks may be
 // hung.
-func (n *Node) heldDir(lb *layout.Backend) string {
-	served := slices.Collect(maps.Values(n.served.dirs()))
-	for _, b := range n.cfg.Backends {
-		if !slices.Contains(served, b.Dir) && store.Held(n.cfg.FS, b.Dir) == lb.ID {
+func (bs *backendSet) heldDir(lb *layout.Backend) string {
+	served := slices.Collect(maps.Values(bs.dirs()))
+	for _, b := range bs.cfg.Backends {
+		if !slices.Contains(served, b.Dir) && store.Held(bs.cfg.FS, b.Dir) == lb.ID {
 			return b.Dir
 		}
 	}
-	if lb.Dir != "" && store.Held(n.cfg.FS, n.inside(lb.Dir)) == lb.ID {
-		return n.inside(lb.Dir)
+	if lb.Dir != "" && store.Held(bs.cfg.FS, bs.inside(lb.Dir)) == lb.ID {
+		return bs.inside(lb.Dir)
 	}
 	return ""
 }
 
 // inside resolves a relative path against the node's directory.
-func (n *Node) inside(dir string) string {
+func (bs *backendSet) inside(dir string) string {
 	if filepath.IsAbs(dir) {
 		return dir
 	}
-	return filepath.Join(n.cfg.Dir, dir)
+	return filepath.Join(bs.cfg.Dir, dir)
 }
 
 // freeDir picks the directory for a backend's first start, or returns "". For a backend added after
 // the first layout, the administrator may have named a directory that is not in the configuration.
-func (n *Node) freeDir(l *layout.Layout, lb *layout.Backend, taken map[string]bool) string {
-	for _, b := range n.cfg.Backends {
+func (bs *backendSet) freeDir(l *layout.Layout, lb *layout.Backend, taken map[string]bool) string {
+	for _, b := range bs.cfg.Backends {
 		if !taken[b.Dir] && (b.Group == 0 || b.Group == lb.Group) && (lb.Dir == "" || lb.Dir == b.Dir) {
 			return b.Dir
 		}
 	}
 	dir, added := lb.Dir, lb.Dir != "" && l.Epoch > 1
 	switch {
-	case len(n.cfg.Backends) > 0 && !added:
+	case len(bs.cfg.Backends) > 0 && !added:
 		return ""
 	case dir == "":
 		dir = "backend-" + lb.ID.Short()
 	}
-	return n.inside(dir)
+	return bs.inside(dir)
 }
 
 // checkPlaces rejects a layout that adds a backend to this node without a usable directory. It
 // cannot check other nodes; they report a missing directory in the status of their moves.
-func (n *Node) checkPlaces(next *layout.Layout) error {
-	taken, known, now := map[string]bool{}, n.served.dirs(), n.layout.Load()
+func (bs *backendSet) checkPlaces(next *layout.Layout) error {
+	taken, known, now := map[string]bool{}, bs.dirs(), bs.layout.Load()
 	for _, dir := range known {
 		taken[dir] = true
 	}
 	for i := range next.Backends {
 		b := &next.Backends[i]
-		if b.Node != n.id.Node || known[b.ID] != "" || now.Backend(b.ID) != nil {
+		if b.Node != bs.self || known[b.ID] != "" || now.Backend(b.ID) != nil {
 			continue
 		}
-		dir := n.freeDir(next, b, taken)
+		dir := bs.freeDir(next, b, taken)
 		switch {
 		case dir == "":
 			return &foci.Error{
-				Kind: foci.Invalid, Where: "node " + n.NameOf(n.id.Node), Msg: "has no free directory for group " + groupText(b.Group),
+				Kind: foci.Invalid, Where: "node " + bs.nameOf(bs.self), Msg: "has no free directory for group " + groupText(b.Group),
 				Fix: "name a directory with foci backend add --dir, or add a [[backend]] to the node's foci.toml and restart the node",
 			}
-		case taken[dir], store.Exists(n.cfg.FS, dir):
-			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + n.NameOf(n.id.Node), Msg: "holds another backend", Fix: "name another directory, or empty this one if its content is no longer needed"}
+		case taken[dir], store.Exists(bs.cfg.FS, dir):
+			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + bs.nameOf(bs.self), Msg: "holds another backend", Fix: "name another directory, or empty this one if its content is no longer needed"}
 		}
 		taken[dir] = true
 	}
@@ -239,11 +239,11 @@ func (n *Node) checkPlaces(next *layout.Layout) error {
 
 // emptied returns an error if dir once held backend id and is empty, missing or unreadable. That
 // happens when its disk is not mounted, has failed or was replaced.
-func (n *Node) emptied(dir string, id foci.BackendID) error {
-	if n.id.Backends[n.keptAs(dir)] != id || store.Exists(n.cfg.FS, dir) {
+func (bs *backendSet) emptied(dir string, id foci.BackendID) error {
+	if bs.id.Backends[bs.keptAs(dir)] != id || store.Exists(bs.cfg.FS, dir) {
 		return nil
 	}
-	what, others := n.whatIsIn(dir)
+	what, others := bs.whatIsIn(dir)
 	if others {
 		return nil // open rejects such a directory
 	}
@@ -256,47 +256,47 @@ func (n *Node) emptied(dir string, id foci.BackendID) error {
 // open opens a backend of layout s, which the node may not have adopted yet. It rejects a directory
 // that has lost the backend's identity file, because the backend would report that its objects
 // never existed.
-func (n *Node) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened, error) {
-	kept := n.keptAs(dir)
-	if n.id.Backends[kept] == lb.ID && !store.Exists(n.cfg.FS, dir) {
-		what, _ := n.whatIsIn(dir)
+func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened, error) {
+	kept := bs.keptAs(dir)
+	if bs.id.Backends[kept] == lb.ID && !store.Exists(bs.cfg.FS, dir) {
+		what, _ := bs.whatIsIn(dir)
 		return opened{}, &foci.Error{
 			Kind: foci.NotReady, Where: dir, Msg: "held backend " + lb.ID.String() + " and " + what,
 			Fix: "mount its disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
 		}
 	}
-	if l, held := n.layout.Load(), store.Held(n.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
+	if l, held := bs.layout.Load(), store.Held(bs.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
 		return opened{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
-			Msg: fmt.Sprintf("is the directory of backend %s of node %s, not of %s of node %s", held.Short(), n.NameOf(l.Backend(held).Node), lb.ID.Short(), n.NameOf(lb.Node)),
+			Msg: fmt.Sprintf("is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
 			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
 		}
 	}
-	disk := n.newDisk(dir)
+	disk := bs.newDisk(dir)
 	b, err := store.Open(store.Options{
-		FS: disk.FS(), Dir: dir, Cluster: n.cfg.Cluster, ID: lb.ID, Now: n.cfg.Now, Logger: event.Of(n.log, event.Disk),
-		ScrubEvery: n.cfg.ScrubEvery, ScrubRate: n.rates.scrub.Load(),
-		HistoryVersions: n.cfg.HistoryVersions, HistoryAge: n.cfg.HistoryAge,
-		Buckets:      n.bucketsOf(s),
-		NoCompaction: n.cfg.NoCompaction, CompactGarbage: n.cfg.CompactGarbage, CompactRate: n.rates.compact.Load(),
-		SegmentBytes: n.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
-		Changed: n.awaiting.Changed,
+		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
+		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
+		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
+		Buckets:      bs.bucketsOf(s),
+		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
+		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
+		Changed: bs.awaiting.Changed,
 	})
 	if err != nil {
 		return opened{}, err
 	}
-	if n.id.Backends == nil {
-		n.id.Backends = map[string]foci.BackendID{}
+	if bs.id.Backends == nil {
+		bs.id.Backends = map[string]foci.BackendID{}
 	}
-	n.id.Backends[kept] = lb.ID
+	bs.id.Backends[kept] = lb.ID
 	return opened{Backend: b, dir: dir, disk: disk, cache: new(statsCache)}, nil
 }
 
 // bucketsOf returns a backend's source of bucket settings: layout s, or the node's current layout
 // once that is at least as new.
-func (n *Node) bucketsOf(s *layout.Snapshot) func() store.Buckets {
+func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 	return func() store.Buckets {
-		if now := n.layout.Load(); now != nil && now.Epoch >= s.Epoch {
+		if now := bs.layout.Load(); now != nil && now.Epoch >= s.Epoch {
 			return now
 		}
 		return s
@@ -307,8 +307,8 @@ func (n *Node) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 // reports whether the directory holds any other files. The lost+found of a new file system does not
 // count. Neither does the probe file, which a running node may create after the directory was emptied
 // or unmounted.
-func (n *Node) whatIsIn(dir string) (what string, others bool) {
-	names, err := n.cfg.FS.List(dir)
+func (bs *backendSet) whatIsIn(dir string) (what string, others bool) {
+	names, err := bs.cfg.FS.List(dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" || name == diskwatch.ProbeFile })
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -327,13 +327,13 @@ func (n *Node) whatIsIn(dir string) (what string, others bool) {
 //
 // If the backend has used an epoch that is missing from the history of s, the backend does not adopt s
 // and the node goes out of quorum.
-func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
+func (bs *backendSet) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	if err := s.CheckNotDiscarded(b.Epoch()); err != nil {
-		n.markDiverged(err, s.Epoch)
+		bs.guard.markDiverged(err, s.Epoch)
 		return
 	}
 	if err := b.Adopt(s.Epoch, s.OwnedSince); err != nil {
-		n.log.Warn("the backend could not adopt the layout", "backend", b.ID(), "epoch", s.Epoch, "err", err)
+		bs.log.Warn("the backend could not adopt the layout", "backend", b.ID(), "epoch", s.Epoch, "err", err)
 	}
 }
 
@@ -341,17 +341,54 @@ func (n *Node) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 const inside = "./"
 
 // keptAs returns the form in which the identity file stores dir.
-func (n *Node) keptAs(dir string) string {
-	if rel, err := filepath.Rel(n.cfg.Dir, dir); err == nil && filepath.IsLocal(rel) {
+func (bs *backendSet) keptAs(dir string) string {
+	if rel, err := filepath.Rel(bs.cfg.Dir, dir); err == nil && filepath.IsLocal(rel) {
 		return inside + rel
 	}
 	return dir
 }
 
 // dirOf is the inverse of keptAs.
-func (n *Node) dirOf(kept string) string {
+func (bs *backendSet) dirOf(kept string) string {
 	if rel, ok := strings.CutPrefix(kept, inside); ok {
-		return filepath.Join(n.cfg.Dir, rel)
+		return filepath.Join(bs.cfg.Dir, rel)
 	}
 	return kept
+}
+
+// beginAnew reopens an unserved backend in its emptied directory. The backend stays out of quorum
+// until the layout names the new directory and the backend has been refilled. beginAnew creates
+// nothing if the layout would reject the new directory.
+func (bs *backendSet) beginAnew(id foci.BackendID, accept bool) (begun bool, err error) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	l := bs.layout.Load()
+	r, lb := bs.refusal(id), l.Backend(id)
+	if lb == nil || !r.emptied || bs.find(id).Backend != nil {
+		return false, nil
+	}
+	if bs.emptied(r.dir, id) == nil {
+		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "is not empty any more", Fix: "restart the node: it serves the backend if the directory contains it"}
+	}
+	if _, err := claimAnew(l, id, accept); err != nil {
+		return false, err
+	}
+	if !slices.Contains(bs.id.Anew, id) { // save first: the node may crash before the claim is committed
+		bs.id.Anew = append(bs.id.Anew, id)
+		if err := bs.save(); err != nil {
+			return false, err
+		}
+	}
+	kept := bs.keptAs(r.dir)
+	delete(bs.id.Backends, kept)
+	b, err := bs.open(r.dir, lb, l)
+	if err != nil {
+		bs.id.Backends[kept] = id
+		return false, err
+	}
+	bs.serveBackend(b, l, true)
+	left := maps.Clone(bs.refusals())
+	delete(left, id)
+	bs.refused.Store(&left)
+	return true, nil
 }

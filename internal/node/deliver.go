@@ -33,17 +33,24 @@ const (
 	sendAgainTimeout = 5 * time.Second
 )
 
+// hintDelivery sends other groups the writes that they have missed (hinted handoff).
+type hintDelivery struct {
+	*env
+	backends *backendSet
+	hinted   chan struct{} // signals that there may be hints to deliver
+}
+
 // deliverSoon starts a round of deliveries. It never blocks.
-func (n *Node) deliverSoon() {
+func (hd *hintDelivery) deliverSoon() {
 	select {
-	case n.hinted <- struct{}{}:
+	case hd.hinted <- struct{}{}:
 	default:
 	}
 }
 
 // deliverHints sends other groups the records that they have missed (hinted handoff),
 // as soon as they are reachable, until ctx ends.
-func (n *Node) deliverHints(ctx context.Context) {
+func (hd *hintDelivery) deliverHints(ctx context.Context) {
 	again := time.NewTicker(deliverAgain)
 	defer again.Stop()
 	budget := newHintBudget()
@@ -51,13 +58,13 @@ func (n *Node) deliverHints(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.hinted:
+		case <-hd.hinted:
 		case <-again.C:
 		}
 		pause := deliverPause
-		for _, b := range n.served.list() {
+		for _, b := range hd.backends.list() {
 			var complete bool
-			if err := b.disk.Run(func() { complete = n.deliverAll(ctx, b, budget) }); err != nil || !complete {
+			if err := b.disk.Run(func() { complete = hd.deliverAll(ctx, b, budget) }); err != nil || !complete {
 				pause = deliverRest
 			}
 		}
@@ -71,25 +78,25 @@ func (n *Node) deliverHints(ctx context.Context) {
 // deliverAll delivers one backend's hints to reachable targets, up to maxDeliveries at a time. It
 // skips a backend whose directory was lost, and postpones long comparisons for principals that are
 // over budget. It returns true if no delivery failed or was postponed.
-func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) bool {
+func (hd *hintDelivery) deliverAll(ctx context.Context, o opened, budget *hintBudget) bool {
 	b := o.Backend
-	if o.stats().Hints == 0 || n.lost(b.ID()) != nil {
+	if o.stats().Hints == 0 || hd.backends.lost(b.ID()) != nil {
 		return true
 	}
-	own, ok := n.groupOf(b.ID())
+	own, ok := hd.groupOf(b.ID())
 	if !ok {
 		return true
 	}
 	r := round{budget: budget, tokens: make(chan struct{}, maxDeliveries), repairs: make(chan struct{}, maxRepairs), failed: map[foci.BackendID]int{}}
 	defer r.open.Wait()
 	for after := (store.Hint{}); ctx.Err() == nil; {
-		page, err := n.nextHints(b, after)
+		page, err := hd.nextHints(b, after)
 		if err != nil {
-			n.log.Warn("hints cannot be read", "backend", b.ID().Short(), "err", err)
+			hd.log.Warn("hints cannot be read", "backend", b.ID().Short(), "err", err)
 			return false
 		}
 		for _, k := range page {
-			l := n.layout.Load()
+			l := hd.layout.Load()
 			if lb := l.Backend(b.ID()); lb != nil && b.Epoch() <= l.Epoch && !l.Needs(lb, k.ID.Prefix()) {
 				// Drop the hint: anti-entropy on the object's current owner repairs the other group.
 				if _, end := b.Hints().BeginDelivery(k.Hint); end != nil {
@@ -97,7 +104,7 @@ func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) boo
 				}
 				continue
 			}
-			if !owns(l, own, k.ID, b.ID()) || !n.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(n.target(k.Hint)) {
+			if !owns(l, own, k.ID, b.ID()) || !hd.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(hd.target(k.Hint)) {
 				continue
 			}
 			select {
@@ -105,7 +112,7 @@ func (n *Node) deliverAll(ctx context.Context, o opened, budget *hintBudget) boo
 			case <-ctx.Done():
 				return false
 			}
-			n.deliver(b, own, k, &r)
+			hd.deliver(b, own, k, &r)
 		}
 		if len(page) == 0 {
 			r.open.Wait()
@@ -174,17 +181,17 @@ func (r *round) fail(b foci.BackendID) {
 }
 
 // target returns the backend that must receive a hint.
-func (n *Node) target(k store.Hint) foci.BackendID {
-	b, _, _ := n.layout.Load().Owner(k.Group, k.ID)
+func (hd *hintDelivery) target(k store.Hint) foci.BackendID {
+	b, _, _ := hd.layout.Load().Owner(k.Group, k.ID)
 	return b
 }
 
 // nextHints returns the next page of hints for a group that has a reachable node. It seeks past
 // unreachable groups, which can accumulate very many hints over a long time.
-func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint, error) {
+func (hd *hintDelivery) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint, error) {
 	for {
 		page, err := b.Hints().List(after, hintPage)
-		if err != nil || len(page) == 0 || n.peer.Load().GroupReachable(page[0].Group) {
+		if err != nil || len(page) == 0 || hd.peer.Load().GroupReachable(page[0].Group) {
 			return page, err
 		}
 		after = store.LastHint(page[0].Group)
@@ -192,7 +199,7 @@ func (n *Node) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint,
 }
 
 // deliver delivers one hint: it repairs the object in the hint's group.
-func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, r *round) {
+func (hd *hintDelivery) deliver(b *store.Backend, own foci.Group, given store.GivenHint, r *round) {
 	k := given.Hint
 	from, end := b.Hints().BeginDelivery(k)
 	if end == nil {
@@ -201,36 +208,36 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 	}
 	// A newer layout may have put the bucket in other groups. Drop such a hint, because its group would
 	// reject every delivery.
-	if _, is := n.isStray(b, &wire.Scope{}, k.ID, k.Group); is {
+	if _, is := hd.isStray(b, &wire.Scope{}, k.ID, k.Group); is {
 		end(true)
 		<-r.tokens
 		return
 	}
-	if r.budget.postpones(b, given, from, n.peer.Load().Now()) {
+	if r.budget.postpones(b, given, from, hd.peer.Load().Now()) {
 		end(false)
 		<-r.tokens
 		r.postponed = true
-		n.deliverSoon()
+		hd.deliverSoon()
 		return
 	}
 	r.open.Add(1)
 	ended := func(err error) {
 		if err != nil {
-			r.fail(n.target(k))
-			n.log.Debug("hint cannot be delivered yet", "group", k.Group, "id", k.ID.Short(), "err", err)
+			r.fail(hd.target(k))
+			hd.log.Debug("hint cannot be delivered yet", "group", k.Group, "id", k.ID.Short(), "err", err)
 		}
 		end(err == nil)
 		<-r.tokens
 		r.open.Done()
 	}
-	n.tasks.Go(func() {
-		if n.sendAgain(b, k, from) == nil {
+	hd.tasks.Go(func() {
+		if hd.sendAgain(b, k, from) == nil {
 			ended(nil)
 			return
 		}
 		r.repairs <- struct{}{} // cannot block forever: repairs have a deadline
-		n.peer.Load().Repair(k.ID, from, own, k.Group, n.cfg.Deadline, func(e quorum.Effort, err error) {
-			r.budget.charge(given.By, e, n.peer.Load().Now())
+		hd.peer.Load().Repair(k.ID, from, own, k.Group, hd.cfg.Deadline, func(e quorum.Effort, err error) {
+			r.budget.charge(given.By, e, hd.peer.Load().Now())
 			<-r.repairs
 			ended(err)
 		})
@@ -244,7 +251,7 @@ func (n *Node) deliver(b *store.Backend, own foci.Group, given store.GivenHint, 
 //
 // The request carries no watermark. A group that has destroyed tombstones up to a newer version
 // therefore rejects the record, which may belong to a deleted object.
-func (n *Node) sendAgain(b *store.Backend, k store.Hint, from foci.Version) error {
+func (hd *hintDelivery) sendAgain(b *store.Backend, k store.Hint, from foci.Version) error {
 	log, body, err := b.Fetch(&wire.Fetch{ID: k.ID, From: from, Limit: 1, MaxBytes: maxSentAgain}, nil)
 	if err != nil {
 		return err
@@ -253,11 +260,11 @@ func (n *Node) sendAgain(b *store.Backend, k store.Hint, from foci.Version) erro
 		return errCompare
 	}
 	e := &log.Entries[0]
-	ctx, cancel := context.WithTimeout(n.running, sendAgainTimeout)
+	ctx, cancel := context.WithTimeout(hd.running, sendAgainTimeout)
 	defer cancel()
-	p := n.peer.Load()
+	p := hd.peer.Load()
 	_, _, err = p.Call(ctx, &wire.Store{
-		Target: wire.Target{Epoch: n.layout.Epoch(), Group: k.Group}, Seen: e.Version.Time, Repair: true,
+		Target: wire.Target{Epoch: hd.layout.Epoch(), Group: k.Group}, Seen: e.Version.Time, Repair: true,
 		Record: record.Record{Entry: e.Entry, ID: k.ID, Name: log.Name, Meta: e.Meta, Payload: body},
 	}, foci.Recovery, p.Now()+sendAgainTimeout)
 	return err
@@ -273,14 +280,4 @@ func owns(l *layout.Snapshot, g foci.Group, id foci.ID, b foci.BackendID) bool {
 	}
 	owner, _, ok := l.Owner(g, id)
 	return ok && owner == b
-}
-
-// groupOf returns a backend's group in the current layout.
-func (n *Node) groupOf(id foci.BackendID) (foci.Group, bool) {
-	if l := n.layout.Load(); l != nil {
-		if b := l.Backend(id); b != nil {
-			return b.Group, true
-		}
-	}
-	return 0, false
 }

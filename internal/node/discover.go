@@ -70,7 +70,7 @@ func (n *Node) announce(p *peer.Peer) error {
 		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; pass it with the key setting or --key")
 	}
 	b, err := beacon.New(beacon.Config{
-		Group: n.cfg.Multicast, Keys: func() [][32]byte { return keys.Derive(beacon.KeyLabel, time.Now()) }, Cluster: n.cfg.Cluster, Node: n.id.Node,
+		Group: n.cfg.Multicast, Keys: func() [][32]byte { return keys.Derive(beacon.KeyLabel, time.Now()) }, Cluster: n.cfg.Cluster, Node: n.self,
 		Host: p, Logger: n.log,
 	})
 	n.beacon = b

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,13 +17,13 @@ import (
 // See docs/adr/0080-a-hung-disk-leaves-the-quorum.md.
 
 // newDisk returns the watcher of a directory.
-func (n *Node) newDisk(dir string) *diskwatch.Disk {
-	return diskwatch.New(diskwatch.Config{FS: n.cfg.FS, Dir: dir, HungAfter: n.cfg.HungAfter, Log: event.Of(n.log, event.Disk)})
+func (e *env) newDisk(dir string) *diskwatch.Disk {
+	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk)})
 }
 
 // onDisk is [diskwatch.Disk.Run] for a backend's disk.
-func (n *Node) onDisk(id foci.BackendID, f func()) error {
-	b := n.served.find(id)
+func (bs *backendSet) onDisk(id foci.BackendID, f func()) error {
+	b := bs.find(id)
 	if b.Backend == nil {
 		return foci.Errorf(foci.NotReady, "backend %s is not served by this node", id.Short())
 	}
@@ -33,8 +32,8 @@ func (n *Node) onDisk(id foci.BackendID, f func()) error {
 
 // diskOf returns a backend's disk. For a backend that has just been retired, and so fails every
 // call, it returns the disk of the node's directory.
-func (n *Node) diskOf(b *store.Backend) *diskwatch.Disk {
-	return cmp.Or(n.served.find(b.ID()).disk, n.home)
+func (bs *backendSet) diskOf(b *store.Backend) *diskwatch.Disk {
+	return cmp.Or(bs.find(b.ID()).disk, bs.home)
 }
 
 // pendingWrite is a write that a backend has not completed.
@@ -44,8 +43,8 @@ type pendingWrite struct {
 	late  bool   // late reports whether the disk was already hung when the write began.
 }
 
-func (n *Node) beginWrite(b *store.Backend) pendingWrite {
-	d := n.diskOf(b)
+func (bs *backendSet) beginWrite(b *store.Backend) pendingWrite {
+	d := bs.diskOf(b)
 	return pendingWrite{disk: d, hangs: d.Hangs(), late: d.Refusal() != nil}
 }
 
@@ -74,8 +73,8 @@ type hold struct {
 func (h hold) end() { h.disk.Unhold(h.ticket) }
 
 // holdChannel records that a request uses a backend on the goroutine that reads its channel.
-func (n *Node) holdChannel(in *mesh.Incoming, b *store.Backend) hold {
-	d := n.diskOf(b)
+func (bs *backendSet) holdChannel(in *mesh.Incoming, b *store.Backend) hold {
+	d := bs.diskOf(b)
 	return hold{d, d.Hold(channelHolder{in})}
 }
 
@@ -85,60 +84,6 @@ type channelHolder struct{ in *mesh.Incoming }
 // Release closes the channel, whose other requests would wait for the disk too.
 func (h channelHolder) Release(why error) {
 	h.in.CloseChannel(foci.Errorf(foci.Closed, "a request blocks the channel: %v", why))
-}
-
-// slotHolder is a request that uses a disk while the request occupies one of the node's concurrency
-// [slots].
-type slotHolder struct{ free func() }
-
-// Release frees the slot.
-func (h *slotHolder) Release(error) { h.free() }
-
-// apartRequests are the requests that [Node.apart] is serving.
-type apartRequests struct {
-	mu  sync.Mutex
-	all map[*mesh.Incoming]*apartRequest // guarded by mu
-}
-
-// apartRequest is one request that [Node.apart] is serving.
-type apartRequest struct {
-	slot slotHolder
-	hold hold // zero until the request has found its backend
-}
-
-// serve calls the handler, and then releases the request's slot with the free callback. It releases
-// the slot earlier if the request's disk hangs.
-func (a *apartRequests) serve(in *mesh.Incoming, handler func(*mesh.Incoming), free func()) {
-	r := &apartRequest{slot: slotHolder{sync.OnceFunc(free)}}
-	a.mu.Lock()
-	if a.all == nil {
-		a.all = map[*mesh.Incoming]*apartRequest{}
-	}
-	a.all[in] = r
-	a.mu.Unlock()
-
-	handler(in)
-
-	a.mu.Lock()
-	delete(a.all, in)
-	h := r.hold
-	a.mu.Unlock()
-	if h.disk != nil {
-		h.end()
-	}
-	r.slot.free()
-}
-
-// bind records which disk a request is about to use. It ignores requests that occupy no slot.
-func (a *apartRequests) bind(in *mesh.Incoming, d *diskwatch.Disk) {
-	if !in.Method.Row().Slow {
-		return
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if r := a.all[in]; r != nil && r.hold.disk == nil {
-		r.hold = hold{d, d.Hold(&r.slot)}
-	}
 }
 
 // offCaller returns a handler that serves this process's own requests on a new goroutine. A hung

@@ -6,16 +6,21 @@
 // quorum. The causes are a skewed clock, a layout that may have diverged from the cluster's, a hung
 // disk, and a directory that may have been lost or rolled back.
 //
-// The main files are:
+// A Node only creates, connects, starts and stops its parts. Each part owns its state and locks, and
+// all parts share an [env] (configuration, log, current layout and mesh peer):
 //
-//   - serve.go lists the handlers and finds the backend for a request.
-//   - put.go, get.go and repair.go contain the handlers.
-//   - start.go determines the node's identity, and backends.go opens its directories.
-//   - hosts.go implements the interfaces through which the subpackages use the node.
-//   - layouts.go changes the layout.
-//   - deliver.go delivers hints to other groups (hinted handoff).
-//   - evidence.go validates timestamps that are ahead of the clock.
-//   - disks.go isolates hung disks.
+//   - [replicaService] serves reads, writes and comparisons (serve.go, get.go, put.go, repair.go).
+//   - [backendSet] opens, tracks and closes backends (served.go, backends.go), and isolates hung
+//     disks (disks.go).
+//   - [layoutService] changes and adopts layouts (layouts.go, adopt.go).
+//   - [adminService] serves status requests and starts maintenance tasks (tasks.go, status.go).
+//   - [hintDelivery] sends other groups the writes that they missed (deliver.go).
+//   - [inquiries] validates timestamps that are ahead of the clock (evidence.go).
+//   - [quorumGuard] tracks clock skew and layout divergence (clock.go).
+//   - [slowRequests] runs and limits the requests that may wait for a disk (slow.go).
+//
+// The file start.go determines the node's identity, and hosts.go implements the interfaces through
+// which the subpackages use the node.
 //
 // Background work lives in subpackages. Package rollback detects lost or rolled-back directories,
 // rebalance fills backends that take over token ranges, antientropy compares replicas across
@@ -26,7 +31,7 @@
 // own goroutine. Remote put, have, query and await requests run on the goroutine that reads the
 // channel and block only on disk I/O; the channel is closed if that disk hangs.
 //
-// Lock order: inquiries.mu before slots.mu, and apartRequests.mu before the lock of a
+// Lock order: inquiries.mu before slots.mu, and slowRequests.mu before the lock of a
 // diskwatch.Disk. asking.mu, hintBudget.mu and round.mu are never held with another lock. No lock
 // is held while a response is sent.
 package node

@@ -25,6 +25,7 @@ const (
 // search holds a slot from the store's rejection until the search ends. The slots are divided among
 // principals.
 type inquiries struct {
+	*env
 	begin chan doubt // begin queues new searches. A send never blocks, because the capacity equals the number of slots.
 	slots *slots
 
@@ -39,10 +40,11 @@ type doubt struct {
 	done  func(held int64, err error) // called once
 }
 
-func (q *inquiries) init() {
-	q.begin = make(chan doubt, maxInquiries)
+func newInquiries(e *env) *inquiries {
+	q := &inquiries{env: e, begin: make(chan doubt, maxInquiries)}
 	q.slots = newSlots(maxInquiries, "too many records are waiting for their timestamps to be validated", inquiryRetry)
 	q.slots.full.Fix = "synchronize the clocks"
+	return q
 }
 
 // add takes a slot for a record and queues it.
@@ -90,34 +92,34 @@ func proof(who *mesh.Identity) version.Evidence {
 
 // needsEvidence reports whether the store rejected a record for a timestamp that evidence from
 // another owner could justify.
-func (n *Node) needsEvidence(m *wire.Store, err error) bool {
+func (q *inquiries) needsEvidence(m *wire.Store, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && m.Evidence.Held == 0 &&
-		!version.Unprovable(m.Record.Version.Time, m.Evidence, n.cfg.Now())
+		!version.Unprovable(m.Record.Version.Time, m.Evidence, q.cfg.Now())
 }
 
 // inquire queues an evidence search for a record's timestamp. It must not block, because it is
 // called on the goroutine that writes the store's log.
-func (n *Node) inquire(who share.Who, m *wire.Store, done func(held int64, err error)) {
-	if err := n.inquiries.add(who, doubt{store: m, done: done}); err != nil {
+func (q *inquiries) inquire(who share.Who, m *wire.Store, done func(held int64, err error)) {
+	if err := q.add(who, doubt{store: m, done: done}); err != nil {
 		done(0, err)
 	}
 }
 
 // investigate starts the queued searches until ctx ends. The searches have their own goroutine
-// because [Node.inquire] is called on the goroutine that writes the store's log, which must not
+// because [inquiries.inquire] is called on the goroutine that writes the store's log, which must not
 // block.
-func (n *Node) investigate(ctx context.Context) {
-	defer n.inquiries.close()
+func (q *inquiries) investigate(ctx context.Context) {
+	defer q.close()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case d := <-n.inquiries.begin:
+		case d := <-q.begin:
 			if ctx.Err() != nil {
-				n.inquiries.end(d, 0, errShutDown)
+				q.end(d, 0, errShutDown)
 				return
 			}
-			n.askOwners(d)
+			q.askOwners(d)
 		}
 	}
 }
@@ -125,8 +127,8 @@ func (n *Node) investigate(ctx context.Context) {
 // askOwners asks the object's owners in the bucket's other groups for their durable replica state.
 // It finds the owners in this node's own layout and sends each query to the owner's node, so no
 // other node can supply the response.
-func (n *Node) askOwners(d doubt) {
-	m, s := d.store, n.layout.Load()
+func (q *inquiries) askOwners(d doubt) {
+	m, s := d.store, q.layout.Load()
 	var groups []foci.Group
 	for _, g := range s.GroupsOf(m.Record.Name.Bucket) {
 		if g != m.Group {
@@ -135,15 +137,15 @@ func (n *Node) askOwners(d doubt) {
 	}
 	a := asking{
 		inquiry: object.NewInquiry(m.Record.Version.Time, len(groups)),
-		end:     func(held int64, err error) { n.inquiries.end(d, held, err) },
+		end:     func(held int64, err error) { q.end(d, held, err) },
 	}
 	if len(groups) == 0 {
-		a.end(a.inquiry.Result(n.cfg.Now()))
+		a.end(a.inquiry.Result(q.cfg.Now()))
 		return
 	}
 	for _, g := range groups {
-		q := &wire.Query{Target: wire.Target{Epoch: s.Epoch, Group: g, Trace: m.Trace}, ID: m.Record.ID, For: wire.ForRead}
-		n.peer.Load().QueryAsync(q, foci.Reg, inquiryTimeout, func(ans quorum.Answer) { a.answer(n.cfg.Now(), seenOf(&ans, s.Epoch)) })
+		query := &wire.Query{Target: wire.Target{Epoch: s.Epoch, Group: g, Trace: m.Trace}, ID: m.Record.ID, For: wire.ForRead}
+		q.peer.Load().QueryAsync(query, foci.Reg, inquiryTimeout, func(ans quorum.Answer) { a.answer(q.cfg.Now(), seenOf(&ans, s.Epoch)) })
 	}
 }
 

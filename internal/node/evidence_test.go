@@ -13,26 +13,25 @@ import (
 // TestInquiriesAreBounded: one search for evidence too many is refused at once,
 // and those that have not begun end with the node.
 func TestInquiriesAreBounded(t *testing.T) {
-	var n Node
-	n.inquiries.init()
+	q := newInquiries(new(env))
 	var ends []error
 	end := func(_ int64, err error) { ends = append(ends, err) }
 	for range maxInquiries {
-		n.inquire(share.Who{Member: true}, &wire.Store{}, end)
+		q.inquire(share.Who{Member: true}, &wire.Store{}, end)
 	}
 	if len(ends) != 0 {
 		t.Fatalf("%d have ended already: %v", len(ends), ends)
 	}
-	n.inquire(share.Who{Member: true}, &wire.Store{}, end)
+	q.inquire(share.Who{Member: true}, &wire.Store{}, end)
 	var e *foci.Error
 	if len(ends) != 1 || !errors.As(ends[0], &e) || e.Kind != foci.Busy || e.RetryAfter <= 0 {
 		t.Fatalf("one too many: %v", ends)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	n.investigate(ctx)
-	if len(ends) != maxInquiries+1 || n.inquiries.slots.used() != 0 {
-		t.Fatalf("%d have ended, %d still hold a slot", len(ends), n.inquiries.slots.used())
+	q.investigate(ctx)
+	if len(ends) != maxInquiries+1 || q.slots.used() != 0 {
+		t.Fatalf("%d have ended, %d still hold a slot", len(ends), q.slots.used())
 	}
 	for _, err := range ends[1:] {
 		if !errors.Is(err, foci.Closed) {
@@ -44,34 +43,32 @@ func TestInquiriesAreBounded(t *testing.T) {
 // TestInquiryAfterTheEnd: a record that needs evidence when the node has ended
 // its searches is answered.
 func TestInquiryAfterTheEnd(t *testing.T) {
-	var n Node
-	n.inquiries.init()
+	q := newInquiries(new(env))
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	n.investigate(ctx)
+	q.investigate(ctx)
 	var ends []error
-	n.inquire(share.Who{Member: true}, &wire.Store{}, func(_ int64, err error) { ends = append(ends, err) })
-	if len(ends) != 1 || !errors.Is(ends[0], foci.Closed) || n.inquiries.slots.used() != 0 {
-		t.Fatalf("%v, %d slots are held", ends, n.inquiries.slots.used())
+	q.inquire(share.Who{Member: true}, &wire.Store{}, func(_ int64, err error) { ends = append(ends, err) })
+	if len(ends) != 1 || !errors.Is(ends[0], foci.Closed) || q.slots.used() != 0 {
+		t.Fatalf("%v, %d slots are held", ends, q.slots.used())
 	}
 }
 
 // TestInquiriesPerPrincipal: a client that sends forged times without end does
 // not take the evidence from honest ones.
 func TestInquiriesPerPrincipal(t *testing.T) {
-	var n Node
-	n.inquiries.init()
+	q := newInquiries(new(env))
 	refused := 0
 	end := func(int64, error) { refused++ }
 	for range maxInquiries {
-		n.inquire(share.Who{Principal: "client/liar"}, &wire.Store{}, end)
+		q.inquire(share.Who{Principal: "client/liar"}, &wire.Store{}, end)
 	}
-	if held := len(n.inquiries.begin); held != maxInquiries/8 || refused != maxInquiries-held {
+	if held := len(q.begin); held != maxInquiries/8 || refused != maxInquiries-held {
 		t.Fatalf("one client holds %d of %d slots, %d were refused", held, maxInquiries, refused)
 	}
 	refused = 0
-	n.inquire(share.Who{Principal: "client/honest"}, &wire.Store{}, end)
-	n.inquire(share.Who{Principal: "node/1", Member: true}, &wire.Store{}, end)
+	q.inquire(share.Who{Principal: "client/honest"}, &wire.Store{}, end)
+	q.inquire(share.Who{Principal: "node/1", Member: true}, &wire.Store{}, end)
 	if refused != 0 {
 		t.Fatalf("%d others were refused", refused)
 	}

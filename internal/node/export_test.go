@@ -12,19 +12,19 @@ import (
 )
 
 // JudgeClock compares the node's clock with the others' now.
-func (n *Node) JudgeClock() { n.checkClock() }
+func (n *Node) JudgeClock() { n.guard.checkClock() }
 
 // ClockOffsets are the clocks of other storing nodes that the node knows.
 func (n *Node) ClockOffsets() []version.Offset {
-	others, _ := n.clockOffsets()
+	others, _ := n.guard.clockOffsets()
 	return others
 }
 
 // KeepHint keeps a hint in the node's only backend, and has it delivered.
 func (n *Node) KeepHint(g foci.Group, id foci.ID, done func(error)) {
-	for _, b := range n.served.list() {
+	for _, b := range n.backends.list() {
 		b.Hints().Add(store.Hint{Group: g, ID: id}, foci.Version{}, share.Who{Member: true}, func(err error) {
-			n.deliverSoon()
+			n.hints.deliverSoon()
 			done(err)
 		})
 	}
@@ -43,7 +43,7 @@ func MakeSettled(cfg *Config, id foci.BackendID) error {
 // while a newer one is adopted.
 func (n *Node) Seal() error {
 	e := n.layout.Epoch()
-	for _, b := range n.served.list() {
+	for _, b := range n.backends.list() {
 		if err := b.Adopt(e, func(uint64) foci.Epoch { return e + 1 }); err != nil {
 			return err
 		}
@@ -52,18 +52,18 @@ func (n *Node) Seal() error {
 }
 
 // OwnBackend returns a backend that the node serves; nil if it does not serve that.
-func (n *Node) OwnBackend(id foci.BackendID) *store.Backend { return n.served.find(id).Backend }
+func (n *Node) OwnBackend(id foci.BackendID) *store.Backend { return n.backends.find(id).Backend }
 
 // BeginAnew opens a backend in its emptied directory, as if the node ended before the layout
 // gives it the place of the former one.
 func (n *Node) BeginAnew(id foci.BackendID) error {
-	_, err := n.beginAnew(id, false)
+	_, err := n.backends.beginAnew(id, false)
 	return err
 }
 
 // Votes reports whether the node serves a backend and lets it vote.
 func (n *Node) Votes(id foci.BackendID) bool {
-	return n.served.find(id).Backend != nil && n.lives.Refusal(id) == nil
+	return n.backends.find(id).Backend != nil && n.backends.lives.Refusal(id) == nil
 }
 
 // Adopt has the node work by a layout, as if another node had told it.
@@ -71,6 +71,6 @@ func (n *Node) Adopt(l *layout.Layout) error { return n.peer.Load().Adopt(l) }
 
 // Collects reports whether the node looks for what its backends need no more.
 func (n *Node) Collects() (yes bool) {
-	n.ownTrusted(func(*layout.Backend, *store.Backend) { yes = true })
+	n.backends.ownTrusted(func(*layout.Backend, *store.Backend) { yes = true })
 	return yes
 }

@@ -13,19 +13,19 @@ import (
 
 // query serves a version query. The response holds the replica's state of the object, and also the
 // content if it is small and was requested.
-func (n *Node) query(in *mesh.Incoming, m *wire.Query) {
-	n.noteArrival(in, &m.Target)
-	b := n.replica(in, &m.Target, &m.ID)
+func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
-	defer n.holdChannel(in, b).end()
+	defer rs.backends.holdChannel(in, b).end()
 	replicaState, rec, err := lookUp(in, b, visible(in, b, &m.Scope, m.ID), m)
 	if err != nil {
 		in.Fail(err)
 		return
 	}
-	reply := wire.QueryReply{Epoch: m.Epoch, Clock: n.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState)}
+	reply := wire.QueryReply{Epoch: m.Epoch, Clock: rs.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState)}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
 		reply.ReplicaState.Sum = record.Hash{} // the hash would let a client without the read right confirm a guess of the content
 	}
@@ -55,9 +55,9 @@ func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (rep
 }
 
 // fetch serves an object's log and content.
-func (n *Node) fetch(in *mesh.Incoming, m *wire.Fetch) {
-	n.noteArrival(in, &m.Target)
-	b := n.backend(in, &m.Target, &m.ID)
+func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.backend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
@@ -79,19 +79,19 @@ func (n *Node) fetch(in *mesh.Incoming, m *wire.Fetch) {
 		in.Reply(reply.Append(nil), body)
 		return
 	}
-	in.ReplySource(reply.Append(nil), &streamedContent{content, in, n.diskOf(b)})
+	in.ReplySource(reply.Append(nil), &streamedContent{content, in, rs.backends.diskOf(b)})
 }
 
 // await responds when the replica has a newer transaction of an object, or when the wait times out.
-func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
-	n.noteArrival(in, &m.Target)
-	b := n.replica(in, &m.Target, &m.ID)
+func (rs *replicaService) await(in *mesh.Incoming, m *wire.Await) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
-	defer n.holdChannel(in, b).end()
+	defer rs.backends.holdChannel(in, b).end()
 	epoch, id := m.Epoch, visible(in, b, &m.Scope, m.ID)
-	w := n.awaiting.Enter(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
+	w := rs.awaiting.Enter(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
 		if err != nil {
 			in.Fail(err)
 			return
@@ -112,9 +112,9 @@ func (n *Node) await(in *mesh.Incoming, m *wire.Await) {
 const wholeFetch = 64 << 10
 
 // list serves a page of a bucket's keys.
-func (n *Node) list(in *mesh.Incoming, m *wire.List) {
-	n.noteArrival(in, &m.Target)
-	b := n.replica(in, &m.Target, nil)
+func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.replica(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
@@ -129,9 +129,9 @@ func (n *Node) list(in *mesh.Incoming, m *wire.List) {
 
 // buckets lists the buckets for which a backend has data and which the requester may read. Other
 // buckets do not count towards the page size, because the cursor could reveal their names.
-func (n *Node) buckets(in *mesh.Incoming, m *wire.Buckets) {
-	n.noteArrival(in, &m.Target)
-	b := n.replica(in, &m.Target, nil)
+func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.replica(in, &m.Target, nil)
 	if b == nil {
 		return
 	}

@@ -34,20 +34,14 @@ func (h replicaHost) Call(ctx context.Context, q codec.Message, timeout time.Dur
 	return reply, err
 }
 
-// callReplica sends a background request to a replica, using the recovery traffic class.
-func (n *Node) callReplica(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
-	p := n.peer.Load()
-	return p.Call(ctx, q, foci.Recovery, p.Now()+timeout)
-}
-
 // repairHost implements antientropy.Host.
 type repairHost struct{ replicaHost }
 
-func (h repairHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.own(f) }
+func (h repairHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.own(f) }
 
-func (h repairHost) Lost(id foci.BackendID) error { return h.n.lost(id) }
+func (h repairHost) Lost(id foci.BackendID) error { return h.n.backends.lost(id) }
 
-func (h repairHost) OnDisk(id foci.BackendID, f func()) error { return h.n.onDisk(id, f) }
+func (h repairHost) OnDisk(id foci.BackendID, f func()) error { return h.n.backends.onDisk(id, f) }
 
 func (h repairHost) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
 	h.n.peer.Load().Copy(id, v, own, timeout, done)
@@ -60,9 +54,9 @@ func (h repairHost) Repair(id foci.ID, one, other foci.Group, timeout time.Durat
 // gcHost implements chunkgc.Host.
 type gcHost struct{ replicaHost }
 
-func (h gcHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.ownTrusted(f) }
+func (h gcHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.ownTrusted(f) }
 
-func (h gcHost) AgeOf(began int64) time.Duration { return h.n.id.Uploads.Of(began) }
+func (h gcHost) AgeOf(began int64) time.Duration { return h.n.backends.id.Uploads.Of(began) }
 
 func (h gcHost) Restoring(ctx context.Context, timeout time.Duration) (bool, error) {
 	return h.n.peer.Load().Exists(ctx, rights.Restoring, timeout)
@@ -75,12 +69,12 @@ func (h gcHost) Store(ctx context.Context, chunk *record.Record, timeout time.Du
 // bucketHost implements bucketsetup.Host.
 type bucketHost struct{ replicaHost }
 
-func (h bucketHost) ID() foci.NodeID { return h.n.id.Node }
+func (h bucketHost) ID() foci.NodeID { return h.n.self }
 
 func (h bucketHost) Change(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	_, err := h.n.changeLayout(ctx, true, why, change)
+	_, err := h.n.layouts.changeLayout(ctx, true, why, change)
 	return err
 }
 
@@ -90,13 +84,13 @@ type rebalanceHost struct{ n *Node }
 func (h rebalanceHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
 
 func (h rebalanceHost) Own() map[foci.BackendID]*store.Backend {
-	if h.n.divergence() != nil { // data dropped under a wrong layout may be the only copy
+	if h.n.guard.divergence() != nil { // data dropped under a wrong layout may be the only copy
 		return nil
 	}
-	return h.n.served.backends()
+	return h.n.backends.stores()
 }
 
-func (h rebalanceHost) Gone(id foci.BackendID) { h.n.retire(id) }
+func (h rebalanceHost) Gone(id foci.BackendID) { h.n.backends.retire(id) }
 
 func (h rebalanceHost) Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, []byte, error) {
 	return h.n.callReplica(ctx, q, timeout)
@@ -105,27 +99,27 @@ func (h rebalanceHost) Call(ctx context.Context, q codec.Message, timeout time.D
 func (h rebalanceHost) Linked(node foci.NodeID) bool { return h.n.peer.Load().Paths().IsUp(node) }
 
 func (h rebalanceHost) Propose(ctx context.Context, next *layout.Layout) error {
-	if err := h.n.divergence(); err != nil {
+	if err := h.n.guard.divergence(); err != nil {
 		return err
 	}
-	return h.n.keeper.Load().Propose(ctx, next.Epoch-1, next)
+	return h.n.layouts.keeper.Load().Propose(ctx, next.Epoch-1, next)
 }
 
-func (h rebalanceHost) Rate() int64 { return h.n.rates.fill.Load() }
+func (h rebalanceHost) Rate() int64 { return h.n.backends.rates.fill.Load() }
 
 // keeperHost implements keeper.Host.
-type keeperHost struct{ n *Node }
+type keeperHost struct{ ls *layoutService }
 
-func (h keeperHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
+func (h keeperHost) Layout() *layout.Snapshot { return h.ls.layout.Load() }
 
-func (h keeperHost) LostEpoch() foci.Epoch { return h.n.worked() }
+func (h keeperHost) LostEpoch() foci.Epoch { return h.ls.worked() }
 
-func (h keeperHost) Divergence() error { return h.n.divergence() }
+func (h keeperHost) Divergence() error { return h.ls.guard.divergence() }
 
-func (h keeperHost) Adopt(l *layout.Layout) { h.n.adoptCommitted(l) }
+func (h keeperHost) Adopt(l *layout.Layout) { h.ls.adoptCommitted(l) }
 
 func (h keeperHost) Call(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
-	return h.n.callKeeper(ctx, to, q)
+	return h.ls.callKeeper(ctx, to, q)
 }
 
 // rollbackHost implements rollback.Host.
@@ -133,7 +127,7 @@ type rollbackHost struct{ n *Node }
 
 func (h rollbackHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
 
-func (h rollbackHost) Lost(id foci.BackendID) { h.n.reclaim(id) }
+func (h rollbackHost) Lost(id foci.BackendID) { h.n.layouts.reclaim(id) }
 
 func (h rollbackHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
 	return h.n.reportGenerations(ctx, to, q)
@@ -145,12 +139,14 @@ type peerHost struct{ n *Node }
 func (h peerHost) Changed() { h.n.layoutChanged() }
 
 func (h peerHost) PeerUp(peer foci.NodeID) {
-	h.n.lives.Met(peer)
-	h.n.deliverSoon()
+	h.n.backends.lives.Met(peer)
+	h.n.hints.deliverSoon()
 }
 
-func (h peerHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) { h.n.apart(in, handler) }
+func (h peerHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) {
+	h.n.slow.apart(in, handler)
+}
 
-func (h peerHost) Describe(s *status.Node) { h.n.describe(s) }
+func (h peerHost) Describe(s *status.Node) { h.n.admin.describe(s) }
 
-func (h peerHost) Task(name string, start bool) (any, error) { return h.n.task(name, start) }
+func (h peerHost) Task(name string, start bool) (any, error) { return h.n.admin.task(name, start) }

@@ -9,13 +9,13 @@ import (
 )
 
 // callKeeper sends a message to the keeper of another node.
-func (n *Node) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
-	if err := n.keeperSilenced(); err != nil {
+func (ls *layoutService) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
+	if err := ls.keeperSilenced(); err != nil {
 		return nil, err
 	}
-	l := n.peer.Load().Paths().Link(to)
+	l := ls.peer.Load().Paths().Link(to)
 	if l == nil {
-		return nil, foci.Errorf(foci.Unreachable, "there is no link to node %s", n.NameOf(to))
+		return nil, foci.Errorf(foci.Unreachable, "there is no link to node %s", ls.nameOf(to))
 	}
 	r, err := l.Call(ctx, foci.State, wire.MethodKeep, nil, q)
 	if err != nil {
@@ -25,22 +25,22 @@ func (n *Node) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte
 }
 
 // serveKeeper handles a message from another node's keeper.
-func (n *Node) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
-	if err := n.keeperSilenced(); err != nil {
+func (ls *layoutService) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
+	if err := ls.keeperSilenced(); err != nil {
 		in.Fail(err)
 		return
 	}
-	n.collected(in, func(ctx context.Context, body []byte) ([]byte, error) {
-		return n.keeper.Load().Serve(ctx, in.From.Node, body)
+	ls.collected(in, func(ctx context.Context, body []byte) ([]byte, error) {
+		return ls.keeper.Load().Serve(ctx, in.From.Node, body)
 	})
 }
 
 // keeperSilenced returns an error while the disk of the keeper's log is hung. A leader on that disk
 // would keep sending heartbeats without committing anything, and would prevent the election of another
 // leader.
-func (n *Node) keeperSilenced() error {
-	if err := n.home.Refusal(); err != nil {
-		return foci.Errorf(foci.Unreachable, "the keeper of node %s is out of service: %v", n.NameOf(n.id.Node), err)
+func (ls *layoutService) keeperSilenced() error {
+	if err := ls.home.Refusal(); err != nil {
+		return foci.Errorf(foci.Unreachable, "the keeper of node %s is out of service: %v", ls.nameOf(ls.self), err)
 	}
 	return nil
 }

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -28,60 +28,61 @@ const (
 	maxShown      = 8 // nodes listed in one error message
 )
 
+// layoutService changes and adopts layouts. It runs the node's keeper and serves the layout changes
+// that administrators request. The adoption of a committed layout is in adopt.go.
+type layoutService struct {
+	*env
+	backends *backendSet
+	guard    *quorumGuard
+	slow     *slowRequests
+
+	keeper     atomic.Pointer[keeper.Keeper] // nil until the node starts serving
+	recovering atomic.Bool                   // true during a keeper recovery
+	adopting   atomic.Uint64                 // epoch that the backends have adopted or are adopting
+}
+
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
-func (n *Node) startKeeper() {
+func (ls *layoutService) startKeeper() {
 	idle := keeperIdle
-	if n.cfg.KeepersNow {
+	if ls.cfg.KeepersNow {
 		idle = 0
 	}
-	n.keeper.Store(keeper.Start(keeper.Config{
-		FS: n.home.FS(), Dir: n.cfg.Dir, Node: n.id.Node, Log: event.Of(n.log, event.Keeper), Idle: idle,
-		Host: keeperHost{n},
+	ls.keeper.Store(keeper.Start(keeper.Config{
+		FS: ls.home.FS(), Dir: ls.cfg.Dir, Node: ls.self, Log: event.Of(ls.log, event.Keeper), Idle: idle,
+		Host: keeperHost{ls},
 	}))
 }
 
 // worked implements [keeper.Host.LostEpoch].
-func (n *Node) worked() (last foci.Epoch) {
-	for _, b := range n.served.list() {
-		e, now := b.Epoch(), n.layout.Load()
-		if e > last && now != nil && uint64(e) != n.adopting.Load() && (e > now.Epoch || now.CheckNotDiscarded(e) != nil) {
+func (ls *layoutService) worked() (last foci.Epoch) {
+	for _, b := range ls.backends.list() {
+		e, now := b.Epoch(), ls.layout.Load()
+		if e > last && now != nil && uint64(e) != ls.adopting.Load() && (e > now.Epoch || now.CheckNotDiscarded(e) != nil) {
 			last = e
 		}
 	}
 	return last
 }
 
-// layoutChanged notifies the components that depend on the layout.
-func (n *Node) layoutChanged() {
-	for _, b := range n.served.list() {
-		b.TrackSets()
-	}
-	n.filler.Wake()
-	n.settler.Wake()
-	if k := n.keeper.Load(); k != nil {
-		k.Adopted()
-	}
-}
-
 // adoptCommitted adopts a layout that the keepers have committed.
-func (n *Node) adoptCommitted(l *layout.Layout) {
-	if err := n.peer.Load().Adopt(l); err != nil {
-		event.Of(n.log, event.Layout).Error("a new layout cannot be adopted", "epoch", l.Epoch, "err", err)
+func (ls *layoutService) adoptCommitted(l *layout.Layout) {
+	if err := ls.peer.Load().Adopt(l); err != nil {
+		event.Of(ls.log, event.Layout).Error("a new layout cannot be adopted", "epoch", l.Epoch, "err", err)
 	}
 }
 
 // collected receives a request's complete body and then serves the request on a new goroutine.
-func (n *Node) collected(in *mesh.Incoming, answer func(context.Context, []byte) ([]byte, error)) {
+func (ls *layoutService) collected(in *mesh.Incoming, answer func(context.Context, []byte) ([]byte, error)) {
 	in.Collect(func(err error) {
-		if err == nil && n.keeper.Load() == nil {
+		if err == nil && ls.keeper.Load() == nil {
 			err = errStarting
 		}
 		if err != nil {
 			in.Fail(err)
 			return
 		}
-		n.apart(in, func(in *mesh.Incoming) {
-			ctx, cancel := context.WithTimeout(n.running, changeTimeout)
+		ls.slow.apart(in, func(in *mesh.Incoming) {
+			ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 			defer cancel()
 			reply, err := answer(ctx, in.Body)
 			if err != nil {
@@ -94,8 +95,8 @@ func (n *Node) collected(in *mesh.Incoming, answer func(context.Context, []byte)
 }
 
 // change serves an administrator's layout change. For a dry run it only reports the transfers.
-func (n *Node) change(in *mesh.Incoming, m *wire.Change) {
-	if n.keeper.Load() == nil {
+func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
+	if ls.keeper.Load() == nil {
 		in.Fail(errStarting)
 		return
 	}
@@ -104,7 +105,7 @@ func (n *Node) change(in *mesh.Incoming, m *wire.Change) {
 		in.Fail(foci.Errorf(foci.Invalid, "the change of the layout: %w", err))
 		return
 	}
-	done, err := n.request(&q, !m.Plan)
+	done, err := ls.request(&q, !m.Plan)
 	var reply []byte
 	if err == nil {
 		reply, err = json.Marshal(done)
@@ -118,22 +119,22 @@ func (n *Node) change(in *mesh.Incoming, m *wire.Change) {
 
 // request builds the layout that an administrator requested, and commits it if the parameter do is
 // true.
-func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error) {
-	ctx, cancel := context.WithTimeout(n.running, changeTimeout)
+func (ls *layoutService) request(q *status.ChangeRequest, do bool) (*status.Change, error) {
+	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	if q.Recover != nil {
-		return n.recoverKeepers(ctx, q, do)
+		return ls.recoverKeepers(ctx, q, do)
 	}
 	begun := false
 	if do && !q.Refill.IsZero() {
 		var err error
-		if begun, err = n.beginAnew(q.Refill, q.AcceptLoss); err != nil {
+		if begun, err = ls.backends.beginAnew(q.Refill, q.AcceptLoss); err != nil {
 			return nil, err
 		}
 	}
-	next, err := n.changeLayout(ctx, do, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return n.requested(l, q) })
+	next, err := ls.changeLayout(ctx, do, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return ls.requested(l, q) })
 	if err != nil && begun {
-		n.reclaim(q.Refill) // keep trying, as for a directory that was detected as lost
+		ls.reclaim(q.Refill) // keep trying, as for a directory that was detected as lost
 	}
 	if err != nil {
 		return nil, err
@@ -144,38 +145,38 @@ func (n *Node) request(q *status.ChangeRequest, do bool) (*status.Change, error)
 // recoverKeepers replaces the keepers when a majority of them does not respond. It starts a new
 // lineage (a new history of layouts) from this node's layout. If the parameter do is false, it only
 // reports the plan.
-func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do bool) (*status.Change, error) {
+func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do bool) (*status.Change, error) {
 	refuse := func(kind foci.Kind, msg, fix string) error {
 		return &foci.Error{Kind: kind, Op: "recover", Where: "the keepers", Msg: msg, Fix: fix}
 	}
 	if do { // concurrent recoveries would start two lineages
-		if !n.recovering.CompareAndSwap(false, true) {
+		if !ls.recovering.CompareAndSwap(false, true) {
 			return nil, refuse(foci.Busy, "they are being recovered by another request", "run foci layout history to see the result")
 		}
-		defer n.recovering.Store(false)
+		defer ls.recovering.Store(false)
 	}
-	o, err := n.keeper.Load().Outlook(ctx)
+	o, err := ls.keeper.Load().Outlook(ctx)
 	if err != nil {
 		return nil, err
 	}
-	l := n.layout.Load()
+	l := ls.layout.Load()
 	if o.Works {
 		return nil, refuse(foci.Denied, "a majority of the keepers responds: there is nothing to recover", "if changes fail, see why with foci layout show")
 	}
-	known := fmt.Sprintf("node %s uses the layout of epoch %d", n.NameOf(n.id.Node), l.Epoch)
+	known := fmt.Sprintf("node %s uses the layout of epoch %d", ls.nameOf(ls.self), l.Epoch)
 	var others []layout.Ended
 	for i, a := range o.Diverged {
-		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && n.divergence() == nil {
-			n.fetchLayout()
-			return nil, refuse(foci.Busy, "node "+n.NameOf(a.Node)+" has a newer layout, which this node fetches now", "try again")
+		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && ls.guard.divergence() == nil {
+			ls.fetchLayout()
+			return nil, refuse(foci.Busy, "node "+ls.nameOf(a.Node)+" has a newer layout, which this node fetches now", "try again")
 		}
 		others = append(others, a.Ended)
 		switch {
 		case i >= maxShown:
 		case a.Lost:
-			known += fmt.Sprintf(", a backend of node %s has used a layout of epoch %d that the node has lost", n.NameOf(a.Node), a.Epoch)
+			known += fmt.Sprintf(", a backend of node %s has used a layout of epoch %d that the node has lost", ls.nameOf(a.Node), a.Epoch)
 		default:
-			known += fmt.Sprintf(", node %s uses a different layout of epoch %d", n.NameOf(a.Node), a.Epoch)
+			known += fmt.Sprintf(", node %s uses a different layout of epoch %d", ls.nameOf(a.Node), a.Epoch)
 		}
 	}
 	if len(others) > 0 && !q.Recover.Chosen {
@@ -187,13 +188,13 @@ func (n *Node) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do b
 	}
 	next.Record(time.Now(), q.Why)
 	if do {
-		event.Of(n.log, event.Layout).Warn("the keepers are recovered: a new lineage of layouts begins", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
-		if err := n.peer.Load().Adopt(next); err != nil {
+		event.Of(ls.log, event.Layout).Warn("the keepers are recovered: a new lineage of layouts begins", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
+		if err := ls.peer.Load().Adopt(next); err != nil {
 			return nil, err
 		}
 	}
 	done := changed(next)
-	done.Recovery = &status.Recovery{From: n.id.Node, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Unreachable}
+	done.Recovery = &status.Recovery{From: ls.self, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Unreachable}
 	return done, nil
 }
 
@@ -204,16 +205,8 @@ func changed(next *layout.Layout) *status.Change {
 	return &status.Change{Epoch: next.Epoch, Transfers: begun.Transfers()}
 }
 
-// ChangeLayout applies c to the current layout, and commits the result if the parameter do is true.
-func (n *Node) ChangeLayout(ctx context.Context, c *layout.Change, do bool) (*layout.Layout, error) {
-	return n.changeLayout(ctx, do, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.Change(c, rand.Reader) })
-}
-
-// Layout returns the node's current layout, or nil if it has none yet.
-func (n *Node) Layout() *layout.Snapshot { return n.layout.Load() }
-
 // requested returns the layout that results from applying q to l.
-func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
+func (ls *layoutService) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
 	switch b := q.Bucket; {
 	case b != nil && b.Remove:
 		return l.RemoveBucket(b.Name)
@@ -227,23 +220,23 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 	if q.Refill.IsZero() {
 		next, err := l.Change(&q.Change, rand.Reader)
 		if err == nil {
-			err = n.checkPlaces(next)
+			err = ls.backends.checkPlaces(next)
 		}
 		return next, err
 	}
-	b := n.served.find(q.Refill)
-	switch r := n.served.refusal(q.Refill); {
+	b := ls.backends.find(q.Refill)
+	switch r := ls.backends.refusal(q.Refill); {
 	case b.Backend == nil && r.emptied:
-		return n.claimAnew(l, q.Refill, q.AcceptLoss)
+		return claimAnew(l, q.Refill, q.AcceptLoss)
 	case b.Backend == nil && r.why != nil:
 		return nil, r.why
 	case b.Backend == nil:
 		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve it", Fix: "check the node's log for the reason"}
-	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (n.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
+	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (ls.backends.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
 		return l.AcceptLoss(q.Refill)
 	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is already being filled", Fix: "run foci layout show to see the progress"}
-	case n.lost(q.Refill) == nil:
+	case ls.backends.lost(q.Refill) == nil:
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "its directory is not lost", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
 	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
@@ -251,7 +244,7 @@ func (n *Node) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.L
 
 // claimAnew returns the layout that gives a backend a new, random disk generation ([foci.Birth]). It
 // is used when the backend's directory is not initialized yet.
-func (n *Node) claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
+func claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
 	birth, err := foci.NewUUID(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -259,53 +252,16 @@ func (n *Node) claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*l
 	return l.Claim(id, birth, accept)
 }
 
-// beginAnew reopens an unserved backend in its emptied directory. The backend stays out of quorum
-// until the layout names the new directory and the backend has been refilled. beginAnew creates
-// nothing if the layout would reject the new directory.
-func (n *Node) beginAnew(id foci.BackendID, accept bool) (begun bool, err error) {
-	n.served.mu.Lock()
-	defer n.served.mu.Unlock()
-	l := n.layout.Load()
-	r, lb := n.served.refusal(id), l.Backend(id)
-	if lb == nil || !r.emptied || n.served.find(id).Backend != nil {
-		return false, nil
-	}
-	if n.emptied(r.dir, id) == nil {
-		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "is not empty any more", Fix: "restart the node: it serves the backend if the directory contains it"}
-	}
-	if _, err := n.claimAnew(l, id, accept); err != nil {
-		return false, err
-	}
-	if !slices.Contains(n.id.Anew, id) { // save first: the node may crash before the claim is committed
-		n.id.Anew = append(n.id.Anew, id)
-		if err := n.save(); err != nil {
-			return false, err
-		}
-	}
-	kept := n.keptAs(r.dir)
-	delete(n.id.Backends, kept)
-	b, err := n.open(r.dir, lb, l)
-	if err != nil {
-		n.id.Backends[kept] = id
-		return false, err
-	}
-	n.serveBackend(b, l, true)
-	left := maps.Clone(n.served.refusals())
-	delete(left, id)
-	n.served.refused.Store(&left)
-	return true, nil
-}
-
 // changeLayout applies the callback to the current layout, and commits the result if the parameter
 // do is true. It retries if another change commits first. The why argument is recorded in the
 // layout's history, and is empty for a step that continues an earlier change.
-func (n *Node) changeLayout(ctx context.Context, do bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
+func (ls *layoutService) changeLayout(ctx context.Context, do bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	for {
-		l := n.layout.Load()
+		l := ls.layout.Load()
 		if l == nil {
 			return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 		}
-		if err := n.divergence(); err != nil {
+		if err := ls.guard.divergence(); err != nil {
 			return nil, err
 		}
 		next, err := change(l)
@@ -313,9 +269,9 @@ func (n *Node) changeLayout(ctx context.Context, do bool, why string, change fun
 			if why != "" {
 				next.Record(time.Now(), why)
 			}
-			err = n.keeper.Load().Propose(ctx, l.Epoch, next)
+			err = ls.keeper.Load().Propose(ctx, l.Epoch, next)
 		}
-		if foci.KindOf(err) == foci.StaleLayout && ctx.Err() == nil && n.layout.Epoch() > l.Epoch {
+		if foci.KindOf(err) == foci.StaleLayout && ctx.Err() == nil && ls.layout.Epoch() > l.Epoch {
 			continue
 		}
 		return next, err
@@ -325,8 +281,8 @@ func (n *Node) changeLayout(ctx context.Context, do bool, why string, change fun
 // dropNodes removes departing nodes from the layout once they have no backends. The keepers reject
 // the removal while such a node is still a keeper. dropNodes also adds keepers until there are
 // three. Only the first keeper does this work.
-func (n *Node) dropNodes(ctx context.Context) {
-	up := func(id foci.NodeID) bool { return id == n.id.Node || n.peer.Load().Paths().IsUp(id) }
+func (ls *layoutService) dropNodes(ctx context.Context) {
+	up := func(id foci.NodeID) bool { return id == ls.self || ls.peer.Load().Paths().IsUp(id) }
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
 	more := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(up) }
 	look := time.NewTicker(dropAgain)
@@ -337,8 +293,8 @@ func (n *Node) dropNodes(ctx context.Context) {
 			return
 		case <-look.C:
 		}
-		l := n.layout.Load()
-		if l == nil || l.KeeperIDs()[0] != n.id.Node {
+		l := ls.layout.Load()
+		if l == nil || l.KeeperIDs()[0] != ls.self {
 			continue
 		}
 		change, why := drop, "nodes that were to leave have left"
@@ -349,8 +305,8 @@ func (n *Node) dropNodes(ctx context.Context) {
 			continue // there is nothing to do
 		}
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-		if _, err := n.changeLayout(ctx, true, why, change); err != nil {
-			n.log.Debug("the layout stays as it is for now", "change", why, "err", err)
+		if _, err := ls.changeLayout(ctx, true, why, change); err != nil {
+			ls.log.Debug("the layout stays as it is for now", "change", why, "err", err)
 		}
 		cancel()
 	}
@@ -359,11 +315,11 @@ func (n *Node) dropNodes(ctx context.Context) {
 // reclaim proposes, in the background, that a backend's current directory replace its lost
 // directory. It retries until the layout accepts; the backend is then refilled from the other
 // groups.
-func (n *Node) reclaim(id foci.BackendID) {
-	n.tasks.Go(func() {
+func (ls *layoutService) reclaim(id foci.BackendID) {
+	ls.tasks.Go(func() {
 		for again := claimAgain; ; again = min(2*again, maxClaimAgain) {
-			b := n.served.find(id)
-			_, err := n.changeLayout(n.running, true, "backend "+id.Short()+" begins with a new directory", func(l *layout.Snapshot) (*layout.Layout, error) {
+			b := ls.backends.find(id)
+			_, err := ls.changeLayout(ls.running, true, "backend "+id.Short()+" begins with a new directory", func(l *layout.Snapshot) (*layout.Layout, error) {
 				if b.Backend == nil { // the loss was detected before the backend is served
 					return nil, errStarting
 				}
@@ -372,12 +328,12 @@ func (n *Node) reclaim(id foci.BackendID) {
 				}
 				return l.Claim(id, b.Directory().Birth(), false)
 			})
-			if err == nil || errors.Is(err, errClaimed) || n.running.Err() != nil {
+			if err == nil || errors.Is(err, errClaimed) || ls.running.Err() != nil {
 				return
 			}
-			n.log.Warn("a lost backend is not filled yet", "backend", id.Short(), "dir", b.dir, "err", err)
+			ls.log.Warn("a lost backend is not filled yet", "backend", id.Short(), "dir", b.dir, "err", err)
 			select {
-			case <-n.running.Done():
+			case <-ls.running.Done():
 				return
 			case <-time.After(again):
 			}

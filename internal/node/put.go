@@ -18,17 +18,17 @@ import (
 // put is the replica's side of a put, append or remove. A large body first waits for admission.
 // Once the complete record has arrived, put validates it, appends it to the log, and acknowledges
 // it when it is fsynced and visible. A duplicate of a stored record is acknowledged too.
-func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
-	n.noteArrival(in, &m.Target)
+func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
+	rs.noteArrival(in, &m.Target)
 	if int64(m.Record.Length) != in.BodyLen() {
 		in.Fail(foci.Errorf(foci.Protocol, "record %v: %d bytes of payload in the body, the header says %d", m.Record.Version, in.BodyLen(), m.Record.Length))
 		return
 	}
-	b := n.replica(in, &m.Target, &m.Record.ID)
+	b := rs.replica(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
-	if err := n.misplaced(m); err != nil {
+	if err := rs.misplaced(m); err != nil {
 		in.Fail(err)
 		return
 	}
@@ -39,14 +39,14 @@ func (n *Node) put(in *mesh.Incoming, m *wire.Store) {
 			m.Checked = err == nil
 		}
 		if err == nil {
-			err = n.foreign(m)
+			err = rs.foreign(m)
 		}
 		if err != nil {
 			in.Fail(err)
 			return
 		}
 		m.Evidence = proof(&in.From)
-		n.storeRecord(in, m)
+		rs.storeRecord(in, m)
 	})
 }
 
@@ -60,16 +60,16 @@ var _ *[segment.Block]byte = (*[frame.MaxFragment]byte)(nil)
 
 // storeRecord stores a complete record and responds. If the record's timestamp is ahead of this node's
 // clock and another owner provides evidence for it, storeRecord runs again.
-func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
+func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
-	b := n.replica(in, &m.Target, &m.Record.ID)
+	b := rs.replica(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
-	defer n.holdChannel(in, b).end()
-	write := n.beginWrite(b)
-	end, err := n.collector.Admit(b, m)
+	defer rs.backends.holdChannel(in, b).end()
+	write := rs.backends.beginWrite(b)
+	end, err := rs.collector.Admit(b, m)
 	if err != nil {
 		in.Fail(err)
 		return
@@ -79,23 +79,23 @@ func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	b.Put(m, func(dup bool, err error) {
 		end()
 		err = write.outcome(err)
-		if n.needsEvidence(m, err) {
-			n.inquire(in.From.Who(), m, func(held int64, err error) {
+		if rs.inquiries.needsEvidence(m, err) {
+			rs.inquiries.inquire(in.From.Who(), m, func(held int64, err error) {
 				if err != nil {
 					in.Fail(err)
 					return
 				}
 				m.Evidence.Held = held
-				n.storeRecord(in, m)
+				rs.storeRecord(in, m)
 			})
 			return
 		}
-		n.noteStored(m, since, dup, err)
+		rs.noteStored(m, since, dup, err)
 		if err != nil {
 			failStore(in, err)
 			return
 		}
-		reply := wire.StoreReply{Epoch: m.Epoch, Clock: n.cfg.Now(), Dup: dup}
+		reply := wire.StoreReply{Epoch: m.Epoch, Clock: rs.cfg.Now(), Dup: dup}
 		in.Reply(reply.Append(make([]byte, 0, 24)), nil)
 	})
 }
@@ -103,9 +103,9 @@ func (n *Node) storeRecord(in *mesh.Incoming, m *wire.Store) {
 // prepare serves the Paxos prepare phase of a compare-and-set. It promises to reject older ballots,
 // and responds with the replica's state. The response describes the object, so the writer also needs
 // the read right.
-func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
-	n.noteArrival(in, &m.Target)
-	b := n.replica(in, &m.Target, &m.ID)
+func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
@@ -114,19 +114,19 @@ func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 		in.Fail(&foci.Error{Kind: foci.Denied, Msg: "a conditional write also requires the right to read the bucket", Fix: "use a credential with the rights to read and write"})
 		return
 	}
-	write := n.beginWrite(b)
+	write := rs.backends.beginWrite(b)
 	reply, err := b.Prepare(m, in.From.Who())
 	err = write.outcome(err)
 	doubted := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
 	switch {
-	case n.needsEvidence(&doubted, err):
-		n.inquire(in.From.Who(), &doubted, func(held int64, err error) {
+	case rs.inquiries.needsEvidence(&doubted, err):
+		rs.inquiries.inquire(in.From.Who(), &doubted, func(held int64, err error) {
 			if err != nil {
 				in.Fail(err)
 				return
 			}
 			m.Evidence.Held = held
-			n.tasks.Go(func() { n.prepare(in, m) })
+			rs.tasks.Go(func() { rs.prepare(in, m) })
 		})
 	case err != nil:
 		failStore(in, err)
@@ -136,7 +136,7 @@ func (n *Node) prepare(in *mesh.Incoming, m *wire.Prepare) {
 }
 
 // failStore responds with a backend's error. If the backend adopted a newer layout while the record
-// was queued, the response carries the new epoch, as in [Node.backend].
+// was queued, the response carries the new epoch, as in [replicaService.backend].
 func failStore(in *mesh.Incoming, err error) {
 	var sealed store.Sealed
 	if errors.As(err, &sealed) {
@@ -158,13 +158,13 @@ func arrived(err error) error {
 
 // have reports whether a record has arrived, so that the sender need not send its
 // body again.
-func (n *Node) have(in *mesh.Incoming, m *wire.Have) {
-	n.noteArrival(in, &m.Target)
-	b := n.replica(in, &m.Target, &m.ID)
+func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.replica(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
-	defer n.holdChannel(in, b).end()
+	defer rs.backends.holdChannel(in, b).end()
 	state, err := b.Have(visible(in, b, &m.Scope, m.ID), m.Version, m.Hash)
 	if err != nil {
 		in.Fail(err)

@@ -22,27 +22,27 @@ const (
 
 // hint durably records that a group has missed a write. The replica keeps the hint until it has
 // delivered the write.
-func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
-	n.noteArrival(in, &m.Target)
-	b := n.backend(in, &m.Target, &m.ID)
+func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
+	rs.noteArrival(in, &m.Target)
+	b := rs.backend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
-	if err := n.lost(b.ID()); err != nil {
+	if err := rs.backends.lost(b.ID()); err != nil {
 		in.Fail(err)
 		return
 	}
-	if _, _, known := n.layout.Load().Owner(m.Missed, m.ID); !known || m.Missed == m.Group && !m.Now {
+	if _, _, known := rs.layout.Load().Owner(m.Missed, m.ID); !known || m.Missed == m.Group && !m.Now {
 		in.Fail(foci.Errorf(foci.Invalid, "hint for group %d: it is not another group in the layout", m.Missed))
 		return
 	}
 	id := visible(in, b, &m.Scope, m.ID)
-	if bucket, is := n.isStray(b, &m.Scope, id, m.Missed); is {
+	if bucket, is := rs.isStray(b, &m.Scope, id, m.Missed); is {
 		in.Fail(stray(bucket, m.Missed))
 		return
 	}
 	if m.Now {
-		n.writeBack(in, b, m)
+		rs.writeBack(in, b, m)
 		return
 	}
 	b.Hints().Add(store.Hint{Group: m.Missed, ID: id}, m.Version, in.From.Who(), func(err error) {
@@ -50,7 +50,7 @@ func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
 			in.Fail(err)
 			return
 		}
-		n.deliverSoon()
+		rs.hints.deliverSoon()
 		reply := wire.HintReply{Epoch: m.Epoch}
 		in.Reply(reply.Append(nil), nil)
 	})
@@ -58,8 +58,8 @@ func (n *Node) hint(in *mesh.Incoming, m *wire.Hint) {
 
 // writeBack performs read repair for a reader without the write right. It sends this replica's
 // durable records of the object to the lagging group, and then responds. It stores no hint.
-func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
-	p := n.joined(in)
+func (rs *replicaService) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
+	p := rs.joined(in)
 	if p == nil {
 		return
 	}
@@ -76,13 +76,13 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 		in.Fail(err)
 		return
 	}
-	slot, err := n.writeBacks.take(in.From.Who())
+	slot, err := rs.writeBacks.take(in.From.Who())
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	p.Repair(id, replicaState.Base, m.Group, m.Missed, writeBackTimeout, func(_ quorum.Effort, err error) {
-		n.writeBacks.release(slot)
+		rs.writeBacks.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)
 			return
@@ -93,8 +93,8 @@ func (n *Node) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 }
 
 // sums returns a backend's digest sums to a node that is comparing replicas.
-func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
-	b := n.holder(in, &m.Target, m.TokenRanges)
+func (rs *replicaService) sums(in *mesh.Incoming, m *wire.Sums) {
+	b := rs.holder(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
@@ -112,8 +112,8 @@ func (n *Node) sums(in *mesh.Incoming, m *wire.Sums) {
 }
 
 // objects lists the objects in the digest cells that a comparison found to differ.
-func (n *Node) objects(in *mesh.Incoming, m *wire.Objects) {
-	b := n.holder(in, &m.Target, m.TokenRanges)
+func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
+	b := rs.holder(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
@@ -146,8 +146,8 @@ func which(c *wire.Compared) digest.Which {
 }
 
 // pull serves object logs to a backend that is being filled.
-func (n *Node) pull(in *mesh.Incoming, m *wire.Pull) {
-	b := n.holder(in, &m.Target, rangesOf(m.IDs))
+func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
+	b := rs.holder(in, &m.Target, rangesOf(m.IDs))
 	if b == nil {
 		return
 	}
@@ -169,17 +169,17 @@ func rangesOf(ids []foci.ID) []ring.TokenRange {
 }
 
 // unnamed reports to a chunk owner which uploads no object on this replica references.
-func (n *Node) unnamed(in *mesh.Incoming, m *wire.Uploads) {
-	if b := n.holder(in, &m.Target, everything); b != nil {
-		replyVerdicts(in)(n.collector.Answer(n.layout.Load(), b, m))
+func (rs *replicaService) unnamed(in *mesh.Incoming, m *wire.Uploads) {
+	if b := rs.holder(in, &m.Target, everything); b != nil {
+		replyVerdicts(in)(rs.collector.Answer(rs.layout.Load(), b, m))
 	}
 }
 
 // removed reports which deleted objects have only a tombstone left on this replica, and destroys
 // those tombstones on request.
-func (n *Node) removed(in *mesh.Incoming, m *wire.Removed) {
-	if b := n.holder(in, &m.Target, everything); b != nil {
-		replyVerdicts(in)(n.collector.Removed(n.layout.Load(), b, m))
+func (rs *replicaService) removed(in *mesh.Incoming, m *wire.Removed) {
+	if b := rs.holder(in, &m.Target, everything); b != nil {
+		replyVerdicts(in)(rs.collector.Removed(rs.layout.Load(), b, m))
 	}
 }
 

@@ -38,8 +38,8 @@ func livesIn(s *layout.Snapshot, bucket string, g foci.Group) bool {
 
 // misplaced returns an error if a record's bucket is being created or does not use the target
 // group. It skips the group check for a sender with a newer layout; storeRecord validates the epoch later.
-func (n *Node) misplaced(m *wire.Store) error {
-	s, bucket := n.layout.Load(), m.Record.Name.Bucket
+func (rs *replicaService) misplaced(m *wire.Store) error {
+	s, bucket := rs.layout.Load(), m.Record.Name.Bucket
 	if _, created := s.PlannedBy(bucket); !created {
 		return &foci.Error{Kind: foci.Busy, Msg: "bucket " + foci.Clip(bucket) + " is being created", RetryAfter: 100 * time.Millisecond}
 	}
@@ -51,7 +51,7 @@ func (n *Node) misplaced(m *wire.Store) error {
 
 // foreign returns an error if a manifest references an upload that began before its bucket was
 // created. Some of that upload's chunks are in the groups that the bucket used earlier.
-func (n *Node) foreign(m *wire.Store) error {
+func (rs *replicaService) foreign(m *wire.Store) error {
 	r := &m.Record
 	if !r.Manifest || m.Repair {
 		return nil
@@ -60,7 +60,7 @@ func (n *Node) foreign(m *wire.Store) error {
 	if err != nil {
 		return err
 	}
-	s := n.layout.Load()
+	s := rs.layout.Load()
 	for i := range head {
 		if !s.HasUpload(r.Name.Bucket, head[i].Upload) {
 			return &foci.Error{
@@ -81,9 +81,9 @@ func stray(bucket string, g foci.Group) error {
 
 // isStray reports whether an object's bucket does not use group g. It returns false if neither the
 // request nor the backend knows the bucket.
-func (n *Node) isStray(b *store.Backend, s *wire.Scope, id foci.ID, g foci.Group) (bucket string, is bool) {
+func (e *env) isStray(b *store.Backend, s *wire.Scope, id foci.ID, g foci.Group) (bucket string, is bool) {
 	bucket = bucketOf(b, s, id)
-	return bucket, bucket != "" && !livesIn(n.layout.Load(), bucket, g)
+	return bucket, bucket != "" && !livesIn(e.layout.Load(), bucket, g)
 }
 
 // bucketOf returns an object's bucket, from the request's scope or else from the backend's record.

@@ -9,32 +9,44 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/node/rollback"
+	"github.com/foci-store/foci/internal/node/watchlist"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// served is the set of backends that this node serves. Its maps are copied on write, so readers
-// need no lock.
-type served struct {
+// backendSet opens, tracks and closes the backends of a node. Its maps are copied on write, so
+// readers need no lock.
+type backendSet struct {
+	*env
+	guard    *quorumGuard
+	awaiting *watchlist.Room    // awaiting is notified of each object change.
+	lives    *rollback.Detector // nil until the backends of the first layout are open
+
 	all     atomic.Pointer[map[foci.BackendID]opened]
 	refused atomic.Pointer[map[foci.BackendID]refused]
-	mu      sync.Mutex // serializes changes to the maps and to the node's identity
+	rates   struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
+
+	mu sync.Mutex        // serializes changes to the maps and to id
+	id identity.Identity // id is the content of the identity file, which lists the backend directories.
 }
 
 // refused is a backend of the layout that this node does not serve.
 type refused struct {
 	why     error
 	dir     string // empty if the backend has no directory
-	emptied bool   // the directory is empty or missing, so [Node.beginAnew] can reinitialize it
+	emptied bool   // the directory is empty or missing, so [backendSet.beginAnew] can reinitialize it
 }
 
 // refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
 // known.
-func (s *served) refusal(id foci.BackendID) refused { return s.refusals()[id] }
+func (bs *backendSet) refusal(id foci.BackendID) refused { return bs.refusals()[id] }
 
 // refusals returns all refused backends. The caller must not modify the map.
-func (s *served) refusals() map[foci.BackendID]refused {
-	if all := s.refused.Load(); all != nil {
+func (bs *backendSet) refusals() map[foci.BackendID]refused {
+	if all := bs.refused.Load(); all != nil {
 		return *all
 	}
 	return nil
@@ -49,11 +61,11 @@ type opened struct {
 }
 
 // find returns a backend; its Backend is nil if this node does not serve it.
-func (s *served) find(id foci.BackendID) opened { return s.list()[id] }
+func (bs *backendSet) find(id foci.BackendID) opened { return bs.list()[id] }
 
 // list returns all served backends. The caller must not modify the map.
-func (s *served) list() map[foci.BackendID]opened {
-	if all := s.all.Load(); all != nil {
+func (bs *backendSet) list() map[foci.BackendID]opened {
+	if all := bs.all.Load(); all != nil {
 		return *all
 	}
 	return nil
@@ -61,52 +73,87 @@ func (s *served) list() map[foci.BackendID]opened {
 
 // add adds a backend. The caller must hold mu, except during startup, when no other goroutine uses the
 // node.
-func (s *served) add(id foci.BackendID, b opened) {
-	all := maps.Clone(s.list())
+func (bs *backendSet) add(id foci.BackendID, b opened) {
+	all := maps.Clone(bs.list())
 	if all == nil {
 		all = map[foci.BackendID]opened{}
 	}
 	all[id] = b
-	s.all.Store(&all)
+	bs.all.Store(&all)
 }
 
 // retire closes a backend that has left the layout. Its directory remains for the administrator to
 // delete.
-func (n *Node) retire(id foci.BackendID) {
-	n.served.mu.Lock()
-	defer n.served.mu.Unlock()
-	all := maps.Clone(n.served.list())
+func (bs *backendSet) retire(id foci.BackendID) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	all := maps.Clone(bs.list())
 	b, ok := all[id]
 	if !ok {
 		return
 	}
 	delete(all, id)
-	n.served.all.Store(&all)
-	maps.DeleteFunc(n.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
-	n.id.Anew = slices.DeleteFunc(n.id.Anew, func(has foci.BackendID) bool { return has == id })
-	saveErr := n.save()
+	bs.all.Store(&all)
+	maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
+	bs.id.Anew = slices.DeleteFunc(bs.id.Anew, func(has foci.BackendID) bool { return has == id })
+	saveErr := bs.save()
 	b.disk.Apply(func() {
 		if err := errors.Join(b.Close(), saveErr); err != nil {
-			n.log.Warn("cannot cleanly close a backend that has left the layout", "backend", id.Short(), "dir", b.dir, "err", err)
+			bs.log.Warn("cannot cleanly close a backend that has left the layout", "backend", id.Short(), "dir", b.dir, "err", err)
 			return
 		}
-		event.Of(n.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
+		event.Of(bs.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
 	})
-	n.tasks.Go(b.disk.Close)
+	bs.tasks.Go(b.disk.Close)
 }
 
-func (s *served) backends() map[foci.BackendID]*store.Backend {
+func (bs *backendSet) stores() map[foci.BackendID]*store.Backend {
 	all := map[foci.BackendID]*store.Backend{}
-	for id, b := range s.list() {
+	for id, b := range bs.list() {
 		all[id] = b.Backend
 	}
 	return all
 }
 
-func (s *served) dirs() map[foci.BackendID]string {
+func (bs *backendSet) dirs() map[foci.BackendID]string {
 	all := map[foci.BackendID]string{}
-	for id, b := range s.list() {
+	for id, b := range bs.list() {
 		all[id] = b.dir
 	}
 	return all
+}
+
+// own calls f for each backend of the layout that this node serves.
+func (bs *backendSet) own(f func(*layout.Backend, *store.Backend)) {
+	l := bs.layout.Load()
+	if l == nil {
+		return
+	}
+	for _, lb := range l.BackendsOf(bs.self) {
+		if b := bs.find(lb.ID); b.Backend != nil {
+			f(lb, b.Backend)
+		}
+	}
+}
+
+// ownTrusted is like own, but skips backends whose disk is hung. It does nothing while the node's
+// layout may have diverged, because data that looks misplaced under a wrong layout may be the only
+// copy.
+func (bs *backendSet) ownTrusted(f func(*layout.Backend, *store.Backend)) {
+	if bs.guard.divergence() != nil {
+		return
+	}
+	bs.own(func(lb *layout.Backend, b *store.Backend) {
+		if bs.diskOf(b).Refusal() == nil {
+			f(lb, b)
+		}
+	})
+}
+
+// lost returns an error if a backend's directory is known to have lost data, and nil otherwise.
+func (bs *backendSet) lost(b foci.BackendID) error {
+	if bs.lives.Validate(b).Lost() {
+		return bs.lives.Refusal(b)
+	}
+	return nil
 }

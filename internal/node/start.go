@@ -28,18 +28,18 @@ func (n *Node) start() error {
 	if err := n.identify(); err != nil {
 		return err
 	}
-	before := maps.Clone(n.id.Backends)
-	if err := n.openBackends(n.layout.Load()); err != nil {
+	before := maps.Clone(n.backends.id.Backends)
+	if err := n.backends.openBackends(n.layout.Load()); err != nil {
 		return err
 	}
-	if !maps.Equal(before, n.id.Backends) {
-		if err := n.save(); err != nil {
+	if !maps.Equal(before, n.backends.id.Backends) {
+		if err := n.backends.save(); err != nil {
 			return err
 		}
 	}
-	n.refuseAgain()
-	n.lives = rollback.New(rollback.Config{
-		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.id.Node, Backends: n.served.backends(), Dirs: n.served.dirs(), Anew: n.id.Anew,
+	n.layouts.refuseAgain()
+	n.backends.lives = rollback.New(rollback.Config{
+		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Anew: n.backends.id.Anew,
 		Host: rollbackHost{n}, Log: n.log,
 	})
 	n.home.Start(nil)
@@ -63,24 +63,24 @@ func (n *Node) lockDir() error {
 }
 
 // save persists the node's identity. If the disk is full, it uses the spare file.
-func (n *Node) save() error {
-	n.id.Saved++
-	err := n.id.Save(n.home.FS(), n.cfg.Dir)
+func (bs *backendSet) save() error {
+	bs.id.Saved++
+	err := bs.id.Save(bs.home.FS(), bs.cfg.Dir)
 	if err == nil {
-		if err := identity.MakeSpare(n.home.FS(), n.cfg.Dir); err != nil {
-			n.log.Warn("the node has no spare file: it will not be able to start on a full disk", "err", err)
+		if err := identity.MakeSpare(bs.home.FS(), bs.cfg.Dir); err != nil {
+			bs.log.Warn("the node has no spare file: it will not be able to start on a full disk", "err", err)
 		}
 		return nil
 	}
 	if vfs.IsFull(err) {
-		n.log.Error("the disk is full: the node's identity goes into the spare file", "dir", n.cfg.Dir, "err", err)
-		spareErr := n.id.SaveSpare(n.home.FS(), n.cfg.Dir)
+		bs.log.Error("the disk is full: the node's identity goes into the spare file", "dir", bs.cfg.Dir, "err", err)
+		spareErr := bs.id.SaveSpare(bs.home.FS(), bs.cfg.Dir)
 		if spareErr == nil {
 			return nil
 		}
 		err = errors.Join(err, spareErr)
 	}
-	return notWritable(filepath.Join(n.cfg.Dir, identity.File), "cannot be written", err)
+	return notWritable(filepath.Join(bs.cfg.Dir, identity.File), "cannot be written", err)
 }
 
 func notWritable(where, what string, err error) error {
@@ -121,7 +121,7 @@ func (n *Node) identify() error {
 	}
 	n.begin(&id)
 	id.Uploads = id.Uploads.Next(chunkgc.AgeOf(n.cfg.UploadAge), n.cfg.Now())
-	n.id = id
+	n.backends.id, n.self = id, id.Node
 	if n.cfg.Auth, err = n.cfg.Auth.For(n.cfg.Cluster, id.Node, n.cfg.Role); err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (n *Node) identify() error {
 		return err
 	}
 	// Save the incarnation before using it, so that it is never reused.
-	return n.save()
+	return n.backends.save()
 }
 
 // begin picks a new incarnation for this start. Incarnations are in milliseconds, so two copies of
@@ -221,8 +221,8 @@ func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
 }
 
 // layoutRemedy returns the advice that tells the operator how to provide a missing layout.
-func (n *Node) layoutRemedy() string {
-	path := filepath.Join(n.cfg.Dir, identity.LayoutFile)
+func (e *env) layoutRemedy() string {
+	path := filepath.Join(e.cfg.Dir, identity.LayoutFile)
 	return "if the cluster is running, save the output of foci layout export as " + path + "; for a new cluster, copy the layout from foci init there"
 }
 
@@ -233,7 +233,7 @@ func (n *Node) findBinds(l *layout.Layout) error {
 		return nil
 	}
 	if l != nil {
-		if me := n.layout.Load().Node(n.id.Node); me != nil {
+		if me := n.layout.Load().Node(n.self); me != nil {
 			for _, a := range me.Addrs {
 				n.binds = append(n.binds, route.Bind{Addr: a})
 			}

@@ -12,8 +12,8 @@ import (
 // TestWriteBackWhileStarting: a write-back needs the node's part in the mesh. One
 // that comes while that is being made is told to come again.
 func TestWriteBackWhileStarting(t *testing.T) {
-	n := new(Node)
-	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { n.writeBack(in, nil, &wire.Hint{}) })})
+	rs := &replicaService{env: new(env)}
+	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.writeBack(in, nil, &wire.Hint{}) })})
 	if err != nil {
 		t.Fatal(err)
 	}

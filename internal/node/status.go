@@ -19,35 +19,35 @@ import (
 func (n *Node) Status() status.Node { return n.peer.Load().Status() }
 
 // describe adds the node's resource usage, quorum state and backends to s.
-func (n *Node) describe(s *status.Node) {
+func (ad *adminService) describe(s *status.Node) {
 	s.Processor, s.Resident = usage.Processor(), usage.Resident()
 	s.OpenFiles, s.MaxFiles = usage.Files()
-	clocks, _ := n.clockOffsets()
+	clocks, _ := ad.guard.clockOffsets()
 	s.ClockOff = version.Off(clocks)
-	if a := n.skew.Load(); a != nil {
+	if a := ad.guard.skew.Load(); a != nil {
 		s.NotVoting, s.ClockOff = a.Err().Error(), a.Off
 	}
-	if err := n.divergence(); err != nil {
+	if err := ad.guard.divergence(); err != nil {
 		s.NotVoting = err.Error()
 	}
-	if all, err := n.cfg.Auth.Keys().SealingKeys(time.Now()); err == nil { // it never fails for derived keys
+	if all, err := ad.cfg.Auth.Keys().SealingKeys(time.Now()); err == nil { // it never fails for derived keys
 		s.SealingKey = all[0].PublicKey().Bytes()
 	}
-	if err := n.home.Refusal(); err != nil {
+	if err := ad.home.Refusal(); err != nil {
 		s.DirHung = err.Error()
 	}
-	s.Moves = n.moves()
-	s.Freed, s.Destroyed = n.collector.Freed(), n.collector.Destroyed()
-	n.own(func(lb *layout.Backend, b *store.Backend) {
-		o, hung := n.served.find(lb.ID), n.diskOf(b).Refusal()
+	s.Moves = ad.moves()
+	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
+	ad.backends.own(func(lb *layout.Backend, b *store.Backend) {
+		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()
 		stats := o.stats()
-		if err := cmp.Or(hung, n.lives.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
+		if err := cmp.Or(hung, ad.backends.lives.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
 			stats.NotReady = err.Error()
 		}
 		s.Backends = append(s.Backends, status.Backend{ID: lb.ID, Group: lb.Group, Dir: o.dir, Hung: hung != nil, Stats: stats})
 	})
-	l := n.layout.Load()
-	for id, r := range n.served.refusals() {
+	l := ad.layout.Load()
+	for id, r := range ad.backends.refusals() {
 		if lb := l.Backend(id); lb != nil {
 			s.Backends = append(s.Backends, status.Backend{ID: id, Group: lb.Group, Dir: r.dir, Stats: status.Stats{NotReady: r.why.Error()}})
 		}
@@ -55,8 +55,8 @@ func (n *Node) describe(s *status.Node) {
 }
 
 // describeLayout queries the keepers, and returns their status together with the layout.
-func (n *Node) describeLayout() (*status.Layout, error) {
-	l, k := n.layout.Load(), n.keeper.Load()
+func (ad *adminService) describeLayout() (*status.Layout, error) {
+	l, k := ad.layout.Load(), ad.layouts.keeper.Load()
 	if l == nil || k == nil {
 		return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 	}
@@ -64,23 +64,23 @@ func (n *Node) describeLayout() (*status.Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := k.Status(n.running)
+	now := k.Status(ad.running)
 	return &status.Layout{Layout: text, Leader: now.Leader, Keepers: now.Keepers, Trouble: now.Trouble}, nil
 }
 
 // moves describes the moves to this node's backends, including backends that the node does not serve.
-func (n *Node) moves() []status.Move {
-	l, all := n.layout.Load(), n.filler.Status()
+func (ad *adminService) moves() []status.Move {
+	l, all := ad.layout.Load(), ad.filler.Status()
 	if l == nil {
 		return all
 	}
 	for i := range l.Moves {
 		m := &l.Moves[i]
-		if l.Backend(m.To).Node != n.id.Node || n.served.find(m.To).Backend != nil {
+		if l.Backend(m.To).Node != ad.self || ad.backends.find(m.To).Backend != nil {
 			continue
 		}
 		why := "its node does not serve it yet"
-		if r := n.served.refusal(m.To); r.why != nil {
+		if r := ad.backends.refusal(m.To); r.why != nil {
 			why = r.why.Error()
 		}
 		all = append(all, status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Why: why})
@@ -101,14 +101,7 @@ func (n *Node) ProbePaths() status.Paths { return n.peer.Load().ProbePaths() }
 func (n *Node) Comparisons() []status.Comparison { return n.repairer.Status() }
 
 // NameOf returns a node's name in the layout, or its id if it has no name.
-func (n *Node) NameOf(id foci.NodeID) string {
-	if l := n.layout.Load(); l != nil {
-		if named := l.Node(id); named != nil && named.Name != "" {
-			return named.Name
-		}
-	}
-	return id.String()
-}
+func (n *Node) NameOf(id foci.NodeID) string { return n.nameOf(id) }
 
 // Peer returns the node's mesh endpoint, so that other components in this process, such as the S3
 // gateway, can use it as a client.

@@ -12,9 +12,9 @@ import (
 const slow = time.Second
 
 // noteArrival records where a traced request came from.
-func (n *Node) noteArrival(in *mesh.Incoming, t *wire.Target) {
+func (rs *replicaService) noteArrival(in *mesh.Incoming, t *wire.Target) {
 	if t.Trace.Noted() {
-		n.traces.Note(t.Trace, "%v for group %d came from %s by table %d, class %v", in.Method, t.Group, sender(in), in.From.Table, in.Class)
+		rs.traces.Note(t.Trace, "%v for group %d came from %s by table %d, class %v", in.Method, t.Group, sender(in), in.From.Table, in.Class)
 	}
 }
 
@@ -26,17 +26,17 @@ func sender(in *mesh.Incoming) string {
 }
 
 // noteStored records the outcome of storing a record in the request's trace.
-func (n *Node) noteStored(m *wire.Store, since time.Time, dup bool, err error) {
+func (rs *replicaService) noteStored(m *wire.Store, since time.Time, dup bool, err error) {
 	took := time.Since(since)
 	if !m.Trace.Noted() && took < slow {
 		return
 	}
 	switch took = took.Round(10 * time.Microsecond); {
 	case err != nil:
-		n.traces.Note(m.Trace, "record %v not stored, after %v: %v", m.Record.Version, took, err)
+		rs.traces.Note(m.Trace, "record %v not stored, after %v: %v", m.Record.Version, took, err)
 	case dup:
-		n.traces.Note(m.Trace, "record %v was here already, %v", m.Record.Version, took)
+		rs.traces.Note(m.Trace, "record %v was here already, %v", m.Record.Version, took)
 	default:
-		n.traces.Note(m.Trace, "record %v fsynced and visible after %v", m.Record.Version, took)
+		rs.traces.Note(m.Trace, "record %v fsynced and visible after %v", m.Record.Version, took)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // it again, before its turn came costs no work.
 func TestUnwantedReadsAreNotServed(t *testing.T) {
 	for _, cancel := range []bool{false, true} {
-		n := &Node{reads: readSlots(4)}
+		sr := &slowRequests{env: new(env), reads: readSlots(4)}
 		done := make(chan error, 1)
 		q := &mesh.Request{Class: foci.Bulk, Method: wire.MethodFetch, Done: func(_ *mesh.Reply, err error) { done <- err }}
 		served := false
@@ -20,7 +20,7 @@ func TestUnwantedReadsAreNotServed(t *testing.T) {
 			if cancel {
 				q.Cancel()
 			}
-			n.apart(in, func(in *mesh.Incoming) {
+			sr.apart(in, func(in *mesh.Incoming) {
 				served = true
 				in.Reply(nil, nil)
 			})
@@ -32,7 +32,7 @@ func TestUnwantedReadsAreNotServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = <-done
-		n.tasks.Wait()
+		sr.tasks.Wait()
 		if served == cancel || (foci.KindOf(err) == foci.Canceled && err != nil) != cancel {
 			t.Errorf("canceled: %v, served: %v, %v", cancel, served, err)
 		}

@@ -1,0 +1,96 @@
+package node
+
+import (
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// slowRequests runs each slow request, such as a disk read, on its own goroutine, and limits how many
+// run at a time.
+type slowRequests struct {
+	*env
+	reads   *slots // one slot per request
+	reports *slots // reports has separate slots for status requests, so blocked reads cannot starve them.
+
+	mu  sync.Mutex
+	all map[*mesh.Incoming]*apartRequest // guarded by mu
+}
+
+func newSlowRequests(e *env) *slowRequests {
+	return &slowRequests{env: e, reads: readSlots(maxReads), reports: readSlots(maxReports)}
+}
+
+// apart serves a slow request, such as a disk read, on its own goroutine. It rejects the request
+// with Busy if no slot is free.
+func (sr *slowRequests) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
+	pool := sr.reads
+	if in.Method == wire.MethodStatus {
+		pool = sr.reports
+	}
+	slot, err := pool.take(in.From.Who())
+	if err != nil {
+		in.Fail(err)
+		return
+	}
+	sr.tasks.Go(func() {
+		free := func() { pool.release(slot) }
+		if in.Canceled() { // a resend replaced the request, or the requester is gone
+			in.Fail(foci.Errorf(foci.Canceled, "the request was canceled"))
+			free()
+			return
+		}
+		sr.serve(in, serve, free)
+	})
+}
+
+// apartRequest is one request that [slowRequests.apart] is serving.
+type apartRequest struct {
+	slot slotHolder
+	hold hold // zero until the request has found its backend
+}
+
+// serve calls the handler, and then releases the request's slot with the free callback. It releases
+// the slot earlier if the request's disk hangs.
+func (sr *slowRequests) serve(in *mesh.Incoming, handler func(*mesh.Incoming), free func()) {
+	r := &apartRequest{slot: slotHolder{sync.OnceFunc(free)}}
+	sr.mu.Lock()
+	if sr.all == nil {
+		sr.all = map[*mesh.Incoming]*apartRequest{}
+	}
+	sr.all[in] = r
+	sr.mu.Unlock()
+
+	handler(in)
+
+	sr.mu.Lock()
+	delete(sr.all, in)
+	h := r.hold
+	sr.mu.Unlock()
+	if h.disk != nil {
+		h.end()
+	}
+	r.slot.free()
+}
+
+// bind records which disk a request is about to use. It ignores requests that occupy no slot.
+func (sr *slowRequests) bind(in *mesh.Incoming, d *diskwatch.Disk) {
+	if !in.Method.Row().Slow {
+		return
+	}
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	if r := sr.all[in]; r != nil && r.hold.disk == nil {
+		r.hold = hold{d, d.Hold(&r.slot)}
+	}
+}
+
+// slotHolder is a request that uses a disk while the request occupies one of the node's concurrency
+// [slots].
+type slotHolder struct{ free func() }
+
+// Release frees the slot.
+func (h *slotHolder) Release(error) { h.free() }
