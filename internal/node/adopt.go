@@ -15,18 +15,18 @@ import (
 // node's directory, and makes each backend reject the writes that were planned before their token
 // range last changed owners.
 func (ls *layoutService) adopt(s *layout.Snapshot) error {
-	if err := ls.refuseLayout(s.Layout); err != nil {
+	if err := ls.checkLayout(s.Layout); err != nil {
 		return err
 	}
 	if err := identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.LayoutFile, s.Layout); err != nil {
 		return err
 	}
 	ls.adopting.Store(uint64(s.Epoch))
-	ls.backends.openNew(s)
+	ls.backends.openAdded(s)
 	var forgotten error // a backend that was just opened may have used an epoch that is missing from the history of s
-	was := ls.layout.Load()
+	previous := ls.layout.Load()
 	for _, b := range ls.backends.list() {
-		b.disk.Apply(func() { ls.backends.moveOn(b.Backend, was, s) })
+		b.disk.Apply(func() { ls.backends.advanceLayout(b.Backend, previous, s) })
 		forgotten = cmp.Or(forgotten, s.CheckNotDiscarded(b.Epoch()))
 	}
 	if forgotten == nil && ls.guard.diverged.Swap(nil) != nil {
@@ -35,37 +35,37 @@ func (ls *layoutService) adopt(s *layout.Snapshot) error {
 	return nil
 }
 
-// moveOn takes a backend from one layout to the next. If the backend's disk is hung, moveOn runs
+// advanceLayout takes a backend from one layout to the next. If the backend's disk is hung, advanceLayout runs
 // when the disk recovers. By then the node may have adopted a later layout.
-func (bs *backendSet) moveOn(b *store.Backend, was, next *layout.Snapshot) {
+func (bs *backendSet) advanceLayout(b *store.Backend, previous, next *layout.Snapshot) {
 	sealed := b.Epoch()
 	bs.adoptLayout(b, next)
-	if now := bs.layout.Load(); now == nil || now.MoveTo(b.ID()) == nil { // otherwise the backend may hold newer objects
-		bucketsetup.ForgetFormer(bs.running, bs.log, b, was, next, sealed)
+	if current := bs.layout.Load(); current == nil || current.MoveTo(b.ID()) == nil { // otherwise the backend may hold newer objects
+		bucketsetup.ForgetFormer(bs.running, bs.log, b, previous, next, sealed)
 	}
 }
 
-// refuseLayout returns an error if the node must not adopt l. If either l or the current layout may
+// checkLayout returns an error if the node must not adopt l. If either l or the current layout may
 // have lost committed changes, the node stays out of quorum until the keepers are recovered, even
 // across restarts.
-func (ls *layoutService) refuseLayout(l *layout.Layout) error {
-	now := ls.layout.Load()
-	if now == nil {
+func (ls *layoutService) checkLayout(l *layout.Layout) error {
+	current := ls.layout.Load()
+	if current == nil {
 		return nil
 	}
-	if err := ls.guard.divergence(); err != nil && l.Lineage == now.Lineage {
+	if err := ls.guard.divergence(); err != nil && l.Lineage == current.Lineage {
 		return err
 	}
-	err := l.Follows(now.Layout)
+	err := l.Follows(current.Layout)
 	for _, b := range ls.backends.list() {
 		err = cmp.Or(err, l.CheckNotDiscarded(b.Epoch()))
 	}
 	switch {
 	case err == nil:
-	case ls.cfg.Role != foci.RoleData && foci.KindOf(err) == foci.NotReady && l.Epoch > now.Epoch:
+	case ls.cfg.Role != foci.RoleData && foci.KindOf(err) == foci.NotReady && l.Epoch > current.Epoch:
 		return nil // this node stores nothing under either layout
 	case foci.KindOf(err) != foci.NotReady || ls.cfg.Role != foci.RoleData:
-		ls.log.Warn("another node's layout is refused", "epoch", now.Epoch, "other", l.Epoch, "err", err)
+		ls.log.Warn("another node's layout is refused", "epoch", current.Epoch, "other", l.Epoch, "err", err)
 	case ls.guard.markDiverged(err, l.Epoch):
 		if err := identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.RefusedFile, l); err != nil {
 			ls.log.Warn("cannot save the layout conflict: after a restart this node counts toward quorums until it sees the other layout again", "err", err)
@@ -74,14 +74,14 @@ func (ls *layoutService) refuseLayout(l *layout.Layout) error {
 	return err
 }
 
-// refuseAgain rechecks the rejected layout that kept the node out of quorum before its restart.
-func (ls *layoutService) refuseAgain() {
+// recheckRefusedLayout rechecks the rejected layout that kept the node out of quorum before its restart.
+func (ls *layoutService) recheckRefusedLayout() {
 	l, err := identity.LoadLayout(ls.home.FS(), ls.cfg.Dir, identity.RefusedFile)
-	now := ls.layout.Load()
+	current := ls.layout.Load()
 	switch {
 	case err != nil:
 		ls.log.Warn("this node counts toward quorums until it sees a conflicting layout", "err", err)
-	case l != nil && now != nil && l.Epoch >= now.Epoch && !identity.SameLayout(l, now.Layout):
-		_ = ls.refuseLayout(l) // refuseLayout logs the reason
+	case l != nil && current != nil && l.Epoch >= current.Epoch && !identity.SameLayout(l, current.Layout):
+		_ = ls.checkLayout(l) // checkLayout logs the reason
 	}
 }

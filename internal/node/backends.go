@@ -24,48 +24,48 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if bs.cfg.Role != foci.RoleData || s == nil {
 		return nil
 	}
-	mine := s.BackendsOf(bs.self)
-	without := map[foci.BackendID]refused{}
-	dirs, err := bs.assign(s, mine, without)
+	local := s.BackendsOf(bs.self)
+	unserved := map[foci.BackendID]refusedBackend{}
+	dirs, err := bs.assignDirs(s, local, unserved)
 	if err != nil {
 		return err
 	}
-	if err := bs.checkGroups(mine, dirs); err != nil {
+	if err := bs.checkGroups(local, dirs); err != nil {
 		return err
 	}
 	var failed []error
-	for i, lb := range mine {
+	for i, lb := range local {
 		if dirs[i] == "" || bs.find(lb.ID).Backend != nil {
 			continue
 		}
-		if err := bs.emptied(dirs[i], lb.ID); err != nil {
-			without[lb.ID] = refused{why: err, dir: dirs[i], emptied: true}
+		if err := bs.checkNotEmptied(dirs[i], lb.ID); err != nil {
+			unserved[lb.ID] = refusedBackend{why: err, dir: dirs[i], emptied: true}
 			continue
 		}
 		b, err := bs.open(dirs[i], lb, s)
 		switch {
 		case err == nil:
-			bs.serveBackend(b, s, false)
-		case bs.lives == nil && !ofDisk(err): // the node is starting
+			bs.startServing(b, s, false)
+		case bs.detector == nil && !isDiskError(err): // the node is starting
 			return err
 		default:
-			without[lb.ID] = refused{why: err, dir: dirs[i]}
+			unserved[lb.ID] = refusedBackend{why: err, dir: dirs[i]}
 			failed = append(failed, err)
 		}
 	}
-	if bs.lives == nil && len(failed) > 0 && len(bs.list()) == 0 {
+	if bs.detector == nil && len(failed) > 0 && len(bs.list()) == 0 {
 		return failed[0]
 	}
-	for id, r := range without {
+	for id, r := range unserved {
 		event.Of(bs.log, event.Disk).Error("a backend is not served", "backend", id.Short(), "err", r.why)
 	}
-	bs.refused.Store(&without)
+	bs.refused.Store(&unserved)
 	return nil
 }
 
-// ofDisk reports whether the disk caused a failure to open a backend. Any other failure means that the
+// isDiskError reports whether the disk caused a failure to open a backend. Any other failure means that the
 // configuration contradicts the directory's content, or that another process has the directory open.
-func ofDisk(err error) bool {
+func isDiskError(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.ReadOnly, foci.Internal, foci.Corrupt:
 		return true
@@ -73,12 +73,12 @@ func ofDisk(err error) bool {
 	return false
 }
 
-// serveBackend starts serving an opened backend. The lost argument reports whether the backend's
+// startServing starts serving an opened backend. The lost argument reports whether the backend's
 // directory replaces a lost directory.
-func (bs *backendSet) serveBackend(b opened, s *layout.Snapshot, lost bool) {
+func (bs *backendSet) startServing(b servedBackend, s *layout.Snapshot, lost bool) {
 	bs.adoptLayout(b.Backend, s)
-	if bs.lives != nil { // nil during startup, where the rollback detector is later created with all open backends
-		bs.lives.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
+	if bs.detector != nil { // nil during startup, where the rollback detector is later created with all open backends
+		bs.detector.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
 	st := b.Stats()
 	b.cache.latest.Store(&st)
@@ -89,9 +89,9 @@ func (bs *backendSet) serveBackend(b opened, s *layout.Snapshot, lost bool) {
 	}
 }
 
-// openNew opens the backends that a newer layout adds to the node. If that fails, the node still
+// openAdded opens the backends that a newer layout adds to the node. If that fails, the node still
 // uses the layout, and tries again at its next start.
-func (bs *backendSet) openNew(s *layout.Snapshot) {
+func (bs *backendSet) openAdded(s *layout.Snapshot) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	before := maps.Clone(bs.id.Backends)
@@ -104,31 +104,31 @@ func (bs *backendSet) openNew(s *layout.Snapshot) {
 	}
 }
 
-// assign returns a directory for each of the given backends, which belong to this node. It prefers
+// assignDirs returns a directory for each of the given backends, which belong to this node. It prefers
 // the directory that already holds the backend, then a free configured directory of the backend's
 // group, and, if no directories are configured, a subdirectory of the node's directory. A backend
 // without a directory is an error in the first layout. In later layouts such a backend gets the
 // directory "" and is added to the map in the last argument.
-func (bs *backendSet) assign(s *layout.Snapshot, mine []*layout.Backend, without map[foci.BackendID]refused) ([]string, error) {
+func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, unserved map[foci.BackendID]refusedBackend) ([]string, error) {
 	taken := map[string]bool{}
-	dirs := make([]string, len(mine))
-	for kept, id := range bs.id.Backends {
-		for i, lb := range mine {
+	dirs := make([]string, len(local))
+	for stored, id := range bs.id.Backends {
+		for i, lb := range local {
 			if lb.ID == id {
-				dirs[i] = bs.dirOf(kept)
+				dirs[i] = bs.resolveStoredPath(stored)
 				taken[dirs[i]] = true
 			}
 		}
 	}
-	for i, lb := range mine { // the identity file may be lost while the disks survive
+	for i, lb := range local { // the identity file may be lost while the disks survive
 		if dirs[i] != "" {
 			continue
 		}
-		if dir := bs.heldDir(lb); dir != "" {
+		if dir := bs.existingDir(lb); dir != "" {
 			dirs[i], taken[dir] = dir, true
 		}
 	}
-	for i, lb := range mine {
+	for i, lb := range local {
 		if dirs[i] != "" {
 			continue
 		}
@@ -140,7 +140,7 @@ func (bs *backendSet) assign(s *layout.Snapshot, mine []*layout.Backend, without
 			if s.Epoch == 1 {
 				return nil, err
 			}
-			without[lb.ID] = refused{why: err}
+			unserved[lb.ID] = refusedBackend{why: err}
 			continue
 		}
 		taken[dirs[i]] = true
@@ -151,41 +151,41 @@ func (bs *backendSet) assign(s *layout.Snapshot, mine []*layout.Backend, without
 // checkGroups returns an error if a directory's configured group differs from its backend's group
 // in the layout. An unused configured directory is only logged, because it may be meant for a later
 // layout.
-func (bs *backendSet) checkGroups(mine []*layout.Backend, dirs []string) error {
+func (bs *backendSet) checkGroups(local []*layout.Backend, dirs []string) error {
 	for _, b := range bs.cfg.Backends {
 		i := slices.IndexFunc(dirs, func(d string) bool { return filepath.Clean(d) == filepath.Clean(b.Dir) })
 		switch {
 		case i < 0:
 			bs.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", bs.layout.Epoch())
-		case b.Group != 0 && b.Group != mine[i].Group:
+		case b.Group != 0 && b.Group != local[i].Group:
 			return &foci.Error{
 				Kind: foci.Invalid, Where: b.Dir,
-				Msg: fmt.Sprintf("is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, mine[i].ID.Short(), mine[i].Group, bs.layout.Epoch()),
-				Fix: fmt.Sprintf("write group = %d in its [[backend]], or leave group out", mine[i].Group),
+				Msg: fmt.Sprintf("is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, local[i].ID.Short(), local[i].Group, bs.layout.Epoch()),
+				Fix: fmt.Sprintf("write group = %d in its [[backend]], or leave group out", local[i].Group),
 			}
 		}
 	}
 	return nil
 }
 
-// heldDir returns the directory, from the configuration or the layout, that already holds backend
+// existingDir returns the directory, from the configuration or the layout, that already holds backend
 // lb, or "". It does not read the configured directories of served backends, whose disks may be
 // hung.
-func (bs *backendSet) heldDir(lb *layout.Backend) string {
+func (bs *backendSet) existingDir(lb *layout.Backend) string {
 	served := slices.Collect(maps.Values(bs.dirs()))
 	for _, b := range bs.cfg.Backends {
 		if !slices.Contains(served, b.Dir) && store.Held(bs.cfg.FS, b.Dir) == lb.ID {
 			return b.Dir
 		}
 	}
-	if lb.Dir != "" && store.Held(bs.cfg.FS, bs.inside(lb.Dir)) == lb.ID {
-		return bs.inside(lb.Dir)
+	if lb.Dir != "" && store.Held(bs.cfg.FS, bs.resolve(lb.Dir)) == lb.ID {
+		return bs.resolve(lb.Dir)
 	}
 	return ""
 }
 
-// inside resolves a relative path against the node's directory.
-func (bs *backendSet) inside(dir string) string {
+// resolve resolves a relative path against the node's directory.
+func (bs *backendSet) resolve(dir string) string {
 	if filepath.IsAbs(dir) {
 		return dir
 	}
@@ -207,12 +207,12 @@ func (bs *backendSet) freeDir(l *layout.Layout, lb *layout.Backend, taken map[st
 	case dir == "":
 		dir = "backend-" + lb.ID.Short()
 	}
-	return bs.inside(dir)
+	return bs.resolve(dir)
 }
 
-// checkPlaces rejects a layout that adds a backend to this node without a usable directory. It
+// checkNewDirs rejects a layout that adds a backend to this node without a usable directory. It
 // cannot check other nodes; they report a missing directory in the status of their moves.
-func (bs *backendSet) checkPlaces(next *layout.Layout) error {
+func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 	taken, known, now := map[string]bool{}, bs.dirs(), bs.layout.Load()
 	for _, dir := range known {
 		taken[dir] = true
@@ -237,14 +237,14 @@ func (bs *backendSet) checkPlaces(next *layout.Layout) error {
 	return nil
 }
 
-// emptied returns an error if dir once held backend id and is empty, missing or unreadable. That
+// checkNotEmptied returns an error if dir once held backend id and is empty, missing or unreadable. That
 // happens when its disk is not mounted, has failed or was replaced.
-func (bs *backendSet) emptied(dir string, id foci.BackendID) error {
-	if bs.id.Backends[bs.keptAs(dir)] != id || store.Exists(bs.cfg.FS, dir) {
+func (bs *backendSet) checkNotEmptied(dir string, id foci.BackendID) error {
+	if bs.id.Backends[bs.storedPath(dir)] != id || store.Exists(bs.cfg.FS, dir) {
 		return nil
 	}
-	what, others := bs.whatIsIn(dir)
-	if others {
+	what, hasOtherFiles := bs.describeDir(dir)
+	if hasOtherFiles {
 		return nil // open rejects such a directory
 	}
 	return &foci.Error{
@@ -256,17 +256,17 @@ func (bs *backendSet) emptied(dir string, id foci.BackendID) error {
 // open opens a backend of layout s, which the node may not have adopted yet. It rejects a directory
 // that has lost the backend's identity file, because the backend would report that its objects
 // never existed.
-func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (opened, error) {
-	kept := bs.keptAs(dir)
-	if bs.id.Backends[kept] == lb.ID && !store.Exists(bs.cfg.FS, dir) {
-		what, _ := bs.whatIsIn(dir)
-		return opened{}, &foci.Error{
+func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (servedBackend, error) {
+	stored := bs.storedPath(dir)
+	if bs.id.Backends[stored] == lb.ID && !store.Exists(bs.cfg.FS, dir) {
+		what, _ := bs.describeDir(dir)
+		return servedBackend{}, &foci.Error{
 			Kind: foci.NotReady, Where: dir, Msg: "held backend " + lb.ID.String() + " and " + what,
 			Fix: "mount its disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
 		}
 	}
 	if l, held := bs.layout.Load(), store.Held(bs.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
-		return opened{}, &foci.Error{
+		return servedBackend{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
 			Msg: fmt.Sprintf("is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
 			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
@@ -283,13 +283,13 @@ func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (
 		Changed: bs.awaiting.Changed,
 	})
 	if err != nil {
-		return opened{}, err
+		return servedBackend{}, err
 	}
 	if bs.id.Backends == nil {
 		bs.id.Backends = map[string]foci.BackendID{}
 	}
-	bs.id.Backends[kept] = lb.ID
-	return opened{Backend: b, dir: dir, disk: disk, cache: new(statsCache)}, nil
+	bs.id.Backends[stored] = lb.ID
+	return servedBackend{Backend: b, dir: dir, disk: disk, cache: new(statsCache)}, nil
 }
 
 // bucketsOf returns a backend's source of bucket settings: layout s, or the node's current layout
@@ -303,11 +303,11 @@ func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 	}
 }
 
-// whatIsIn describes the content of a directory that has no backend identity file. The result others
+// describeDir describes the content of a directory that has no backend identity file. The result others
 // reports whether the directory holds any other files. The lost+found of a new file system does not
 // count. Neither does the probe file, which a running node may create after the directory was emptied
 // or unmounted.
-func (bs *backendSet) whatIsIn(dir string) (what string, others bool) {
+func (bs *backendSet) describeDir(dir string) (what string, hasOtherFiles bool) {
 	names, err := bs.cfg.FS.List(dir)
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" || name == diskwatch.ProbeFile })
 	switch {
@@ -337,29 +337,29 @@ func (bs *backendSet) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	}
 }
 
-// inside is the prefix that marks a path as relative to the node's directory.
-const inside = "./"
+// relativePrefix is the prefix that marks a path as relative to the node's directory.
+const relativePrefix = "./"
 
-// keptAs returns the form in which the identity file stores dir.
-func (bs *backendSet) keptAs(dir string) string {
+// storedPath returns the form in which the identity file stores dir.
+func (bs *backendSet) storedPath(dir string) string {
 	if rel, err := filepath.Rel(bs.cfg.Dir, dir); err == nil && filepath.IsLocal(rel) {
-		return inside + rel
+		return relativePrefix + rel
 	}
 	return dir
 }
 
-// dirOf is the inverse of keptAs.
-func (bs *backendSet) dirOf(kept string) string {
-	if rel, ok := strings.CutPrefix(kept, inside); ok {
+// resolveStoredPath is the inverse of storedPath.
+func (bs *backendSet) resolveStoredPath(stored string) string {
+	if rel, ok := strings.CutPrefix(stored, relativePrefix); ok {
 		return filepath.Join(bs.cfg.Dir, rel)
 	}
-	return kept
+	return stored
 }
 
-// beginAnew reopens an unserved backend in its emptied directory. The backend stays out of quorum
-// until the layout names the new directory and the backend has been refilled. beginAnew creates
+// reinitialize reopens an unserved backend in its emptied directory. The backend stays out of quorum
+// until the layout names the new directory and the backend has been refilled. reinitialize creates
 // nothing if the layout would reject the new directory.
-func (bs *backendSet) beginAnew(id foci.BackendID, accept bool) (begun bool, err error) {
+func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, err error) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	l := bs.layout.Load()
@@ -367,10 +367,10 @@ func (bs *backendSet) beginAnew(id foci.BackendID, accept bool) (begun bool, err
 	if lb == nil || !r.emptied || bs.find(id).Backend != nil {
 		return false, nil
 	}
-	if bs.emptied(r.dir, id) == nil {
+	if bs.checkNotEmptied(r.dir, id) == nil {
 		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "is not empty any more", Fix: "restart the node: it serves the backend if the directory contains it"}
 	}
-	if _, err := claimAnew(l, id, accept); err != nil {
+	if _, err := claimNewGeneration(l, id, accept); err != nil {
 		return false, err
 	}
 	if !slices.Contains(bs.id.Anew, id) { // save first: the node may crash before the claim is committed
@@ -379,14 +379,14 @@ func (bs *backendSet) beginAnew(id foci.BackendID, accept bool) (begun bool, err
 			return false, err
 		}
 	}
-	kept := bs.keptAs(r.dir)
-	delete(bs.id.Backends, kept)
+	stored := bs.storedPath(r.dir)
+	delete(bs.id.Backends, stored)
 	b, err := bs.open(r.dir, lb, l)
 	if err != nil {
-		bs.id.Backends[kept] = id
+		bs.id.Backends[stored] = id
 		return false, err
 	}
-	bs.serveBackend(b, l, true)
+	bs.startServing(b, l, true)
 	left := maps.Clone(bs.refusals())
 	delete(left, id)
 	bs.refused.Store(&left)

@@ -42,17 +42,17 @@ func (qg *quorumGuard) checkClock() {
 	if a, skewed := version.Watch(qg.clockOffsets()); skewed {
 		now = &a
 	}
-	switch was := qg.skew.Swap(now); {
-	case now != nil && was == nil:
+	switch previous := qg.skew.Swap(now); {
+	case now != nil && previous == nil:
 		event.Of(qg.log, event.Role).Error("this node is out of quorum: its clock is wrong", "why", now.Err())
-	case now == nil && was != nil:
+	case now == nil && previous != nil:
 		event.Of(qg.log, event.Role).Warn("this node is back in quorum: its clock agrees with the others")
 	}
 }
 
 // clockOffsets returns the known clock offsets of the layout's other storage nodes, and the number
 // of storage nodes including this node.
-func (qg *quorumGuard) clockOffsets() (others []version.Offset, of int) {
+func (qg *quorumGuard) clockOffsets() (others []version.Offset, total int) {
 	s := qg.layout.Load()
 	if s == nil {
 		return nil, 0

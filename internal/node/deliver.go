@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	maxDeliveries = 64 // concurrent hint deliveries per node
-	maxRepairs    = 16 // concurrent deliveries that compare replicas and may copy large records
-	deliverPause  = 50 * time.Millisecond
-	deliverRest   = time.Second      // pause after a round with failed or postponed deliveries
-	maxFailures   = 8                // failures per target backend after which its hints wait for the next round
-	deliverAgain  = 10 * time.Second // interval between retries of undelivered hints
-	hintPage      = 256              // hints read from a backend at a time
+	maxDeliveries  = 64 // concurrent hint deliveries per node
+	maxRepairs     = 16 // concurrent deliveries that compare replicas and may copy large records
+	deliverPause   = 50 * time.Millisecond
+	deliverBackoff = time.Second      // pause after a round with failed or postponed deliveries
+	maxFailures    = 8                // failures per target backend after which its hints wait for the next round
+	deliverRetry   = 10 * time.Second // interval between retries of undelivered hints
+	hintPage       = 256              // hints read from a backend at a time
 
 	// A hint costs its sender one short message, but can make two replicas compare a long history. A
 	// principal's long comparisons are therefore postponed while they exceed comparedRate.
 	comparedRate = 2000 // transactions per second, per node
 	comparedFree = 16   // transactions that may be compared free of charge, per hint and per copied record, because those cost about as much
 
-	maxSentAgain     = 64 << 10 // largest content sent without first checking whether the group has it
-	sendAgainTimeout = 5 * time.Second
+	maxDirectBytes    = 64 << 10 // largest content sent without first checking whether the group has it
+	directSendTimeout = 5 * time.Second
 )
 
 // hintDelivery sends other groups the writes that they have missed (hinted handoff).
@@ -51,21 +51,21 @@ func (hd *hintDelivery) deliverSoon() {
 // deliverHints sends other groups the records that they have missed (hinted handoff),
 // as soon as they are reachable, until ctx ends.
 func (hd *hintDelivery) deliverHints(ctx context.Context) {
-	again := time.NewTicker(deliverAgain)
-	defer again.Stop()
+	retry := time.NewTicker(deliverRetry)
+	defer retry.Stop()
 	budget := newHintBudget()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-hd.hinted:
-		case <-again.C:
+		case <-retry.C:
 		}
 		pause := deliverPause
 		for _, b := range hd.backends.list() {
 			var complete bool
 			if err := b.disk.Run(func() { complete = hd.deliverAll(ctx, b, budget) }); err != nil || !complete {
-				pause = deliverRest
+				pause = deliverBackoff
 			}
 		}
 		select { // batch the signals: hints arrive in thousands
@@ -78,19 +78,19 @@ func (hd *hintDelivery) deliverHints(ctx context.Context) {
 // deliverAll delivers one backend's hints to reachable targets, up to maxDeliveries at a time. It
 // skips a backend whose directory was lost, and postpones long comparisons for principals that are
 // over budget. It returns true if no delivery failed or was postponed.
-func (hd *hintDelivery) deliverAll(ctx context.Context, o opened, budget *hintBudget) bool {
+func (hd *hintDelivery) deliverAll(ctx context.Context, o servedBackend, budget *hintBudget) bool {
 	b := o.Backend
 	if o.stats().Hints == 0 || hd.backends.lost(b.ID()) != nil {
 		return true
 	}
-	own, ok := hd.groupOf(b.ID())
+	ownGroup, ok := hd.groupOf(b.ID())
 	if !ok {
 		return true
 	}
 	r := round{budget: budget, tokens: make(chan struct{}, maxDeliveries), repairs: make(chan struct{}, maxRepairs), failed: map[foci.BackendID]int{}}
 	defer r.open.Wait()
-	for after := (store.Hint{}); ctx.Err() == nil; {
-		page, err := hd.nextHints(b, after)
+	for cursor := (store.Hint{}); ctx.Err() == nil; {
+		page, err := hd.nextHints(b, cursor)
 		if err != nil {
 			hd.log.Warn("hints cannot be read", "backend", b.ID().Short(), "err", err)
 			return false
@@ -104,7 +104,7 @@ func (hd *hintDelivery) deliverAll(ctx context.Context, o opened, budget *hintBu
 				}
 				continue
 			}
-			if !owns(l, own, k.ID, b.ID()) || !hd.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(hd.target(k.Hint)) {
+			if !owns(l, ownGroup, k.ID, b.ID()) || !hd.peer.Load().Reachable(k.Group, k.ID) || r.failedOften(hd.target(k.Hint)) {
 				continue
 			}
 			select {
@@ -112,13 +112,13 @@ func (hd *hintDelivery) deliverAll(ctx context.Context, o opened, budget *hintBu
 			case <-ctx.Done():
 				return false
 			}
-			hd.deliver(b, own, k, &r)
+			hd.deliver(b, ownGroup, k, &r)
 		}
 		if len(page) == 0 {
 			r.open.Wait()
 			return len(r.failed) == 0 && !r.postponed
 		}
-		after = page[len(page)-1].Hint
+		cursor = page[len(page)-1].Hint
 	}
 	return false
 }
@@ -136,14 +136,14 @@ func newHintBudget() *hintBudget {
 
 // postpones reports whether hint k must wait for the budget. The from argument is the oldest version
 // that the hint covers. A hint with at most comparedFree transactions to compare never waits.
-func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, from foci.Version, now time.Duration) bool {
+func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, oldest foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)
 	h.mu.Unlock()
 	if !overdrawn {
 		return false
 	}
-	long, _ := b.Exceeds(k.ID, from, comparedFree) // the delivery will hit the same error
+	long, _ := b.Exceeds(k.ID, oldest, comparedFree) // the delivery will hit the same error
 	return long
 }
 
@@ -188,20 +188,20 @@ func (hd *hintDelivery) target(k store.Hint) foci.BackendID {
 
 // nextHints returns the next page of hints for a group that has a reachable node. It seeks past
 // unreachable groups, which can accumulate very many hints over a long time.
-func (hd *hintDelivery) nextHints(b *store.Backend, after store.Hint) ([]store.GivenHint, error) {
+func (hd *hintDelivery) nextHints(b *store.Backend, cursor store.Hint) ([]store.GivenHint, error) {
 	for {
-		page, err := b.Hints().List(after, hintPage)
+		page, err := b.Hints().List(cursor, hintPage)
 		if err != nil || len(page) == 0 || hd.peer.Load().GroupReachable(page[0].Group) {
 			return page, err
 		}
-		after = store.LastHint(page[0].Group)
+		cursor = store.LastHint(page[0].Group)
 	}
 }
 
 // deliver delivers one hint: it repairs the object in the hint's group.
-func (hd *hintDelivery) deliver(b *store.Backend, own foci.Group, given store.GivenHint, r *round) {
+func (hd *hintDelivery) deliver(b *store.Backend, ownGroup foci.Group, given store.GivenHint, r *round) {
 	k := given.Hint
-	from, end := b.Hints().BeginDelivery(k)
+	oldest, end := b.Hints().BeginDelivery(k)
 	if end == nil {
 		<-r.tokens
 		return
@@ -213,7 +213,7 @@ func (hd *hintDelivery) deliver(b *store.Backend, own foci.Group, given store.Gi
 		<-r.tokens
 		return
 	}
-	if r.budget.postpones(b, given, from, hd.peer.Load().Now()) {
+	if r.budget.postpones(b, given, oldest, hd.peer.Load().Now()) {
 		end(false)
 		<-r.tokens
 		r.postponed = true
@@ -231,12 +231,12 @@ func (hd *hintDelivery) deliver(b *store.Backend, own foci.Group, given store.Gi
 		r.open.Done()
 	}
 	hd.tasks.Go(func() {
-		if hd.sendAgain(b, k, from) == nil {
+		if hd.sendRecord(b, k, oldest) == nil {
 			ended(nil)
 			return
 		}
 		r.repairs <- struct{}{} // cannot block forever: repairs have a deadline
-		hd.peer.Load().Repair(k.ID, from, own, k.Group, hd.cfg.Deadline, func(e quorum.Effort, err error) {
+		hd.peer.Load().Repair(k.ID, oldest, ownGroup, k.Group, hd.cfg.Deadline, func(e quorum.Effort, err error) {
 			r.budget.charge(given.By, e, hd.peer.Load().Now())
 			<-r.repairs
 			ended(err)
@@ -244,15 +244,15 @@ func (hd *hintDelivery) deliver(b *store.Backend, own foci.Group, given store.Gi
 	})
 }
 
-// sendAgain is the fast path of hint delivery. If this backend has exactly one small record of the
-// object at or after the given version, sendAgain sends that record as the original writer would
+// sendRecord is the fast path of hint delivery. If this backend has exactly one small record of the
+// object at or after the given version, sendRecord sends that record as the original writer would
 // have. Most hints are for one missed put, and comparing the replicas first would take three more
 // requests. After an error, the caller must compare the replicas.
 //
 // The request carries no watermark. A group that has destroyed tombstones up to a newer version
 // therefore rejects the record, which may belong to a deleted object.
-func (hd *hintDelivery) sendAgain(b *store.Backend, k store.Hint, from foci.Version) error {
-	log, body, err := b.Fetch(&wire.Fetch{ID: k.ID, From: from, Limit: 1, MaxBytes: maxSentAgain}, nil)
+func (hd *hintDelivery) sendRecord(b *store.Backend, k store.Hint, oldest foci.Version) error {
+	log, body, err := b.Fetch(&wire.Fetch{ID: k.ID, From: oldest, Limit: 1, MaxBytes: maxDirectBytes}, nil)
 	if err != nil {
 		return err
 	}
@@ -260,13 +260,13 @@ func (hd *hintDelivery) sendAgain(b *store.Backend, k store.Hint, from foci.Vers
 		return errCompare
 	}
 	e := &log.Entries[0]
-	ctx, cancel := context.WithTimeout(hd.running, sendAgainTimeout)
+	ctx, cancel := context.WithTimeout(hd.running, directSendTimeout)
 	defer cancel()
 	p := hd.peer.Load()
 	_, _, err = p.Call(ctx, &wire.Store{
 		Target: wire.Target{Epoch: hd.layout.Epoch(), Group: k.Group}, Seen: e.Version.Time, Repair: true,
 		Record: record.Record{Entry: e.Entry, ID: k.ID, Name: log.Name, Meta: e.Meta, Payload: body},
-	}, foci.Recovery, p.Now()+sendAgainTimeout)
+	}, foci.Recovery, p.Now()+directSendTimeout)
 	return err
 }
 

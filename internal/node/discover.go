@@ -22,9 +22,9 @@ const (
 	maxPeers  = 64 << 10 // bytes
 )
 
-// remembered returns the peers that the node saved during its last run. It skips unreadable entries,
+// loadPeers returns the peers that the node saved during its last run. It skips unreadable entries,
 // because a damaged file must not keep the node from starting.
-func (n *Node) remembered() []route.Remote {
+func (n *Node) loadPeers() []route.Remote {
 	path := filepath.Join(n.cfg.Dir, peersFile)
 	text, err := vfs.ReadTextFile(n.home.FS(), path, maxPeers)
 	if err != nil {
@@ -36,7 +36,7 @@ func (n *Node) remembered() []route.Remote {
 	return parsePeers(text)
 }
 
-// parsePeers parses the file that remember writes.
+// parsePeers parses the file that savePeers writes.
 func parsePeers(text []byte) []route.Remote {
 	var out []route.Remote
 	for line := range bytes.Lines(text) {
@@ -48,8 +48,8 @@ func parsePeers(text []byte) []route.Remote {
 	return out
 }
 
-// remember writes peers to the disk for the next start.
-func (n *Node) remember(peers []route.Remote) {
+// savePeers writes peers to the disk for the next start.
+func (n *Node) savePeers(peers []route.Remote) {
 	var text []byte
 	for _, r := range peers {
 		text = append(append(text, r.String()...), '\n')

@@ -86,10 +86,10 @@ func (h channelHolder) Release(why error) {
 	h.in.CloseChannel(foci.Errorf(foci.Closed, "a request blocks the channel: %v", why))
 }
 
-// offCaller returns a handler that serves this process's own requests on a new goroutine. A hung
+// asyncIfLocal returns a handler that serves this process's own requests on a new goroutine. A hung
 // disk would otherwise block the caller, such as an S3 request, before the caller asks the other
 // replicas.
-func offCaller[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
+func asyncIfLocal[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
 	return func(in *mesh.Incoming, m M) {
 		if in.IsLocal() {
 			go handler(in, m)
@@ -126,7 +126,7 @@ type statsCache struct {
 }
 
 // stats returns the backend's statistics, or the cached statistics if collecting new ones blocks.
-func (b opened) stats() store.Stats {
+func (b servedBackend) stats() store.Stats {
 	c := b.cache
 	if c == nil { // the backend has just been retired
 		return store.Stats{}

@@ -15,7 +15,7 @@
 //   - [layoutService] changes and adopts layouts (layouts.go, adopt.go).
 //   - [adminService] serves status requests and starts maintenance tasks (tasks.go, status.go).
 //   - [hintDelivery] sends other groups the writes that they missed (deliver.go).
-//   - [inquiries] validates timestamps that are ahead of the clock (evidence.go).
+//   - [evidenceFinder] validates timestamps that are ahead of the clock (evidence.go).
 //   - [quorumGuard] tracks clock skew and layout divergence (clock.go).
 //   - [slowRequests] runs and limits the requests that may wait for a disk (slow.go).
 //
@@ -31,7 +31,7 @@
 // own goroutine. Remote put, have, query and await requests run on the goroutine that reads the
 // channel and block only on disk I/O; the channel is closed if that disk hangs.
 //
-// Lock order: inquiries.mu before slots.mu, and slowRequests.mu before the lock of a
-// diskwatch.Disk. asking.mu, hintBudget.mu and round.mu are never held with another lock. No lock
+// Lock order: evidenceFinder.mu before slots.mu, and slowRequests.mu before the lock of a
+// diskwatch.Disk. ownerResponses.mu, hintBudget.mu and round.mu are never held with another lock. No lock
 // is held while a response is sent.
 package node

@@ -36,9 +36,9 @@ func (e *env) fetchLayout() {
 	}
 }
 
-// joined returns the node's mesh peer. If a request arrives before the peer is set, joined fails the
+// peerOrFail returns the node's mesh peer. If a request arrives before the peer is set, peerOrFail fails the
 // request and returns nil.
-func (e *env) joined(in *mesh.Incoming) *peer.Peer {
+func (e *env) peerOrFail(in *mesh.Incoming) *peer.Peer {
 	p := e.peer.Load()
 	if p == nil {
 		in.Fail(errStarting)

@@ -15,40 +15,40 @@ import (
 )
 
 const (
-	maxInquiries   = 64                    // concurrent evidence searches per node
-	inquiryTimeout = time.Second           // timeout of one search; shorter than a sender's stall time
-	inquiryRetry   = 50 * time.Millisecond // retry delay suggested when all slots are taken
+	maxSearches   = 64                    // concurrent evidence searches per node
+	searchTimeout = time.Second           // timeout of one search; shorter than a sender's stall time
+	searchRetry   = 50 * time.Millisecond // retry delay suggested when all slots are taken
 )
 
-// inquiries tracks a node's evidence searches. When a record's timestamp is ahead of the node's
+// evidenceFinder runs a node's evidence searches. When a record's timestamp is ahead of the node's
 // clock, the node asks the object's other owners for evidence that the timestamp is legitimate. A
 // search holds a slot from the store's rejection until the search ends. The slots are divided among
 // principals.
-type inquiries struct {
+type evidenceFinder struct {
 	*env
-	begin chan doubt // begin queues new searches. A send never blocks, because the capacity equals the number of slots.
+	queue chan evidenceSearch // queue holds new searches. A send never blocks, because the capacity equals the number of slots.
 	slots *slots
 
-	mu     sync.Mutex // also held while sending to begin; acquired before slots.mu
+	mu     sync.Mutex // also held while sending to queue; acquired before slots.mu
 	closed bool       // guarded by mu
 }
 
-// doubt is a record whose timestamp needs evidence.
-type doubt struct {
+// evidenceSearch is a record whose timestamp needs evidence.
+type evidenceSearch struct {
 	store *wire.Store
 	slot  *share.Part
 	done  func(held int64, err error) // called once
 }
 
-func newInquiries(e *env) *inquiries {
-	q := &inquiries{env: e, begin: make(chan doubt, maxInquiries)}
-	q.slots = newSlots(maxInquiries, "too many records are waiting for their timestamps to be validated", inquiryRetry)
+func newEvidenceFinder(e *env) *evidenceFinder {
+	q := &evidenceFinder{env: e, queue: make(chan evidenceSearch, maxSearches)}
+	q.slots = newSlots(maxSearches, "too many records are waiting for their timestamps to be validated", searchRetry)
 	q.slots.full.Fix = "synchronize the clocks"
 	return q
 }
 
 // add takes a slot for a record and queues it.
-func (q *inquiries) add(who share.Who, d doubt) (err error) {
+func (q *evidenceFinder) add(who share.Who, d evidenceSearch) (err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -57,20 +57,20 @@ func (q *inquiries) add(who share.Who, d doubt) (err error) {
 	if d.slot, err = q.slots.take(who); err != nil {
 		return err
 	}
-	q.begin <- d
+	q.queue <- d
 	return nil
 }
 
 var errShutDown = foci.Errorf(foci.Closed, "the node is shutting down")
 
 // close fails the queued searches and rejects new searches. It is idempotent.
-func (q *inquiries) close() {
+func (q *evidenceFinder) close() {
 	q.mu.Lock()
 	q.closed = true
 	q.mu.Unlock()
 	for {
 		select {
-		case d := <-q.begin:
+		case d := <-q.queue:
 			q.end(d, 0, errShutDown)
 		default:
 			return
@@ -79,42 +79,42 @@ func (q *inquiries) close() {
 }
 
 // end releases a search's slot and reports its result.
-func (q *inquiries) end(d doubt, held int64, err error) {
+func (q *evidenceFinder) end(d evidenceSearch, held int64, err error) {
 	q.slots.release(d.slot)
 	d.done(held, err)
 }
 
-// proof returns the initial evidence for a record's timestamp, which notes only whether the sender
+// initialEvidence returns the initial evidence for a record's timestamp, which notes only whether the sender
 // is an unauthenticated transport client.
-func proof(who *mesh.Identity) version.Evidence {
+func initialEvidence(who *mesh.Identity) version.Evidence {
 	return version.Evidence{Unproved: who.Principal == "" && who.Role == foci.RoleTransport}
 }
 
 // needsEvidence reports whether the store rejected a record for a timestamp that evidence from
 // another owner could justify.
-func (q *inquiries) needsEvidence(m *wire.Store, err error) bool {
+func (q *evidenceFinder) needsEvidence(m *wire.Store, err error) bool {
 	return err != nil && foci.KindOf(err) == foci.ClockAhead && m.Evidence.Held == 0 &&
 		!version.Unprovable(m.Record.Version.Time, m.Evidence, q.cfg.Now())
 }
 
-// inquire queues an evidence search for a record's timestamp. It must not block, because it is
+// enqueue queues an evidence search for a record's timestamp. It must not block, because it is
 // called on the goroutine that writes the store's log.
-func (q *inquiries) inquire(who share.Who, m *wire.Store, done func(held int64, err error)) {
-	if err := q.add(who, doubt{store: m, done: done}); err != nil {
+func (q *evidenceFinder) enqueue(who share.Who, m *wire.Store, done func(held int64, err error)) {
+	if err := q.add(who, evidenceSearch{store: m, done: done}); err != nil {
 		done(0, err)
 	}
 }
 
-// investigate starts the queued searches until ctx ends. The searches have their own goroutine
-// because [inquiries.inquire] is called on the goroutine that writes the store's log, which must not
+// run starts the queued searches until ctx ends. The searches have their own goroutine
+// because [evidenceFinder.enqueue] is called on the goroutine that writes the store's log, which must not
 // block.
-func (q *inquiries) investigate(ctx context.Context) {
+func (q *evidenceFinder) run(ctx context.Context) {
 	defer q.close()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case d := <-q.begin:
+		case d := <-q.queue:
 			if ctx.Err() != nil {
 				q.end(d, 0, errShutDown)
 				return
@@ -127,7 +127,7 @@ func (q *inquiries) investigate(ctx context.Context) {
 // askOwners asks the object's owners in the bucket's other groups for their durable replica state.
 // It finds the owners in this node's own layout and sends each query to the owner's node, so no
 // other node can supply the response.
-func (q *inquiries) askOwners(d doubt) {
+func (q *evidenceFinder) askOwners(d evidenceSearch) {
 	m, s := d.store, q.layout.Load()
 	var groups []foci.Group
 	for _, g := range s.GroupsOf(m.Record.Name.Bucket) {
@@ -135,7 +135,7 @@ func (q *inquiries) askOwners(d doubt) {
 			groups = append(groups, g)
 		}
 	}
-	a := asking{
+	a := ownerResponses{
 		inquiry: object.NewInquiry(m.Record.Version.Time, len(groups)),
 		end:     func(held int64, err error) { q.end(d, held, err) },
 	}
@@ -145,7 +145,7 @@ func (q *inquiries) askOwners(d doubt) {
 	}
 	for _, g := range groups {
 		query := &wire.Query{Target: wire.Target{Epoch: s.Epoch, Group: g, Trace: m.Trace}, ID: m.Record.ID, For: wire.ForRead}
-		q.peer.Load().QueryAsync(query, foci.Reg, inquiryTimeout, func(ans quorum.Answer) { a.answer(q.cfg.Now(), seenOf(&ans, s.Epoch)) })
+		q.peer.Load().QueryAsync(query, foci.Reg, searchTimeout, func(ans quorum.Answer) { a.answer(q.cfg.Now(), seenOf(&ans, s.Epoch)) })
 	}
 }
 
@@ -159,8 +159,8 @@ func seenOf(a *quorum.Answer, e foci.Epoch) *foci.Version {
 	return nil
 }
 
-// asking collects the owners' responses for one evidence search.
-type asking struct {
+// ownerResponses collects the owners' responses for one evidence search.
+type ownerResponses struct {
 	mu      sync.Mutex
 	inquiry object.Inquiry // guarded by mu
 	ended   bool           // guarded by mu
@@ -168,7 +168,7 @@ type asking struct {
 	end func(held int64, err error) // called once
 }
 
-func (a *asking) answer(now int64, seen *foci.Version) {
+func (a *ownerResponses) answer(now int64, seen *foci.Version) {
 	a.mu.Lock()
 	a.inquiry.Answer(seen)
 	ends := a.inquiry.Done() && !a.ended

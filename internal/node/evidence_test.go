@@ -13,24 +13,24 @@ import (
 // TestInquiriesAreBounded: one search for evidence too many is refused at once,
 // and those that have not begun end with the node.
 func TestInquiriesAreBounded(t *testing.T) {
-	q := newInquiries(new(env))
+	q := newEvidenceFinder(new(env))
 	var ends []error
 	end := func(_ int64, err error) { ends = append(ends, err) }
-	for range maxInquiries {
-		q.inquire(share.Who{Member: true}, &wire.Store{}, end)
+	for range maxSearches {
+		q.enqueue(share.Who{Member: true}, &wire.Store{}, end)
 	}
 	if len(ends) != 0 {
 		t.Fatalf("%d have ended already: %v", len(ends), ends)
 	}
-	q.inquire(share.Who{Member: true}, &wire.Store{}, end)
+	q.enqueue(share.Who{Member: true}, &wire.Store{}, end)
 	var e *foci.Error
 	if len(ends) != 1 || !errors.As(ends[0], &e) || e.Kind != foci.Busy || e.RetryAfter <= 0 {
 		t.Fatalf("one too many: %v", ends)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	q.investigate(ctx)
-	if len(ends) != maxInquiries+1 || q.slots.used() != 0 {
+	q.run(ctx)
+	if len(ends) != maxSearches+1 || q.slots.used() != 0 {
 		t.Fatalf("%d have ended, %d still hold a slot", len(ends), q.slots.used())
 	}
 	for _, err := range ends[1:] {
@@ -43,12 +43,12 @@ func TestInquiriesAreBounded(t *testing.T) {
 // TestInquiryAfterTheEnd: a record that needs evidence when the node has ended
 // its searches is answered.
 func TestInquiryAfterTheEnd(t *testing.T) {
-	q := newInquiries(new(env))
+	q := newEvidenceFinder(new(env))
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
-	q.investigate(ctx)
+	q.run(ctx)
 	var ends []error
-	q.inquire(share.Who{Member: true}, &wire.Store{}, func(_ int64, err error) { ends = append(ends, err) })
+	q.enqueue(share.Who{Member: true}, &wire.Store{}, func(_ int64, err error) { ends = append(ends, err) })
 	if len(ends) != 1 || !errors.Is(ends[0], foci.Closed) || q.slots.used() != 0 {
 		t.Fatalf("%v, %d slots are held", ends, q.slots.used())
 	}
@@ -57,18 +57,18 @@ func TestInquiryAfterTheEnd(t *testing.T) {
 // TestInquiriesPerPrincipal: a client that sends forged times without end does
 // not take the evidence from honest ones.
 func TestInquiriesPerPrincipal(t *testing.T) {
-	q := newInquiries(new(env))
+	q := newEvidenceFinder(new(env))
 	refused := 0
 	end := func(int64, error) { refused++ }
-	for range maxInquiries {
-		q.inquire(share.Who{Principal: "client/liar"}, &wire.Store{}, end)
+	for range maxSearches {
+		q.enqueue(share.Who{Principal: "client/liar"}, &wire.Store{}, end)
 	}
-	if held := len(q.begin); held != maxInquiries/8 || refused != maxInquiries-held {
-		t.Fatalf("one client holds %d of %d slots, %d were refused", held, maxInquiries, refused)
+	if held := len(q.queue); held != maxSearches/8 || refused != maxSearches-held {
+		t.Fatalf("one client holds %d of %d slots, %d were refused", held, maxSearches, refused)
 	}
 	refused = 0
-	q.inquire(share.Who{Principal: "client/honest"}, &wire.Store{}, end)
-	q.inquire(share.Who{Principal: "node/1", Member: true}, &wire.Store{}, end)
+	q.enqueue(share.Who{Principal: "client/honest"}, &wire.Store{}, end)
+	q.enqueue(share.Who{Principal: "node/1", Member: true}, &wire.Store{}, end)
 	if refused != 0 {
 		t.Fatalf("%d others were refused", refused)
 	}

@@ -57,13 +57,13 @@ func (n *Node) OwnBackend(id foci.BackendID) *store.Backend { return n.backends.
 // BeginAnew opens a backend in its emptied directory, as if the node ended before the layout
 // gives it the place of the former one.
 func (n *Node) BeginAnew(id foci.BackendID) error {
-	_, err := n.backends.beginAnew(id, false)
+	_, err := n.backends.reinitialize(id, false)
 	return err
 }
 
 // Votes reports whether the node serves a backend and lets it vote.
 func (n *Node) Votes(id foci.BackendID) bool {
-	return n.backends.find(id).Backend != nil && n.backends.lives.Refusal(id) == nil
+	return n.backends.find(id).Backend != nil && n.backends.detector.Refusal(id) == nil
 }
 
 // Adopt has the node work by a layout, as if another node had told it.
@@ -71,6 +71,6 @@ func (n *Node) Adopt(l *layout.Layout) error { return n.peer.Load().Adopt(l) }
 
 // Collects reports whether the node looks for what its backends need no more.
 func (n *Node) Collects() (yes bool) {
-	n.backends.ownTrusted(func(*layout.Backend, *store.Backend) { yes = true })
+	n.backends.eachTrusted(func(*layout.Backend, *store.Backend) { yes = true })
 	return yes
 }

@@ -14,13 +14,13 @@ import (
 // query serves a version query. The response holds the replica's state of the object, and also the
 // content if it is small and was requested.
 func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
-	rs.noteArrival(in, &m.Target)
-	b := rs.replica(in, &m.Target, &m.ID)
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	replicaState, rec, err := lookUp(in, b, visible(in, b, &m.Scope, m.ID), m)
+	replicaState, rec, err := lookUp(in, b, visibleID(in, b, &m.Scope, m.ID), m)
 	if err != nil {
 		in.Fail(err)
 		return
@@ -56,15 +56,15 @@ func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (rep
 
 // fetch serves an object's log and content.
 func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
-	rs.noteArrival(in, &m.Target)
+	rs.traceArrival(in, &m.Target)
 	b := rs.backend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
-	m.ID = visible(in, b, &m.Scope, m.ID)
+	m.ID = visibleID(in, b, &m.Scope, m.ID)
 	reply, content, err := b.Open(m)
 	var body []byte
-	short := content.Size() <= wholeFetch
+	short := content.Size() <= maxBufferedFetch
 	if err == nil && short {
 		body = in.Lend(int(content.Size()))
 		_, err = content.ReadAt(body, 0)
@@ -84,14 +84,14 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 
 // await responds when the replica has a newer transaction of an object, or when the wait times out.
 func (rs *replicaService) await(in *mesh.Incoming, m *wire.Await) {
-	rs.noteArrival(in, &m.Target)
-	b := rs.replica(in, &m.Target, &m.ID)
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	epoch, id := m.Epoch, visible(in, b, &m.Scope, m.ID)
-	w := rs.awaiting.Enter(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
+	epoch, id := m.Epoch, visibleID(in, b, &m.Scope, m.ID)
+	w := rs.awaiting.Add(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
 		if err != nil {
 			in.Fail(err)
 			return
@@ -105,16 +105,16 @@ func (rs *replicaService) await(in *mesh.Incoming, m *wire.Await) {
 	}
 }
 
-// wholeFetch is the largest payload that fetch reads in one call, on a goroutine where disk waits
+// maxBufferedFetch is the largest payload that fetch reads in one call, on a goroutine where disk waits
 // delay nothing else. The channel's writer goroutine reads a larger payload one block at a time, as
 // the requester grants credit. Such a payload uses no memory while it waits, and a slow disk slows
 // only that channel.
-const wholeFetch = 64 << 10
+const maxBufferedFetch = 64 << 10
 
 // list serves a page of a bucket's keys.
 func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
-	rs.noteArrival(in, &m.Target)
-	b := rs.replica(in, &m.Target, nil)
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
@@ -130,8 +130,8 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 // buckets lists the buckets for which a backend has data and which the requester may read. Other
 // buckets do not count towards the page size, because the cursor could reveal their names.
 func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
-	rs.noteArrival(in, &m.Target)
-	b := rs.replica(in, &m.Target, nil)
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
@@ -157,12 +157,12 @@ func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 // bucketsFor calls yield for each bucket for which b has data, until yield returns false. It starts
 // after the given bucket name. If the requester may read only some buckets, only those buckets are
 // looked up.
-func bucketsFor(b *store.Backend, may rights.Rights, above string, yield func(string) bool) error {
+func bucketsFor(b *store.Backend, may rights.Rights, startAfter string, yield func(string) bool) error {
 	if may.Allows(rights.Read, "") {
-		return b.Buckets(above, yield)
+		return b.Buckets(startAfter, yield)
 	}
 	for _, name := range may.Named() {
-		if name <= above {
+		if name <= startAfter {
 			continue
 		}
 		has, err := b.List(&wire.List{Bucket: name, Limit: 1})

@@ -37,14 +37,14 @@ func (h replicaHost) Call(ctx context.Context, q codec.Message, timeout time.Dur
 // repairHost implements antientropy.Host.
 type repairHost struct{ replicaHost }
 
-func (h repairHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.own(f) }
+func (h repairHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.eachServed(f) }
 
 func (h repairHost) Lost(id foci.BackendID) error { return h.n.backends.lost(id) }
 
 func (h repairHost) OnDisk(id foci.BackendID, f func()) error { return h.n.backends.onDisk(id, f) }
 
-func (h repairHost) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
-	h.n.peer.Load().Copy(id, v, own, timeout, done)
+func (h repairHost) Copy(id foci.ID, v foci.Version, eachServed foci.Group, timeout time.Duration, done func(*record.Record, error)) {
+	h.n.peer.Load().Copy(id, v, eachServed, timeout, done)
 }
 
 func (h repairHost) Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error)) {
@@ -54,7 +54,7 @@ func (h repairHost) Repair(id foci.ID, one, other foci.Group, timeout time.Durat
 // gcHost implements chunkgc.Host.
 type gcHost struct{ replicaHost }
 
-func (h gcHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.ownTrusted(f) }
+func (h gcHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.eachTrusted(f) }
 
 func (h gcHost) AgeOf(began int64) time.Duration { return h.n.backends.id.Uploads.Of(began) }
 
@@ -112,7 +112,7 @@ type keeperHost struct{ ls *layoutService }
 
 func (h keeperHost) Layout() *layout.Snapshot { return h.ls.layout.Load() }
 
-func (h keeperHost) LostEpoch() foci.Epoch { return h.ls.worked() }
+func (h keeperHost) LostEpoch() foci.Epoch { return h.ls.lostEpoch() }
 
 func (h keeperHost) Divergence() error { return h.ls.guard.divergence() }
 
@@ -129,7 +129,7 @@ func (h rollbackHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
 
 func (h rollbackHost) Lost(id foci.BackendID) { h.n.layouts.reclaim(id) }
 
-func (h rollbackHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
+func (h rollbackHost) Report(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
 	return h.n.reportGenerations(ctx, to, q)
 }
 
@@ -139,12 +139,12 @@ type peerHost struct{ n *Node }
 func (h peerHost) Changed() { h.n.layoutChanged() }
 
 func (h peerHost) PeerUp(peer foci.NodeID) {
-	h.n.backends.lives.Met(peer)
+	h.n.backends.detector.Met(peer)
 	h.n.hints.deliverSoon()
 }
 
 func (h peerHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) {
-	h.n.slow.apart(in, handler)
+	h.n.slow.start(in, handler)
 }
 
 func (h peerHost) Describe(s *status.Node) { h.n.admin.describe(s) }

@@ -10,7 +10,7 @@ import (
 
 // callKeeper sends a message to the keeper of another node.
 func (ls *layoutService) callKeeper(ctx context.Context, to foci.NodeID, q []byte) ([]byte, error) {
-	if err := ls.keeperSilenced(); err != nil {
+	if err := ls.keeperDiskError(); err != nil {
 		return nil, err
 	}
 	l := ls.peer.Load().Paths().Link(to)
@@ -26,19 +26,19 @@ func (ls *layoutService) callKeeper(ctx context.Context, to foci.NodeID, q []byt
 
 // serveKeeper handles a message from another node's keeper.
 func (ls *layoutService) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
-	if err := ls.keeperSilenced(); err != nil {
+	if err := ls.keeperDiskError(); err != nil {
 		in.Fail(err)
 		return
 	}
-	ls.collected(in, func(ctx context.Context, body []byte) ([]byte, error) {
+	ls.serveWithBody(in, func(ctx context.Context, body []byte) ([]byte, error) {
 		return ls.keeper.Load().Serve(ctx, in.From.Node, body)
 	})
 }
 
-// keeperSilenced returns an error while the disk of the keeper's log is hung. A leader on that disk
+// keeperDiskError returns an error while the disk of the keeper's log is hung. A leader on that disk
 // would keep sending heartbeats without committing anything, and would prevent the election of another
 // leader.
-func (ls *layoutService) keeperSilenced() error {
+func (ls *layoutService) keeperDiskError() error {
 	if err := ls.home.Refusal(); err != nil {
 		return foci.Errorf(foci.Unreachable, "the keeper of node %s is out of service: %v", ls.nameOf(ls.self), err)
 	}

@@ -22,9 +22,9 @@ import (
 const (
 	keeperIdle    = 10 * time.Second // see Config.KeepersNow
 	changeTimeout = 20 * time.Second
-	dropAgain     = 3 * time.Second
-	claimAgain    = 2 * time.Second
-	maxClaimAgain = time.Minute
+	maintainEvery = 3 * time.Second
+	claimRetry    = 2 * time.Second
+	maxClaimRetry = time.Minute
 	maxShown      = 8 // nodes listed in one error message
 )
 
@@ -53,8 +53,8 @@ func (ls *layoutService) startKeeper() {
 	}))
 }
 
-// worked implements [keeper.Host.LostEpoch].
-func (ls *layoutService) worked() (last foci.Epoch) {
+// lostEpoch implements [keeper.Host.LostEpoch].
+func (ls *layoutService) lostEpoch() (last foci.Epoch) {
 	for _, b := range ls.backends.list() {
 		e, now := b.Epoch(), ls.layout.Load()
 		if e > last && now != nil && uint64(e) != ls.adopting.Load() && (e > now.Epoch || now.CheckNotDiscarded(e) != nil) {
@@ -71,8 +71,8 @@ func (ls *layoutService) adoptCommitted(l *layout.Layout) {
 	}
 }
 
-// collected receives a request's complete body and then serves the request on a new goroutine.
-func (ls *layoutService) collected(in *mesh.Incoming, answer func(context.Context, []byte) ([]byte, error)) {
+// serveWithBody receives a request's complete body and then serves the request on a new goroutine.
+func (ls *layoutService) serveWithBody(in *mesh.Incoming, answer func(context.Context, []byte) ([]byte, error)) {
 	in.Collect(func(err error) {
 		if err == nil && ls.keeper.Load() == nil {
 			err = errStarting
@@ -81,7 +81,7 @@ func (ls *layoutService) collected(in *mesh.Incoming, answer func(context.Contex
 			in.Fail(err)
 			return
 		}
-		ls.slow.apart(in, func(in *mesh.Incoming) {
+		ls.slow.start(in, func(in *mesh.Incoming) {
 			ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 			defer cancel()
 			reply, err := answer(ctx, in.Body)
@@ -105,7 +105,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		in.Fail(foci.Errorf(foci.Invalid, "the change of the layout: %w", err))
 		return
 	}
-	done, err := ls.request(&q, !m.Plan)
+	done, err := ls.applyRequest(&q, !m.Plan)
 	var reply []byte
 	if err == nil {
 		reply, err = json.Marshal(done)
@@ -117,39 +117,39 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	in.Reply(nil, reply)
 }
 
-// request builds the layout that an administrator requested, and commits it if the parameter do is
+// applyRequest builds the layout that an administrator requested, and commits it if the parameter do is
 // true.
-func (ls *layoutService) request(q *status.ChangeRequest, do bool) (*status.Change, error) {
+func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	if q.Recover != nil {
-		return ls.recoverKeepers(ctx, q, do)
+		return ls.recoverKeepers(ctx, q, commit)
 	}
 	begun := false
-	if do && !q.Refill.IsZero() {
+	if commit && !q.Refill.IsZero() {
 		var err error
-		if begun, err = ls.backends.beginAnew(q.Refill, q.AcceptLoss); err != nil {
+		if begun, err = ls.backends.reinitialize(q.Refill, q.AcceptLoss); err != nil {
 			return nil, err
 		}
 	}
-	next, err := ls.changeLayout(ctx, do, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return ls.requested(l, q) })
+	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return ls.buildLayout(l, q) })
 	if err != nil && begun {
 		ls.reclaim(q.Refill) // keep trying, as for a directory that was detected as lost
 	}
 	if err != nil {
 		return nil, err
 	}
-	return changed(next), nil
+	return describeChange(next), nil
 }
 
 // recoverKeepers replaces the keepers when a majority of them does not respond. It starts a new
 // lineage (a new history of layouts) from this node's layout. If the parameter do is false, it only
 // reports the plan.
-func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeRequest, do bool) (*status.Change, error) {
+func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	refuse := func(kind foci.Kind, msg, fix string) error {
 		return &foci.Error{Kind: kind, Op: "recover", Where: "the keepers", Msg: msg, Fix: fix}
 	}
-	if do { // concurrent recoveries would start two lineages
+	if commit { // concurrent recoveries would start two lineages
 		if !ls.recovering.CompareAndSwap(false, true) {
 			return nil, refuse(foci.Busy, "they are being recovered by another request", "run foci layout history to see the result")
 		}
@@ -187,26 +187,26 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 		return nil, err
 	}
 	next.Record(time.Now(), q.Why)
-	if do {
+	if commit {
 		event.Of(ls.log, event.Layout).Warn("the keepers are recovered: a new lineage of layouts begins", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
 		if err := ls.peer.Load().Adopt(next); err != nil {
 			return nil, err
 		}
 	}
-	done := changed(next)
+	done := describeChange(next)
 	done.Recovery = &status.Recovery{From: ls.self, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Unreachable}
 	return done, nil
 }
 
-// changed describes the range transfers that the new layout starts.
-func changed(next *layout.Layout) *status.Change {
+// describeChange describes the range transfers that the new layout starts.
+func describeChange(next *layout.Layout) *status.Change {
 	begun := layout.Layout{Moves: slices.Clone(next.Moves)}
 	begun.Moves = slices.DeleteFunc(begun.Moves, func(m layout.Move) bool { return m.Began != next.Epoch })
 	return &status.Change{Epoch: next.Epoch, Transfers: begun.Transfers()}
 }
 
-// requested returns the layout that results from applying q to l.
-func (ls *layoutService) requested(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
+// buildLayout returns the layout that results from applying q to l.
+func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
 	switch b := q.Bucket; {
 	case b != nil && b.Remove:
 		return l.RemoveBucket(b.Name)
@@ -220,14 +220,14 @@ func (ls *layoutService) requested(l *layout.Snapshot, q *status.ChangeRequest) 
 	if q.Refill.IsZero() {
 		next, err := l.Change(&q.Change, rand.Reader)
 		if err == nil {
-			err = ls.backends.checkPlaces(next)
+			err = ls.backends.checkNewDirs(next)
 		}
 		return next, err
 	}
 	b := ls.backends.find(q.Refill)
 	switch r := ls.backends.refusal(q.Refill); {
 	case b.Backend == nil && r.emptied:
-		return claimAnew(l, q.Refill, q.AcceptLoss)
+		return claimNewGeneration(l, q.Refill, q.AcceptLoss)
 	case b.Backend == nil && r.why != nil:
 		return nil, r.why
 	case b.Backend == nil:
@@ -242,9 +242,9 @@ func (ls *layoutService) requested(l *layout.Snapshot, q *status.ChangeRequest) 
 	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
 }
 
-// claimAnew returns the layout that gives a backend a new, random disk generation ([foci.Birth]). It
+// claimNewGeneration returns the layout that gives a backend a new, random disk generation ([foci.Birth]). It
 // is used when the backend's directory is not initialized yet.
-func claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
+func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
 	birth, err := foci.NewUUID(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -255,7 +255,7 @@ func claimAnew(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layo
 // changeLayout applies the callback to the current layout, and commits the result if the parameter
 // do is true. It retries if another change commits first. The why argument is recorded in the
 // layout's history, and is empty for a step that continues an earlier change.
-func (ls *layoutService) changeLayout(ctx context.Context, do bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
+func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	for {
 		l := ls.layout.Load()
 		if l == nil {
@@ -265,7 +265,7 @@ func (ls *layoutService) changeLayout(ctx context.Context, do bool, why string, 
 			return nil, err
 		}
 		next, err := change(l)
-		if err == nil && do {
+		if err == nil && commit {
 			if why != "" {
 				next.Record(time.Now(), why)
 			}
@@ -278,20 +278,20 @@ func (ls *layoutService) changeLayout(ctx context.Context, do bool, why string, 
 	}
 }
 
-// dropNodes removes departing nodes from the layout once they have no backends. The keepers reject
-// the removal while such a node is still a keeper. dropNodes also adds keepers until there are
+// maintainMembers removes departing nodes from the layout once they have no backends. The keepers reject
+// the removal while such a node is still a keeper. maintainMembers also adds keepers until there are
 // three. Only the first keeper does this work.
-func (ls *layoutService) dropNodes(ctx context.Context) {
+func (ls *layoutService) maintainMembers(ctx context.Context) {
 	up := func(id foci.NodeID) bool { return id == ls.self || ls.peer.Load().Paths().IsUp(id) }
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
-	more := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(up) }
-	look := time.NewTicker(dropAgain)
-	defer look.Stop()
+	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(up) }
+	ticker := time.NewTicker(maintainEvery)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
+		case <-ticker.C:
 		}
 		l := ls.layout.Load()
 		if l == nil || l.KeeperIDs()[0] != ls.self {
@@ -299,7 +299,7 @@ func (ls *layoutService) dropNodes(ctx context.Context) {
 		}
 		change, why := drop, "nodes that were to leave have left"
 		if _, err := drop(l); err != nil {
-			change, why = more, "more nodes are keepers"
+			change, why = addKeepers, "more nodes are keepers"
 		}
 		if _, err := change(l); err != nil {
 			continue // there is nothing to do
@@ -317,7 +317,7 @@ func (ls *layoutService) dropNodes(ctx context.Context) {
 // groups.
 func (ls *layoutService) reclaim(id foci.BackendID) {
 	ls.tasks.Go(func() {
-		for again := claimAgain; ; again = min(2*again, maxClaimAgain) {
+		for again := claimRetry; ; again = min(2*again, maxClaimRetry) {
 			b := ls.backends.find(id)
 			_, err := ls.changeLayout(ls.running, true, "backend "+id.Short()+" begins with a new directory", func(l *layout.Snapshot) (*layout.Layout, error) {
 				if b.Backend == nil { // the loss was detected before the backend is served

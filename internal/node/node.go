@@ -28,14 +28,14 @@ import (
 type Node struct {
 	env
 
-	backends  *backendSet
-	guard     *quorumGuard
-	slow      *slowRequests
-	replicas  *replicaService
-	inquiries *inquiries
-	hints     *hintDelivery
-	layouts   *layoutService
-	admin     *adminService
+	backends *backendSet
+	guard    *quorumGuard
+	slow     *slowRequests
+	replicas *replicaService
+	evidence *evidenceFinder
+	hints    *hintDelivery
+	layouts  *layoutService
+	admin    *adminService
 
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
@@ -79,17 +79,17 @@ func (n *Node) createParts() {
 	n.repairer = antientropy.New(antientropy.Config{Host: repairHost{replicaHost{n}}, Log: event.Of(n.log, event.Repair), Every: cfg.CompareEvery})
 	n.collector = chunkgc.New(chunkgc.Config{Host: gcHost{replicaHost{n}}, Log: n.log, Age: cfg.UploadAge, Now: cfg.Now})
 
-	awaiting := watchlist.New(watchlist.MostWaiting)
+	awaiting := watchlist.New(watchlist.MaxWaiting)
 	n.guard = &quorumGuard{env: e}
 	n.slow = newSlowRequests(e)
-	n.inquiries = newInquiries(e)
+	n.evidence = newEvidenceFinder(e)
 	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow}
 	n.replicas = &replicaService{
-		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, inquiries: n.inquiries, collector: n.collector,
-		awaiting:   awaiting,
-		writeBacks: newSlots(maxWriteBacks, "too many read repairs are running on this node", 20*time.Millisecond),
+		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector,
+		awaiting:    awaiting,
+		readRepairs: newSlots(maxReadRepairs, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.admin = &adminService{
 		env: e, backends: n.backends, guard: n.guard, layouts: n.layouts,
@@ -112,7 +112,7 @@ func (n *Node) serve() error {
 			Channels: n.cfg.Channels, Timing: mesh.Timing{Grace: n.cfg.Grace, Return: n.cfg.Return},
 			Now: n.cfg.Now,
 		},
-		Seeds: n.cfg.Seeds, Remembered: n.remembered(), Remember: n.remember, Layout: &n.layout, Logger: n.log,
+		Seeds: n.cfg.Seeds, Remembered: n.loadPeers(), Remember: n.savePeers, Layout: &n.layout, Logger: n.log,
 		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld,
 		Handlers: n.handlers(), Host: peerHost{n}, Traces: &n.traces, Adopted: n.layouts.adopt,
 	}
@@ -132,12 +132,12 @@ func (n *Node) serve() error {
 	ctx := n.running
 	n.tasks.Go(func() { n.filler.Run(ctx) })
 	n.tasks.Go(func() { n.settler.Run(ctx) })
-	n.tasks.Go(func() { n.layouts.dropNodes(ctx) })
+	n.tasks.Go(func() { n.layouts.maintainMembers(ctx) })
 	n.tasks.Go(func() { n.hints.deliverHints(ctx) })
-	n.tasks.Go(func() { n.backends.lives.Run(ctx) })
+	n.tasks.Go(func() { n.backends.detector.Run(ctx) })
 	n.tasks.Go(func() { n.repairer.Run(ctx) })
 	n.tasks.Go(func() { n.collector.Run(ctx) })
-	n.tasks.Go(func() { n.inquiries.investigate(ctx) })
+	n.tasks.Go(func() { n.evidence.run(ctx) })
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	return nil
 }
@@ -154,7 +154,7 @@ func (n *Node) Close() error {
 			errs = append(errs, k.Close())
 		}
 		n.replicas.awaiting.Close()
-		n.inquiries.close() // investigate never ran if the start failed
+		n.evidence.close() // investigate never ran if the start failed
 		if n.beacon != nil {
 			errs = append(errs, n.beacon.Close())
 		}
@@ -180,11 +180,11 @@ func (n *Node) Close() error {
 func (n *Node) handlers() []serve.Handler {
 	rs := n.replicas
 	return []serve.Handler{
-		serve.On(offCaller(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(offCaller(rs.await)), // get.go
-		serve.On(offCaller(rs.put)), serve.On(offCaller(rs.have)), serve.On(rs.prepare), // put.go
-		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unnamed), serve.On(rs.removed), // repair.go
+		serve.On(asyncIfLocal(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(asyncIfLocal(rs.await)), // get.go
+		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
+		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go
-		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.backends.lives.Serve(in, m) }),
+		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.backends.detector.Serve(in, m) }),
 	}
 }
 
@@ -201,8 +201,8 @@ func (n *Node) layoutChanged() {
 }
 
 // ChangeLayout applies c to the current layout, and commits the result if the parameter do is true.
-func (n *Node) ChangeLayout(ctx context.Context, c *layout.Change, do bool) (*layout.Layout, error) {
-	return n.layouts.changeLayout(ctx, do, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.Change(c, rand.Reader) })
+func (n *Node) ChangeLayout(ctx context.Context, c *layout.Change, commit bool) (*layout.Layout, error) {
+	return n.layouts.changeLayout(ctx, commit, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.Change(c, rand.Reader) })
 }
 
 // Layout returns the node's current layout, or nil if it has none yet.

@@ -19,33 +19,33 @@ import (
 // Once the complete record has arrived, put validates it, appends it to the log, and acknowledges
 // it when it is fsynced and visible. A duplicate of a stored record is acknowledged too.
 func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
-	rs.noteArrival(in, &m.Target)
+	rs.traceArrival(in, &m.Target)
 	if int64(m.Record.Length) != in.BodyLen() {
 		in.Fail(foci.Errorf(foci.Protocol, "record %v: %d bytes of payload in the body, the header says %d", m.Record.Version, in.BodyLen(), m.Record.Length))
 		return
 	}
-	b := rs.replica(in, &m.Target, &m.Record.ID)
+	b := rs.quorumBackend(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
-	if err := rs.misplaced(m); err != nil {
+	if err := rs.checkPlacement(m); err != nil {
 		in.Fail(err)
 		return
 	}
 	in.CollectFor(b.ID(), func(err error) {
 		if err == nil {
 			m.Record.Payload, m.Sums = in.Body, in.Sums
-			err = arrived(m.Record.Check())
+			err = invalidIfCorrupt(m.Record.Check())
 			m.Checked = err == nil
 		}
 		if err == nil {
-			err = rs.foreign(m)
+			err = rs.checkUploads(m)
 		}
 		if err != nil {
 			in.Fail(err)
 			return
 		}
-		m.Evidence = proof(&in.From)
+		m.Evidence = initialEvidence(&in.From)
 		rs.storeRecord(in, m)
 	})
 }
@@ -63,7 +63,7 @@ var _ *[segment.Block]byte = (*[frame.MaxFragment]byte)(nil)
 func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
-	b := rs.replica(in, &m.Target, &m.Record.ID)
+	b := rs.quorumBackend(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
@@ -79,8 +79,8 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	b.Put(m, func(dup bool, err error) {
 		end()
 		err = write.outcome(err)
-		if rs.inquiries.needsEvidence(m, err) {
-			rs.inquiries.inquire(in.From.Who(), m, func(held int64, err error) {
+		if rs.evidence.needsEvidence(m, err) {
+			rs.evidence.enqueue(in.From.Who(), m, func(held int64, err error) {
 				if err != nil {
 					in.Fail(err)
 					return
@@ -90,7 +90,7 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 			})
 			return
 		}
-		rs.noteStored(m, since, dup, err)
+		rs.traceStored(m, since, dup, err)
 		if err != nil {
 			failStore(in, err)
 			return
@@ -104,8 +104,8 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 // and responds with the replica's state. The response describes the object, so the writer also needs
 // the read right.
 func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
-	rs.noteArrival(in, &m.Target)
-	b := rs.replica(in, &m.Target, &m.ID)
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
@@ -117,10 +117,10 @@ func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	write := rs.backends.beginWrite(b)
 	reply, err := b.Prepare(m, in.From.Who())
 	err = write.outcome(err)
-	doubted := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
+	ballotRecord := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
 	switch {
-	case rs.inquiries.needsEvidence(&doubted, err):
-		rs.inquiries.inquire(in.From.Who(), &doubted, func(held int64, err error) {
+	case rs.evidence.needsEvidence(&ballotRecord, err):
+		rs.evidence.enqueue(in.From.Who(), &ballotRecord, func(held int64, err error) {
 			if err != nil {
 				in.Fail(err)
 				return
@@ -146,10 +146,10 @@ func failStore(in *mesh.Incoming, err error) {
 	in.Fail(err)
 }
 
-// arrived converts a Corrupt error from validating a received record into Invalid. Frames have
+// invalidIfCorrupt converts a Corrupt error from validating a received record into Invalid. Frames have
 // checksums, so the sender must have sent different bytes than it hashed. Invalid tells the sender
 // that nothing was stored; Corrupt would leave the outcome unknown.
-func arrived(err error) error {
+func invalidIfCorrupt(err error) error {
 	if err != nil && foci.KindOf(err) == foci.Corrupt {
 		return foci.Errorf(foci.Invalid, "%w: the content may have changed while it was sent", err)
 	}
@@ -159,13 +159,13 @@ func arrived(err error) error {
 // have reports whether a record has arrived, so that the sender need not send its
 // body again.
 func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
-	rs.noteArrival(in, &m.Target)
-	b := rs.replica(in, &m.Target, &m.ID)
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	state, err := b.Have(visible(in, b, &m.Scope, m.ID), m.Version, m.Hash)
+	state, err := b.Have(visibleID(in, b, &m.Scope, m.ID), m.Version, m.Hash)
 	if err != nil {
 		in.Fail(err)
 		return

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	maxWriteBacks    = 64              // concurrent read repairs for readers, divided among principals
-	writeBackTimeout = 5 * time.Second // timeout of one read repair
+	maxReadRepairs    = 64              // concurrent read repairs for readers, divided among principals
+	readRepairTimeout = 5 * time.Second // timeout of one read repair
 )
 
 // hint durably records that a group has missed a write. The replica keeps the hint until it has
 // delivered the write.
 func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
-	rs.noteArrival(in, &m.Target)
+	rs.traceArrival(in, &m.Target)
 	b := rs.backend(in, &m.Target, &m.ID)
 	if b == nil {
 		return
@@ -36,13 +36,13 @@ func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 		in.Fail(foci.Errorf(foci.Invalid, "hint for group %d: it is not another group in the layout", m.Missed))
 		return
 	}
-	id := visible(in, b, &m.Scope, m.ID)
+	id := visibleID(in, b, &m.Scope, m.ID)
 	if bucket, is := rs.isStray(b, &m.Scope, id, m.Missed); is {
-		in.Fail(stray(bucket, m.Missed))
+		in.Fail(wrongGroupError(bucket, m.Missed))
 		return
 	}
 	if m.Now {
-		rs.writeBack(in, b, m)
+		rs.readRepair(in, b, m)
 		return
 	}
 	b.Hints().Add(store.Hint{Group: m.Missed, ID: id}, m.Version, in.From.Who(), func(err error) {
@@ -56,14 +56,14 @@ func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 	})
 }
 
-// writeBack performs read repair for a reader without the write right. It sends this replica's
+// readRepair performs read repair for a reader without the write right. It sends this replica's
 // durable records of the object to the lagging group, and then responds. It stores no hint.
-func (rs *replicaService) writeBack(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
-	p := rs.joined(in)
+func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
+	p := rs.peerOrFail(in)
 	if p == nil {
 		return
 	}
-	id := visible(in, b, &m.Scope, m.ID)
+	id := visibleID(in, b, &m.Scope, m.ID)
 	replicaState, _, err := b.Query(id, 0)
 	switch {
 	case err != nil:
@@ -76,13 +76,13 @@ func (rs *replicaService) writeBack(in *mesh.Incoming, b *store.Backend, m *wire
 		in.Fail(err)
 		return
 	}
-	slot, err := rs.writeBacks.take(in.From.Who())
+	slot, err := rs.readRepairs.take(in.From.Who())
 	if err != nil {
 		in.Fail(err)
 		return
 	}
-	p.Repair(id, replicaState.Base, m.Group, m.Missed, writeBackTimeout, func(_ quorum.Effort, err error) {
-		rs.writeBacks.release(slot)
+	p.Repair(id, replicaState.Base, m.Group, m.Missed, readRepairTimeout, func(_ quorum.Effort, err error) {
+		rs.readRepairs.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)
 			return
@@ -94,12 +94,12 @@ func (rs *replicaService) writeBack(in *mesh.Incoming, b *store.Backend, m *wire
 
 // sums returns a backend's digest sums to a node that is comparing replicas.
 func (rs *replicaService) sums(in *mesh.Incoming, m *wire.Sums) {
-	b := rs.holder(in, &m.Target, m.TokenRanges)
+	b := rs.completeBackend(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
 	q := digest.Request{From: int(m.From), To: int(m.To), Cells: m.Cells}
-	sums, depth, err := b.Sums(m.Set).Answer(which(&m.Compared), &q, m.TokenRanges)
+	sums, depth, err := b.Sums(m.Set).Answer(sumKind(&m.Compared), &q, m.TokenRanges)
 	if err != nil {
 		in.Fail(err)
 		return
@@ -113,7 +113,7 @@ func (rs *replicaService) sums(in *mesh.Incoming, m *wire.Sums) {
 
 // objects lists the objects in the digest cells that a comparison found to differ.
 func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
-	b := rs.holder(in, &m.Target, m.TokenRanges)
+	b := rs.completeBackend(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
@@ -128,7 +128,7 @@ func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
 	if m.History {
 		err = rebalance.Histories(b, m.Set, m.TokenRanges, m.After, add)
 	} else {
-		err = b.Sums(m.Set).Objects(which(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.TokenRanges, m.After, add)
+		err = b.Sums(m.Set).Objects(sumKind(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.TokenRanges, m.After, add)
 	}
 	if err != nil {
 		in.Fail(err)
@@ -137,8 +137,8 @@ func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// which returns the kind of sums that a comparison uses: with or without deleted objects.
-func which(c *wire.Compared) digest.Which {
+// sumKind returns the kind of sums that a comparison uses: with or without deleted objects.
+func sumKind(c *wire.Compared) digest.Which {
 	if c.Removed {
 		return digest.All
 	}
@@ -147,7 +147,7 @@ func which(c *wire.Compared) digest.Which {
 
 // pull serves object logs to a backend that is being filled.
 func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
-	b := rs.holder(in, &m.Target, rangesOf(m.IDs))
+	b := rs.completeBackend(in, &m.Target, rangesOf(m.IDs))
 	if b == nil {
 		return
 	}
@@ -168,9 +168,9 @@ func rangesOf(ids []foci.ID) []ring.TokenRange {
 	return ranges
 }
 
-// unnamed reports to a chunk owner which uploads no object on this replica references.
-func (rs *replicaService) unnamed(in *mesh.Incoming, m *wire.Uploads) {
-	if b := rs.holder(in, &m.Target, everything); b != nil {
+// unreferenced reports to a chunk owner which uploads no object on this replica references.
+func (rs *replicaService) unreferenced(in *mesh.Incoming, m *wire.Uploads) {
+	if b := rs.completeBackend(in, &m.Target, allTokens); b != nil {
 		replyVerdicts(in)(rs.collector.Answer(rs.layout.Load(), b, m))
 	}
 }
@@ -178,7 +178,7 @@ func (rs *replicaService) unnamed(in *mesh.Incoming, m *wire.Uploads) {
 // removed reports which deleted objects have only a tombstone left on this replica, and destroys
 // those tombstones on request.
 func (rs *replicaService) removed(in *mesh.Incoming, m *wire.Removed) {
-	if b := rs.holder(in, &m.Target, everything); b != nil {
+	if b := rs.completeBackend(in, &m.Target, allTokens); b != nil {
 		replyVerdicts(in)(rs.collector.Removed(rs.layout.Load(), b, m))
 	}
 }

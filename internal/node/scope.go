@@ -15,11 +15,11 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// visible returns the id to look up for a request. Normally that is id itself. A request that
+// visibleID returns the id to look up for a request. Normally that is id itself. A request that
 // carries no object name (see [access.Blind]) must not reveal objects in reserved buckets. For such
 // an object, visible returns a nonexistent id, and the response looks like that for any absent
 // object.
-func visible(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
+func visibleID(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
 	if !access.Blind(serve.Requester(in), s) {
 		return id
 	}
@@ -31,27 +31,27 @@ func visible(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foc
 	return id
 }
 
-// livesIn reports whether a bucket's objects belong in a group. It does not allocate.
-func livesIn(s *layout.Snapshot, bucket string, g foci.Group) bool {
+// usesGroup reports whether a bucket's objects belong in a group. It does not allocate.
+func usesGroup(s *layout.Snapshot, bucket string, g foci.Group) bool {
 	return slices.Contains(s.GroupsOf(bucket), g)
 }
 
-// misplaced returns an error if a record's bucket is being created or does not use the target
+// checkPlacement returns an error if a record's bucket is being created or does not use the target
 // group. It skips the group check for a sender with a newer layout; storeRecord validates the epoch later.
-func (rs *replicaService) misplaced(m *wire.Store) error {
+func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	s, bucket := rs.layout.Load(), m.Record.Name.Bucket
 	if _, created := s.PlannedBy(bucket); !created {
 		return &foci.Error{Kind: foci.Busy, Msg: "bucket " + foci.Clip(bucket) + " is being created", RetryAfter: 100 * time.Millisecond}
 	}
-	if m.Epoch <= s.Epoch && !livesIn(s, bucket, m.Group) {
-		return stray(bucket, m.Group)
+	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) {
+		return wrongGroupError(bucket, m.Group)
 	}
 	return nil
 }
 
-// foreign returns an error if a manifest references an upload that began before its bucket was
+// checkUploads returns an error if a manifest references an upload that began before its bucket was
 // created. Some of that upload's chunks are in the groups that the bucket used earlier.
-func (rs *replicaService) foreign(m *wire.Store) error {
+func (rs *replicaService) checkUploads(m *wire.Store) error {
 	r := &m.Record
 	if !r.Manifest || m.Repair {
 		return nil
@@ -71,8 +71,8 @@ func (rs *replicaService) foreign(m *wire.Store) error {
 	return nil
 }
 
-// stray returns the error for an object sent to a group that its bucket does not use.
-func stray(bucket string, g foci.Group) error {
+// wrongGroupError returns the error for an object sent to a group that its bucket does not use.
+func wrongGroupError(bucket string, g foci.Group) error {
 	return &foci.Error{
 		Kind: foci.Invalid, Msg: "bucket " + foci.Clip(bucket) + " does not live in group " + groupText(g),
 		Fix: "send the request to the groups that the layout assigns to the bucket",
@@ -83,7 +83,7 @@ func stray(bucket string, g foci.Group) error {
 // request nor the backend knows the bucket.
 func (e *env) isStray(b *store.Backend, s *wire.Scope, id foci.ID, g foci.Group) (bucket string, is bool) {
 	bucket = bucketOf(b, s, id)
-	return bucket, bucket != "" && !livesIn(e.layout.Load(), bucket, g)
+	return bucket, bucket != "" && !usesGroup(e.layout.Load(), bucket, g)
 }
 
 // bucketOf returns an object's bucket, from the request's scope or else from the backend's record.

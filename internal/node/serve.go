@@ -24,17 +24,17 @@ type replicaService struct {
 	guard     *quorumGuard
 	slow      *slowRequests
 	hints     *hintDelivery
-	inquiries *inquiries
+	evidence  *evidenceFinder
 	collector *chunkgc.Collector
 
-	awaiting   *watchlist.Room // requests of clients that wait for an object to change
-	writeBacks *slots          // one slot per read repair done for a reader
+	awaiting    *watchlist.List // requests of clients that wait for an object to change
+	readRepairs *slots          // one slot per read repair done for a reader
 }
 
-// replica is [replicaService.backend] for requests whose responses count towards a quorum, such as gets, puts
+// quorumBackend is [replicaService.backend] for requests whose responses count towards a quorum, such as gets, puts
 // and listings. It also fails the request if the node's clock is skewed, or if the backend's
 // directory may have been replaced or rolled back.
-func (rs *replicaService) replica(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
+func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := rs.guard.skew.Load(); a != nil {
 		in.Fail(a.Err())
 		return nil
@@ -43,36 +43,36 @@ func (rs *replicaService) replica(in *mesh.Incoming, t *wire.Target, id *foci.ID
 	if b == nil {
 		return nil
 	}
-	if err := rs.backends.lives.Refusal(b.ID()); err != nil {
+	if err := rs.backends.detector.Refusal(b.ID()); err != nil {
 		in.Fail(err)
 		return nil
 	}
-	if id == nil && !rs.layout.Load().InSync(b.ID(), everything) { // a listing
-		in.Fail(merging)
+	if id == nil && !rs.layout.Load().InSync(b.ID(), allTokens) { // a listing
+		in.Fail(errMerging)
 		return nil
 	}
 	return b
 }
 
-var everything = []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
+var allTokens = []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
 
-// merging is the error of a new owner that has not received all of its token range yet. Either the
+// errMerging is the error of a new owner that has not received all of its token range yet. Either the
 // other replicas form a quorum, or the sender retries.
-var merging = &foci.Error{Kind: foci.Busy, Msg: "the backend is taking over this token range and has not copied all of it yet", RetryAfter: 100 * time.Millisecond}
+var errMerging = &foci.Error{Kind: foci.Busy, Msg: "the backend is taking over this token range and has not copied all of it yet", RetryAfter: 100 * time.Millisecond}
 
-// holder is [replicaService.backend] for replica comparisons. It also fails the request unless the backend is
+// completeBackend is [replicaService.backend] for replica comparisons. It also fails the request unless the backend is
 // known to be complete in the given token ranges, because other replicas must not synchronize with
 // an incomplete backend.
-func (rs *replicaService) holder(in *mesh.Incoming, t *wire.Target, ranges []ring.TokenRange) *store.Backend {
+func (rs *replicaService) completeBackend(in *mesh.Incoming, t *wire.Target, ranges []ring.TokenRange) *store.Backend {
 	b := rs.backend(in, t, nil)
 	if b == nil {
 		return nil
 	}
 	if !rs.layout.Load().InSync(t.Backend, ranges) {
-		in.Fail(merging)
+		in.Fail(errMerging)
 		return nil
 	}
-	if err := rs.backends.lives.Refusal(b.ID()); err != nil {
+	if err := rs.backends.detector.Refusal(b.ID()); err != nil {
 		in.Fail(err)
 		return nil
 	}
@@ -111,18 +111,18 @@ func (rs *replicaService) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID
 		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is fetching the newer layout", RetryAfter: 50 * time.Millisecond})
 		return nil
 	case id != nil && s.Merging(t.Group, id.Prefix()):
-		in.Fail(merging)
+		in.Fail(errMerging)
 		return nil
 	}
 	which := t.Backend
 	if id != nil {
 		which, _, _ = s.Owner(t.Group, *id)
 	}
-	return rs.usable(in, which, t.Group, s)
+	return rs.usableBackend(in, which, t.Group, s)
 }
 
-// usable returns a backend that can serve a request under layout s, or fails the request.
-func (rs *replicaService) usable(in *mesh.Incoming, which foci.BackendID, g foci.Group, s *layout.Snapshot) *store.Backend {
+// usableBackend returns a backend that can serve a request under layout s, or fails the request.
+func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID, g foci.Group, s *layout.Snapshot) *store.Backend {
 	b := rs.backends.find(which)
 	if b.Backend == nil {
 		in.Fail(foci.Errorf(foci.NotReady, "backend %v of group %d is not served by this node", which, g))

@@ -22,38 +22,38 @@ import (
 type backendSet struct {
 	*env
 	guard    *quorumGuard
-	awaiting *watchlist.Room    // awaiting is notified of each object change.
-	lives    *rollback.Detector // nil until the backends of the first layout are open
+	awaiting *watchlist.List    // awaiting is notified of each object change.
+	detector *rollback.Detector // nil until the backends of the first layout are open
 
-	all     atomic.Pointer[map[foci.BackendID]opened]
-	refused atomic.Pointer[map[foci.BackendID]refused]
+	all     atomic.Pointer[map[foci.BackendID]servedBackend]
+	refused atomic.Pointer[map[foci.BackendID]refusedBackend]
 	rates   struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
 
 	mu sync.Mutex        // serializes changes to the maps and to id
 	id identity.Identity // id is the content of the identity file, which lists the backend directories.
 }
 
-// refused is a backend of the layout that this node does not serve.
-type refused struct {
+// refusedBackend is a backend of the layout that this node does not serve.
+type refusedBackend struct {
 	why     error
 	dir     string // empty if the backend has no directory
-	emptied bool   // the directory is empty or missing, so [backendSet.beginAnew] can reinitialize it
+	emptied bool   // the directory is empty or missing, so [backendSet.reinitialize] can reinitialize it
 }
 
 // refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
 // known.
-func (bs *backendSet) refusal(id foci.BackendID) refused { return bs.refusals()[id] }
+func (bs *backendSet) refusal(id foci.BackendID) refusedBackend { return bs.refusals()[id] }
 
 // refusals returns all refused backends. The caller must not modify the map.
-func (bs *backendSet) refusals() map[foci.BackendID]refused {
+func (bs *backendSet) refusals() map[foci.BackendID]refusedBackend {
 	if all := bs.refused.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-// opened is an open backend with its directory and disk.
-type opened struct {
+// servedBackend is an open backend with its directory and disk.
+type servedBackend struct {
 	*store.Backend
 	dir   string
 	disk  *diskwatch.Disk
@@ -61,10 +61,10 @@ type opened struct {
 }
 
 // find returns a backend; its Backend is nil if this node does not serve it.
-func (bs *backendSet) find(id foci.BackendID) opened { return bs.list()[id] }
+func (bs *backendSet) find(id foci.BackendID) servedBackend { return bs.list()[id] }
 
 // list returns all served backends. The caller must not modify the map.
-func (bs *backendSet) list() map[foci.BackendID]opened {
+func (bs *backendSet) list() map[foci.BackendID]servedBackend {
 	if all := bs.all.Load(); all != nil {
 		return *all
 	}
@@ -73,10 +73,10 @@ func (bs *backendSet) list() map[foci.BackendID]opened {
 
 // add adds a backend. The caller must hold mu, except during startup, when no other goroutine uses the
 // node.
-func (bs *backendSet) add(id foci.BackendID, b opened) {
+func (bs *backendSet) add(id foci.BackendID, b servedBackend) {
 	all := maps.Clone(bs.list())
 	if all == nil {
-		all = map[foci.BackendID]opened{}
+		all = map[foci.BackendID]servedBackend{}
 	}
 	all[id] = b
 	bs.all.Store(&all)
@@ -123,8 +123,8 @@ func (bs *backendSet) dirs() map[foci.BackendID]string {
 	return all
 }
 
-// own calls f for each backend of the layout that this node serves.
-func (bs *backendSet) own(f func(*layout.Backend, *store.Backend)) {
+// eachServed calls f for each backend of the layout that this node serves.
+func (bs *backendSet) eachServed(f func(*layout.Backend, *store.Backend)) {
 	l := bs.layout.Load()
 	if l == nil {
 		return
@@ -136,14 +136,14 @@ func (bs *backendSet) own(f func(*layout.Backend, *store.Backend)) {
 	}
 }
 
-// ownTrusted is like own, but skips backends whose disk is hung. It does nothing while the node's
+// eachTrusted is like own, but skips backends whose disk is hung. It does nothing while the node's
 // layout may have diverged, because data that looks misplaced under a wrong layout may be the only
 // copy.
-func (bs *backendSet) ownTrusted(f func(*layout.Backend, *store.Backend)) {
+func (bs *backendSet) eachTrusted(f func(*layout.Backend, *store.Backend)) {
 	if bs.guard.divergence() != nil {
 		return
 	}
-	bs.own(func(lb *layout.Backend, b *store.Backend) {
+	bs.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		if bs.diskOf(b).Refusal() == nil {
 			f(lb, b)
 		}
@@ -152,8 +152,8 @@ func (bs *backendSet) ownTrusted(f func(*layout.Backend, *store.Backend)) {
 
 // lost returns an error if a backend's directory is known to have lost data, and nil otherwise.
 func (bs *backendSet) lost(b foci.BackendID) error {
-	if bs.lives.Validate(b).Lost() {
-		return bs.lives.Refusal(b)
+	if bs.detector.Validate(b).Lost() {
+		return bs.detector.Refusal(b)
 	}
 	return nil
 }

@@ -25,9 +25,9 @@ type slots struct {
 
 // newSlots returns a pool with the given number of slots. When no slot is free, the error starts with
 // msg and suggests a retry after the given delay.
-func newSlots(limit int64, msg string, again time.Duration) *slots {
+func newSlots(limit int64, msg string, retryAfter time.Duration) *slots {
 	return &slots{
-		full: foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: again},
+		full: foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: retryAfter},
 		pool: share.New(limit),
 	}
 }

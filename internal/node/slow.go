@@ -17,16 +17,16 @@ type slowRequests struct {
 	reports *slots // reports has separate slots for status requests, so blocked reads cannot starve them.
 
 	mu  sync.Mutex
-	all map[*mesh.Incoming]*apartRequest // guarded by mu
+	all map[*mesh.Incoming]*slowRequest // guarded by mu
 }
 
 func newSlowRequests(e *env) *slowRequests {
 	return &slowRequests{env: e, reads: readSlots(maxReads), reports: readSlots(maxReports)}
 }
 
-// apart serves a slow request, such as a disk read, on its own goroutine. It rejects the request
+// start serves a slow request, such as a disk read, on its own goroutine. It rejects the request
 // with Busy if no slot is free.
-func (sr *slowRequests) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
+func (sr *slowRequests) start(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	pool := sr.reads
 	if in.Method == wire.MethodStatus {
 		pool = sr.reports
@@ -47,8 +47,8 @@ func (sr *slowRequests) apart(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	})
 }
 
-// apartRequest is one request that [slowRequests.apart] is serving.
-type apartRequest struct {
+// slowRequest is one request that [slowRequests.start] is serving.
+type slowRequest struct {
 	slot slotHolder
 	hold hold // zero until the request has found its backend
 }
@@ -56,10 +56,10 @@ type apartRequest struct {
 // serve calls the handler, and then releases the request's slot with the free callback. It releases
 // the slot earlier if the request's disk hangs.
 func (sr *slowRequests) serve(in *mesh.Incoming, handler func(*mesh.Incoming), free func()) {
-	r := &apartRequest{slot: slotHolder{sync.OnceFunc(free)}}
+	r := &slowRequest{slot: slotHolder{sync.OnceFunc(free)}}
 	sr.mu.Lock()
 	if sr.all == nil {
-		sr.all = map[*mesh.Incoming]*apartRequest{}
+		sr.all = map[*mesh.Incoming]*slowRequest{}
 	}
 	sr.all[in] = r
 	sr.mu.Unlock()

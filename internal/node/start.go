@@ -37,9 +37,9 @@ func (n *Node) start() error {
 			return err
 		}
 	}
-	n.layouts.refuseAgain()
-	n.backends.lives = rollback.New(rollback.Config{
-		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Anew: n.backends.id.Anew,
+	n.layouts.recheckRefusedLayout()
+	n.backends.detector = rollback.New(rollback.Config{
+		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Reinitialized: n.backends.id.Anew,
 		Host: rollbackHost{n}, Log: n.log,
 	})
 	n.home.Start(nil)
@@ -107,7 +107,7 @@ func (n *Node) identify() error {
 	if err != nil {
 		return err
 	}
-	claimed, err := n.claim(l)
+	claimed, err := n.pickID(l)
 	switch {
 	case err != nil && !found:
 		return err
@@ -119,7 +119,7 @@ func (n *Node) identify() error {
 			Fix: "name this node's own directory",
 		}
 	}
-	n.begin(&id)
+	n.pickIncarnation(&id)
 	id.Uploads = id.Uploads.Next(chunkgc.AgeOf(n.cfg.UploadAge), n.cfg.Now())
 	n.backends.id, n.self = id, id.Node
 	if n.cfg.Auth, err = n.cfg.Auth.For(n.cfg.Cluster, id.Node, n.cfg.Role); err != nil {
@@ -132,7 +132,7 @@ func (n *Node) identify() error {
 	return n.backends.save()
 }
 
-// begin picks a new incarnation for this start. Incarnations are in milliseconds, so two copies of
+// pickIncarnation picks a new incarnation for this start. Incarnations are in milliseconds, so two copies of
 // a directory almost never pick the same value, and peers can reject the older copy.
 //
 // A stored incarnation that is too far ahead of the clock is ignored, because other nodes would
@@ -140,7 +140,7 @@ func (n *Node) identify() error {
 // start. The new incarnation then comes from the clock, or exceeds the recent incarnations that are
 // within bounds. An incarnation is therefore reused only if the clock repeats a millisecond and
 // none of the last [route.MaxStarts] distinct starts was near it.
-func (n *Node) begin(id *identity.Identity) {
+func (n *Node) pickIncarnation(id *identity.Identity) {
 	past := id.Earlier
 	if id.Incarnation != 0 {
 		past = route.AddStart(past, id.Incarnation)
@@ -156,55 +156,55 @@ func (n *Node) begin(id *identity.Identity) {
 // newestLayout adopts, stores and returns the newer of the stored and the configured layout. It
 // returns nil if there is neither.
 func (n *Node) newestLayout() (*layout.Layout, error) {
-	kept, err := identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile)
+	stored, err := identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile)
 	if err != nil {
 		return nil, err
 	}
-	best := kept
+	newest := stored
 	switch given := n.cfg.Layout; {
-	case given == nil, kept != nil && given.Epoch < kept.Epoch:
-	case kept == nil:
-		best = given
-	case given.Epoch > kept.Epoch:
-		if err := given.Follows(kept); err != nil {
+	case given == nil, stored != nil && given.Epoch < stored.Epoch:
+	case stored == nil:
+		newest = given
+	case given.Epoch > stored.Epoch:
+		if err := given.Follows(stored); err != nil {
 			return nil, err
 		}
-		best = given
-	case !identity.SameLayout(given, kept):
+		newest = given
+	case !identity.SameLayout(given, stored):
 		return nil, &foci.Error{
-			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("holds a layout of epoch %d that differs from the given layout", kept.Epoch),
+			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("holds a layout of epoch %d that differs from the given layout", stored.Epoch),
 			Fix: "foci init was run twice: name the directory that belongs to this layout, or give none",
 		}
 	}
-	if best == nil {
+	if newest == nil {
 		return nil, nil
 	}
-	if best.Cluster != n.cfg.Cluster {
-		return nil, &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the layout is of cluster " + best.Cluster + ", not of " + n.cfg.Cluster, Fix: "name another directory, or select that cluster with --cluster or in foci.toml"}
+	if newest.Cluster != n.cfg.Cluster {
+		return nil, &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the layout is of cluster " + newest.Cluster + ", not of " + n.cfg.Cluster, Fix: "name another directory, or select that cluster with --cluster or in foci.toml"}
 	}
-	s, err := layout.NewSnapshot(best)
+	s, err := layout.NewSnapshot(newest)
 	if err != nil {
 		return nil, err
 	}
-	if best != kept {
-		err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile, best)
-		if vfs.IsFull(err) && kept != nil {
-			n.log.Error("the disk is full: the layout given is not adopted", "epoch", best.Epoch, "kept", kept.Epoch, "err", err)
-			best = kept
-			s, err = layout.NewSnapshot(kept)
+	if newest != stored {
+		err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile, newest)
+		if vfs.IsFull(err) && stored != nil {
+			n.log.Error("the disk is full: the layout given is not adopted", "epoch", newest.Epoch, "kept", stored.Epoch, "err", err)
+			newest = stored
+			s, err = layout.NewSnapshot(stored)
 		}
 		if err != nil {
 			return nil, notWritable(filepath.Join(n.cfg.Dir, identity.LayoutFile), "cannot be written", err)
 		}
 	}
 	n.layout.Adopt(s)
-	return best, nil
+	return newest, nil
 }
 
-// claim picks the node's ID at its first start. If a name is configured, the ID is the one that the
+// pickID picks the node's ID at its first start. If a name is configured, the ID is the one that the
 // layout lists for that name. Otherwise the ID comes from the certificate, or is random. A node that
 // is not in the layout owns no data.
-func (n *Node) claim(l *layout.Layout) (foci.NodeID, error) {
+func (n *Node) pickID(l *layout.Layout) (foci.NodeID, error) {
 	switch {
 	case n.cfg.Name == "" && n.cfg.Auth.Certificates() != nil:
 		return n.cfg.Auth.Certificates().Name().Node, nil

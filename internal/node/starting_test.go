@@ -13,7 +13,7 @@ import (
 // that comes while that is being made is told to come again.
 func TestWriteBackWhileStarting(t *testing.T) {
 	rs := &replicaService{env: new(env)}
-	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.writeBack(in, nil, &wire.Hint{}) })})
+	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.readRepair(in, nil, &wire.Hint{}) })})
 	if err != nil {
 		t.Fatal(err)
 	}

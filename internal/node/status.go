@@ -38,10 +38,10 @@ func (ad *adminService) describe(s *status.Node) {
 	}
 	s.Moves = ad.moves()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
-	ad.backends.own(func(lb *layout.Backend, b *store.Backend) {
+	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()
 		stats := o.stats()
-		if err := cmp.Or(hung, ad.backends.lives.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
+		if err := cmp.Or(hung, ad.backends.detector.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
 			stats.NotReady = err.Error()
 		}
 		s.Backends = append(s.Backends, status.Backend{ID: lb.ID, Group: lb.Group, Dir: o.dir, Hung: hung != nil, Stats: stats})

@@ -52,10 +52,10 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	return nil, foci.Errorf(foci.Invalid, "%.80q is not a node task", name)
 }
 
-// run calls f for each served backend. If the start argument is true, run first starts the task on
+// eachBackend calls f for each served backend. If the start argument is true, eachBackend first starts the task on
 // the backend. If that fails, f receives the error text as its last argument.
-func (ad *adminService) run(start bool, task func(*store.Backend) error, f func(lb *layout.Backend, b *store.Backend, why string)) {
-	ad.backends.own(func(lb *layout.Backend, b *store.Backend) {
+func (ad *adminService) eachBackend(start bool, task func(*store.Backend) error, f func(lb *layout.Backend, b *store.Backend, why string)) {
+	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		var why string
 		if start {
 			err := ad.backends.diskOf(b).Refusal()
@@ -74,7 +74,7 @@ func (ad *adminService) run(start bool, task func(*store.Backend) error, f func(
 func (ad *adminService) scrubs(start bool) []status.Scrub {
 	all := []status.Scrub{}
 	request := func(b *store.Backend) error { return b.Integrity().RequestScrub() }
-	ad.run(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
+	ad.eachBackend(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
 		s := scrubOf(b)
 		s.Backend, s.Group, s.Dir, s.Error = lb.ID, lb.Group, ad.backends.find(lb.ID).dir, why
 		all = append(all, s)
@@ -86,12 +86,12 @@ func (ad *adminService) scrubs(start bool) []status.Scrub {
 func (ad *adminService) compactions(start bool) []status.Compaction {
 	all := []status.Compaction{}
 	request := func(b *store.Backend) error { return b.Compaction().Request() }
-	ad.run(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
+	ad.eachBackend(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
 		c := b.Compaction().Stats()
 		segments := ad.backends.find(lb.ID).stats().Segments
 		all = append(all, status.Compaction{
 			Backend: lb.ID, Group: lb.Group, Dir: ad.backends.find(lb.ID).dir, Error: why,
-			Asked: c.Asked, Ended: moment(time.Duration(c.Ended)), Segment: c.Running, Paused: c.Paused, Segments: segments, Log: c.Log, Live: c.Live,
+			Asked: c.Asked, Ended: unixTime(time.Duration(c.Ended)), Segment: c.Running, Paused: c.Paused, Segments: segments, Log: c.Log, Live: c.Live,
 			Copied: c.Copied, Freed: c.Freed, Removed: c.Removed, Dropped: c.Dropped, Left: c.Left, Why: c.Why,
 		})
 	})
@@ -101,13 +101,13 @@ func (ad *adminService) compactions(start bool) []status.Compaction {
 func scrubOf(b *store.Backend) status.Scrub {
 	st := b.Integrity().ScrubStatus()
 	s := status.Scrub{
-		Pass: st.Pass, Phase: st.Phase.String(), Asked: st.Wanted, Began: moment(st.Began), Ended: moment(st.Ended), Next: moment(st.Next),
+		Pass: st.Pass, Phase: st.Phase.String(), Asked: st.Wanted, Began: unixTime(st.Began), Ended: unixTime(st.Ended), Next: unixTime(st.Next),
 		Done: st.Done, Total: st.Total, Records: st.Records, Found: st.State.Bad, Limit: st.Limit, Late: st.Late,
 		IndexWrong: st.Wrong, Bad: make([]status.BadRecord, len(st.Bad)), MoreBad: st.Over,
 	}
 	for i := range st.Bad {
 		r := &st.Bad[i]
-		s.Bad[i] = status.BadRecord{Segment: r.Segment, Offset: r.Offset, Seen: moment(time.Duration(r.Seen))}
+		s.Bad[i] = status.BadRecord{Segment: r.Segment, Offset: r.Offset, Seen: unixTime(time.Duration(r.Seen))}
 		if r.ID != (foci.ID{}) {
 			s.Bad[i].ID, s.Bad[i].Version = r.ID.String(), r.Version.String()
 		}
@@ -115,8 +115,8 @@ func scrubOf(b *store.Backend) status.Scrub {
 	return s
 }
 
-// moment converts a duration since the Unix epoch to a time. Zero becomes the zero time.
-func moment(since time.Duration) time.Time {
+// unixTime converts a duration since the Unix epoch to a time. Zero becomes the zero time.
+func unixTime(since time.Duration) time.Time {
 	if since == 0 {
 		return time.Time{}
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// slow is the latency threshold above which a write is traced even if the request did not ask for
+// slowWrite is the latency threshold above which a write is traced even if the request did not ask for
 // tracing.
-const slow = time.Second
+const slowWrite = time.Second
 
-// noteArrival records where a traced request came from.
-func (rs *replicaService) noteArrival(in *mesh.Incoming, t *wire.Target) {
+// traceArrival records where a traced request came from.
+func (rs *replicaService) traceArrival(in *mesh.Incoming, t *wire.Target) {
 	if t.Trace.Noted() {
 		rs.traces.Note(t.Trace, "%v for group %d came from %s by table %d, class %v", in.Method, t.Group, sender(in), in.From.Table, in.Class)
 	}
@@ -25,10 +25,10 @@ func sender(in *mesh.Incoming) string {
 	return "node " + in.From.Node.Short()
 }
 
-// noteStored records the outcome of storing a record in the request's trace.
-func (rs *replicaService) noteStored(m *wire.Store, since time.Time, dup bool, err error) {
+// traceStored records the outcome of storing a record in the request's trace.
+func (rs *replicaService) traceStored(m *wire.Store, since time.Time, dup bool, err error) {
 	took := time.Since(since)
-	if !m.Trace.Noted() && took < slow {
+	if !m.Trace.Noted() && took < slowWrite {
 		return
 	}
 	switch took = took.Round(10 * time.Microsecond); {

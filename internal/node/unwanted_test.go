@@ -20,7 +20,7 @@ func TestUnwantedReadsAreNotServed(t *testing.T) {
 			if cancel {
 				q.Cancel()
 			}
-			sr.apart(in, func(in *mesh.Incoming) {
+			sr.start(in, func(in *mesh.Incoming) {
 				served = true
 				in.Reply(nil, nil)
 			})

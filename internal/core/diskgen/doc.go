@@ -11,7 +11,7 @@
 //  1. At startup, call [NewValidator] with the local backends, and report them to the other nodes.
 //  2. Pass each report from another node to [Memory.Observe]. Save the memory if it changed,
 //     and respond with any contradiction.
-//  3. Pass each response to [Validator.Hear].
-//  4. Let a backend join quorums only while [Validator.Verdict] returns [Votes].
-//  5. Call [Validator.Reborn] when a lost backend's directory gets a new generation.
+//  3. Pass each response to [Validator.RecordResponse].
+//  4. Let a backend join quorums only while [Validator.Verdict] returns [InQuorum].
+//  5. Call [Validator.SetGeneration] when a lost backend's directory gets a new generation.
 package diskgen

@@ -24,19 +24,19 @@ type Memory map[foci.BackendID]Known
 // directory, or zero. That generation supersedes all earlier ones. Otherwise a directory that has
 // never joined a quorum supersedes nothing, and is itself superseded by a directory that has joined
 // one.
-func (m Memory) Observe(start foci.Incarnation, l *wire.Generation, placed foci.Birth) (contradicts *wire.Generation, changed bool) {
-	k, known := m[l.Backend]
-	next := Known{Birth: l.Birth, End: l.End, Start: start, New: l.New}
+func (m Memory) Observe(start foci.Incarnation, gen *wire.Generation, replacement foci.Birth) (contradicts *wire.Generation, changed bool) {
+	k, known := m[gen.Backend]
+	next := Known{Birth: gen.Birth, End: gen.End, Start: start, New: gen.New}
 	switch {
-	case !known, k.Birth != l.Birth && (k.New && !l.New || !placed.IsZero() && l.Birth == placed):
-	case k.Birth != l.Birth, k.Start != start && l.Began.Before(k.End):
-		return &wire.Generation{Backend: l.Backend, Birth: k.Birth, End: k.End}, false
+	case !known, k.Birth != gen.Birth && (k.New && !gen.New || !replacement.IsZero() && gen.Birth == replacement):
+	case k.Birth != gen.Birth, k.Start != start && gen.Began.Before(k.End):
+		return &wire.Generation{Backend: gen.Backend, Birth: k.Birth, End: k.End}, false
 	default: // messages may arrive out of order
-		next.New = k.New && l.New
+		next.New = k.New && gen.New
 		if next.End.Before(k.End) {
 			next.End = k.End
 		}
 	}
-	m[l.Backend] = next
+	m[gen.Backend] = next
 	return nil, next != k || !known
 }

@@ -30,11 +30,11 @@ func TestStories(t *testing.T) {
 
 type player struct {
 	*story.Story
-	judge  *Validator
-	place  Place
-	life   wire.Generation
-	start  foci.Incarnation
-	others map[string]*other
+	validator  *Validator
+	place      LayoutInfo
+	generation wire.Generation
+	start      foci.Incarnation
+	others     map[string]*other
 }
 
 type other struct {
@@ -46,7 +46,7 @@ func (p *player) event(words []string) []string {
 	p.T.Helper()
 	switch words[0] {
 	case "nodes":
-		p.place = Place{}
+		p.place = LayoutInfo{}
 		for n := range p.number(words[1]) - 1 {
 			p.place.Others = append(p.place.Others, foci.NodeID{byte(n + 2)})
 		}
@@ -59,12 +59,12 @@ func (p *player) event(words []string) []string {
 		return nil
 	case "start":
 		p.start++
-		p.life = wire.Generation{Backend: foci.BackendID{1}, New: len(words) > 2}
-		p.life.Birth, p.life.End = p.directory(words[1])
-		p.life.Began = p.life.End
-		p.judge = NewValidator([]wire.Generation{p.life})
+		p.generation = wire.Generation{Backend: foci.BackendID{1}, New: len(words) > 2}
+		p.generation.Birth, p.generation.End = p.directory(words[1])
+		p.generation.Began = p.generation.End
+		p.validator = NewValidator([]wire.Generation{p.generation})
 	case "grow":
-		_, p.life.End = p.directory(words[1])
+		_, p.generation.End = p.directory(words[1])
 	case "ask":
 		o := p.others[words[1]]
 		r := wire.GenerationsReply{Founding: o.founding}
@@ -72,25 +72,25 @@ func (p *player) event(words []string) []string {
 		if len(words) > 2 {
 			placed = foci.Birth{}
 		}
-		known, _ := o.memory.Observe(p.start, &p.life, placed)
+		known, _ := o.memory.Observe(p.start, &p.generation, placed)
 		if known != nil {
 			r.Known = append(r.Known, *known)
 		}
-		p.judge.Hear(foci.NodeID{byte(p.number(words[1]))}, &r)
+		p.validator.RecordResponse(foci.NodeID{byte(p.number(words[1]))}, &r)
 	case "place":
 		p.place.Birth, _ = p.directory(words[1] + "0")
 	case "move", "moved":
 		p.place.Moving = words[0] == "move"
 	case "reborn":
-		p.life.Birth, _ = p.directory(words[1] + "0")
-		p.life.New = true
-		p.judge.Reborn(p.life.Backend, p.life.Birth)
+		p.generation.Birth, _ = p.directory(words[1] + "0")
+		p.generation.New = true
+		p.validator.SetGeneration(p.generation.Backend, p.generation.Birth)
 	default:
 		p.T.Fatalf("%q", words)
 	}
-	v := p.judge.Verdict(p.life.Backend, &p.place)
-	if v == Votes && !p.place.Moving {
-		p.life.New = false
+	v := p.validator.Verdict(p.generation.Backend, &p.place)
+	if v == InQuorum && !p.place.Moving {
+		p.generation.New = false
 	}
 	return []string{[]string{"votes", "waits", "lost: another directory", "lost: an older copy"}[v]}
 }
@@ -117,16 +117,16 @@ func TestMemoryIsOrderly(t *testing.T) {
 	m, id := Memory{}, foci.BackendID{1}
 	at := func(n int64) wire.LogPos { return wire.LogPos{Segment: 1, Offset: n} }
 	for i, step := range []struct {
-		life    wire.Generation
-		changed bool
-		want    Known
+		generation wire.Generation
+		changed    bool
+		want       Known
 	}{
 		{wire.Generation{Backend: id, End: at(5), New: true}, true, Known{End: at(5), Start: 1, New: true}},
 		{wire.Generation{Backend: id, End: at(9)}, true, Known{End: at(9), Start: 1}},
 		{wire.Generation{Backend: id, End: at(7), New: true}, false, Known{End: at(9), Start: 1}},
 		{wire.Generation{Backend: id, End: at(9)}, false, Known{End: at(9), Start: 1}},
 	} {
-		if known, changed := m.Observe(1, &step.life, foci.Birth{}); known != nil || changed != step.changed || m[id] != step.want {
+		if known, changed := m.Observe(1, &step.generation, foci.Birth{}); known != nil || changed != step.changed || m[id] != step.want {
 			t.Error(i, known, changed, m[id])
 		}
 	}

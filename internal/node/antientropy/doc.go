@@ -8,7 +8,7 @@
 //  2. Compare each local backend with the backends of higher-numbered groups, over the token ranges
 //     that both own. The comparison descends the digest tree (package digest) and lists only the
 //     objects of the leaves that differ.
-//  3. Wait for [settle] and compare again, because writes in flight also show up as differences.
+//  3. Wait for [settleTime] and compare again, because writes in flight also show up as differences.
 //  4. Repair the objects that differed both times, using only the two groups concerned.
 //
 // Each pair of backends is compared by one side only. The cost depends on the number of

@@ -24,25 +24,25 @@ type difference struct {
 
 // compare compares a pair of backends and returns the objects that differ. The parameter most limits
 // their number.
-func (c *Repairer) compare(ctx context.Context, t *task, most int) difference {
+func (c *Repairer) compare(ctx context.Context, t *task, maxObjects int) difference {
 	var d difference
-	if err := c.cfg.Host.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, most) }); err != nil {
+	if err := c.cfg.Host.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, maxObjects) }); err != nil {
 		return difference{err: err}
 	}
 	return d
 }
 
 // compareSets does the work of compare, and may block on the disk.
-func (c *Repairer) compareSets(ctx context.Context, t *task, most int) (d difference) {
+func (c *Repairer) compareSets(ctx context.Context, t *task, maxObjects int) (d difference) {
 	d.err = c.comparable(t)
 	for i := 0; i < len(t.sets) && d.err == nil; i++ {
-		if len(d.ids) == most {
+		if len(d.ids) == maxObjects {
 			d.more = true
 			break
 		}
 		var ids []foci.ID
 		var more bool
-		ids, more, d.err = c.differences(ctx, t, t.sets[i], most-len(d.ids))
+		ids, more, d.err = c.differences(ctx, t, t.sets[i], maxObjects-len(d.ids))
 		d.ids, d.more = append(d.ids, ids...), d.more || more
 	}
 	if d.err != nil {
@@ -74,7 +74,7 @@ func anyOf(t *task) (id foci.ID) {
 
 // differences returns the differing objects of one set of groups. The more result reports whether
 // further objects may differ.
-func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most int) (found []foci.ID, more bool, err error) {
+func (c *Repairer) differences(ctx context.Context, t *task, set uint32, maxObjects int) (found []foci.ID, more bool, err error) {
 	d := digest.NewDescent(digest.MaxDepth)
 	for q := d.Next(); q != nil; q = d.Next() {
 		ours, depth, err := t.store.Sums(set).Answer(digest.Live, q, t.ranges)
@@ -93,12 +93,12 @@ func (c *Repairer) differences(ctx context.Context, t *task, set uint32, most in
 	if len(cells) == 0 {
 		return nil, false, nil
 	}
-	found, cut, err := c.objects(ctx, t, set, level, cells, most)
+	found, cut, err := c.objects(ctx, t, set, level, cells, maxObjects)
 	return found, more || cut, err
 }
 
 // objects returns the differing objects in the given digest cells.
-func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, cells []uint32, most int) (found []foci.ID, more bool, err error) {
+func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, cells []uint32, maxObjects int) (found []foci.ID, more bool, err error) {
 	q := wire.Objects{Target: t.target(), Compared: wire.Compared{TokenRanges: t.ranges}, Level: uint8(level), Cells: cells, Set: set}
 	for {
 		page, err := ask[wire.ObjectsReply](ctx, c, &q)
@@ -108,7 +108,7 @@ func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, 
 		if n := len(page.Objects); page.More && (n == 0 || bytes.Compare(page.Objects[n-1].ID[:], q.After[:]) <= 0) {
 			return nil, false, foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 		}
-		pairing := digest.Pair(page.Objects, most-len(found))
+		pairing := digest.Pair(page.Objects, maxObjects-len(found))
 		last := len(page.Objects) - 1
 		err = t.store.Sums(set).Objects(digest.Live, level, cells, t.ranges, q.After, func(o *wire.ObjectSum) bool {
 			if page.More && bytes.Compare(o.ID[:], page.Objects[last].ID[:]) > 0 {
@@ -120,8 +120,8 @@ func (c *Repairer) objects(ctx context.Context, t *task, set uint32, level int, 
 			return nil, false, err
 		}
 		found = append(found, pairing.End()...)
-		if !page.More || len(found) == most {
-			return found, page.More || len(found) == most, nil
+		if !page.More || len(found) == maxObjects {
+			return found, page.More || len(found) == maxObjects, nil
 		}
 		q.After = page.Objects[last].ID
 	}

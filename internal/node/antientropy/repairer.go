@@ -20,13 +20,13 @@ const (
 	// DefaultEvery is the default pause between two rounds.
 	DefaultEvery = time.Minute
 
-	settle      = 5 * time.Second        // a difference that lasts this long is not a write in flight
-	timeout     = 30 * time.Second       // timeout of one request or repair
-	maxFound    = 16 << 10               // differing objects per comparison of a pair
-	maxRound    = 4 * maxFound           // differing objects per round
-	maxRepairs  = 16                     // concurrent repairs
-	failedAgain = 500 * time.Millisecond // retry interval within a requested round
-	lookAgain   = 5 * time.Second        // interval between checks for pairs that were never compared
+	settleTime    = 5 * time.Second        // a difference that lasts this long is not a write in flight
+	timeout       = 30 * time.Second       // timeout of one request or repair
+	maxFound      = 16 << 10               // differing objects per comparison of a pair
+	maxRound      = 4 * maxFound           // differing objects per round
+	maxRepairs    = 16                     // concurrent repairs
+	retryInterval = 500 * time.Millisecond // retry interval within a requested round
+	newPairsEvery = 5 * time.Second        // interval between checks for pairs that were never compared
 )
 
 // Host is the node that a [Repairer] runs on. Its methods may be called concurrently.
@@ -48,7 +48,7 @@ type Host interface {
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
 	// Copy fetches version v of an object from another group, and calls done once. The own argument is
 	// the group to exclude.
-	Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error))
+	Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout time.Duration, done func(*record.Record, error))
 	// Repair synchronizes an object between two groups, and calls done once.
 	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
 }
@@ -116,7 +116,7 @@ func (c *Repairer) Run(ctx context.Context) {
 	}
 	all := time.NewTimer(every)
 	defer all.Stop()
-	fresh := time.NewTicker(lookAgain)
+	fresh := time.NewTicker(newPairsEvery)
 	defer fresh.Stop()
 	if c.cfg.Every < 0 {
 		fresh.Stop()
@@ -136,7 +136,7 @@ func (c *Repairer) Run(ctx context.Context) {
 		for c.round(ctx, func(*task) bool { return true }) && ctx.Err() == nil { // there is more to repair
 		}
 		if answered > 0 {
-			c.finish(ctx)
+			c.retryFailed(ctx)
 		}
 		c.pending.Add(-answered)
 		all.Reset(every)

@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// finish retries the comparisons that failed for a transient reason. An operator who requests a
+// retryFailed retries the comparisons that failed for a transient reason. An operator who requests a
 // repair just after a node has returned expects that node to be included.
-func (c *Repairer) finish(ctx context.Context) {
+func (c *Repairer) retryFailed(ctx context.Context) {
 	begun := time.Now()
 	soon := func(t *task) bool { return time.Since(begun) < retryPeriod(c.failure(t)) }
-	for slices.ContainsFunc(c.tasks(), func(t task) bool { return soon(&t) }) && pause(ctx, failedAgain) {
+	for slices.ContainsFunc(c.tasks(), func(t task) bool { return soon(&t) }) && pause(ctx, retryInterval) {
 		c.round(ctx, soon)
 	}
 }
@@ -25,7 +25,7 @@ func retryPeriod(k foci.Kind) time.Duration {
 	case foci.Busy: // pending hints must be delivered first
 		return timeout
 	case foci.Unreachable, foci.NotReady: // the node may have just started
-		return settle
+		return settleTime
 	}
 	return 0
 }
@@ -33,24 +33,24 @@ func retryPeriod(k foci.Kind) time.Duration {
 // round compares the pairs that are due, and repairs the objects that differ in two consecutive
 // comparisons. It returns true if it repaired something and more differences remain.
 func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool) {
-	found, room := map[pair][]foci.ID{}, maxRound
+	found, remaining := map[pair][]foci.ID{}, maxRound
 	for _, t := range c.tasks() {
-		if room == 0 {
+		if remaining == 0 {
 			again = true
 			break
 		}
 		if !due(&t) {
 			continue
 		}
-		d := c.compare(ctx, &t, min(room, maxFound))
+		d := c.compare(ctx, &t, min(remaining, maxFound))
 		if len(d.ids) > 0 {
 			found[t.pair] = d.ids
-			room -= len(d.ids)
+			remaining -= len(d.ids)
 			continue
 		}
-		c.conclude(&t, d, 0)
+		c.recordResult(&t, d, 0)
 	}
-	if len(found) == 0 || !pause(ctx, settle) {
+	if len(found) == 0 || !pause(ctx, settleTime) {
 		return false
 	}
 	all := 0
@@ -65,14 +65,14 @@ func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool)
 		if ctx.Err() != nil {
 			return false
 		}
-		c.conclude(&t, d, repaired)
+		c.recordResult(&t, d, repaired)
 		again, all = again || d.more, all+repaired
 	}
 	return again && all > 0
 }
 
-// conclude records the result of a comparison in the pair's report.
-func (c *Repairer) conclude(t *task, d difference, repaired int) {
+// recordResult records the result of a comparison in the pair's report.
+func (c *Repairer) recordResult(t *task, d difference, repaired int) {
 	c.report(t, func(r *status.Comparison) {
 		r.Ended, r.Error = time.Now(), ""
 		delete(c.failed, t.pair)

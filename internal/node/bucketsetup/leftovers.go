@@ -29,14 +29,14 @@ const maxFormer = 1 << 16
 // Nothing is removed if there is no previous layout or the backend is being filled, because the
 // backend may then hold newer objects. Nothing is removed after a keeper recovery either, because the
 // backend may hold writes that were acknowledged under a layout that the recovery discarded.
-func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, now *layout.Snapshot, sealed foci.Epoch) {
-	pulls := was != nil && (was.MoveTo(b.ID()) != nil || now.MoveTo(b.ID()) != nil) // a backend that is being filled may have newer objects
-	if was == nil || pulls || len(now.Ended) > 0 {
+func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, previous, next *layout.Snapshot, previousEpoch foci.Epoch) {
+	filling := previous != nil && (previous.MoveTo(b.ID()) != nil || next.MoveTo(b.ID()) != nil) // a backend that is being filled may have newer objects
+	if previous == nil || filling || len(next.Ended) > 0 {
 		return
 	}
 	var ranges []ring.TokenRange
-	for name, is := range now.Buckets {
-		if is.Since > max(sealed, was.Epoch) {
+	for name, bucket := range next.Buckets {
+		if bucket.Since > max(previousEpoch, previous.Epoch) {
 			ranges = append(ranges, keysOf(b, name, maxFormer-len(ranges))...)
 		}
 	}
@@ -44,15 +44,15 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, was, 
 		return
 	}
 	slices.SortFunc(ranges, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
-	n, err := b.Ranges().Forget(ctx, slices.Compact(ranges), now.Epoch, func(int) {})
+	n, err := b.Ranges().Forget(ctx, slices.Compact(ranges), next.Epoch, func(int) {})
 	log.Info("dropped objects that were never acknowledged: their buckets have since been created", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 
 // keysOf returns a single-token range for each object that a backend holds in a bucket. The parameter
 // most limits the number of objects.
-func keysOf(b *store.Backend, bucket string, most int) (ranges []ring.TokenRange) {
+func keysOf(b *store.Backend, bucket string, maxObjects int) (ranges []ring.TokenRange) {
 	q := wire.List{Bucket: bucket}
-	for len(ranges) < most {
+	for len(ranges) < maxObjects {
 		page, err := b.List(&q)
 		if err != nil || len(page.Keys) == 0 {
 			break
@@ -65,5 +65,5 @@ func keysOf(b *store.Backend, bucket string, most int) (ranges []ring.TokenRange
 			break
 		}
 	}
-	return ranges[:min(len(ranges), max(most, 0))]
+	return ranges[:min(len(ranges), max(maxObjects, 0))]
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// busy is the error that Answer returns while a head record that references an old upload is being
+// errRestoring is the error that Answer returns while a head record that references an old upload is being
 // stored.
-var busy = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an object is being restored", RetryAfter: 100 * time.Millisecond}
+var errRestoring = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an object is being restored", RetryAfter: 100 * time.Millisecond}
 
 // Answer reports which of the uploads in m are old and unreferenced on backend b, under layout l. With
 // m.Refuse it first raises the watermarks, so that no later write can reference these uploads.
@@ -25,7 +25,7 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Uploads))}
 	begun, quiet := c.commits.quiet()
 	if !quiet {
-		return nil, busy
+		return nil, errRestoring
 	}
 	now := c.cfg.Now() // read once, so the watermark covers every upload reported below
 	if m.Refuse {
@@ -35,24 +35,24 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 	}
 	for i := range m.Uploads {
 		u := &m.Uploads[i]
-		if c.young(u.Version, now) {
+		if c.isRecent(u.Version, now) {
 			continue
 		}
-		named, err := b.Garbage().ReferencesUpload(u.Object, u.Upload)
+		referenced, err := b.Garbage().ReferencesUpload(u.Object, u.Upload)
 		if err != nil && foci.KindOf(err) != foci.Corrupt { // an unreadable record may reference the upload
 			return nil, err
 		}
-		reply.Yes[i] = err == nil && !named
+		reply.Yes[i] = err == nil && !referenced
 	}
 	// A head stored during the loop may have relied on a record that has since been dropped.
 	if now, _ := c.commits.quiet(); now != begun {
-		return nil, busy
+		return nil, errRestoring
 	}
 	return reply, nil
 }
 
-// young reports whether an upload is recent enough that it can still be completed.
-func (c *Collector) young(chunks foci.Version, now int64) bool {
+// isRecent reports whether an upload is recent enough that it can still be completed.
+func (c *Collector) isRecent(chunks foci.Version, now int64) bool {
 	return c.cfg.Age < 0 || chunks.Time+int64(c.cfg.Age) >= now
 }
 
@@ -65,7 +65,7 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 			u := &m.Uploads[i]
 			p := u.Object.Prefix()
 			v := foci.Version{Time: u.Version.Time + int64(c.cfg.Age), Nonce: math.MaxUint64}
-			if a.First <= p && p <= a.Last && !c.young(u.Version, now) && to.Less(v) {
+			if a.First <= p && p <= a.Last && !c.isRecent(u.Version, now) && to.Less(v) {
 				to = v
 			}
 		}
@@ -105,28 +105,28 @@ func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err erro
 		return func() {}, nil
 	}
 	c.commits.begin() // Answer returns Busy until commits.end is called
-	if err := c.named(b, r.ID, old); err != nil {
+	if err := c.checkReferences(b, r.ID, old); err != nil {
 		c.commits.end()
 		return nil, err
 	}
 	return c.commits.end, nil
 }
 
-// named returns an error unless each upload is either referenced by this replica or cannot have
+// checkReferences returns an error unless each upload is either referenced by this replica or cannot have
 // been reported as unreferenced. The second case matters when a key's version is far ahead of the
 // clocks, which makes a new upload look old.
-func (c *Collector) named(b *store.Backend, id foci.ID, old record.Head) error {
+func (c *Collector) checkReferences(b *store.Backend, id foci.ID, old record.Head) error {
 	watermark := b.Watermark(id).Version
 	for i := range old {
 		age := c.cfg.Host.AgeOf(old[i].Version.Time)
 		if watermark.Time < old[i].Version.Time+int64(age) {
 			continue
 		}
-		named, err := b.Garbage().ReferencesUpload(id, old[i].Upload)
+		referenced, err := b.Garbage().ReferencesUpload(id, old[i].Upload)
 		if err != nil {
 			return err
 		}
-		if !named {
+		if !referenced {
 			return &foci.Error{
 				Kind: foci.Gone, Msg: "the upload began more than " + age.String() + " before it was completed, and its content may be freed by now", Fix: "upload the object again",
 			}

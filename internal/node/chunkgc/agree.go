@@ -25,21 +25,21 @@ func isLeadGroup(l *layout.Snapshot, g foci.Group, bucket string) bool {
 
 // agreed returns the items that are confirmed by every backend that owns the item's object. It asks
 // the owners one at a time, the lowest-numbered group last.
-func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all []T, question func(wire.Target, []T) codec.Message) []T {
+func agreed[T item](ctx context.Context, c *Collector, l *layout.Snapshot, all []T, request func(wire.Target, []T) codec.Message) []T {
 	for _, t := range owners(l, all) {
-		var about []T
+		var items []T
 		var at []int
 		for i, it := range all {
 			if b, _, _ := l.Owner(t.Group, it.object()); b == t.Backend && slices.Contains(l.GroupsOf(it.bucket()), t.Group) {
-				about, at = append(about, it), append(at, i)
+				items, at = append(items, it), append(at, i)
 			}
 		}
-		if len(about) == 0 {
+		if len(items) == 0 {
 			continue // other owners have already rejected all of this owner's items
 		}
-		yes, err := c.verdicts(ctx, t, about[0].object(), question(t, about))
-		if err == nil && len(yes) != len(about) {
-			err = foci.Errorf(foci.Protocol, "the response has %d results for %d queries", len(yes), len(about))
+		yes, err := c.verdicts(ctx, t, items[0].object(), request(t, items))
+		if err == nil && len(yes) != len(items) {
+			err = foci.Errorf(foci.Protocol, "the response has %d results for %d queries", len(yes), len(items))
 		}
 		if err != nil {
 			c.cfg.Log.Debug("cannot determine which chunks may be freed", "group", t.Group, "backend", t.Backend.Short(), "err", err)
@@ -69,11 +69,11 @@ func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
 
 // verdicts asks one owner which of the items it confirms. It fails immediately if the owner is
 // unreachable.
-func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, question codec.Message) ([]bool, error) {
+func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, request codec.Message) ([]bool, error) {
 	if !c.cfg.Host.Reachable(t.Group, id) {
 		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")
 	}
-	m, err := c.cfg.Host.Call(ctx, question, timeout)
+	m, err := c.cfg.Host.Call(ctx, request, timeout)
 	if err != nil {
 		return nil, err
 	}

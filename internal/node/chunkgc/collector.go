@@ -23,10 +23,10 @@ const (
 	// DefaultAge is the default time within which an upload must be completed.
 	DefaultAge = 7 * 24 * time.Hour
 
-	roundsPerAge = 28               // rounds per Age: every six hours by default
-	margin       = 7                // chunks are examined at Age + Age/margin, tombstones at Age/margin
-	timeout      = 30 * time.Second // timeout of one request, or of freeing one chunk
-	maxRemember  = 1 << 16          // limit of Collector.unnamed
+	roundsPerAge    = 28               // rounds per Age: every six hours by default
+	margin          = 7                // chunks are examined at Age + Age/margin, tombstones at Age/margin
+	timeout         = 30 * time.Second // timeout of one request, or of freeing one chunk
+	maxUnreferenced = 1 << 16          // limit of Collector.unreferenced
 )
 
 // Host is the node that a [Collector] runs on. Its methods may be called concurrently.
@@ -71,9 +71,9 @@ type Collector struct {
 	commits          commits
 	freed, destroyed atomic.Uint64 // number of chunks freed and of tombstones destroyed
 
-	// unnamed holds the uploads that were unreferenced in the last round. They are freed one round
+	// unreferenced holds the uploads that were unreferenced in the last round. They are freed one round
 	// later, so that a client can finish reading a replaced object. Only Run uses the map.
-	unnamed map[foci.UploadID]bool
+	unreferenced map[foci.UploadID]bool
 }
 
 // AgeOf returns the upload age for a setting: DefaultAge if the setting is zero.
@@ -110,23 +110,23 @@ func (c *Collector) Run(ctx context.Context) {
 
 // round examines the old chunks and tombstones of the node's backends.
 func (c *Collector) round(ctx context.Context) {
-	before := c.unnamed
-	c.unnamed = map[foci.UploadID]bool{}
+	lastRound := c.unreferenced
+	c.unreferenced = map[foci.UploadID]bool{}
 	if restoring, err := c.cfg.Host.Restoring(ctx, timeout); err != nil || restoring {
 		c.cfg.Log.Debug("chunk garbage collection is skipped", "restoring", restoring, "err", err)
 		return
 	}
-	now, day := c.cfg.Now(), c.cfg.Age/margin
+	now, grace := c.cfg.Now(), c.cfg.Age/margin
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		after, last := ring.TokenRange{Last: math.MaxUint64}.IDs()
 		for after != last && ctx.Err() == nil {
-			heads, next, err := b.Garbage().GCCandidates(after, last, now-int64(c.cfg.Age+day), now-int64(day))
+			heads, next, err := b.Garbage().GCCandidates(after, last, now-int64(c.cfg.Age+grace), now-int64(grace))
 			if err != nil {
 				c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)
 				return
 			}
 			for some := range slices.Chunk(uploadsOf(c.cfg.Host.Layout(), lb.Group, heads), wire.MaxUploads) {
-				c.collect(ctx, some, before)
+				c.collect(ctx, some, lastRound)
 			}
 			c.destroy(ctx, lb.Group, heads)
 			c.freeStrays(ctx, lb, b, heads)
@@ -166,14 +166,14 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 
 // collect frees the chunks of the uploads that no group referenced in this round or the previous
 // round.
-func (c *Collector) collect(ctx context.Context, all []*upload, before map[foci.UploadID]bool) {
+func (c *Collector) collect(ctx context.Context, all []*upload, lastRound map[foci.UploadID]bool) {
 	all = c.ask(ctx, all, false)
 	for i := range all {
-		if len(c.unnamed) < maxRemember {
-			c.unnamed[all[i].Upload.Upload] = true
+		if len(c.unreferenced) < maxUnreferenced {
+			c.unreferenced[all[i].Upload.Upload] = true
 		}
 	}
-	all = slices.DeleteFunc(all, func(u *upload) bool { return !before[u.Upload.Upload] })
+	all = slices.DeleteFunc(all, func(u *upload) bool { return !lastRound[u.Upload.Upload] })
 	for _, u := range c.ask(ctx, all, true) {
 		for i := range u.chunks {
 			if err := c.free(ctx, &u.chunks[i]); err != nil {
@@ -198,9 +198,9 @@ func (c *Collector) free(ctx context.Context, chunk *record.Record) error {
 // ask returns the uploads that no owner of their objects references. If the refuse argument is true,
 // the owners also reject any future reference.
 func (c *Collector) ask(ctx context.Context, all []*upload, refuse bool) []*upload {
-	return agreed(ctx, c, c.cfg.Host.Layout(), all, func(t wire.Target, about []*upload) codec.Message {
+	return agreed(ctx, c, c.cfg.Host.Layout(), all, func(t wire.Target, items []*upload) codec.Message {
 		q := &wire.Uploads{Target: t, Refuse: refuse}
-		for _, u := range about {
+		for _, u := range items {
 			q.Uploads = append(q.Uploads, u.Upload)
 		}
 		return q

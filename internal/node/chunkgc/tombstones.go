@@ -37,9 +37,9 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	}
 	for some := range slices.Chunk(all, wire.MaxRemoved) {
 		for _, destroy := range []bool{false, true} {
-			some = agreed(ctx, c, l, some, func(t wire.Target, about []*tombstone) codec.Message {
+			some = agreed(ctx, c, l, some, func(t wire.Target, items []*tombstone) codec.Message {
 				q := &wire.Removed{Target: t, Destroy: destroy}
-				for _, o := range about {
+				for _, o := range items {
 					q.Objects = append(q.Objects, o.Tombstone)
 				}
 				return q

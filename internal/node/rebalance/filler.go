@@ -20,8 +20,8 @@ import (
 
 const (
 	proposeTimeout = 10 * time.Second
-	proposeAgain   = 500 * time.Millisecond // pause after a failed proposal
-	lookAgain      = 5 * time.Second        // poll interval, in case Wake missed a layout change
+	proposeRetry   = 500 * time.Millisecond // pause after a failed proposal
+	pollEvery      = 5 * time.Second        // poll interval, in case Wake missed a layout change
 )
 
 // Host is the node that a [Filler] runs on. Its methods may be called concurrently.
@@ -61,7 +61,7 @@ type Filler struct {
 
 	mu      sync.Mutex // guards the maps
 	filling map[foci.BackendID]*filling
-	left    map[foci.BackendID][]ring.TokenRange // ranges that each backend has dropped since the node started
+	dropped map[foci.BackendID][]ring.TokenRange // ranges that each backend has dropped since the node started
 }
 
 // filling is the state of the work on one backend. A single goroutine both fills the backend and
@@ -87,7 +87,7 @@ func (w *filling) paceOf(m *layout.Move) *pace {
 
 // New returns a Filler that does nothing until Run is called.
 func New(cfg Config) *Filler {
-	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), filling: map[foci.BackendID]*filling{}, left: map[foci.BackendID][]ring.TokenRange{}}
+	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), filling: map[foci.BackendID]*filling{}, dropped: map[foci.BackendID][]ring.TokenRange{}}
 }
 
 // Wake signals that the layout has changed. It never blocks.
@@ -99,13 +99,13 @@ func (f *Filler) Run(ctx context.Context) {
 	defer running.Wait()
 	for {
 		for _, w := range f.begin() {
-			running.Go(func() { f.tend(ctx, w) })
+			running.Go(func() { f.work(ctx, w) })
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.wake:
-		case <-time.After(lookAgain):
+		case <-time.After(pollEvery):
 		}
 	}
 }
@@ -124,7 +124,7 @@ func (f *Filler) begin() (added []*filling) {
 		signal(w.woken)
 	}
 	for id, b := range f.cfg.Host.Own() {
-		if f.filling[id] == nil && b.Epoch() <= l.Epoch && (l.MoveTo(id) != nil || !f.tidy(l, id)) {
+		if f.filling[id] == nil && b.Epoch() <= l.Epoch && (l.MoveTo(id) != nil || !f.hasNoSurplus(l, id)) {
 			w := &filling{to: b, pace: &pace{rate: f.cfg.Host.Rate}, began: time.Now(), woken: make(chan struct{}, 1)}
 			f.filling[id] = w
 			added = append(added, w)
@@ -133,9 +133,9 @@ func (f *Filler) begin() (added []*filling) {
 	return added
 }
 
-// tend fills a backend until the layout has no move to it. If there is no move to begin with, tend
+// work fills a backend until the layout has no move to it. If there is no move to begin with, work
 // drops the data that the backend does not need.
-func (f *Filler) tend(ctx context.Context, w *filling) {
+func (f *Filler) work(ctx context.Context, w *filling) {
 	id := w.to.ID()
 	defer func() {
 		f.mu.Lock()
@@ -169,7 +169,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 	cfg := configOf(l, m)
 	at := stage{machine: rangetransfer.New(cfg), of: stageOf(m, &cfg)}
 	if cfg.Switched {
-		at.heir = new(heir)
+		at.promises = new(promiseTracker)
 	}
 	f.resume(w, &at)
 	machine := at.machine
@@ -188,27 +188,27 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 		w.why.Store(&step.Why)
 		switch step.Do {
 		case rangetransfer.Pull:
-			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, heir: at.heir, sets: now.SharedSets(m.Group, step.From.Group)}
-			if at.heir != nil && len(at.heir.Promised) > 0 {
-				f.note(w, &at, true)
+			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, promises: at.promises, sets: now.SharedSets(m.Group, step.From.Group)}
+			if at.promises != nil && len(at.promises.Promised) > 0 {
+				f.checkpoint(w, &at, true)
 			}
 			moved, err := f.pull(ctx, w, &p, func() bool { return sameConfig(f.cfg.Host.Layout(), m, &cfg) })
 			machine.Pulled(time.Since(began), moved, err)
 			f.cfg.Log.Debug("pulled", "backend", m.To.Short(), "from", step.From.Backend.Short(), "objects", moved, "progress", machine.Status(), "err", err)
 			if err == nil {
-				f.note(w, &at, false)
+				f.checkpoint(w, &at, false)
 			}
 		case rangetransfer.Switch:
 			f.propose(ctx, w, now, func() (*layout.Layout, error) { return now.SwitchMove(m.To) })
 		case rangetransfer.Finish:
 			err := f.deleteGhosts(ctx, w, now, m)
 			if err == nil {
-				err = w.to.Promises().TakeOver(&at.heir.TransferTracker)
+				err = w.to.Promises().TakeOver(&at.promises.TransferTracker)
 			}
 			if err != nil {
 				why := err.Error()
 				w.why.Store(&why)
-				w.pause(ctx, proposeAgain)
+				w.pause(ctx, proposeRetry)
 				continue
 			}
 			f.propose(ctx, w, now, func() (*layout.Layout, error) { return now.FinishMove(m.To, w.to.Directory().Birth()) })
@@ -227,7 +227,7 @@ func (f *Filler) pull(ctx context.Context, w *filling, p *puller, wanted func() 
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel(nil)
-	away, was := 0, f.linked(p.from)
+	misses, hadLink := 0, f.linked(p.from)
 	watching.Go(func() {
 		for ctx.Err() == nil {
 			select {
@@ -238,8 +238,8 @@ func (f *Filler) pull(ctx context.Context, w *filling, p *puller, wanted func() 
 				}
 			case <-time.After(unlinkedTimeout / maxLinkMisses):
 				if f.linked(p.from) {
-					away, was = 0, true
-				} else if away++; was && away >= maxLinkMisses {
+					misses, hadLink = 0, true
+				} else if misses++; hadLink && misses >= maxLinkMisses {
 					cancel(errLinkDown)
 				}
 			}
@@ -285,7 +285,7 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 		why := "the next layout: " + err.Error()
 		w.why.Store(&why)
 		f.cfg.Log.Debug("layout not changed yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
-		w.pause(ctx, proposeAgain)
+		w.pause(ctx, proposeRetry)
 	}
 }
 
@@ -305,11 +305,11 @@ func sameStage(now, m *layout.Move) bool {
 }
 
 // pause waits until the layout changes or the given duration has passed.
-func (w *filling) pause(ctx context.Context, most time.Duration) {
+func (w *filling) pause(ctx context.Context, timeout time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-w.woken:
-	case <-time.After(most):
+	case <-time.After(timeout):
 	}
 }
 

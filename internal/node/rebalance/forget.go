@@ -9,13 +9,13 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-const forgetAgain = time.Minute // pause after an error
+const forgetRetry = time.Minute // pause after an error
 
-// tidy reports whether a backend has dropped all the data that it does not need. The caller holds
+// hasNoSurplus reports whether a backend has dropped all the data that it does not need. The caller holds
 // mu.
-func (f *Filler) tidy(l *layout.Snapshot, id foci.BackendID) bool {
+func (f *Filler) hasNoSurplus(l *layout.Snapshot, id foci.BackendID) bool {
 	b := l.Backend(id)
-	return b != nil && slices.Equal(f.left[id], l.Left(b))
+	return b != nil && slices.Equal(f.dropped[id], l.Left(b))
 }
 
 // forget drops a backend's objects that other backends own, or retires the backend if it has left
@@ -32,7 +32,7 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	defer cancel()
 	ranges, last, p := l.Left(b), time.Now(), pace{}
 	objects, err := w.to.Ranges().Forget(ctx, ranges, l.Epoch+1, func(int) {
-		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || p.rest(ctx, 0, time.Since(last)) != nil {
+		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || p.throttle(ctx, 0, time.Since(last)) != nil {
 			cancel()
 		}
 		last = time.Now()
@@ -43,11 +43,11 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	if err != nil && foci.KindOf(err) != foci.Corrupt { // unreadable records stay
 		if ctx.Err() == nil {
 			f.cfg.Log.Warn("the backend cannot drop objects that other backends now own", "backend", id.Short(), "err", err)
-			w.pause(ctx, forgetAgain)
+			w.pause(ctx, forgetRetry)
 		}
 		return
 	}
 	f.mu.Lock()
-	f.left[id] = ranges
+	f.dropped[id] = ranges
 	f.mu.Unlock()
 }

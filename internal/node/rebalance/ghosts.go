@@ -21,14 +21,14 @@ import (
 // destroyed like any other. The candidates are the objects that differ between this backend and one
 // old owner. Each candidate is checked against all old owners.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
-	for _, piece := range l.Fragments(m) {
-		if len(piece.Owners) == 0 || w.to.Watermarks().Newest(piece.TokenRanges).IsZero() {
+	for _, fragment := range l.Fragments(m) {
+		if len(fragment.Owners) == 0 || w.to.Watermarks().Newest(fragment.TokenRanges).IsZero() {
 			continue // there is no owner to compare with, or no tombstone was ever destroyed
 		}
 		var err error
-		for _, o := range piece.Owners { // one owner is enough, and some may be gone for good
-			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: piece.TokenRanges, wait: f.timeoutFor(o), sets: l.SharedSets(m.Group, o.Group)}
-			if err = p.deleteAllGhosts(ctx, l, piece.Owners, m.Accepted); err == nil {
+		for _, o := range fragment.Owners { // one owner is enough, and some may be gone for good
+			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: fragment.TokenRanges, wait: f.timeoutFor(o), sets: l.SharedSets(m.Group, o.Group)}
+			if err = p.deleteAllGhosts(ctx, l, fragment.Owners, m.Accepted); err == nil {
 				break
 			}
 		}
@@ -68,13 +68,13 @@ func (p *puller) deleteGhostsOfSet(ctx context.Context, l *layout.Snapshot, owne
 
 // suspect is a possible ghost: an object whose content is not newer than the watermark.
 type suspect struct {
-	id      foci.ID
-	name    foci.Name
-	content foci.Version // oldest transaction of the current content
-	below   foci.Version
-	cover   foci.Version   // version for the tombstone, if the object is a ghost
-	groups  []foci.Group   // groups of the object's bucket
-	others  []foci.Version // oldest transaction on each old owner that responded
+	id        foci.ID
+	name      foci.Name
+	content   foci.Version // oldest transaction of the current content
+	watermark foci.Version
+	tombstone foci.Version   // version for the tombstone, if the object is a ghost
+	groups    []foci.Group   // groups of the object's bucket
+	others    []foci.Version // oldest transaction on each old owner that responded
 }
 
 // deleteGhostsAmong deletes the ghosts among ids. If too few old owners respond and the operator has accepted
@@ -97,7 +97,7 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 		if few {
 			return foci.Errorf(foci.NoQuorum, "it is not known whether %v was removed: %w", s.name, failed)
 		}
-		if !rangetransfer.IsGhost(s.content, s.others, s.below) {
+		if !rangetransfer.IsGhost(s.content, s.others, s.watermark) {
 			continue
 		}
 		if err := p.remove(ctx, s); err != nil {
@@ -115,24 +115,24 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 		if err != nil {
 			return nil, err
 		}
-		below := state.Watermark.Version
-		if !state.Exists() || !state.Base.IsZero() && below.Less(state.Base) {
+		watermark := state.Watermark.Version
+		if !state.Exists() || !state.Base.IsZero() && watermark.Less(state.Base) {
 			continue
 		}
 		log, _, err := p.to.Fetch(&wire.Fetch{ID: id, From: state.Base, Limit: 1}, nil)
 		if err != nil {
 			return nil, err
 		}
-		if len(log.Entries) == 0 || log.Entries[0].Op == record.OpChunk || below.Less(log.Entries[0].Version) {
+		if len(log.Entries) == 0 || log.Entries[0].Op == record.OpChunk || watermark.Less(log.Entries[0].Version) {
 			continue
 		}
 		// The local watermark may be newer than the other replicas' watermarks. The tombstone must not
 		// hide older writes that those replicas still accept.
-		cover := state.Newest.Next()
-		if below.Less(cover) {
-			cover = below
+		tombstone := state.Newest.Next()
+		if watermark.Less(tombstone) {
+			tombstone = watermark
 		}
-		all = append(all, suspect{id: id, name: log.Name, content: log.Entries[0].Version, below: below, cover: cover, groups: l.GroupsOf(log.Name.Bucket)})
+		all = append(all, suspect{id: id, name: log.Name, content: log.Entries[0].Version, watermark: watermark, tombstone: tombstone, groups: l.GroupsOf(log.Name.Bucket)})
 	}
 	return all, nil
 }
@@ -140,18 +140,18 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 // askOldest asks an old owner for its oldest transaction of each suspect whose bucket uses the
 // owner's group.
 func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspect) error {
-	var about []*suspect
+	var queried []*suspect
 	q := wire.Pull{Target: wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}, Part: wire.PullOutline}
 	for i := range suspects {
 		if s := &suspects[i]; slices.Contains(s.groups, o.Group) {
-			about, q.IDs = append(about, s), append(q.IDs, s.id)
+			queried, q.IDs = append(queried, s), append(q.IDs, s.id)
 		}
 	}
 	for len(q.IDs) > 0 {
 		reply, _, err := ask[wire.Pulled](ctx, p, &q)
 		if err != nil && foci.KindOf(err) == foci.Corrupt { // the first object is unreadable: count it as present and very old
-			about[0].others = append(about[0].others, foci.Version{Nonce: 1})
-			about, q.IDs = about[1:], q.IDs[1:]
+			queried[0].others = append(queried[0].others, foci.Version{Nonce: 1})
+			queried, q.IDs = queried[1:], q.IDs[1:]
 			continue
 		}
 		if err != nil {
@@ -165,20 +165,20 @@ func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspec
 			if log := reply.Logs[i].Entries; len(log) > 0 {
 				oldest = log[0].Version
 			}
-			about[i].others = append(about[i].others, oldest)
+			queried[i].others = append(queried[i].others, oldest)
 		}
-		about, q.IDs = about[len(reply.Logs):], q.IDs[len(reply.Logs):]
+		queried, q.IDs = queried[len(reply.Logs):], q.IDs[len(reply.Logs):]
 	}
 	return nil
 }
 
 // remove stores a tombstone that covers the suspect's local records up to the watermark.
 func (p *puller) remove(ctx context.Context, s *suspect) error {
-	r := record.Record{Entry: record.Entry{Op: record.OpRemove, Version: s.cover}, ID: s.id, Name: s.name}
+	r := record.Record{Entry: record.Entry{Op: record.OpRemove, Version: s.tombstone}, ID: s.id, Name: s.name}
 	r.Seal()
 	ended := make(chan error, 1)
-	p.putBelow(ctx, &wire.Store{
-		Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Record: r, Evidence: version.Evidence{Held: s.cover.Time},
+	p.putBelowWatermark(ctx, &wire.Store{
+		Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Record: r, Evidence: version.Evidence{Held: s.tombstone.Time},
 	}, func(_ bool, err error) { ended <- err })
 	return <-ended
 }

@@ -22,18 +22,18 @@ const maxScan = 1 << 15
 // About every maxScan rows it also yields an object without history, marked by a nonzero sum. These
 // markers fill up a response, which bounds the work per request and tells the requester where to
 // continue.
-func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, after foci.ID, yield func(*wire.ObjectSum) bool) error {
+func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, startAfter foci.ID, yield func(*wire.ObjectSum) bool) error {
 	rows, goOn := 0, true
 	for _, a := range ranges {
 		from, to := a.IDs()
-		if bytes.Compare(to[:], after[:]) <= 0 {
+		if bytes.Compare(to[:], startAfter[:]) <= 0 {
 			continue
 		}
-		if bytes.Compare(from[:], after[:]) < 0 {
-			from = after
+		if bytes.Compare(from[:], startAfter[:]) < 0 {
+			from = startAfter
 		}
 		err := b.Histories(set, from, to, func(id foci.ID, earlier bool) bool {
-			if id == after {
+			if id == startAfter {
 				return true
 			}
 			switch rows++; {
@@ -51,9 +51,9 @@ func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, after foc
 	return nil
 }
 
-// earlier pulls the source's earlier versions of objects. These include versions that not every group
+// pullHistory pulls the source's earlier versions of objects. These include versions that not every group
 // may have, and the records that delete (void) versions.
-func (p *puller) earlier(ctx context.Context) error {
+func (p *puller) pullHistory(ctx context.Context) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Cells: []uint32{0}, History: true, Set: p.set}
 	for {
 		page, _, err := ask[wire.ObjectsReply](ctx, p, &q)

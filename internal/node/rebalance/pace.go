@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// restShare is the ratio of idle time to the time spent storing a pull's records, when no rate is
+	// idleRatio is the ratio of idle time to the time spent storing a pull's records, when no rate is
 	// configured. The idle time protects regular requests on both nodes. With a ratio of 3, the p99
 	// latency of regular requests was 2.5 times their latency without a move.
-	restShare = 7
+	idleRatio = 7
 
-	// restedIDs is the number of objects per pull when no rate is configured. Regular requests on both
+	// throttledIDs is the number of objects per pull when no rate is configured. Regular requests on both
 	// nodes wait behind a pull. Their p99 latency, relative to that without a move, was 3 times with 64
 	// objects, 1.7 times with 16, and 1.5 times with 8.
-	restedIDs = 8
+	throttledIDs = 8
 
 	// headCost is the number of bytes that each object is charged on top of its content, to account for
 	// its CPU time.
@@ -28,7 +28,7 @@ const (
 // pace throttles the filling of one backend, or the dropping of its data. Concurrent pulls share
 // one pace.
 type pace struct {
-	rate func() int64 // bytes per second; nil or 0 = idle according to restShare
+	rate func() int64 // bytes per second; nil or 0 = idle according to idleRatio
 
 	mu   sync.Mutex // guards next
 	next time.Time
@@ -41,21 +41,21 @@ func (p *pace) limit() int64 {
 	return p.rate()
 }
 
-// most returns the maximum number of objects per pull.
-func (p *pace) most() int {
+// batchSize returns the maximum number of objects per pull.
+func (p *pace) batchSize() int {
 	if p == nil || p.limit() > 0 {
 		return idsPerPull
 	}
-	return restedIDs
+	return throttledIDs
 }
 
-// rest sleeps after a unit of work, given the number of bytes copied and the time that the work took.
+// throttle sleeps after a unit of work, given the number of bytes copied and the time that the work took.
 // A nil pace does not sleep.
-func (p *pace) rest(ctx context.Context, bytes int64, took time.Duration) error {
+func (p *pace) throttle(ctx context.Context, bytes int64, took time.Duration) error {
 	if p == nil {
 		return context.Cause(ctx)
 	}
-	d := restShare * took
+	d := idleRatio * took
 	if rate := p.limit(); rate > 0 {
 		d = time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
 	}

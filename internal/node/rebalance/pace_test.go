@@ -19,7 +19,7 @@ func TestRate(t *testing.T) {
 		for range maxPulls {
 			all.Go(func() {
 				for range pulls / maxPulls {
-					if err := p.rest(t.Context(), size, time.Millisecond); err != nil {
+					if err := p.throttle(t.Context(), size, time.Millisecond); err != nil {
 						t.Error(err)
 					}
 				}
@@ -39,17 +39,17 @@ func TestRestWithoutRate(t *testing.T) {
 		p := pace{}
 		began := time.Now()
 		for range 10 {
-			if err := p.rest(t.Context(), 1<<40, time.Second); err != nil {
+			if err := p.throttle(t.Context(), 1<<40, time.Second); err != nil {
 				t.Error(err)
 			}
 		}
-		if took, want := time.Since(began), 10*restShare*time.Second; took > want || took < want-paceSlack {
+		if took, want := time.Since(began), 10*idleRatio*time.Second; took > want || took < want-paceSlack {
 			t.Errorf("rested %v after 10 s of work, want %v", took, want)
 		}
 		ctx, cancel := context.WithCancelCause(t.Context())
 		ended := errors.New("ended")
 		cancel(ended)
-		if err := p.rest(ctx, 1, time.Hour); !errors.Is(err, ended) {
+		if err := p.throttle(ctx, 1, time.Hour); !errors.Is(err, ended) {
 			t.Errorf("got %v", err)
 		}
 	})

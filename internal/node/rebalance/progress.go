@@ -18,9 +18,9 @@ const parts = 256
 
 // stage is the work on one stage of a move.
 type stage struct {
-	of      []byte // see stageOf
-	machine *rangetransfer.Machine
-	heir    *heir // nil in the copy stage
+	of       []byte // see stageOf
+	machine  *rangetransfer.Machine
+	promises *promiseTracker // nil in the copy stage
 }
 
 // progress is the checkpoint that lets a move resume after a restart. A node may restart more often
@@ -66,26 +66,26 @@ func (f *Filler) resume(w *filling, at *stage) {
 	var p progress
 	if text != nil && json.Unmarshal(text, &p) == nil && bytes.Equal(p.Of, at.of) {
 		at.machine.Resume(&p.Done, age)
-		if at.heir != nil {
-			at.heir.Promised = p.Promised
+		if at.promises != nil {
+			at.promises.Promised = p.Promised
 		}
-		f.note(w, at, false)
+		f.checkpoint(w, at, false)
 	}
 }
 
-// note saves a checkpoint of a stage. All records from the last pull are durable at this point. A
+// checkpoint saves a checkpoint of a stage. All records from the last pull are durable at this point. A
 // failure to save only causes more comparisons after a restart.
 //
 // A pull can bring records that an old owner from an earlier pull lacks. If that owner has made a
 // compare-and-set promise, those records are in doubt. Until the next checkpoint, only this process
 // knows which records are in doubt. A cautious checkpoint is therefore saved before such a pull.
 // After a crash, that checkpoint causes the earlier owners to be compared again.
-func (f *Filler) note(w *filling, at *stage, cautious bool) {
+func (f *Filler) checkpoint(w *filling, at *stage, cautious bool) {
 	p := progress{Of: at.of, Done: at.machine.Checkpoint(cautious)}
 	var err error
-	if at.heir != nil {
-		p.Promised = at.heir.Promised
-		err = w.to.Promises().TakeOver(&at.heir.TransferTracker) // persist which objects are in doubt so far
+	if at.promises != nil {
+		p.Promised = at.promises.Promised
+		err = w.to.Promises().TakeOver(&at.promises.TransferTracker) // persist which objects are in doubt so far
 	}
 	var text []byte
 	if err == nil {

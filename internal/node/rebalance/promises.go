@@ -10,15 +10,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// heir tracks the objects that differ between old owners that have made compare-and-set promises;
+// promiseTracker tracks the objects that differ between old owners that have made compare-and-set promises;
 // see [promise.TransferTracker].
-type heir struct {
+type promiseTracker struct {
 	mu sync.Mutex // guards TransferTracker while a pull is running
 	promise.TransferTracker
 }
 
-// brought records that a pull has added a new record to an object.
-func (h *heir) brought(id foci.ID, e *record.Entry) {
+// recordAdded records that a pull has added a new record to an object.
+func (h *promiseTracker) recordAdded(id foci.ID, e *record.Entry) {
 	if h != nil {
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -26,10 +26,10 @@ func (h *heir) brought(id foci.ID, e *record.Entry) {
 	}
 }
 
-// given finishes a pull in the merge stage. If the old owner has made compare-and-set promises, this
+// recordDifferences finishes a pull in the merge stage. If the old owner has made compare-and-set promises, this
 // method records the objects that still differ. After a complete pull, those are the objects of
 // which the local backend has records that the old owner lacks.
-func (p *puller) given(ctx context.Context) error {
+func (p *puller) recordDifferences(ctx context.Context) error {
 	if p.promised.IsZero() {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (p *puller) given(ctx context.Context) error {
 		for _, id := range ids {
 			v, _, err := p.to.Query(id, 0)
 			failed = cmp.Or(failed, err)
-			p.heir.SourceLacks(id, &v, p.promised) // no pull is running
+			p.promises.SourceLacks(id, &v, p.promised) // no pull is running
 		}
 	}
 	for _, p.set = range p.sets {
@@ -47,6 +47,6 @@ func (p *puller) given(ctx context.Context) error {
 			return err
 		}
 	}
-	p.heir.SourceFinished(p.ranges, p.promised)
+	p.promises.SourceFinished(p.ranges, p.promised)
 	return nil
 }

@@ -19,13 +19,13 @@ import (
 func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 	t.Helper()
 	testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return to.Stats().AllSum != "" })
-	h := new(heir)
+	h := new(promiseTracker)
 	for _, b := range from {
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 		cfg := &Config{Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
 		}}}
-		p := puller{cfg: cfg, to: to, pace: new(pace), ranges: []ring.TokenRange{{Last: 1<<64 - 1}}, history: true, heir: h, sets: []uint32{0}, count: &new(filling).moved}
+		p := puller{cfg: cfg, to: to, pace: new(pace), ranges: []ring.TokenRange{{Last: 1<<64 - 1}}, history: true, promises: h, sets: []uint32{0}, count: &new(filling).moved}
 		if _, err := p.run(t.Context()); err != nil {
 			t.Fatal(err)
 		}

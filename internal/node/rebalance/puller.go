@@ -47,13 +47,13 @@ type puller struct {
 	set    uint32        // the set that is being compared
 	depth  int           // depth of the shallower digest tree, once known
 	// history makes the puller also fetch earlier versions, which digest sums do not cover.
-	history    bool
-	heir       *heir                 // nil in the copy stage, while the old owner is still in quorum
-	promised   foci.Version          // the compare-and-set promise that the source reported in its first response
-	sealed     bool                  // whether the field promised has been set
-	unreadable atomic.Pointer[error] // error of the first object that the source cannot read, or nil
-	moved      atomic.Int64          // number of objects that received new records
-	count      *atomic.Int64
+	history     bool
+	promises    *promiseTracker       // nil in the copy stage, while the old owner is still in quorum
+	promised    foci.Version          // the compare-and-set promise that the source reported in its first response
+	hasPromised bool                  // whether the field promised has been set
+	unreadable  atomic.Pointer[error] // error of the first object that the source cannot read, or nil
+	moved       atomic.Int64          // number of objects that received new records
+	count       *atomic.Int64
 }
 
 // run pulls the ranges and returns the number of objects that received new records. If err is nil,
@@ -62,13 +62,13 @@ type puller struct {
 func (p *puller) run(ctx context.Context) (moved int, err error) {
 	for i := 0; i < len(p.sets) && err == nil; i++ {
 		p.set = p.sets[i]
-		err = p.differing(ctx, func(level int, cells []uint32) error { return p.bring(ctx, level, cells) })
+		err = p.differing(ctx, func(level int, cells []uint32) error { return p.pullCells(ctx, level, cells) })
 		if err == nil && p.history {
-			err = p.earlier(ctx)
+			err = p.pullHistory(ctx)
 		}
 	}
-	if err == nil && p.heir != nil {
-		err = p.given(ctx)
+	if err == nil && p.promises != nil {
+		err = p.recordDifferences(ctx)
 	}
 	if bad := p.unreadable.Load(); err == nil && bad != nil {
 		err = *bad
@@ -114,7 +114,7 @@ func descentInto(ranges []ring.TokenRange) *digest.Descent {
 // descend finds the cells whose sums differ.
 func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32, level int, err error) {
 	for q := d.Next(); q != nil; q = d.Next() {
-		ours, depth, err := p.ours(ctx, q)
+		ours, depth, err := p.localSums(ctx, q)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -128,8 +128,8 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 		if err == nil && theirs.KeepsHistory {
 			err = p.to.Directory().KeepHistory()
 		}
-		if err == nil && !p.sealed {
-			p.promised, p.sealed = theirs.Promised, true
+		if err == nil && !p.hasPromised {
+			p.promised, p.hasPromised = theirs.Promised, true
 		}
 		if err == nil {
 			p.wait = requestTimeout
@@ -147,9 +147,9 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 	return cells, level, err
 }
 
-// ours returns the local backend's sums. It waits while they are rebuilt from the index after a
+// localSums returns the local backend's sums. It waits while they are rebuilt from the index after a
 // crash.
-func (p *puller) ours(ctx context.Context, q *digest.Request) (sums []record.Sum, depth int, err error) {
+func (p *puller) localSums(ctx context.Context, q *digest.Request) (sums []record.Sum, depth int, err error) {
 	for {
 		sums, depth, err = p.to.Sums(p.set).Answer(digest.All, q, p.ranges)
 		var e *foci.Error
@@ -162,14 +162,14 @@ func (p *puller) ours(ctx context.Context, q *digest.Request) (sums []record.Sum
 	}
 }
 
-// bring pulls the objects in the given cells for which the source has more or different records.
-func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
+// pullCells pulls the objects in the given cells for which the source has more or different records.
+func (p *puller) pullCells(ctx context.Context, level int, cells []uint32) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(maxPulls)
 	err := p.lacking(ctx, level, cells, false, func(ids []foci.ID) {
-		most := min(p.pace.most(), max(restedIDs, len(ids)/maxPulls)) // spread even a few large objects over several pulls
+		batchSize := min(p.pace.batchSize(), max(throttledIDs, len(ids)/maxPulls)) // spread even a few large objects over several pulls
 		for len(ids) > 0 {
-			n := min(len(ids), most)
+			n := min(len(ids), batchSize)
 			some := ids[:n]
 			eg.Go(func() error { return p.pull(ctx, some) })
 			ids = ids[n:]
@@ -184,7 +184,7 @@ func (p *puller) bring(ctx context.Context, level int, cells []uint32) error {
 // lacking invokes the callback, one page at a time, with the objects for which the source may have
 // records that are missing locally. If the argument named both is true, it also includes the objects
 // for which the source lacks records.
-func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bool, found func([]foci.ID)) error {
+func (p *puller) lacking(ctx context.Context, level int, cells []uint32, bothWays bool, found func([]foci.ID)) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Level: uint8(level), Cells: cells, Set: p.set}
 	for {
 		page, _, err := ask[wire.ObjectsReply](ctx, p, &q)
@@ -199,11 +199,11 @@ func (p *puller) lacking(ctx context.Context, level int, cells []uint32, both bo
 			return foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 		}
 		pairing := digest.PairLacking(page.Objects)
-		if both {
+		if bothWays {
 			pairing = digest.Pair(page.Objects, math.MaxInt)
 		}
 		err = p.to.Sums(p.set).Objects(digest.All, level, cells, p.ranges, q.After, func(o *wire.ObjectSum) bool {
-			return (both && !page.More || bytes.Compare(o.ID[:], last[:]) <= 0) && pairing.Own(o)
+			return (bothWays && !page.More || bytes.Compare(o.ID[:], last[:]) <= 0) && pairing.Own(o)
 		})
 		if err != nil {
 			return err
@@ -245,7 +245,7 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 		} else {
 			q.From = last.Entries[n-1].Version.Next()
 		}
-		if err := p.pace.rest(ctx, int64(len(body)+headCost*len(reply.Logs)), time.Since(began)); err != nil {
+		if err := p.pace.throttle(ctx, int64(len(body)+headCost*len(reply.Logs)), time.Since(began)); err != nil {
 			return err
 		}
 	}

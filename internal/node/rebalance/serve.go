@@ -10,9 +10,9 @@ import (
 // A response holds at least one object. No further object is added once the response reaches these
 // sizes, in bytes.
 const (
-	enoughPulled = 1 << 20
-	enoughHeads  = 512 << 10            // entries and metadata
-	mostHeads    = wire.MaxHead * 3 / 4 // exceeded only by a single object
+	targetBodyBytes = 1 << 20
+	targetHeadBytes = 512 << 10            // entries and metadata
+	maxHeadBytes    = wire.MaxHead * 3 / 4 // exceeded only by a single object
 )
 
 // Serve returns the logs that a pull requests from b. The requester is a backend that is being
@@ -21,7 +21,7 @@ func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err 
 	reply.Epoch = m.Epoch
 	from, heads := m.From, 0
 	for _, id := range m.IDs {
-		log, payload, err := part(b, id, from, m.Part, foci.MaxPayload-len(body))
+		log, payload, err := readPart(b, id, from, m.Part, foci.MaxPayload-len(body))
 		if err != nil && len(reply.Logs) > 0 {
 			break // the next request starts with this object and gets the error
 		}
@@ -32,24 +32,24 @@ func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err 
 		for i := range log.Entries {
 			size += len(log.Entries[i].Meta) + 64
 		}
-		if log.More && len(log.Entries) == 0 || heads > 0 && heads+size > mostHeads { // the object does not fit
+		if log.More && len(log.Entries) == 0 || heads > 0 && heads+size > maxHeadBytes { // the object does not fit
 			break
 		}
 		heads += size
 		body = append(body, payload...)
 		reply.Logs = append(reply.Logs, log)
 		from = foci.Version{}
-		if log.More || len(body) >= enoughPulled || heads >= enoughHeads {
+		if log.More || len(body) >= targetBodyBytes || heads >= targetHeadBytes {
 			break
 		}
 	}
 	return reply, body, nil
 }
 
-// part reads the requested part of an object's log.
-func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, room int) (wire.FetchReply, []byte, error) {
+// readPart reads the requested part of an object's log.
+func readPart(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, maxBytes int) (wire.FetchReply, []byte, error) {
 	if want == wire.PullAll {
-		return whole(b, id, from, room)
+		return readLog(b, id, from, maxBytes)
 	}
 	outline := wire.Fetch{ID: id, From: from, Limit: 1}
 	if want == wire.PullOutline {
@@ -64,13 +64,13 @@ func part(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, r
 	case want == wire.PullOutline:
 		return log, nil, nil
 	}
-	return whole(b, id, from, room)
+	return readLog(b, id, from, maxBytes)
 }
 
-// whole reads an object's log, starting at the given version. It stops before the first payload that
+// readLog reads an object's log, starting at the given version. It stops before the first payload that
 // does not fit. The room argument is the number of payload bytes that the response can still hold.
-func whole(b *store.Backend, id foci.ID, from foci.Version, room int) (wire.FetchReply, []byte, error) {
-	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: enoughHeads / foci.MaxMetaLen, MaxBytes: uint32(room)}, nil)
+func readLog(b *store.Backend, id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
+	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: targetHeadBytes / foci.MaxMetaLen, MaxBytes: uint32(maxBytes)}, nil)
 	if err != nil {
 		return log, nil, err
 	}

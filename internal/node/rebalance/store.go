@@ -36,11 +36,11 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 			}
 			s.Checked = true
 			stored.Add(1)
-			p.putBelow(ctx, s, func(dup bool, err error) {
+			p.putBelowWatermark(ctx, s, func(dup bool, err error) {
 				if err != nil {
 					failed.CompareAndSwap(nil, &err)
 				} else if !dup {
-					p.heir.brought(s.Record.ID, &s.Record.Entry)
+					p.promises.recordAdded(s.Record.ID, &s.Record.Entry)
 					if isNew.CompareAndSwap(false, true) {
 						p.moved.Add(1)
 						p.count.Add(1)
@@ -57,10 +57,10 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 	return nil
 }
 
-// putBelow stores a record even if it is below the watermark. It retries if the watermark rises
+// putBelowWatermark stores a record even if it is below the watermark. It retries if the watermark rises
 // meanwhile. Such a rise is caused by other objects, because no tombstone is destroyed in a range that
 // is being transferred.
-func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, error)) {
+func (p *puller) putBelowWatermark(ctx context.Context, s *wire.Store, done func(bool, error)) {
 	s.Watermark = p.to.Watermark(s.Record.ID)
 	p.put(ctx, s, func(dup bool, err error) {
 		if err == nil || foci.KindOf(err) != foci.BelowWatermark {
@@ -72,7 +72,7 @@ func (p *puller) putBelow(ctx context.Context, s *wire.Store, done func(bool, er
 				done(false, err)
 				return
 			}
-			p.putBelow(ctx, s, done)
+			p.putBelowWatermark(ctx, s, done)
 		}()
 	})
 }

@@ -21,8 +21,8 @@ import (
 type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Tell sends a report to another node and waits for the response.
-	Tell(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
+	// Report sends a report to another node and waits for the response.
+	Report(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
 	// Lost is called once for each backend that is found to be lost. By then the directory has a new
 	// disk generation, with which it can replace the lost directory.
 	Lost(foci.BackendID)
@@ -37,32 +37,33 @@ type Config struct {
 	// Backends are the backends that the node opened at startup, and Dirs are their directories.
 	Backends map[foci.BackendID]*store.Backend
 	Dirs     map[foci.BackendID]string
-	// Anew lists the backends that were reinitialized in an empty directory after a loss. While such a
+	// Reinitialized lists the backends that were reinitialized in an empty directory after a loss. While such a
 	// directory is still new, it counts as lost until the layout names its disk generation.
-	Anew []foci.BackendID
-	Log  *slog.Logger
+	Reinitialized []foci.BackendID
+	Log           *slog.Logger
 }
 
 // Detector detects rollbacks of one node's backends, and remembers the state of the other nodes'
 // backends.
 type Detector struct {
-	cfg      Config
-	own      atomic.Pointer[map[foci.BackendID]*own] // replaced under mu
-	founding bool
-	judged   chan struct{} // signals that the verdicts may have changed
-	learned  chan struct{} // signals that the remembered reports have changed and must be saved
-	tasks    sync.WaitGroup
+	cfg             Config
+	local           atomic.Pointer[map[foci.BackendID]*localBackend] // replaced under mu
+	founding        bool
+	verdictsChanged chan struct{} // signals that the verdicts may have changed
+	memoryChanged   chan struct{} // signals that the remembered reports have changed and must be saved
+	tasks           sync.WaitGroup
 
-	mu     sync.Mutex // guards the fields below
-	judge  *diskgen.Validator
-	memory diskgen.Memory
-	peers  map[foci.NodeID]chan struct{} // signals that a link to the node has come up
+	mu        sync.Mutex // guards the fields below
+	validator *diskgen.Validator
+	memory    diskgen.Memory
+	peers     map[foci.NodeID]chan struct{} // signals that a link to the node has come up
 }
 
-type own struct {
+// localBackend is one of this node's backends, with its cached verdict.
+type localBackend struct {
 	*store.Backend
 	dir      string
-	life     wire.Generation // state when the backend was opened
+	atOpen   wire.Generation // state when the backend was opened
 	verdict  atomic.Pointer[verdict]
 	reported bool // whether the loss was reported; used by the goroutine of Run
 }
@@ -77,36 +78,36 @@ type verdict struct {
 // New loads the persisted reports of other nodes. Nothing is sent until Run is called.
 func New(cfg Config) *Detector {
 	r := &Detector{
-		cfg: cfg, judged: make(chan struct{}, 1), learned: make(chan struct{}, 1), peers: map[foci.NodeID]chan struct{}{},
+		cfg: cfg, verdictsChanged: make(chan struct{}, 1), memoryChanged: make(chan struct{}, 1), peers: map[foci.NodeID]chan struct{}{},
 	}
-	all := map[foci.BackendID]*own{}
+	all := map[foci.BackendID]*localBackend{}
 	var began []wire.Generation
 	for id, b := range cfg.Backends {
-		if o := newOwn(b, cfg.Dirs[id]); o != nil {
+		if o := newLocalBackend(b, cfg.Dirs[id]); o != nil {
 			all[id] = o
-			began = append(began, o.life)
+			began = append(began, o.atOpen)
 		}
 	}
-	r.own.Store(&all)
-	r.judge = diskgen.NewValidator(began)
-	r.founding = r.judge.Founding()
-	for _, id := range cfg.Anew {
-		if o := all[id]; o != nil && o.life.New {
-			r.judge.Replace(id)
+	r.local.Store(&all)
+	r.validator = diskgen.NewValidator(began)
+	r.founding = r.validator.Founding()
+	for _, id := range cfg.Reinitialized {
+		if o := all[id]; o != nil && o.atOpen.New {
+			r.validator.Replace(id)
 		}
 	}
 	r.memory = r.load()
 	return r
 }
 
-// newOwn returns nil for a backend whose log is damaged, because that backend serves no requests,
+// newLocalBackend returns nil for a backend whose log is damaged, because that backend serves no requests,
 // regardless of what other nodes know.
-func newOwn(b *store.Backend, dir string) *own {
+func newLocalBackend(b *store.Backend, dir string) *localBackend {
 	if b.Stats().NotReady != "" {
 		return nil
 	}
-	o := &own{Backend: b, dir: dir, life: wire.Generation{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
-	o.life.Began.Segment, o.life.Began.Offset = b.Directory().LogEndAtOpen()
+	o := &localBackend{Backend: b, dir: dir, atOpen: wire.Generation{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
+	o.atOpen.Began.Segment, o.atOpen.Began.Offset = b.Directory().LogEndAtOpen()
 	return o
 }
 
@@ -114,43 +115,43 @@ func newOwn(b *store.Backend, dir string) *own {
 // the lost argument is true, the directory replaces a lost directory, and the caller must record the
 // new directory's disk generation in the layout.
 func (r *Detector) Add(b *store.Backend, dir string, lost bool) {
-	o := newOwn(b, dir)
+	o := newLocalBackend(b, dir)
 	if o == nil {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := maps.Clone(*r.own.Load())
+	all := maps.Clone(*r.local.Load())
 	all[b.ID()] = o
-	r.judge.Add(o.life)
+	r.validator.Add(o.atOpen)
 	if o.reported = lost; lost {
-		r.judge.Replace(b.ID())
+		r.validator.Replace(b.ID())
 	}
-	r.own.Store(&all)
+	r.local.Store(&all)
 	r.reportToAll()
-	signal(r.judged)
+	signal(r.verdictsChanged)
 }
 
 // Validate decides whether a backend may take part in quorums.
 func (r *Detector) Validate(id foci.BackendID) diskgen.Verdict {
-	o, l := (*r.own.Load())[id], r.cfg.Host.Layout()
+	o, l := (*r.local.Load())[id], r.cfg.Host.Layout()
 	if o == nil || l == nil {
-		return diskgen.Votes
+		return diskgen.InQuorum
 	}
 	if v := o.verdict.Load(); v != nil && v.layout == l {
 		return v.Verdict
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v := &verdict{l, r.judge.Verdict(id, placeOf(l, id, r.cfg.Self))}
+	v := &verdict{l, r.validator.Verdict(id, layoutInfoOf(l, id, r.cfg.Self))}
 	o.verdict.Store(v)
 	return v.Verdict
 }
 
-// placeOf collects the information from the layout that is needed to validate one of this node's
+// layoutInfoOf collects the information from the layout that is needed to validate one of this node's
 // backends.
-func placeOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *diskgen.Place {
-	p := &diskgen.Place{Moving: isMoving(l, id), Others: othersOf(l, self)}
+func layoutInfoOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *diskgen.LayoutInfo {
+	p := &diskgen.LayoutInfo{Moving: isMoving(l, id), Others: othersOf(l, self)}
 	if b := l.Backend(id); b != nil {
 		p.Birth = b.Birth
 	}
@@ -194,16 +195,16 @@ func othersOf(l *layout.Snapshot, self foci.NodeID) (all []foci.NodeID) {
 // from other nodes are needed, and NotReady if the backend is lost.
 func (r *Detector) Refusal(id foci.BackendID) error {
 	v := r.Validate(id)
-	if v == diskgen.Votes {
+	if v == diskgen.InQuorum {
 		return nil
 	}
-	e := &foci.Error{Where: "backend " + id.Short() + " in " + (*r.own.Load())[id].dir}
+	e := &foci.Error{Where: "backend " + id.Short() + " in " + (*r.local.Load())[id].dir}
 	switch v {
-	case diskgen.Waits:
+	case diskgen.Undecided:
 		e.Kind, e.RetryAfter = foci.Busy, 50*time.Millisecond
 		e.Msg = "its directory is new, and it is not known yet whether the backend had another one before"
 		e.Fix = "start the other nodes"
-	case diskgen.Older:
+	case diskgen.RolledBack:
 		e.Kind, e.Msg = foci.NotReady, "its directory was restored from an older copy: other nodes know of later records"
 		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other groups"
 	default:
@@ -216,15 +217,15 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 // handleReply processes another node's response.
 func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
 	r.mu.Lock()
-	r.judge.Hear(from, reply)
+	r.validator.RecordResponse(from, reply)
 	r.forgetVerdicts()
 	r.mu.Unlock()
-	signal(r.judged)
+	signal(r.verdictsChanged)
 }
 
 // forgetVerdicts clears the cached verdicts. The caller holds mu.
 func (r *Detector) forgetVerdicts() {
-	for _, o := range *r.own.Load() {
+	for _, o := range *r.local.Load() {
 		o.verdict.Store(nil)
 	}
 }

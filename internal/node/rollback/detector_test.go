@@ -112,19 +112,19 @@ func TestLossIsReportedOnce(t *testing.T) {
 	lost := make(chan foci.Birth, 9)
 	hostOf(cfg).lost = func(foci.BackendID) { lost <- b.Directory().Birth() }
 	r := New(cfg)
-	if v := r.Validate(id); v != diskgen.Votes {
+	if v := r.Validate(id); v != diskgen.InQuorum {
 		t.Errorf("before anybody contradicts: %v", v)
 	}
 	run(t, r)
 	if birth := <-lost; birth == first || birth != b.Directory().Birth() || !b.Directory().IsNew() {
 		t.Errorf("its birth was %v when its loss was reported, %v before", birth, first)
 	}
-	if err := r.Refusal(id); r.Validate(id) != diskgen.Older || foci.KindOf(err) != foci.NotReady {
+	if err := r.Refusal(id); r.Validate(id) != diskgen.RolledBack || foci.KindOf(err) != foci.NotReady {
 		t.Errorf("%v", err)
 	}
 	r.Met(cfg.Host.Layout().Nodes[1].ID)
 	r.handleReply(cfg.Host.Layout().Nodes[1].ID, &wire.GenerationsReply{})
-	if len(lost) > 0 || r.Validate(id) != diskgen.Older {
+	if len(lost) > 0 || r.Validate(id) != diskgen.RolledBack {
 		t.Error("it was reported again, or votes")
 	}
 }
@@ -229,7 +229,7 @@ func hostOf(cfg Config) *fakeHost { return cfg.Host.(*fakeHost) }
 
 func (h *fakeHost) Layout() *layout.Snapshot { return h.layout }
 
-func (h *fakeHost) Tell(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
+func (h *fakeHost) Report(ctx context.Context, to foci.NodeID, q *wire.Generations) (*wire.GenerationsReply, error) {
 	return h.tell(ctx, to, q)
 }
 

@@ -42,7 +42,7 @@ func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 			reply.Known = append(reply.Known, *known)
 		}
 		if changed {
-			signal(r.learned)
+			signal(r.memoryChanged)
 		}
 	}
 	r.mu.Unlock()
@@ -54,20 +54,20 @@ func (r *Detector) saveLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-r.learned:
-			rest := saveEvery
+		case <-r.memoryChanged:
+			delay := saveEvery
 			if !r.save() {
-				signal(r.learned)
-				rest = reportEvery
+				signal(r.memoryChanged)
+				delay = reportEvery
 			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(rest):
+			case <-time.After(delay):
 			}
 		}
 	}
 	select {
-	case <-r.learned:
+	case <-r.memoryChanged:
 		r.save()
 	default:
 	}

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	reportEvery   = time.Minute
-	lookEvery     = time.Second // interval between checks for a new log segment
-	reportRetry   = 20 * time.Millisecond
-	maxAgain      = 5 * time.Second // limit of the exponential backoff between failed reports
-	reportTimeout = 5 * time.Second
+	reportEvery       = time.Minute
+	segmentCheckEvery = time.Second // interval between checks for a new log segment
+	reportRetry       = 20 * time.Millisecond
+	maxReportRetry    = 5 * time.Second // limit of the exponential backoff between failed reports
+	reportTimeout     = 5 * time.Second
 )
 
 // Run reports to the other nodes and acts on their responses until ctx ends.
@@ -25,24 +25,24 @@ func (r *Detector) Run(ctx context.Context) {
 	defer r.tasks.Wait()
 	r.tasks.Go(func() { r.saveLoop(ctx) })
 	r.tasks.Go(func() { r.watch(ctx) })
-	look := time.NewTicker(reportEvery)
-	defer look.Stop()
+	ticker := time.NewTicker(reportEvery)
+	defer ticker.Stop()
 	for {
-		if l := r.cfg.Host.Layout(); l != nil && len(*r.own.Load()) > 0 {
+		if l := r.cfg.Host.Layout(); l != nil && len(*r.local.Load()) > 0 {
 			for _, n := range othersOf(l, r.cfg.Self) {
-				r.follow(ctx, n)
+				r.startReporting(ctx, n)
 			}
 		}
-		for id, o := range *r.own.Load() {
-			r.act(ctx, id, o)
+		for id, o := range *r.local.Load() {
+			r.applyVerdict(ctx, id, o)
 		}
 		if ctx.Err() != nil {
 			return
 		}
 		select {
 		case <-ctx.Done(): // loop once more to persist the current verdicts
-		case <-r.judged:
-		case <-look.C: // the layout may have changed, or a full disk may have space again
+		case <-r.verdictsChanged:
+		case <-ticker.C: // the layout may have changed, or a full disk may have space again
 		}
 	}
 }
@@ -56,8 +56,8 @@ func (r *Detector) Met(n foci.NodeID) {
 	}
 }
 
-// follow starts the goroutine that reports to a node, unless it is already running.
-func (r *Detector) follow(ctx context.Context, n foci.NodeID) {
+// startReporting starts the goroutine that reports to a node, unless it is already running.
+func (r *Detector) startReporting(ctx context.Context, n foci.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.peers[n] == nil {
@@ -70,20 +70,20 @@ func (r *Detector) follow(ctx context.Context, n foci.NodeID) {
 // reportLoop reports to a node whenever its link comes up, and periodically. Repeats are needed
 // because logs grow, and because a node ignores backends that are not in its layout yet.
 func (r *Detector) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
-	again := reportRetry
+	backoff := reportRetry
 	for {
 		next := reportEvery
 		if err := r.report(ctx, n); err != nil {
 			r.cfg.Log.Debug("cannot report this node's backends to another node yet", "node", n.Short(), "err", err)
-			next, again = again, min(2*again, maxAgain)
+			next, backoff = backoff, min(2*backoff, maxReportRetry)
 		} else {
-			again = reportRetry
+			backoff = reportRetry
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-up:
-			again = reportRetry
+			backoff = reportRetry
 		case <-time.After(next):
 		}
 	}
@@ -93,16 +93,16 @@ func (r *Detector) reportLoop(ctx context.Context, n foci.NodeID, up <-chan stru
 // first record after each start. A restored copy from before that start is therefore detected,
 // however briefly the node ran.
 func (r *Detector) watch(ctx context.Context) {
-	look := time.NewTicker(lookEvery)
-	defer look.Stop()
-	for told := uint64(0); ; { // start at 0: there may already be unreported records
+	ticker := time.NewTicker(segmentCheckEvery)
+	defer ticker.Stop()
+	for reported := uint64(0); ; { // start at 0: there may already be unreported records
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
+		case <-ticker.C:
 		}
-		if now := r.newest(); now != told {
-			told = now
+		if now := r.segmentSum(); now != reported {
+			reported = now
 			r.mu.Lock()
 			r.reportToAll()
 			r.mu.Unlock()
@@ -117,21 +117,21 @@ func (r *Detector) reportToAll() {
 	}
 }
 
-// newest returns the sum of the backends' newest segment numbers, which grows whenever any backend
+// segmentSum returns the sum of the backends' newest segment numbers, which grows whenever any backend
 // starts a segment.
-func (r *Detector) newest() (sum uint64) {
-	for _, o := range *r.own.Load() {
+func (r *Detector) segmentSum() (sum uint64) {
+	for _, o := range *r.local.Load() {
 		segment, _ := o.Directory().LogEnd()
 		sum += segment
 	}
 	return sum
 }
 
-// lives returns the current disk generation and log position of each backend.
-func (r *Detector) lives() []wire.Generation {
-	all := make([]wire.Generation, 0, len(*r.own.Load()))
-	for _, o := range *r.own.Load() {
-		l := o.life
+// generations returns the current disk generation and log position of each backend.
+func (r *Detector) generations() []wire.Generation {
+	all := make([]wire.Generation, 0, len(*r.local.Load()))
+	for _, o := range *r.local.Load() {
+		l := o.atOpen
 		l.Birth, l.New = o.Directory().Birth(), o.Directory().IsNew()
 		l.End.Segment, l.End.Offset = o.Directory().LogEnd()
 		all = append(all, l)
@@ -143,31 +143,31 @@ func (r *Detector) lives() []wire.Generation {
 func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	var heard wire.GenerationsReply
-	for part := range slices.Chunk(r.lives(), wire.MaxGenerations) {
-		reply, err := r.cfg.Host.Tell(ctx, n, &wire.Generations{Founding: r.founding, Generations: part})
+	var merged wire.GenerationsReply
+	for part := range slices.Chunk(r.generations(), wire.MaxGenerations) {
+		reply, err := r.cfg.Host.Report(ctx, n, &wire.Generations{Founding: r.founding, Generations: part})
 		var refused *mesh.PeerError
 		switch {
 		case errors.As(err, &refused) && foci.KindOf(err) == foci.Protocol: // a node that does not support this method has no reports to compare
 		case err != nil:
 			return err
 		default:
-			heard.Founding = reply.Founding
-			heard.Known = append(heard.Known, reply.Known...)
+			merged.Founding = reply.Founding
+			merged.Known = append(merged.Known, reply.Known...)
 		}
 	}
-	r.handleReply(n, &heard)
+	r.handleReply(n, &merged)
 	return nil
 }
 
-// act persists a verdict in the backend's directory, and reports a loss.
-func (r *Detector) act(ctx context.Context, id foci.BackendID, o *own) {
+// applyVerdict persists a verdict in the backend's directory, and reports a loss.
+func (r *Detector) applyVerdict(ctx context.Context, id foci.BackendID, o *localBackend) {
 	switch v := r.Validate(id); {
 	case v.Lost():
 		if o.reported {
 			return
 		}
-		if !o.Directory().IsNew() && !r.rebirth(id, o) {
+		if !o.Directory().IsNew() && !r.renewGeneration(id, o) {
 			return
 		}
 		o.reported = true
@@ -175,7 +175,7 @@ func (r *Detector) act(ctx context.Context, id foci.BackendID, o *own) {
 		if ctx.Err() == nil {
 			r.cfg.Host.Lost(id)
 		}
-	case v == diskgen.Votes:
+	case v == diskgen.InQuorum:
 		o.reported = false
 		if l := r.cfg.Host.Layout(); o.Directory().IsNew() && (l == nil || !isMoving(l, id)) {
 			if err := o.Directory().ClearNew(); err != nil {
@@ -185,16 +185,16 @@ func (r *Detector) act(ctx context.Context, id foci.BackendID, o *own) {
 	}
 }
 
-// rebirth gives a lost directory a new disk generation. Otherwise the backend would join quorums at
+// renewGeneration gives a lost directory a new disk generation. Otherwise the backend would join quorums at
 // the next start, before another node could report that the directory is lost.
-func (r *Detector) rebirth(id foci.BackendID, o *own) bool {
+func (r *Detector) renewGeneration(id foci.BackendID, o *localBackend) bool {
 	if err := o.Directory().Rebirth(); err != nil {
 		r.cfg.Log.Warn("cannot mark a backend as lost: it would count toward quorums at the next start", "backend", id.Short(), "err", err)
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.judge.Reborn(id, o.Directory().Birth())
+	r.validator.SetGeneration(id, o.Directory().Birth())
 	r.forgetVerdicts()
 	return true
 }

@@ -1,7 +1,7 @@
 // Package watchlist holds the requests of clients that wait for an object to change. Each request
 // costs memory and a timer, but no goroutine.
 //
-// A [Room] owns a request until it responds. Room.mu is last in the lock order, and no callback
+// A [List] owns a request until it responds. List.mu is last in the lock order, and no callback
 // runs while it is held.
 package watchlist
 
@@ -15,12 +15,12 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 )
 
-// MostWaiting is the limit of waiting requests per node. One principal may use an eighth of the
+// MaxWaiting is the limit of waiting requests per node. One principal may use an eighth of the
 // limit, and a quarter is reserved for cluster members.
-const MostWaiting = 16384
+const MaxWaiting = 16384
 
-// Room is a set of waiting requests.
-type Room struct {
+// List is a set of waiting requests.
+type List struct {
 	count atomic.Int64 // number of waiting requests; lets Changed skip the lock when it is 0
 
 	mu     sync.Mutex // guards the fields below
@@ -31,109 +31,109 @@ type Room struct {
 
 // Waiting is one request that waits for an object to change.
 type Waiting struct {
-	room   *Room
-	id     foci.ID
-	after  foci.Version
-	slot   *share.Part
-	timer  *time.Timer
-	answer func(newest foci.Version, err error)
+	list    *List
+	id      foci.ID
+	after   foci.Version
+	slot    *share.Part
+	timer   *time.Timer
+	respond func(newest foci.Version, err error)
 }
 
-// New returns a Room that holds at most the given number of requests.
-func New(most int64) *Room { return &Room{slots: share.New(most), byID: map[foci.ID][]*Waiting{}} }
+// New returns a List that holds at most the given number of requests.
+func New(limit int64) *List { return &List{slots: share.New(limit), byID: map[foci.ID][]*Waiting{}} }
 
-// Enter registers a request that waits until the object has a transaction newer than the given
+// Add registers a request that waits until the object has a transaction newer than the given
 // version, or until the given duration has passed. The callback is called exactly once, with the
 // result or with an error.
-func (r *Room) Enter(who share.Who, id foci.ID, after foci.Version, wait time.Duration, answer func(newest foci.Version, err error)) *Waiting {
-	w := &Waiting{room: r, id: id, after: after, answer: answer}
-	if err := r.enter(who, w, wait); err != nil {
-		answer(after, err)
+func (l *List) Add(who share.Who, id foci.ID, after foci.Version, wait time.Duration, respond func(newest foci.Version, err error)) *Waiting {
+	w := &Waiting{list: l, id: id, after: after, respond: respond}
+	if err := l.add(who, w, wait); err != nil {
+		respond(after, err)
 	}
 	return w
 }
 
-func (r *Room) enter(who share.Who, w *Waiting, wait time.Duration) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.closed {
+func (l *List) add(who share.Who, w *Waiting, wait time.Duration) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
 		return foci.Errorf(foci.Closed, "this node is shutting down")
 	}
-	w.slot = r.slots.Join(who)
-	defer r.slots.Leave(w.slot)
-	if !r.slots.Take(w.slot, 1) {
+	w.slot = l.slots.Join(who)
+	defer l.slots.Leave(w.slot)
+	if !l.slots.Take(w.slot, 1) {
 		return &foci.Error{
-			Kind: foci.Busy, Msg: "too many requests are waiting on this node for object changes: " + r.slots.Why(w.slot, 1), RetryAfter: time.Second,
+			Kind: foci.Busy, Msg: "too many requests are waiting on this node for object changes: " + l.slots.Why(w.slot, 1), RetryAfter: time.Second,
 			Fix: "watch fewer objects at a time",
 		}
 	}
-	r.byID[w.id] = append(r.byID[w.id], w)
-	r.count.Add(1)
+	l.byID[w.id] = append(l.byID[w.id], w)
+	l.count.Add(1)
 	w.timer = time.AfterFunc(wait, func() { w.End(w.after) })
 	return nil
 }
 
 // End responds to the request unless it already has a response.
 func (w *Waiting) End(newest foci.Version) {
-	if w.room.leave(w) {
-		w.answer(newest, nil)
+	if w.list.remove(w) {
+		w.respond(newest, nil)
 	}
 }
 
-// leave removes a request, and reports whether it was still waiting.
-func (r *Room) leave(w *Waiting) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all := r.byID[w.id]
+// remove removes a request, and reports whether it was still waiting.
+func (l *List) remove(w *Waiting) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := l.byID[w.id]
 	i := slices.Index(all, w)
 	if i < 0 {
 		return false
 	}
 	if all = slices.Delete(all, i, i+1); len(all) == 0 {
-		delete(r.byID, w.id)
+		delete(l.byID, w.id)
 	} else {
-		r.byID[w.id] = all
+		l.byID[w.id] = all
 	}
-	r.slots.Give(w.slot, 1)
-	r.count.Add(-1)
+	l.slots.Give(w.slot, 1)
+	l.count.Add(-1)
 	w.timer.Stop()
 	return true
 }
 
 // Changed reports that version v of an object has become visible, and wakes the requests that wait
 // for it.
-func (r *Room) Changed(id foci.ID, v foci.Version) {
-	if r.count.Load() == 0 {
+func (l *List) Changed(id foci.ID, v foci.Version) {
+	if l.count.Load() == 0 {
 		return
 	}
-	r.mu.Lock()
-	var told []*Waiting
-	for _, w := range r.byID[id] {
+	l.mu.Lock()
+	var woken []*Waiting
+	for _, w := range l.byID[id] {
 		if w.after.Less(v) {
-			told = append(told, w)
+			woken = append(woken, w)
 		}
 	}
-	r.mu.Unlock()
-	for _, w := range told {
+	l.mu.Unlock()
+	for _, w := range woken {
 		w.End(v)
 	}
 }
 
-// Waits returns the number of waiting requests.
-func (r *Room) Waits() int { return int(r.count.Load()) }
+// Len returns the number of waiting requests.
+func (l *List) Len() int { return int(l.count.Load()) }
 
 // Close fails all waiting requests, so that they do not delay the node's shutdown.
-func (r *Room) Close() {
-	r.mu.Lock()
-	r.closed = true
+func (l *List) Close() {
+	l.mu.Lock()
+	l.closed = true
 	var all []*Waiting
-	for _, of := range r.byID {
-		all = append(all, of...)
+	for _, waiters := range l.byID {
+		all = append(all, waiters...)
 	}
-	r.mu.Unlock()
+	l.mu.Unlock()
 	for _, w := range all {
-		if r.leave(w) {
-			w.answer(w.after, foci.Errorf(foci.Closed, "this node is shutting down"))
+		if l.remove(w) {
+			w.respond(w.after, foci.Errorf(foci.Closed, "this node is shutting down"))
 		}
 	}
 }
