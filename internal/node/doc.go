@@ -9,14 +9,14 @@
 // A Node only creates, connects, starts and stops its parts. Each part owns its state and locks, and
 // all parts share an [env] (configuration, log, current layout and mesh peer):
 //
-//   - [replicaService] serves reads, writes and comparisons (serve.go, get.go, put.go, repair.go).
-//   - [backendSet] opens, tracks and closes backends (served.go, backends.go), and isolates hung
+//   - [replicaService] serves reads, writes and comparisons (replica.go, get.go, put.go, repair.go).
+//   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go), and isolates hung
 //     disks (disks.go).
 //   - [layoutService] changes and adopts layouts (layouts.go, adopt.go).
-//   - [adminService] serves status requests and starts maintenance tasks (tasks.go, status.go).
-//   - [hintDelivery] sends other groups the writes that they missed (deliver.go).
+//   - [adminService] serves status requests and starts maintenance tasks (admin.go, status.go).
+//   - [hintDelivery] sends other groups the writes that they missed (hints.go).
 //   - [evidenceFinder] validates timestamps that are ahead of the clock (evidence.go).
-//   - [quorumGuard] tracks clock skew and layout divergence (clock.go).
+//   - [quorumGuard] tracks clock skew and layout divergence (guard.go).
 //   - [slowRequests] runs and limits the requests that may wait for a disk (slow.go).
 //
 // The file start.go determines the node's identity, and hosts.go implements the interfaces through
