@@ -71,7 +71,7 @@ func TestOlderCopy(t *testing.T) {
 	c.start(2)
 	soon(t, "it is lost after another start, or was filled before that", func() bool {
 		l := c.Nodes[2].Layout()
-		return strings.Contains(notReady(t, conn, 2), "had another one before") || len(l.Moves) == 0 && !l.Backends[2].Birth.IsZero()
+		return strings.Contains(notReady(t, conn, 2), "was emptied or replaced") || len(l.Moves) == 0 && !l.Backends[2].Birth.IsZero()
 	})
 	quorum := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
 	if got := get(t, quorum, "new", client.GetOptions{}); !bytes.Equal(got, content) {

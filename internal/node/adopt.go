@@ -65,7 +65,7 @@ func (ls *layoutService) checkLayout(l *layout.Layout) error {
 	case ls.cfg.Role != foci.RoleData && foci.KindOf(err) == foci.NotReady && l.Epoch > current.Epoch:
 		return nil // this node stores nothing under either layout
 	case foci.KindOf(err) != foci.NotReady || ls.cfg.Role != foci.RoleData:
-		ls.log.Warn("another node's layout is refused", "epoch", current.Epoch, "other", l.Epoch, "err", err)
+		ls.log.Warn("this node rejected the layout of another node", "epoch", current.Epoch, "other", l.Epoch, "err", err)
 	case ls.guard.markDiverged(err, l.Epoch):
 		if err := identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.RefusedFile, l); err != nil {
 			ls.log.Warn("cannot save the layout conflict: after a restart this node counts toward quorums until it sees the other layout again", "err", err)

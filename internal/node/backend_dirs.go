@@ -57,7 +57,7 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 		return failed[0]
 	}
 	for id, r := range unserved {
-		event.Of(bs.log, event.Disk).Error("a backend is not served", "backend", id.Short(), "err", r.why)
+		event.Of(bs.log, event.Disk).Error("a backend of the layout cannot be opened and is not served", "backend", id.Short(), "err", r.why)
 	}
 	bs.refused.Store(&unserved)
 	return nil
@@ -100,7 +100,7 @@ func (bs *backendSet) openAdded(s *layout.Snapshot) {
 		err = bs.save()
 	}
 	if err != nil {
-		bs.log.Error("the backends of the new layout are not served", "epoch", s.Epoch, "err", err)
+		bs.log.Error("cannot open the backends that the new layout adds to this node", "epoch", s.Epoch, "err", err)
 	}
 }
 
@@ -135,7 +135,7 @@ func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, un
 		if dirs[i] = bs.freeDir(s.Layout, lb, taken); dirs[i] == "" {
 			err := &foci.Error{
 				Kind: foci.Invalid, Where: "backend " + lb.ID.Short() + " of group " + groupText(lb.Group),
-				Msg: "no directory is configured for it", Fix: "add a [[backend]] with its group to foci.toml and restart the node",
+				Msg: "no directory is configured for this backend", Fix: "add a [[backend]] section with the backend's group to foci.toml and restart the node",
 			}
 			if s.Epoch == 1 {
 				return nil, err
@@ -160,8 +160,8 @@ func (bs *backendSet) checkGroups(local []*layout.Backend, dirs []string) error 
 		case b.Group != 0 && b.Group != local[i].Group:
 			return &foci.Error{
 				Kind: foci.Invalid, Where: b.Dir,
-				Msg: fmt.Sprintf("is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, local[i].ID.Short(), local[i].Group, bs.layout.Epoch()),
-				Fix: fmt.Sprintf("write group = %d in its [[backend]], or leave group out", local[i].Group),
+				Msg: fmt.Sprintf("the directory is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, local[i].ID.Short(), local[i].Group, bs.layout.Epoch()),
+				Fix: fmt.Sprintf("write group = %d in the directory's [[backend]] section, or omit the group setting", local[i].Group),
 			}
 		}
 	}
@@ -226,11 +226,11 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 		switch {
 		case dir == "":
 			return &foci.Error{
-				Kind: foci.Invalid, Where: "node " + bs.nameOf(bs.self), Msg: "has no free directory for group " + groupText(b.Group),
+				Kind: foci.Invalid, Where: "node " + bs.nameOf(bs.self), Msg: "the node has no free directory for group " + groupText(b.Group),
 				Fix: "name a directory with foci backend add --dir, or add a [[backend]] to the node's foci.toml and restart the node",
 			}
 		case taken[dir], store.Exists(bs.cfg.FS, dir):
-			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + bs.nameOf(bs.self), Msg: "holds another backend", Fix: "name another directory, or empty this one if its content is no longer needed"}
+			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + bs.nameOf(bs.self), Msg: "the directory holds another backend", Fix: "choose another directory, or empty this directory if its content is no longer needed"}
 		}
 		taken[dir] = true
 	}
@@ -248,8 +248,8 @@ func (bs *backendSet) checkNotEmptied(dir string, id foci.BackendID) error {
 		return nil // open rejects such a directory
 	}
 	return &foci.Error{
-		Kind: foci.NotReady, Where: dir, Msg: "held backend " + id.String() + " and " + what,
-		Fix: "mount its disk and restart the node; if the disk is lost, foci backend refill " + id.Short() + " fills the directory from the other groups",
+		Kind: foci.NotReady, Where: dir, Msg: "the directory held backend " + id.String() + " and " + what,
+		Fix: "mount the directory's disk and restart the node; if the disk is lost, foci backend refill " + id.Short() + " fills the directory from the other groups",
 	}
 }
 
@@ -261,14 +261,14 @@ func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (
 	if bs.id.Backends[stored] == lb.ID && !store.Exists(bs.cfg.FS, dir) {
 		what, _ := bs.describeDir(dir)
 		return servedBackend{}, &foci.Error{
-			Kind: foci.NotReady, Where: dir, Msg: "held backend " + lb.ID.String() + " and " + what,
-			Fix: "mount its disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
+			Kind: foci.NotReady, Where: dir, Msg: "the directory held backend " + lb.ID.String() + " and " + what,
+			Fix: "mount the directory's disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
 		}
 	}
 	if l, held := bs.layout.Load(), store.Held(bs.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
 		return servedBackend{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
-			Msg: fmt.Sprintf("is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
+			Msg: fmt.Sprintf("this is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
 			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
 		}
 	}
@@ -368,7 +368,7 @@ func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, 
 		return false, nil
 	}
 	if bs.checkNotEmptied(r.dir, id) == nil {
-		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "is not empty any more", Fix: "restart the node: it serves the backend if the directory contains it"}
+		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the directory is not empty any more", Fix: "restart the node, which then serves the backend if its data is in the directory"}
 	}
 	if _, err := claimNewGeneration(l, id, accept); err != nil {
 		return false, err

@@ -127,9 +127,9 @@ type Backend struct {
 func (c *Config) validate() error {
 	switch {
 	case c.Cluster == "":
-		return foci.Errorf(foci.Invalid, "node: no cluster name")
+		return foci.Errorf(foci.Invalid, "node: no cluster name is configured")
 	case c.Dir == "":
-		return foci.Errorf(foci.Invalid, "node: no directory")
+		return foci.Errorf(foci.Invalid, "node: no directory is configured")
 	case c.Role != foci.RoleData && c.Role != foci.RoleClient:
 		return foci.Errorf(foci.Invalid, "node: role %v: want data or client", c.Role)
 	}

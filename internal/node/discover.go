@@ -67,7 +67,7 @@ func (n *Node) announce(p *peer.Peer) error {
 	}
 	keys := n.cfg.Auth.Keys()
 	if keys == nil {
-		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: foci init makes one; pass it with the key setting or --key")
+		return foci.Errorf(foci.Invalid, "multicast needs a cluster key to authenticate packets: create a key with foci init, and pass it with the key setting or --key")
 	}
 	b, err := beacon.New(beacon.Config{
 		Group: n.cfg.Multicast, Keys: func() [][32]byte { return keys.Derive(beacon.KeyLabel, time.Now()) }, Cluster: n.cfg.Cluster, Node: n.self,

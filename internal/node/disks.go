@@ -83,7 +83,7 @@ type channelHolder struct{ in *mesh.Incoming }
 
 // Release closes the channel, whose other requests would wait for the disk too.
 func (h channelHolder) Release(why error) {
-	h.in.CloseChannel(foci.Errorf(foci.Closed, "a request blocks the channel: %v", why))
+	h.in.CloseChannel(foci.Errorf(foci.Closed, "the channel was closed because one of its requests is waiting for a hung disk: %v", why))
 }
 
 // asyncIfLocal returns a handler that serves this process's own requests on a new goroutine. A hung

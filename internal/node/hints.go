@@ -92,7 +92,7 @@ func (hd *hintDelivery) deliverAll(ctx context.Context, o servedBackend, budget 
 	for cursor := (store.Hint{}); ctx.Err() == nil; {
 		page, err := hd.nextHints(b, cursor)
 		if err != nil {
-			hd.log.Warn("hints cannot be read", "backend", b.ID().Short(), "err", err)
+			hd.log.Warn("cannot read the backend's hints", "backend", b.ID().Short(), "err", err)
 			return false
 		}
 		for _, k := range page {

@@ -102,7 +102,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	}
 	var q status.ChangeRequest
 	if err := json.Unmarshal(m.Request, &q); err != nil {
-		in.Fail(foci.Errorf(foci.Invalid, "the change of the layout: %w", err))
+		in.Fail(foci.Errorf(foci.Invalid, "cannot parse the layout change request: %w", err))
 		return
 	}
 	done, err := ls.applyRequest(&q, !m.Plan)
@@ -151,7 +151,7 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 	}
 	if commit { // concurrent recoveries would start two lineages
 		if !ls.recovering.CompareAndSwap(false, true) {
-			return nil, refuse(foci.Busy, "they are being recovered by another request", "run foci layout history to see the result")
+			return nil, refuse(foci.Busy, "another request is already recovering the keepers", "run foci layout history to see the result")
 		}
 		defer ls.recovering.Store(false)
 	}
@@ -168,7 +168,7 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 	for i, a := range o.Diverged {
 		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && ls.guard.divergence() == nil {
 			ls.fetchLayout()
-			return nil, refuse(foci.Busy, "node "+ls.nameOf(a.Node)+" has a newer layout, which this node fetches now", "try again")
+			return nil, refuse(foci.Busy, "node "+ls.nameOf(a.Node)+" has a newer layout, which this node is fetching", "try again")
 		}
 		others = append(others, a.Ended)
 		switch {
@@ -188,7 +188,7 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 	}
 	next.Record(time.Now(), q.Why)
 	if commit {
-		event.Of(ls.log, event.Layout).Warn("the keepers are recovered: a new lineage of layouts begins", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
+		event.Of(ls.log, event.Layout).Warn("the keepers are recovered: a new layout history (lineage) starts from this node's layout", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
 		if err := ls.peer.Load().Adopt(next); err != nil {
 			return nil, err
 		}
@@ -231,13 +231,13 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 	case b.Backend == nil && r.why != nil:
 		return nil, r.why
 	case b.Backend == nil:
-		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve it", Fix: "check the node's log for the reason"}
+		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve the backend", Fix: "check the node's log for the reason"}
 	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (ls.backends.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
 		return l.AcceptLoss(q.Refill)
 	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "is already being filled", Fix: "run foci layout show to see the progress"}
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "the backend is already being filled", Fix: "run foci layout show to see the progress"}
 	case ls.backends.lost(q.Refill) == nil:
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "its directory is not lost", Fix: "use foci repair run to copy the records that a replica lacks"}
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "the backend's directory is not lost, so the backend needs no refill", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
 	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
 }
@@ -306,7 +306,7 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		if _, err := ls.changeLayout(ctx, true, why, change); err != nil {
-			ls.log.Debug("the layout stays as it is for now", "change", why, "err", err)
+			ls.log.Debug("an automatic layout change failed and will be retried", "change", why, "err", err)
 		}
 		cancel()
 	}
@@ -331,7 +331,7 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 			if err == nil || errors.Is(err, errClaimed) || ls.running.Err() != nil {
 				return
 			}
-			ls.log.Warn("a lost backend is not filled yet", "backend", id.Short(), "dir", b.dir, "err", err)
+			ls.log.Warn("cannot start to refill a lost backend yet; the node keeps trying", "backend", id.Short(), "dir", b.dir, "err", err)
 			select {
 			case <-ls.running.Done():
 				return

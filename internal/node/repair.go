@@ -33,7 +33,7 @@ func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 		return
 	}
 	if _, _, known := rs.layout.Load().Owner(m.Missed, m.ID); !known || m.Missed == m.Group && !m.Now {
-		in.Fail(foci.Errorf(foci.Invalid, "hint for group %d: it is not another group in the layout", m.Missed))
+		in.Fail(foci.Errorf(foci.Invalid, "invalid hint for group %d: the group is this replica's own, or is not in the layout", m.Missed))
 		return
 	}
 	id := visibleID(in, b, &m.Scope, m.ID)
@@ -70,7 +70,7 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 	case replicaState.Newest.IsZero():
 		err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", b.ID().Short(), id.Short())
 	case m.Missed != m.Group && !p.Reachable(m.Missed, id):
-		err = foci.Errorf(foci.Unreachable, "group %d cannot be reached from here", m.Missed)
+		err = foci.Errorf(foci.Unreachable, "group %d cannot be reached from this node", m.Missed)
 	}
 	if err != nil {
 		in.Fail(err)

@@ -100,7 +100,7 @@ func (rs *replicaService) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID
 	}
 	switch {
 	case t.Epoch < max(since, 1):
-		in.FailWith(&wire.Error{Kind: foci.StaleLayout, Epoch: s.Epoch, Text: "the layout here is of epoch " + strconv.FormatUint(uint64(s.Epoch), 10)})
+		in.FailWith(&wire.Error{Kind: foci.StaleLayout, Epoch: s.Epoch, Text: "the request uses an outdated layout: this node has epoch " + strconv.FormatUint(uint64(s.Epoch), 10)})
 		return nil
 	case t.Epoch > s.Epoch:
 		if err := rs.home.Refusal(); err != nil { // the newer layout cannot be saved
@@ -137,7 +137,7 @@ func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID,
 		rs.fetchLayout()
 		in.Fail(&foci.Error{
 			Kind: foci.Busy, Where: "backend " + which.Short(), RetryAfter: 50 * time.Millisecond,
-			Msg: fmt.Sprintf("uses the layout of epoch %d, but this node has the layout of epoch %d", e, s.Epoch), Fix: "start a node that has that layout",
+			Msg: fmt.Sprintf("the backend uses the layout of epoch %d, but this node has the layout of epoch %d", e, s.Epoch), Fix: "start a node that has the newer layout, so that this node can fetch the layout",
 		})
 		return nil
 	}

@@ -64,7 +64,7 @@ func (rs *replicaService) checkUploads(m *wire.Store) error {
 	for i := range head {
 		if !s.HasUpload(r.Name.Bucket, head[i].Upload) {
 			return &foci.Error{
-				Kind: foci.Gone, Msg: "bucket " + foci.Clip(r.Name.Bucket) + " was created after the upload had begun, and its content is on other groups", Fix: "upload the object again",
+				Kind: foci.Gone, Msg: "bucket " + foci.Clip(r.Name.Bucket) + " was created after the upload had begun, so the uploaded chunks are in groups that the bucket does not use", Fix: "upload the object again",
 			}
 		}
 	}

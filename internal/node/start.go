@@ -49,7 +49,7 @@ func (n *Node) start() error {
 // lockDir creates the node's directory and locks it against other processes.
 func (n *Node) lockDir() error {
 	if err := vfs.MkdirAll(n.home.FS(), n.cfg.Dir); err != nil {
-		return notWritable(n.cfg.Dir, "cannot be made", err)
+		return notWritable(n.cfg.Dir, "the directory cannot be created", err)
 	}
 	lock, err := n.home.FS().Lock(filepath.Join(n.cfg.Dir, lockFile))
 	switch {
@@ -57,9 +57,9 @@ func (n *Node) lockDir() error {
 		n.lock = lock
 		return nil
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOSPC):
-		return notWritable(n.cfg.Dir, "cannot be locked", err)
+		return notWritable(n.cfg.Dir, "the directory cannot be locked", err)
 	}
-	return &foci.Error{Kind: foci.Busy, Where: n.cfg.Dir, Msg: "is in use by another process", Err: err, Fix: "stop the node that runs on it, or name another directory"}
+	return &foci.Error{Kind: foci.Busy, Where: n.cfg.Dir, Msg: "the directory is in use by another process", Err: err, Fix: "stop the node that uses this directory, or choose another directory"}
 }
 
 // save persists the node's identity. If the disk is full, it uses the spare file.
@@ -68,23 +68,23 @@ func (bs *backendSet) save() error {
 	err := bs.id.Save(bs.home.FS(), bs.cfg.Dir)
 	if err == nil {
 		if err := identity.MakeSpare(bs.home.FS(), bs.cfg.Dir); err != nil {
-			bs.log.Warn("the node has no spare file: it will not be able to start on a full disk", "err", err)
+			bs.log.Warn("cannot create the spare identity file, so the node will not be able to start on a full disk", "err", err)
 		}
 		return nil
 	}
 	if vfs.IsFull(err) {
-		bs.log.Error("the disk is full: the node's identity goes into the spare file", "dir", bs.cfg.Dir, "err", err)
+		bs.log.Error("the disk is full: the node saves its identity in the preallocated spare file", "dir", bs.cfg.Dir, "err", err)
 		spareErr := bs.id.SaveSpare(bs.home.FS(), bs.cfg.Dir)
 		if spareErr == nil {
 			return nil
 		}
 		err = errors.Join(err, spareErr)
 	}
-	return notWritable(filepath.Join(bs.cfg.Dir, identity.File), "cannot be written", err)
+	return notWritable(filepath.Join(bs.cfg.Dir, identity.File), "the file cannot be written", err)
 }
 
 func notWritable(where, what string, err error) error {
-	return &foci.Error{Kind: foci.ReadOnly, Where: where, Msg: what, Err: err, Fix: "make room there, or name a directory that this user may write to"}
+	return &foci.Error{Kind: foci.ReadOnly, Where: where, Msg: what, Err: err, Fix: "free disk space, or choose a directory that this user may write to"}
 }
 
 // identify determines the node's identity and its layout.
@@ -101,7 +101,7 @@ func (n *Node) identify() error {
 		id = id.Newer(spare)
 	}
 	if found && id.Cluster != n.cfg.Cluster {
-		return &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "belongs to cluster " + id.Cluster + ", not to " + n.cfg.Cluster, Fix: "name another directory, or select that cluster with --cluster or in foci.toml"}
+		return &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the directory belongs to cluster " + id.Cluster + ", not to " + n.cfg.Cluster, Fix: "choose another directory, or select that cluster with --cluster or in foci.toml"}
 	}
 	l, err := n.newestLayout()
 	if err != nil {
@@ -115,8 +115,8 @@ func (n *Node) identify() error {
 		id = identity.Identity{Cluster: n.cfg.Cluster, Node: claimed}
 	case err == nil && n.cfg.Name != "" && claimed != id.Node:
 		return &foci.Error{
-			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("is the directory of node %v, %s is node %v", id.Node, n.cfg.Name, claimed),
-			Fix: "name this node's own directory",
+			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("this is the directory of node %v, but the layout lists %s as node %v", id.Node, n.cfg.Name, claimed),
+			Fix: "start the node with its own directory",
 		}
 	}
 	n.pickIncarnation(&id)
@@ -172,15 +172,15 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 		newest = given
 	case !identity.SameLayout(given, stored):
 		return nil, &foci.Error{
-			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("holds a layout of epoch %d that differs from the given layout", stored.Epoch),
-			Fix: "foci init was run twice: name the directory that belongs to this layout, or give none",
+			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("the directory holds a layout of epoch %d that differs from the given layout", stored.Epoch),
+			Fix: "foci init was run twice: use the directory that belongs to the given layout, or start the node without a layout",
 		}
 	}
 	if newest == nil {
 		return nil, nil
 	}
 	if newest.Cluster != n.cfg.Cluster {
-		return nil, &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the layout is of cluster " + newest.Cluster + ", not of " + n.cfg.Cluster, Fix: "name another directory, or select that cluster with --cluster or in foci.toml"}
+		return nil, &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the layout belongs to cluster " + newest.Cluster + ", not to " + n.cfg.Cluster, Fix: "choose another directory, or select that cluster with --cluster or in foci.toml"}
 	}
 	s, err := layout.NewSnapshot(newest)
 	if err != nil {
@@ -189,12 +189,12 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 	if newest != stored {
 		err := identity.SaveLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile, newest)
 		if vfs.IsFull(err) && stored != nil {
-			n.log.Error("the disk is full: the layout given is not adopted", "epoch", newest.Epoch, "kept", stored.Epoch, "err", err)
+			n.log.Error("the disk is full: the configured layout cannot be saved, so the node keeps its stored layout", "epoch", newest.Epoch, "kept", stored.Epoch, "err", err)
 			newest = stored
 			s, err = layout.NewSnapshot(stored)
 		}
 		if err != nil {
-			return nil, notWritable(filepath.Join(n.cfg.Dir, identity.LayoutFile), "cannot be written", err)
+			return nil, notWritable(filepath.Join(n.cfg.Dir, identity.LayoutFile), "the file cannot be written", err)
 		}
 	}
 	n.layout.Adopt(s)

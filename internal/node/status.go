@@ -79,7 +79,7 @@ func (ad *adminService) moves() []status.Move {
 		if l.Backend(m.To).Node != ad.self || ad.backends.find(m.To).Backend != nil {
 			continue
 		}
-		why := "its node does not serve it yet"
+		why := "the backend's node has not opened the backend yet"
 		if r := ad.backends.refusal(m.To); r.why != nil {
 			why = r.why.Error()
 		}

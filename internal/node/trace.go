@@ -35,7 +35,7 @@ func (rs *replicaService) traceStored(m *wire.Store, since time.Time, dup bool, 
 	case err != nil:
 		rs.traces.Note(m.Trace, "record %v not stored, after %v: %v", m.Record.Version, took, err)
 	case dup:
-		rs.traces.Note(m.Trace, "record %v was here already, %v", m.Record.Version, took)
+		rs.traces.Note(m.Trace, "record %v was already stored, after %v", m.Record.Version, took)
 	default:
 		rs.traces.Note(m.Trace, "record %v fsynced and visible after %v", m.Record.Version, took)
 	}

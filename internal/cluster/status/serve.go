@@ -89,5 +89,5 @@ func answer(s Source, what string) (any, error) {
 		}
 		return s.Trace(id), nil
 	}
-	return nil, foci.Errorf(foci.Invalid, "status %.80q: want %s, %s, %s, %s, %s, %s, %s, %s or %sID", what, AskNode, AskMesh, AskPaths, AskTxns, AskScrub, AskCompact, AskRepair, AskLayout, AskTrace)
+	return nil, foci.Errorf(foci.Invalid, "unknown status %.80q: want %s, %s, %s, %s, %s, %s, %s, %s or %sID", what, AskNode, AskMesh, AskPaths, AskTxns, AskScrub, AskCompact, AskRepair, AskLayout, AskTrace)
 }

@@ -31,7 +31,7 @@ func (c *Repairer) replaceDamaged(ctx context.Context) {
 		}
 		if more && replaced > 0 {
 			if err := b.Integrity().RequestScrub(); err != nil {
-				c.cfg.Log.Warn("there are more bad records than the list can hold", "backend", lb.ID.Short(), "err", err)
+				c.cfg.Log.Warn("cannot start the scrub that would find the bad records that did not fit in the backend's list", "backend", lb.ID.Short(), "err", err)
 			}
 		}
 	})

@@ -142,7 +142,7 @@ func ask[A any, PA interface {
 	}
 	a, ok := m.(PA)
 	if !ok {
-		return nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+		return nil, foci.Errorf(foci.Protocol, "unexpected response type %T", m)
 	}
 	return a, nil
 }

@@ -136,7 +136,7 @@ func (s *Settler) settle(ctx context.Context, name string) {
 	})
 	switch {
 	case err == nil && found:
-		s.cfg.Log.Info("a bucket was not created, because it holds keys or their tombstones", "bucket", name)
+		s.cfg.Log.Info("a bucket was not created, because its name already has objects or tombstones", "bucket", name)
 	case err == nil:
 		s.cfg.Log.Info("a bucket was created", "bucket", name, "groups", c.Groups)
 	default:
@@ -196,7 +196,7 @@ func (s *Settler) list(ctx context.Context, l *layout.Snapshot, g foci.Group, na
 			}
 			rep, ok := m.(*wire.ListReply)
 			if !ok {
-				return foci.Errorf(foci.Protocol, "unexpected %T", m)
+				return foci.Errorf(foci.Protocol, "unexpected response type %T", m)
 			}
 			counts[i] = len(rep.Keys)
 			return nil

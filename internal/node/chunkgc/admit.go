@@ -128,7 +128,7 @@ func (c *Collector) checkReferences(b *store.Backend, id foci.ID, old record.Hea
 		}
 		if !referenced {
 			return &foci.Error{
-				Kind: foci.Gone, Msg: "the upload began more than " + age.String() + " before it was completed, and its content may be freed by now", Fix: "upload the object again",
+				Kind: foci.Gone, Msg: "the upload began more than " + age.String() + " before it was completed, so its chunks may have been garbage-collected", Fix: "upload the object again",
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func owners[T item](l *layout.Snapshot, all []T) (targets []wire.Target) {
 // unreachable.
 func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, request codec.Message) ([]bool, error) {
 	if !c.cfg.Host.Reachable(t.Group, id) {
-		return nil, foci.Errorf(foci.Unreachable, "the owner is unreachable")
+		return nil, foci.Errorf(foci.Unreachable, "the backend that owns the object is unreachable")
 	}
 	m, err := c.cfg.Host.Call(ctx, request, timeout)
 	if err != nil {
@@ -80,5 +80,5 @@ func (c *Collector) verdicts(ctx context.Context, t wire.Target, id foci.ID, req
 	if reply, ok := m.(*wire.Verdicts); ok {
 		return reply.Yes, nil
 	}
-	return nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+	return nil, foci.Errorf(foci.Protocol, "unexpected response type %T", m)
 }

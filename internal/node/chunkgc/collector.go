@@ -177,7 +177,7 @@ func (c *Collector) collect(ctx context.Context, all []*upload, lastRound map[fo
 	for _, u := range c.ask(ctx, all, true) {
 		for i := range u.chunks {
 			if err := c.free(ctx, &u.chunks[i]); err != nil {
-				c.cfg.Log.Debug("a chunk is not freed yet", "object", u.name, "err", err)
+				c.cfg.Log.Debug("cannot free an unreferenced chunk yet", "object", u.name, "err", err)
 				break
 			}
 		}

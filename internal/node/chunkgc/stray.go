@@ -26,7 +26,7 @@ func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store
 		select {
 		case err := <-stored:
 			if err != nil {
-				c.cfg.Log.Debug("a chunk on a former group of its bucket is not freed yet", "object", r.Name, "err", err)
+				c.cfg.Log.Debug("cannot yet free a chunk in a group that its bucket has stopped using", "object", r.Name, "err", err)
 				if foci.KindOf(err) != foci.BelowWatermark {
 					return // the remaining chunks would fail too
 				}

@@ -50,7 +50,7 @@ func Load(fsys vfs.FS, dir string) (id Identity, found bool, err error) {
 		return id, false, err
 	}
 	if err := json.Unmarshal(b, &id); err != nil || id.Node.IsZero() || id.Cluster == "" {
-		return id, false, &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "is not a valid node identity file", Err: err, Fix: "restore it from a backup, or remove the directory and let the node be refilled"}
+		return id, false, &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "the file is not a valid node identity file", Err: err, Fix: "restore the file from a backup, or remove the directory and let the node be refilled"}
 	}
 	return id, true, nil
 }
@@ -77,7 +77,7 @@ func LoadLayout(fsys vfs.FS, dir, file string) (*layout.Layout, error) {
 	}
 	l, err := layout.Parse(b)
 	if err != nil {
-		return nil, &foci.Error{Kind: foci.KindOf(err), Where: path, Msg: "the stored layout cannot be used", Err: err, Fix: "copy it from another node"}
+		return nil, &foci.Error{Kind: foci.KindOf(err), Where: path, Msg: "the stored layout cannot be used", Err: err, Fix: "copy the layout file from another node"}
 	}
 	return l, nil
 }

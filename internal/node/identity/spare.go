@@ -77,7 +77,7 @@ func (id *Identity) SaveSpare(fsys vfs.FS, dir string) (err error) {
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(text, castagnoli))
 	path := filepath.Join(dir, spareFile)
 	if info, err := fsys.Stat(path); err != nil || info.Size() != 2*spareSlot {
-		return errors.Join(err, errors.New(path+" is not there"))
+		return errors.Join(err, errors.New("the spare identity file "+path+" is missing or has the wrong size"))
 	}
 	f, err := fsys.OpenReadWrite(path, "")
 	if err != nil {

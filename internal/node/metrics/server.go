@@ -68,7 +68,7 @@ func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...f
 	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, &foci.Error{Kind: foci.Busy, Op: "metrics", Where: addr, Msg: "cannot listen on this address", Err: err, Fix: "name a free address of this machine"}
+		return nil, &foci.Error{Kind: foci.Busy, Op: "metrics", Where: addr, Msg: "cannot listen on this address", Err: err, Fix: "choose an unused address of this machine"}
 	}
 	s := &Server{
 		addr: l.Addr(), ended: make(chan struct{}),

@@ -34,8 +34,8 @@ func LoadToken(fsys files.FS, path string) (*Token, error) {
 	text = bytes.TrimSpace(text) // a valid token contains no white space
 	if len(text) < minToken || len(text) > maxToken || bytes.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Op: "metrics", Where: path, Msg: "is not a valid token: want one line of 16 to 1024 ASCII characters without spaces",
-			Fix: "openssl rand -hex 32 makes one",
+			Kind: foci.Invalid, Op: "metrics", Where: path, Msg: "the file's content is not a valid token: want one line of 16 to 1024 ASCII characters without spaces",
+			Fix: "create a token with openssl rand -hex 32",
 		}
 	}
 	return &Token{sha256.Sum256(text)}, nil
@@ -70,7 +70,7 @@ func checkExposure(addr string, token bool) error {
 		return nil
 	}
 	return &foci.Error{
-		Kind: foci.Denied, Op: "metrics", Where: addr, Msg: "other machines reach this address, and would need nothing to read names, addresses and amounts",
-		Fix: "name a file with a token by metrics_token or --metrics-token, or listen on 127.0.0.1",
+		Kind: foci.Denied, Op: "metrics", Where: addr, Msg: "without a token, other machines could read node names, addresses and usage figures at this address",
+		Fix: "set a token file with metrics_token or --metrics-token, or listen on 127.0.0.1",
 	}
 }

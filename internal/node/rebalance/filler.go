@@ -194,7 +194,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 			}
 			moved, err := f.pull(ctx, w, &p, func() bool { return sameConfig(f.cfg.Host.Layout(), m, &cfg) })
 			machine.Pulled(time.Since(began), moved, err)
-			f.cfg.Log.Debug("pulled", "backend", m.To.Short(), "from", step.From.Backend.Short(), "objects", moved, "progress", machine.Status(), "err", err)
+			f.cfg.Log.Debug("a pull from a source backend has ended", "backend", m.To.Short(), "from", step.From.Backend.Short(), "objects", moved, "progress", machine.Status(), "err", err)
 			if err == nil {
 				f.checkpoint(w, &at, false)
 			}
@@ -255,7 +255,7 @@ func (f *Filler) pull(ctx context.Context, w *filling, p *puller, wanted func() 
 // maxLinkMisses is the number of consecutive checks without a link after which a pull is canceled.
 const maxLinkMisses = 6
 
-var errLinkDown = foci.Errorf(foci.Unreachable, "there was no link to its node for %v", unlinkedTimeout)
+var errLinkDown = foci.Errorf(foci.Unreachable, "there was no link to the source backend's node for %v", unlinkedTimeout)
 
 // timeoutFor returns the timeout for an old owner's first response. It is short for an owner
 // without a link, which may be gone for good.
@@ -282,9 +282,9 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 		err = f.cfg.Host.Propose(ctx, l)
 	}
 	if err != nil {
-		why := "the next layout: " + err.Error()
+		why := "cannot commit the next layout: " + err.Error()
 		w.why.Store(&why)
-		f.cfg.Log.Debug("layout not changed yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
+		f.cfg.Log.Debug("cannot commit the next layout of a move yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
 		w.pause(ctx, proposeRetry)
 	}
 }

@@ -95,7 +95,7 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 			continue
 		}
 		if few {
-			return foci.Errorf(foci.NoQuorum, "it is not known whether %v was removed: %w", s.name, failed)
+			return foci.Errorf(foci.NoQuorum, "too few replicas responded to determine whether %v was removed: %w", s.name, failed)
 		}
 		if !rangetransfer.IsGhost(s.content, s.others, s.watermark) {
 			continue

@@ -142,7 +142,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 	}
 	cells, level, more := d.Different()
 	if more {
-		err = foci.Errorf(foci.Internal, "a part of a comparison has more than %d cells", digest.MaxRequestCells)
+		err = foci.Errorf(foci.Internal, "more than %d digest cells differ in one part of a replica comparison", digest.MaxRequestCells)
 	}
 	return cells, level, err
 }
@@ -279,7 +279,7 @@ func ask[A any, PA interface {
 	}
 	a, ok := m.(PA)
 	if !ok {
-		return nil, nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+		return nil, nil, foci.Errorf(foci.Protocol, "unexpected response type %T", m)
 	}
 	return a, body, nil
 }

@@ -23,7 +23,7 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 		for j := range log.Entries {
 			e := &log.Entries[j]
 			if int(e.Length) > len(body) {
-				return foci.Errorf(foci.Protocol, "only %d bytes of payload are left, want %d", len(body), e.Length)
+				return foci.Errorf(foci.Protocol, "the pull response is truncated: %d bytes of payload are left, want %d", len(body), e.Length)
 			}
 			s := &wire.Store{
 				Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Inherited: true, // bypasses promises: the old owners already hold the record

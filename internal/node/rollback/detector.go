@@ -202,13 +202,13 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 	switch v {
 	case diskgen.Undecided:
 		e.Kind, e.RetryAfter = foci.Busy, 50*time.Millisecond
-		e.Msg = "its directory is new, and it is not known yet whether the backend had another one before"
+		e.Msg = "the backend's directory is new, and too few nodes have responded to rule out that an earlier directory was lost"
 		e.Fix = "start the other nodes"
 	case diskgen.RolledBack:
-		e.Kind, e.Msg = foci.NotReady, "its directory was restored from an older copy: other nodes know of later records"
+		e.Kind, e.Msg = foci.NotReady, "the backend's directory was restored from an older copy: other nodes know of later records"
 		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other groups"
 	default:
-		e.Kind, e.Msg = foci.NotReady, "its directory was emptied or replaced: the backend had another one before"
+		e.Kind, e.Msg = foci.NotReady, "the backend's directory was emptied or replaced, so its earlier data is missing"
 		e.Fix = "restore the original directory if it still exists; otherwise the backend is refilled from the other groups"
 	}
 	return e

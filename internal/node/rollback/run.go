@@ -179,7 +179,7 @@ func (r *Detector) applyVerdict(ctx context.Context, id foci.BackendID, o *local
 		o.reported = false
 		if l := r.cfg.Host.Layout(); o.Directory().IsNew() && (l == nil || !isMoving(l, id)) {
 			if err := o.Directory().ClearNew(); err != nil {
-				r.cfg.Log.Warn("a new directory counts toward quorums, but this cannot be saved for the next start", "backend", id.Short(), "err", err)
+				r.cfg.Log.Warn("cannot record that a new backend has joined quorums; after a restart the backend waits for the other nodes again", "backend", id.Short(), "err", err)
 			}
 		}
 	}
@@ -189,7 +189,7 @@ func (r *Detector) applyVerdict(ctx context.Context, id foci.BackendID, o *local
 // the next start, before another node could report that the directory is lost.
 func (r *Detector) renewGeneration(id foci.BackendID, o *localBackend) bool {
 	if err := o.Directory().Rebirth(); err != nil {
-		r.cfg.Log.Warn("cannot mark a backend as lost: it would count toward quorums at the next start", "backend", id.Short(), "err", err)
+		r.cfg.Log.Warn("cannot mark a backend as lost: the backend may wrongly count toward quorums after a restart", "backend", id.Short(), "err", err)
 		return false
 	}
 	r.mu.Lock()
