@@ -108,7 +108,7 @@ func (bs *backendSet) openAdded(s *layout.Snapshot) {
 // the directory that already holds the backend, then a free configured directory of the backend's
 // group, and, if no directories are configured, a subdirectory of the node's directory. A backend
 // without a directory is an error in the first layout. In later layouts such a backend gets the
-// directory "" and is added to the map in the last argument.
+// directory "" and is added to unserved.
 func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, unserved map[foci.BackendID]refusedBackend) ([]string, error) {
 	taken := map[string]bool{}
 	dirs := make([]string, len(local))
@@ -303,7 +303,7 @@ func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 	}
 }
 
-// describeDir describes the content of a directory that has no backend identity file. The result others
+// describeDir describes the content of a directory that has no backend identity file. hasOtherFiles
 // reports whether the directory holds any other files. The lost+found of a new file system does not
 // count. Neither does the probe file, which a running node may create after the directory was emptied
 // or unmounted.
@@ -321,9 +321,9 @@ func (bs *backendSet) describeDir(dir string) (what string, hasOtherFiles bool) 
 	return fmt.Sprintf("has no backend identity (the file %s) now, though it holds %d other files or directories", store.IdentityFile, len(names)), true
 }
 
-// adoptLayout makes a backend reject writes that layout s makes stale. If the backend is read-only
-// and cannot persist the epoch, the node still rejects those writes after a restart, because it
-// saves the layout in its own directory.
+// adoptLayout makes a backend reject writes that were planned for an earlier owner of their token
+// range than the owner in layout s. If the backend is read-only and cannot persist the epoch, the node
+// still rejects those writes after a restart, because the node saves the layout in its own directory.
 //
 // If the backend has used an epoch that is missing from the history of s, the backend does not adopt s
 // and the node goes out of quorum.
@@ -357,8 +357,8 @@ func (bs *backendSet) resolveStoredPath(stored string) string {
 }
 
 // reinitialize reopens an unserved backend in its emptied directory. The backend stays out of quorum
-// until the layout names the new directory and the backend has been refilled. reinitialize creates
-// nothing if the layout would reject the new directory.
+// until the layout records the new directory's disk generation and the backend has been refilled.
+// reinitialize creates nothing if the layout would reject the new directory.
 func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, err error) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()

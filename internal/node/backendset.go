@@ -136,9 +136,9 @@ func (bs *backendSet) eachServed(f func(*layout.Backend, *store.Backend)) {
 	}
 }
 
-// eachTrusted is like own, but skips backends whose disk is hung. It does nothing while the node's
-// layout may have diverged, because data that looks misplaced under a wrong layout may be the only
-// copy.
+// eachTrusted is like eachServed, but skips backends whose disk is hung. It does nothing while the
+// node's layout may have diverged, because data that looks misplaced under a wrong layout may be the
+// only copy.
 func (bs *backendSet) eachTrusted(f func(*layout.Backend, *store.Backend)) {
 	if bs.guard.divergence() != nil {
 		return

@@ -48,7 +48,8 @@ func (bs *backendSet) beginWrite(b *store.Backend) pendingWrite {
 	return pendingWrite{disk: d, hangs: d.Hangs(), late: d.Refusal() != nil}
 }
 
-// outcome turns the backend's result into the result for the client.
+// outcome returns the error to send to the client. It replaces a success with errLate if the disk was
+// hung at any time during the write.
 func (w pendingWrite) outcome(err error) error {
 	if err == nil && (w.late || w.disk.Hangs() != w.hangs) {
 		return errLate
@@ -64,7 +65,8 @@ var errLate = &foci.Error{
 	Fix: "read the object back, or repeat the write",
 }
 
-// hold is a call of [diskwatch.Disk.Hold] that has not been ended with Unhold.
+// hold records that a request is using a disk, so that the request's channel or slot can be released
+// if the disk hangs. See [diskwatch.Disk.Hold].
 type hold struct {
 	disk   *diskwatch.Disk
 	ticket diskhealth.Ticket
@@ -72,7 +74,8 @@ type hold struct {
 
 func (h hold) end() { h.disk.Unhold(h.ticket) }
 
-// holdChannel records that a request uses a backend on the goroutine that reads its channel.
+// holdChannel records that a request is about to use a backend's disk on the goroutine that reads the
+// request's channel. If the disk hangs before the hold ends, the channel is closed.
 func (bs *backendSet) holdChannel(in *mesh.Incoming, b *store.Backend) hold {
 	d := bs.diskOf(b)
 	return hold{d, d.Hold(channelHolder{in})}

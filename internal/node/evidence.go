@@ -22,8 +22,8 @@ const (
 
 // evidenceFinder runs a node's evidence searches. When a record's timestamp is ahead of the node's
 // clock, the node asks the object's other owners for evidence that the timestamp is legitimate. A
-// search holds a slot from the store's rejection until the search ends. The slots are divided among
-// principals.
+// search holds a slot from the store's rejection until the search ends. Each principal may use only a
+// share of the slots.
 type evidenceFinder struct {
 	*env
 	queue chan evidenceSearch // queue holds new searches. A send never blocks, because the capacity equals the number of slots.
@@ -84,8 +84,8 @@ func (q *evidenceFinder) end(d evidenceSearch, held int64, err error) {
 	d.done(held, err)
 }
 
-// initialEvidence returns the initial evidence for a record's timestamp, which notes only whether the sender
-// is an unauthenticated transport client.
+// initialEvidence returns the evidence for a record's timestamp that exists before any search. That
+// evidence says only whether the sender is an unauthenticated transport client.
 func initialEvidence(who *mesh.Identity) version.Evidence {
 	return version.Evidence{Unproved: who.Principal == "" && who.Role == foci.RoleTransport}
 }
@@ -105,9 +105,9 @@ func (q *evidenceFinder) enqueue(who share.Who, m *wire.Store, done func(held in
 	}
 }
 
-// run starts the queued searches until ctx ends. The searches have their own goroutine
-// because [evidenceFinder.enqueue] is called on the goroutine that writes the store's log, which must not
-// block.
+// run starts the queued searches until ctx ends. The searches are started on this separate goroutine
+// because [evidenceFinder.enqueue] is called on the goroutine that writes the store's log, which must
+// not block.
 func (q *evidenceFinder) run(ctx context.Context) {
 	defer q.close()
 	for {

@@ -105,10 +105,10 @@ func (rs *replicaService) await(in *mesh.Incoming, m *wire.Await) {
 	}
 }
 
-// maxBufferedFetch is the largest payload that fetch reads in one call, on a goroutine where disk waits
-// delay nothing else. The channel's writer goroutine reads a larger payload one block at a time, as
-// the requester grants credit. Such a payload uses no memory while it waits, and a slow disk slows
-// only that channel.
+// maxBufferedFetch is the largest payload that fetch reads in one call, on a goroutine where disk
+// waits delay nothing else. The channel's writer goroutine reads a larger payload one block at a time,
+// as the requester grants credit. A larger payload therefore uses no memory while it waits to be sent,
+// and a slow disk slows only that channel.
 const maxBufferedFetch = 64 << 10
 
 // list serves a page of a bucket's keys.
@@ -154,9 +154,9 @@ func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// bucketsFor calls yield for each bucket for which b has data, until yield returns false. It starts
-// after the given bucket name. If the requester may read only some buckets, only those buckets are
-// looked up.
+// bucketsFor calls yield for each bucket for which b has data, until yield returns false. It begins
+// with the first bucket name that sorts after startAfter. If the requester may read only some buckets,
+// only those buckets are looked up.
 func bucketsFor(b *store.Backend, may rights.Rights, startAfter string, yield func(string) bool) error {
 	if may.Allows(rights.Read, "") {
 		return b.Buckets(startAfter, yield)

@@ -134,8 +134,8 @@ func newHintBudget() *hintBudget {
 	return &hintBudget{budget: share.Budget{Rate: comparedRate, Burst: comparedRate}}
 }
 
-// postpones reports whether hint k must wait for the budget. The from argument is the oldest version
-// that the hint covers. A hint with at most comparedFree transactions to compare never waits.
+// postpones reports whether hint k must wait for the budget. oldest is the oldest version that the
+// hint covers. A hint with at most comparedFree transactions to compare never waits.
 func (h *hintBudget) postpones(b *store.Backend, k store.GivenHint, oldest foci.Version, now time.Duration) bool {
 	h.mu.Lock()
 	overdrawn := h.budget.Overdrawn(k.By, now)

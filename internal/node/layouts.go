@@ -53,7 +53,8 @@ func (ls *layoutService) startKeeper() {
 	}))
 }
 
-// lostEpoch implements [keeper.Host.LostEpoch].
+// lostEpoch implements [keeper.Host.LostEpoch]. It returns the newest epoch that a backend has used but
+// that the node's current layout does not account for, or 0 if there is no such epoch.
 func (ls *layoutService) lostEpoch() (last foci.Epoch) {
 	for _, b := range ls.backends.list() {
 		e, now := b.Epoch(), ls.layout.Load()
@@ -117,7 +118,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	in.Reply(nil, reply)
 }
 
-// applyRequest builds the layout that an administrator requested, and commits it if the parameter do is
+// applyRequest builds the layout that an administrator requested, and commits the layout if commit is
 // true.
 func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
@@ -143,7 +144,7 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 }
 
 // recoverKeepers replaces the keepers when a majority of them does not respond. It starts a new
-// lineage (a new history of layouts) from this node's layout. If the parameter do is false, it only
+// lineage (a new history of layouts) from this node's layout. If commit is false, recoverKeepers only
 // reports the plan.
 func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	refuse := func(kind foci.Kind, msg, fix string) error {
@@ -242,8 +243,9 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
 }
 
-// claimNewGeneration returns the layout that gives a backend a new, random disk generation ([foci.Birth]). It
-// is used when the backend's directory is not initialized yet.
+// claimNewGeneration returns the layout that gives a backend a new, random disk generation
+// ([foci.Birth]). The caller uses it when the backend's directory is not initialized yet, and so has
+// no generation of its own.
 func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
 	birth, err := foci.NewUUID(rand.Reader)
 	if err != nil {
@@ -252,9 +254,9 @@ func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*la
 	return l.Claim(id, birth, accept)
 }
 
-// changeLayout applies the callback to the current layout, and commits the result if the parameter
-// do is true. It retries if another change commits first. The why argument is recorded in the
-// layout's history, and is empty for a step that continues an earlier change.
+// changeLayout applies the callback to the current layout, and commits the result if commit is true.
+// It retries if another change commits first. The why argument is recorded in the layout's history,
+// and is empty for a step that continues an earlier change.
 func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	for {
 		l := ls.layout.Load()

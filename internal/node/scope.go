@@ -15,10 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// visibleID returns the id to look up for a request. Normally that is id itself. A request that
-// carries no object name (see [access.Blind]) must not reveal objects in reserved buckets. For such
-// an object, visible returns a nonexistent id, and the response looks like that for any absent
-// object.
+// visibleID returns the id to look up for a request. Normally the result is id itself. A request that
+// carries no object name (see [access.Blind]) must not reveal objects in reserved buckets. For such an
+// object, visible returns a nonexistent id, and the response looks like that for any absent object.
 func visibleID(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) foci.ID {
 	if !access.Blind(serve.Requester(in), s) {
 		return id

@@ -15,7 +15,7 @@ const maxReads = 128
 // maxReports limits how many status requests are served concurrently.
 const maxReports = 32
 
-// slots is a concurrency limit that is divided among principals.
+// slots is a concurrency limit. Each principal may use only a share of the slots.
 type slots struct {
 	full foci.Error // error returned when no slot is free
 
@@ -24,7 +24,7 @@ type slots struct {
 }
 
 // newSlots returns a pool with the given number of slots. When no slot is free, the error starts with
-// msg and suggests a retry after the given delay.
+// msg and suggests waiting for retryAfter.
 func newSlots(limit int64, msg string, retryAfter time.Duration) *slots {
 	return &slots{
 		full: foci.Error{Kind: foci.Busy, Msg: msg, RetryAfter: retryAfter},

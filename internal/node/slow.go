@@ -24,8 +24,8 @@ func newSlowRequests(e *env) *slowRequests {
 	return &slowRequests{env: e, reads: readSlots(maxReads), reports: readSlots(maxReports)}
 }
 
-// start serves a slow request, such as a disk read, on its own goroutine. It rejects the request
-// with Busy if no slot is free.
+// start serves a slow request, such as a disk read, on its own goroutine. It rejects the request with
+// Busy if the limit of concurrent requests is reached.
 func (sr *slowRequests) start(in *mesh.Incoming, serve func(*mesh.Incoming)) {
 	pool := sr.reads
 	if in.Method == wire.MethodStatus {

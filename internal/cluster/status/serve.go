@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// Status request names. AskTrace is followed by a trace ID.
+// These constants are the names of the status requests. AskTrace is followed by a trace ID.
 const (
 	AskNode  = wire.AskNode
 	AskMesh  = "mesh"

@@ -20,10 +20,9 @@ type Memory map[foci.BackendID]Known
 // changed. If the report contradicts the remembered state, the directory was lost: Observe
 // keeps the remembered state and returns it.
 //
-// The placed argument is the generation that the layout records as the replacement of a lost
-// directory, or zero. That generation supersedes all earlier ones. Otherwise a directory that has
-// never joined a quorum supersedes nothing, and is itself superseded by a directory that has joined
-// one.
+// replacement is the generation that the layout records as the replacement of a lost directory, or
+// zero. That generation supersedes all earlier ones. Any other change of generation is accepted only
+// if the remembered directory never joined a quorum and the reported directory did.
 func (m Memory) Observe(start foci.Incarnation, gen *wire.Generation, replacement foci.Birth) (contradicts *wire.Generation, changed bool) {
 	k, known := m[gen.Backend]
 	next := Known{Birth: gen.Birth, End: gen.End, Start: start, New: gen.New}

@@ -9,7 +9,7 @@ import (
 // Verdict says whether a backend may take part in quorums.
 type Verdict uint8
 
-// The verdicts.
+// The verdicts. Only InQuorum lets a backend take part in quorums.
 const (
 	InQuorum   Verdict = iota
 	Undecided          // too few nodes have responded
@@ -113,9 +113,10 @@ func (v *Validator) Verdict(id foci.BackendID, p *LayoutInfo) Verdict {
 	return InQuorum
 }
 
-// enoughResponses reports whether a new directory that no node contradicts may join quorums. That requires
-// either that all other nodes have responded, or that a majority of nodes started with only new
-// backends, so that no quorum can remember an earlier directory.
+// enoughResponses reports whether enough nodes have responded to let a new directory join quorums,
+// given that no response has contradicted the directory. That requires either that all other nodes
+// have responded, or that a majority of nodes started with only new backends, so that no quorum can
+// remember an earlier directory.
 func (v *Validator) enoughResponses(others []foci.NodeID) bool {
 	responded, founding := 0, 0
 	if v.founding {

@@ -22,8 +22,8 @@ type difference struct {
 	err  error     // why the comparison or its repairs failed
 }
 
-// compare compares a pair of backends and returns the objects that differ. The parameter most limits
-// their number.
+// compare compares a pair of backends and returns the objects that differ. It returns at most
+// maxObjects of them.
 func (c *Repairer) compare(ctx context.Context, t *task, maxObjects int) difference {
 	var d difference
 	if err := c.cfg.Host.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, maxObjects) }); err != nil {

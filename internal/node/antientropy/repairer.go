@@ -46,8 +46,7 @@ type Host interface {
 	// response. The request uses the recovery traffic class. The error is the backend's or the
 	// transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
-	// Copy fetches version v of an object from another group, and calls done once. The own argument is
-	// the group to exclude.
+	// Copy fetches version v of an object from any group except excluded, and calls done once.
 	Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout time.Duration, done func(*record.Record, error))
 	// Repair synchronizes an object between two groups, and calls done once.
 	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))

@@ -17,14 +17,15 @@ import (
 // was being written at the moment when the node lost contact with the others.
 const maxFormer = 1 << 16
 
-// ForgetFormer removes a backend's leftover objects from buckets that were created while the
-// backend was out of contact. Enough other replicas were empty, so those writes were never
-// acknowledged. If the objects stayed, they would differ from the other replicas forever, and would
-// reappear despite later deletes if the bucket returned to its former groups.
+// ForgetFormer removes a backend's leftover objects from buckets that were created while the backend
+// was out of contact. A bucket is created only if enough replicas hold none of its objects, so the
+// writes of those objects were never acknowledged. If the objects stayed, they would differ from the
+// other replicas forever, and would reappear despite later deletes if the bucket returned to its
+// former groups.
 //
 // Call ForgetFormer after the backend has adopted the new layout, and before any request uses that
-// layout. The last three arguments are the node's previous layout, the new layout, and the backend's
-// previous epoch.
+// layout. previous and next are the node's old and new layouts, and previousEpoch is the backend's
+// epoch before it adopted next.
 //
 // Nothing is removed if there is no previous layout or the backend is being filled, because the
 // backend may then hold newer objects. Nothing is removed after a keeper recovery either, because the
@@ -48,8 +49,8 @@ func ForgetFormer(ctx context.Context, log *slog.Logger, b *store.Backend, previ
 	log.Info("dropped objects that were never acknowledged: their buckets have since been created", "backend", b.ID().Short(), "objects", n, "err", err)
 }
 
-// keysOf returns a single-token range for each object that a backend holds in a bucket. The parameter
-// most limits the number of objects.
+// keysOf returns a single-token range for each object that a backend holds in a bucket. It returns at
+// most maxObjects ranges.
 func keysOf(b *store.Backend, bucket string, maxObjects int) (ranges []ring.TokenRange) {
 	q := wire.List{Bucket: bucket}
 	for len(ranges) < maxObjects {

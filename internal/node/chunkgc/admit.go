@@ -80,9 +80,9 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 
 // Admit rejects a head record that makes the first reference to an upload whose chunks may have been
 // freed. Before this replica reports an upload as unreferenced, it raises the watermark to the
-// upload's expiry time. The store rejects heads below the watermark, and Admit rejects those above it.
-// A head that restores an earlier version is accepted, because the replica already references its
-// upload.
+// upload's expiry time. The store rejects heads below the watermark, and Admit rejects heads above the
+// watermark. A head that restores an earlier version is accepted, because the replica already
+// references its upload.
 //
 // Unless Admit fails, the caller must call the returned function when the write has succeeded or
 // failed. Admit fails with Gone, or with the errors of [store.Garbage.ReferencesUpload].

@@ -227,7 +227,7 @@ func (c *commits) end() {
 	c.running--
 }
 
-// quiet returns how many such writes have started, and whether all have finished.
+// quiet returns how many of the counted writes have started, and whether all have finished.
 func (c *commits) quiet() (begun uint64, is bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -304,7 +304,7 @@ func sameStage(now, m *layout.Move) bool {
 	return now != nil && now.Began == m.Began && now.Birth == m.Birth && now.Switched == m.Switched
 }
 
-// pause waits until the layout changes or the given duration has passed.
+// pause waits until the layout changes or timeout has passed.
 func (w *filling) pause(ctx context.Context, timeout time.Duration) {
 	select {
 	case <-ctx.Done():

@@ -66,7 +66,8 @@ func (p *puller) deleteGhostsOfSet(ctx context.Context, l *layout.Snapshot, owne
 	})
 }
 
-// suspect is a possible ghost: an object whose content is not newer than the watermark.
+// suspect is a possible ghost: an object whose content is not newer than the watermark (the version up
+// to which tombstones may have been destroyed).
 type suspect struct {
 	id        foci.ID
 	name      foci.Name

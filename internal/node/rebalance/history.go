@@ -16,8 +16,8 @@ import (
 const maxScan = 1 << 15
 
 // Histories calls yield for each object that has records older than its current content, until yield
-// returns false. It scans the objects of a group set in the given token ranges, starting after the
-// given ID.
+// returns false. It scans the objects of a group set in the given token ranges, and skips IDs up to
+// and including startAfter.
 //
 // About every maxScan rows it also yields an object without history, marked by a nonzero sum. These
 // markers fill up a response, which bounds the work per request and tells the requester where to

@@ -21,7 +21,7 @@ const (
 	// its CPU time.
 	headCost = 512
 
-	// paceSlack is the most idle time that a pace can make up for with a burst.
+	// paceSlack limits bursts: a pace that has fallen behind its schedule catches up by at most this much.
 	paceSlack = 20 * time.Millisecond
 )
 

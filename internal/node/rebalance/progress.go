@@ -78,8 +78,8 @@ func (f *Filler) resume(w *filling, at *stage) {
 //
 // A pull can bring records that an old owner from an earlier pull lacks. If that owner has made a
 // compare-and-set promise, those records are in doubt. Until the next checkpoint, only this process
-// knows which records are in doubt. A cautious checkpoint is therefore saved before such a pull.
-// After a crash, that checkpoint causes the earlier owners to be compared again.
+// knows which records are in doubt. The caller therefore saves a checkpoint with cautious set before
+// such a pull. After a crash, that checkpoint causes the earlier owners to be compared again.
 func (f *Filler) checkpoint(w *filling, at *stage, cautious bool) {
 	p := progress{Of: at.of, Done: at.machine.Checkpoint(cautious)}
 	var err error

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// promiseTracker tracks the objects that differ between old owners that have made compare-and-set promises;
-// see [promise.TransferTracker].
+// promiseTracker is a [promise.TransferTracker] with a lock. During a merge it records the objects on which the
+// old owners differ, because a compare-and-set promise of an old owner may apply to those objects.
 type promiseTracker struct {
 	mu sync.Mutex // guards TransferTracker while a pull is running
 	promise.TransferTracker

@@ -50,7 +50,7 @@ type puller struct {
 	history     bool
 	promises    *promiseTracker       // nil in the copy stage, while the old owner is still in quorum
 	promised    foci.Version          // the compare-and-set promise that the source reported in its first response
-	hasPromised bool                  // whether the field promised has been set
+	hasPromised bool                  // hasPromised reports whether promised has been set.
 	unreadable  atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved       atomic.Int64          // number of objects that received new records
 	count       *atomic.Int64
@@ -182,8 +182,8 @@ func (p *puller) pullCells(ctx context.Context, level int, cells []uint32) error
 }
 
 // lacking invokes the callback, one page at a time, with the objects for which the source may have
-// records that are missing locally. If the argument named both is true, it also includes the objects
-// for which the source lacks records.
+// records that are missing locally. If bothWays is true, it also includes the objects for which the
+// source lacks records.
 func (p *puller) lacking(ctx context.Context, level int, cells []uint32, bothWays bool, found func([]foci.ID)) error {
 	q := wire.Objects{Target: p.target(), Compared: p.compared(), Level: uint8(level), Cells: cells, Set: p.set}
 	for {

@@ -68,7 +68,7 @@ func readPart(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPar
 }
 
 // readLog reads an object's log, starting at the given version. It stops before the first payload that
-// does not fit. The room argument is the number of payload bytes that the response can still hold.
+// does not fit. maxBytes is the number of payload bytes that the response can still hold.
 func readLog(b *store.Backend, id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
 	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: targetHeadBytes / foci.MaxMetaLen, MaxBytes: uint32(maxBytes)}, nil)
 	if err != nil {

@@ -23,8 +23,8 @@ type Host interface {
 	Layout() *layout.Snapshot
 	// Report sends a report to another node and waits for the response.
 	Report(context.Context, foci.NodeID, *wire.Generations) (*wire.GenerationsReply, error)
-	// Lost is called once for each backend that is found to be lost. By then the directory has a new
-	// disk generation, with which it can replace the lost directory.
+	// Lost is called once for each backend that is found to be lost. By then the directory has a new disk
+	// generation, which the host must record in the layout so that the backend is refilled.
 	Lost(foci.BackendID)
 }
 
@@ -100,8 +100,9 @@ func New(cfg Config) *Detector {
 	return r
 }
 
-// newLocalBackend returns nil for a backend whose log is damaged, because that backend serves no requests,
-// regardless of what other nodes know.
+// newLocalBackend records the state of a backend that has just been opened. It returns nil for a
+// backend whose log is damaged, because that backend serves no requests, regardless of what other
+// nodes know.
 func newLocalBackend(b *store.Backend, dir string) *localBackend {
 	if b.Stats().NotReady != "" {
 		return nil

@@ -89,9 +89,9 @@ func (r *Detector) reportLoop(ctx context.Context, n foci.NodeID, up <-chan stru
 	}
 }
 
-// watch triggers a report to all nodes when a log starts a new segment. A log does so with its
-// first record after each start. A restored copy from before that start is therefore detected,
-// however briefly the node ran.
+// watch triggers a report to all nodes when a log starts a new segment. A log starts a segment when it
+// writes its first record after a node start. Other nodes therefore learn of that record promptly, and
+// can detect a restored copy that predates the start even if the node ran only briefly.
 func (r *Detector) watch(ctx context.Context) {
 	ticker := time.NewTicker(segmentCheckEvery)
 	defer ticker.Stop()
@@ -160,7 +160,8 @@ func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 	return nil
 }
 
-// applyVerdict persists a verdict in the backend's directory, and reports a loss.
+// applyVerdict saves a backend's verdict in its directory. If the backend is lost, applyVerdict also
+// notifies the host, once.
 func (r *Detector) applyVerdict(ctx context.Context, id foci.BackendID, o *localBackend) {
 	switch v := r.Validate(id); {
 	case v.Lost():

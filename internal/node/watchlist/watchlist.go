@@ -39,7 +39,7 @@ type Waiting struct {
 	respond func(newest foci.Version, err error)
 }
 
-// New returns a List that holds at most the given number of requests.
+// New returns a List that holds at most limit requests.
 func New(limit int64) *List { return &List{slots: share.New(limit), byID: map[foci.ID][]*Waiting{}} }
 
 // Add registers a request that waits until the object has a transaction newer than the given
