@@ -20,6 +20,10 @@ func TestToldIsAll(t *testing.T) {
 	same[NodeReport](t, &status.Node{})
 	same[TraceStep](t, &status.Step{})
 	same[CompactionReport](t, &status.Compaction{})
+	same[ScrubReport](t, &status.Scrub{})
+	same[ComparisonReport](t, &status.Comparison{})
+	same[MoveReport](t, &status.Move{})
+	same[PathsStatus](t, &status.Paths{})
 	same[Event](t, &event.Event{})
 }
 
