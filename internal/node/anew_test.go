@@ -55,7 +55,7 @@ func TestRefillIsCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	n = start(t, cfg)
-	if err := n.BeginAnew(cfg.Layout.Backends[0].ID); err != nil {
+	if err := n.Reinitialize(cfg.Layout.Backends[0].ID); err != nil {
 		t.Fatal(err)
 	}
 	close()
@@ -103,7 +103,7 @@ func TestNewDirectoryNeverVotes(t *testing.T) {
 		done, voted := make(chan struct{}), make(chan bool)
 		go func() {
 			for {
-				if n.Votes(id) {
+				if n.InQuorum(id) {
 					voted <- true
 					return
 				}
@@ -115,7 +115,7 @@ func TestNewDirectoryNeverVotes(t *testing.T) {
 				}
 			}
 		}()
-		if err := n.BeginAnew(id); err != nil {
+		if err := n.Reinitialize(id); err != nil {
 			t.Fatal(err)
 		}
 		close(done)

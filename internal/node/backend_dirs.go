@@ -373,7 +373,7 @@ func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, 
 	if _, err := claimNewGeneration(l, id, accept); err != nil {
 		return false, err
 	}
-	if !slices.Contains(bs.id.Anew, id) { // save first: the node may crash before the claim is committed
+	if !slices.Contains(bs.id.Anew, id) { // save first: the node may crash before the layout records the new directory
 		bs.id.Anew = append(bs.id.Anew, id)
 		if err := bs.save(); err != nil {
 			return false, err

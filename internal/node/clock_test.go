@@ -91,7 +91,7 @@ func (c *timed) judge() (stopped []int) {
 			}
 			return len(others) == len(c.nodes)-1 && (sum-want).Abs() < 5*time.Second
 		})
-		n.JudgeClock()
+		n.CheckClock()
 	}
 	for i, n := range c.nodes {
 		if n.Status().NotVoting != "" {

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// JudgeClock compares the node's clock with the others' now.
-func (n *Node) JudgeClock() { n.guard.checkClock() }
+// CheckClock compares the node's clock with the others' now.
+func (n *Node) CheckClock() { n.guard.checkClock() }
 
 // ClockOffsets are the clocks of other storing nodes that the node knows.
 func (n *Node) ClockOffsets() []version.Offset {
@@ -54,15 +54,15 @@ func (n *Node) Seal() error {
 // OwnBackend returns a backend that the node serves; nil if it does not serve that.
 func (n *Node) OwnBackend(id foci.BackendID) *store.Backend { return n.backends.find(id).Backend }
 
-// BeginAnew opens a backend in its emptied directory, as if the node ended before the layout
+// Reinitialize opens a backend in its emptied directory, as if the node ended before the layout
 // gives it the place of the former one.
-func (n *Node) BeginAnew(id foci.BackendID) error {
+func (n *Node) Reinitialize(id foci.BackendID) error {
 	_, err := n.backends.reinitialize(id, false)
 	return err
 }
 
-// Votes reports whether the node serves a backend and lets it vote.
-func (n *Node) Votes(id foci.BackendID) bool {
+// InQuorum reports whether the node serves a backend and lets it take part in quorums.
+func (n *Node) InQuorum(id foci.BackendID) bool {
 	return n.backends.find(id).Backend != nil && n.backends.detector.Refusal(id) == nil
 }
 

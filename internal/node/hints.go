@@ -27,7 +27,10 @@ const (
 	// A hint costs its sender one short message, but can make two replicas compare a long history. A
 	// principal's long comparisons are therefore postponed while they exceed comparedRate.
 	comparedRate = 2000 // transactions per second, per node
-	comparedFree = 16   // transactions that may be compared free of charge, per hint and per copied record, because those cost about as much
+
+	// comparedFree is the number of compared transactions that are not charged, per hint and per copied
+	// record. Handling a hint or copying a record costs about as much as that many comparisons.
+	comparedFree = 16
 
 	maxDirectBytes    = 64 << 10 // largest content sent without first checking whether the group has it
 	directSendTimeout = 5 * time.Second
