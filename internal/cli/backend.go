@@ -42,7 +42,7 @@ type backendStatus struct {
 }
 
 func backendList(a *app) *cobra.Command {
-	return a.ask(&cobra.Command{
+	return a.clusterQueryCommand(&cobra.Command{
 		Use:   "ls",
 		Short: "List the backends with their state and usage",
 		Long: `List the backends in the layout, with each backend's state, its share of its group, and the number
@@ -106,7 +106,7 @@ func statusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []client.No
 
 func backendAdd(a *app) *cobra.Command {
 	b, group, weight := client.NewBackend{}, uint32(0), weightFlag(0)
-	c := a.change(&cobra.Command{
+	c := a.layoutChangeCommand(&cobra.Command{
 		Use:   "add NODE --group G",
 		Short: "Add a backend to a running node",
 		Long: `Add a backend to a running node. The new backend takes over a share of its group's objects.
@@ -119,7 +119,7 @@ has no [[backend]] entries, the backend is created inside the node's directory.
   # Give the disk twice the default weight, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
 		n, err := findNode(l, args[0])
 		if err == nil && group == 0 {
 			err = usagef("--group is missing: give the group that the backend joins; run foci layout show to list the groups")
@@ -128,7 +128,7 @@ has no [[backend]] entries, the backend is created inside the node's directory.
 			return nil, err
 		}
 		b.Node, b.Group, b.Weight = n.ID, foci.Group(group), uint32(weight)
-		return &request{LayoutChange: client.LayoutChange{AddBackends: []client.NewBackend{b}}}, nil
+		return &layoutRequest{LayoutChange: client.LayoutChange{AddBackends: []client.NewBackend{b}}}, nil
 	})
 	c.Flags().Uint32Var(&group, "group", 0, "group that the backend joins")
 	c.Flags().StringVar(&b.Dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
@@ -163,15 +163,15 @@ func (*weightFlag) Type() string { return "weight" }
 const weightHelp = "relative weight, which sets the backend's share of its group (default 100)"
 
 // changeBackend turns c into a layout change command for the backend named by its first argument.
-// The function ask fills in the request and receives the remaining arguments.
-func (a *app) changeBackend(c *cobra.Command, ask func(b *client.LayoutBackend, q *request, args []string) error) *cobra.Command {
-	return a.change(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
+// fillRequest fills in the request and receives the remaining arguments.
+func (a *app) changeBackend(c *cobra.Command, fillRequest func(b *client.LayoutBackend, q *layoutRequest, args []string) error) *cobra.Command {
+	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
 		b, err := findBackend(l, args[0])
 		if err != nil {
 			return nil, err
 		}
-		q := new(request)
-		return q, ask(b, q, args[1:])
+		q := new(layoutRequest)
+		return q, fillRequest(b, q, args[1:])
 	})
 }
 
@@ -188,8 +188,8 @@ once foci layout show stops listing it.
   # Remove the backend without a prompt, and wait until it is gone
   foci backend remove 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *request, _ []string) error {
-		q.Remove, q.ends = []foci.BackendID{b.ID}, fmt.Sprintf("this removes backend %s of node %s", b.ID.Short(), b.Name)
+	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
+		q.Remove, q.warning = []foci.BackendID{b.ID}, fmt.Sprintf("this removes backend %s of node %s", b.ID.Short(), b.Name)
 		return nil
 	})
 }
@@ -204,7 +204,7 @@ its weight.
   # Set half the default weight, and wait until the objects have moved
   foci backend weight 3f1c 50 --wait`,
 		Args: usageArgs(cobra.ExactArgs(2)),
-	}, func(b *client.LayoutBackend, q *request, args []string) error {
+	}, func(b *client.LayoutBackend, q *layoutRequest, args []string) error {
 		var w weightFlag
 		if err := w.Set(args[0]); err != nil {
 			return usagef("weight %.80q: %w; to remove a backend, use foci backend remove", args[0], err)
@@ -225,7 +225,7 @@ happen to be on one disk. The backend's share stays the same.
   # Preview what would move
   foci backend ids 3f1c --dry-run`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *request, _ []string) error {
+	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
 		q.Redraw = []foci.BackendID{b.ID}
 		return nil
 	})
@@ -243,7 +243,7 @@ Only moves in the copying state can be canceled. A backend that is already mergi
   # Cancel the move to backend 3f1c
   foci backend cancel 3f1c`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *request, _ []string) error {
+	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
 		q.Cancel = b.ID
 		return nil
 	})
@@ -269,9 +269,9 @@ backend, and those writes would be lost.
   # Declare the backend lost, and wait until the takeover has finished
   foci backend lost 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *request, _ []string) error {
+	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
 		q.GiveUp = b.ID
-		q.ends = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
+		q.warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
 		a.message("Objects that only backend %s has will be lost: these are the objects not yet copied, in buckets stored only in group %d.", b.ID.Short(), b.Group)
 		return nil
 	})
@@ -298,11 +298,11 @@ includes backends that are already being refilled.
   # Refill the backend without a prompt, and wait until it is complete
   foci backend refill 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *request, _ []string) error {
+	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
 		q.Refill, q.AcceptLoss = b.ID, accept
-		q.ends = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
+		q.warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
 		if accept {
-			q.ends += ", and accepts the loss of objects that no other group has"
+			q.warning += ", and accepts the loss of objects that no other group has"
 		}
 		return nil
 	})

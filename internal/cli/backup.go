@@ -24,7 +24,7 @@ type backupFlags struct {
 }
 
 func backupCommand(a *app) *cobra.Command {
-	f := backupFlags{remoteFlags: remoteFlags{each: true}}
+	f := backupFlags{remoteFlags: remoteFlags{timeoutPerOperation: true}}
 	var verify bool
 	c := &cobra.Command{
 		Use:   "backup DIR",
@@ -47,11 +47,11 @@ See docs/operations/backup.md for details.
 		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			if verify {
-				return a.backUp(c, &f, "verified", func(ctx context.Context, o backup.Options) (backup.Report, error) {
+				return a.runBackup(c, &f, "verified", func(ctx context.Context, o backup.Options) (backup.Report, error) {
 					return backup.Verify(ctx, args[0], o)
 				})
 			}
-			return a.backUp(c, &f, "saved", f.through(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
+			return a.runBackup(c, &f, "saved", f.connected(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
 				return backup.Save(ctx, cl, args[0], o)
 			}))
 		},
@@ -62,7 +62,7 @@ See docs/operations/backup.md for details.
 }
 
 func restoreCommand(a *app) *cobra.Command {
-	f := backupFlags{remoteFlags: remoteFlags{each: true}}
+	f := backupFlags{remoteFlags: remoteFlags{timeoutPerOperation: true}}
 	c := &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Load a backup into a new, empty cluster",
@@ -80,7 +80,7 @@ This command needs an administrator credential, such as the admin.credential tha
   foci restore /mnt/backup/2026-07-01`,
 		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.backUp(c, &f, "restored", f.through(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
+			return a.runBackup(c, &f, "restored", f.connected(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
 				return backup.Restore(ctx, cl, args[0], o)
 			}))
 		},
@@ -94,8 +94,8 @@ func (f *backupFlags) add(a *app, c *cobra.Command) {
 	f.remoteFlags.add(a, c)
 }
 
-// through wraps do in a function that connects to the cluster first and disconnects afterwards.
-func (f *backupFlags) through(do func(context.Context, *client.Client, backup.Options) (backup.Report, error)) func(context.Context, backup.Options) (backup.Report, error) {
+// connected wraps do in a function that connects to the cluster first and disconnects afterwards.
+func (f *backupFlags) connected(do func(context.Context, *client.Client, backup.Options) (backup.Report, error)) func(context.Context, backup.Options) (backup.Report, error) {
 	return func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
 		err = f.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
 			r, err = do(ctx, cl, o)
@@ -105,9 +105,9 @@ func (f *backupFlags) through(do func(context.Context, *client.Client, backup.Op
 	}
 }
 
-// backUp runs a backup, verification or restore with a progress display, and prints a summary. done
-// is the verb that starts the summary, such as "saved".
-func (a *app) backUp(c *cobra.Command, f *backupFlags, done string, do func(context.Context, backup.Options) (backup.Report, error)) error {
+// runBackup runs a backup, verification or restore with a progress display, and prints a summary. The
+// summary starts with verb, such as "saved".
+func (a *app) runBackup(c *cobra.Command, f *backupFlags, verb string, do func(context.Context, backup.Options) (backup.Report, error)) error {
 	if f.parallel < 1 || f.parallel > maxBackupParallel {
 		return usagef("--parallel %d: want 1 to %d", f.parallel, maxBackupParallel)
 	}
@@ -128,7 +128,7 @@ func (a *app) backUp(c *cobra.Command, f *backupFlags, done string, do func(cont
 			kept = fmt.Sprintf(" (%d kept from an earlier run)", r.Kept)
 		}
 		return a.line("%s %d objects, %d of them removed, with %d versions: %v in %d files%s, in %s",
-			done, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, formatAge(time.Since(began)))
+			verb, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, formatAge(time.Since(began)))
 	})
 }
 

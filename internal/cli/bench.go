@@ -39,18 +39,18 @@ func (l *limitFlags) add(c *cobra.Command) {
 }
 
 func (l *limitFlags) validate() error {
-	const mostFiles, mostTime = 64, time.Minute
+	const maxFiles, maxTime = 64, time.Minute
 	switch {
-	case l.files < 0 || l.files > mostFiles:
-		return usagef("--files %d: want 0 to %d", l.files, mostFiles)
-	case l.time < 0 || l.time > mostTime:
-		return usagef("--limit-time %v: want 0s to %v", l.time, mostTime)
+	case l.files < 0 || l.files > maxFiles:
+		return usagef("--files %d: want 0 to %d", l.files, maxFiles)
+	case l.time < 0 || l.time > maxTime:
+		return usagef("--limit-time %v: want 0s to %v", l.time, maxTime)
 	}
 	return nil
 }
 
 func benchCommand(a *app) *cobra.Command {
-	b := benchFlags{size: 1 << 10, remote: remoteFlags{each: true}, limits: limitFlags{time: time.Second}}
+	b := benchFlags{size: 1 << 10, remote: remoteFlags{timeoutPerOperation: true}, limits: limitFlags{time: time.Second}}
 	c := &cobra.Command{
 		Use:   "bench put|get|mixed|append",
 		Short: "Benchmark the cluster and compare it with the machine's limits",
@@ -97,14 +97,14 @@ one file. Pass --files 1 if each node has its own disk.
 
 // validLoad rejects invalid flags of bench.
 func validLoad(size settings.Size, count int64, concurrency int) error {
-	const mostSize, mostConcurrency = 1 << 30, 1 << 14
+	const maxSize, maxConcurrency = 1 << 30, 1 << 14
 	switch {
-	case size < 0 || size > mostSize:
-		return usagef("--size %v: want 0B to %v", size, settings.Size(mostSize))
+	case size < 0 || size > maxSize:
+		return usagef("--size %v: want 0B to %v", size, settings.Size(maxSize))
 	case count < 1:
 		return usagef("--count %d: want at least 1", count)
-	case concurrency < 1 || concurrency > mostConcurrency:
-		return usagef("--concurrency %d: want 1 to %d", concurrency, mostConcurrency)
+	case concurrency < 1 || concurrency > maxConcurrency:
+		return usagef("--concurrency %d: want 1 to %d", concurrency, maxConcurrency)
 	case int64(size)*int64(concurrency) > 4<<30:
 		return usagef("--size %v with --concurrency %d needs more than 4GiB of memory; lower --size or --concurrency", size, concurrency)
 	}
@@ -192,7 +192,7 @@ the baseline. No cluster is needed.
 }
 
 func benchListCommand(a *app) *cobra.Command {
-	remote := remoteFlags{each: true}
+	remote := remoteFlags{timeoutPerOperation: true}
 	var count int64
 	var concurrency int
 	c := &cobra.Command{

@@ -18,7 +18,7 @@ import (
 )
 
 func benchAllCommand(a *app) *cobra.Command {
-	remote := remoteFlags{each: true}
+	remote := remoteFlags{timeoutPerOperation: true}
 	limits := limitFlags{time: 500 * time.Millisecond}
 	o := bench.AllOptions{}
 	c := &cobra.Command{
@@ -64,12 +64,12 @@ foci-bench.
 
 // validAll rejects invalid flags of bench all.
 func validAll(o *bench.AllOptions) error {
-	const mostRuns, leastTime, mostTime = 100, 10 * time.Millisecond, 10 * time.Minute
+	const maxRuns, minTime, maxTime = 100, 10 * time.Millisecond, 10 * time.Minute
 	switch {
-	case o.Runs < 1 || o.Runs > mostRuns:
-		return usagef("--runs %d: want 1 to %d", o.Runs, mostRuns)
-	case o.Time < leastTime || o.Time > mostTime:
-		return usagef("--time %v: want %v to %v", o.Time, leastTime, mostTime)
+	case o.Runs < 1 || o.Runs > maxRuns:
+		return usagef("--runs %d: want 1 to %d", o.Runs, maxRuns)
+	case o.Time < minTime || o.Time > maxTime:
+		return usagef("--time %v: want %v to %v", o.Time, minTime, maxTime)
 	case o.Count < 0:
 		return usagef("--count %d: want 0 or more", o.Count)
 	}

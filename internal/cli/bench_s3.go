@@ -43,7 +43,7 @@ mode to test the gateway under overload.
   foci bench s3 --runs 5 --endpoint http://10.0.0.17:9000`
 
 func benchS3Command(a *app) *cobra.Command {
-	remote := remoteFlags{each: true}
+	remote := remoteFlags{timeoutPerOperation: true}
 	var o bench.S3Options
 	var keys int64
 	var large, put settings.Size
@@ -145,13 +145,13 @@ func (a *app) benchS3Puts(ctx context.Context, s *client.Session, o *bench.S3Opt
 
 func mib(bytes uint64) string { return formatFigure(float64(bytes)/(1<<20), 0) }
 
-func (a *app) printS3Comparison(all []bench.Doors) error {
+func (a *app) printS3Comparison(all []bench.S3Comparison) error {
 	var rows [][]string
 	for i := range all {
 		d := &all[i]
 		rows = append(rows, []string{
 			d.Op, settings.Size(d.Size).String(), formatFigure(d.Client.PerSecond, 0), formatFigure(d.S3.PerSecond, 0), formatFigure(d.Ratio, 2),
-			formatFigure(d.Client.P50/1e3, 2), formatFigure(d.S3.P50/1e3, 2), formatFigure(d.Client.CPU, 0), formatFigure(d.S3.CPU, 0), formatFigure(d.More, 0),
+			formatFigure(d.Client.P50/1e3, 2), formatFigure(d.S3.P50/1e3, 2), formatFigure(d.Client.CPU, 0), formatFigure(d.S3.CPU, 0), formatFigure(d.ExtraCPU, 0),
 		})
 	}
 	return a.table("OP SIZE CLIENT/S S3/S RATIO P50ms S3-P50ms CPUµs S3-CPUµs EXTRA-CPUµs", rows)

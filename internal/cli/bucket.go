@@ -41,7 +41,7 @@ create a bucket explicitly only to choose its groups or its history retention.
 const defaultAge = time.Minute
 
 func bucketCreate(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	var o client.BucketOptions
 	var groups []uint
 	var keep client.Retention
@@ -263,7 +263,7 @@ func (a *app) count(ctx context.Context, s *client.Session, info *bucketInfo) er
 }
 
 func bucketRemove(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	var o client.BucketOptions
 	c := &cobra.Command{
 		Use:   "rm BUCKET",

@@ -56,7 +56,7 @@ With --status, an ordinary credential is enough.
 
 func (a *app) compact(ctx context.Context, c *client.Client, s *compactFlags) error {
 	t := task[client.CompactionReport]{c.Compactions, func(r *client.CompactionReport) taskRun {
-		return taskRun{backend: r.Backend, asked: r.Asked, ended: r.Ended, why: &r.Error}
+		return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 	}}
 	all, err := t.follow(ctx, &s.taskFlags)
 	if err != nil {

@@ -13,19 +13,19 @@ import (
 
 // These constants limit how long shell completion waits, and how many candidates it offers.
 const (
-	completeWithin = 2 * time.Second
-	maxCompletions = 100
+	completionTimeout = 2 * time.Second
+	maxCompletions    = 100
 )
 
 // completeKeys completes bucket names, and keys up to the next slash.
 func (r *remoteFlags) completeKeys(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-	r.timeout = completeWithin
+	r.timeout = completionTimeout
 	var found []string
 	err := r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, completeWithin)
+		ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 		defer cancel()
 		var err error
-		found, err = keysFrom(ctx, cl.Session(client.SessionOptions{}), typed)
+		found, err = completionsFor(ctx, cl.Session(client.SessionOptions{}), typed)
 		return err
 	})
 	if err != nil {
@@ -50,8 +50,8 @@ func (r *remoteFlags) completePlaces(c *cobra.Command, args []string, typed stri
 	return r.completeKeys(c, args, typed)
 }
 
-// keysFrom returns the buckets, or the keys and folders, that start with typed.
-func keysFrom(ctx context.Context, s *client.Session, typed string) (found []string, err error) {
+// completionsFor returns the buckets, or the keys and folders, that start with typed.
+func completionsFor(ctx context.Context, s *client.Session, typed string) (found []string, err error) {
 	scheme := typed[:len(typed)-len(withoutScheme(typed))]
 	bucket, key, inBucket := strings.Cut(withoutScheme(typed), "/")
 	if !inBucket {

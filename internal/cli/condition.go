@@ -13,14 +13,14 @@ type conditionFlags struct {
 	fence   string
 }
 
-// add defines the flags on c. change is the verb for their help text, such as "remove". absent
-// selects whether --if-absent is offered.
-func (f *conditionFlags) add(c *cobra.Command, change string, absent bool) {
-	if absent {
-		c.Flags().BoolVar(&f.absent, "if-absent", false, change+" only if the object does not exist")
+// add defines the flags on c. Their help texts start with verb, such as "remove". The flag
+// --if-absent is defined only if offerIfAbsent is set.
+func (f *conditionFlags) add(c *cobra.Command, verb string, offerIfAbsent bool) {
+	if offerIfAbsent {
+		c.Flags().BoolVar(&f.absent, "if-absent", false, verb+" only if the object does not exist")
 	}
-	c.Flags().StringVar(&f.version, "if-version", "", change+" only if this is the object's current version")
-	c.Flags().StringVar(&f.fence, "fence", "", change+" only if the object has not seen a newer token of this lock, given as LOCK:TOKEN")
+	c.Flags().StringVar(&f.version, "if-version", "", verb+" only if this is the object's current version")
+	c.Flags().StringVar(&f.fence, "fence", "", verb+" only if the object has not seen a newer token of this lock, given as LOCK:TOKEN")
 }
 
 func (f *conditionFlags) parse(c *cobra.Command) (when client.Condition, err error) {

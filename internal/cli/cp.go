@@ -42,10 +42,10 @@ not a valid file name, is an error. The other files are still copied, and the ex
   tar c . | foci cp - foci://backup/monday.tar`
 
 func cpCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	var recursive bool
 	var parallel int
-	var d description
+	var d metadataFlags
 	c := &cobra.Command{
 		Use:               "cp [-r] SRC DST",
 		Short:             "Copy files or folders to, from or within the store",
@@ -71,7 +71,7 @@ func cpCommand(a *app) *cobra.Command {
 				return a.pipe(c, &r, args, meta)
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				return a.copy(c.Context(), transfer.Options{Objects: transfer.Describing(s, meta), From: from, To: to, Recursive: recursive, Parallel: parallel})
+				return a.copy(c.Context(), transfer.Options{Objects: transfer.WithMeta(s, meta), From: from, To: to, Recursive: recursive, Parallel: parallel})
 			})
 		},
 	}
@@ -87,7 +87,7 @@ func cpCommand(a *app) *cobra.Command {
 func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte) error {
 	if args[0] == "-" {
 		return a.write(c, r, args[1:], func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
-			return s.Put(c.Context(), n, in, size, transfer.Described(meta))
+			return s.Put(c.Context(), n, in, size, transfer.PutOptionsFor(meta))
 		})
 	}
 	name, err := parseName(args[0])
@@ -104,7 +104,7 @@ func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte)
 func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	var p transfer.Progress
 	if a.onTerminal() {
-		o.Objects = transfer.Watched(o.Objects, &p)
+		o.Objects = transfer.WithProgress(o.Objects, &p)
 	}
 	c, err := transfer.New(ctx, o)
 	if err != nil {
@@ -113,7 +113,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	many := o.Recursive || o.Sync
 	onFile, finish := a.showCopy(&p, many)
 	if o.DryRun {
-		onFile = a.planned(onFile)
+		onFile = a.printingPlan(onFile)
 	}
 	sum, first := c.Run(ctx, func(e transfer.Event) {
 		if e.Err == nil || !many || ctx.Err() == nil {
@@ -128,7 +128,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 		if o.DryRun {
 			return a.line("nothing was changed: %s to copy, %d to remove, %d unchanged", plural(int(sum.Files), "file"), sum.Removed, sum.Same)
 		}
-		return a.line("%s", copied(sum))
+		return a.line("%s", formatCopySummary(sum))
 	})
 	switch {
 	case err != nil:
@@ -138,11 +138,11 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	case o.Recursive, o.Sync:
 		return errReported
 	}
-	return errors.Join(errReported, first) // A single file's error determines the exit status.
+	return errors.Join(errReported, first) // When only one file is copied, its error determines the exit status.
 }
 
-// copied formats the summary of a copy.
-func copied(s transfer.Summary) string {
+// formatCopySummary formats the summary of a copy.
+func formatCopySummary(s transfer.Summary) string {
 	synced := ""
 	if s.Same+s.Removed > 0 {
 		synced = fmt.Sprintf(", %d unchanged, %d removed", s.Same, s.Removed)
@@ -153,7 +153,7 @@ func copied(s transfer.Summary) string {
 
 // showCopy returns a callback that reports skipped and failed files. On a terminal, it also
 // displays a progress line below those messages until finish is called.
-func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.Event), finish func()) {
+func (a *app) showCopy(progress *transfer.Progress, many bool) (onFile func(transfer.Event), finish func()) {
 	var files atomic.Int64
 	began := time.Now()
 	messages := a.stderr
@@ -162,9 +162,9 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 		p := mpb.New(mpb.WithOutput(a.stderr))
 		b := p.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string {
 			if !many {
-				return formatProgress(so.Moved(), so.Size(), time.Since(began))
+				return formatProgress(progress.Moved(), progress.Size(), time.Since(began))
 			}
-			return plural(int(files.Load()), "file") + ", " + formatProgress(so.Moved(), 0, time.Since(began))
+			return plural(int(files.Load()), "file") + ", " + formatProgress(progress.Moved(), 0, time.Since(began))
 		})))
 		messages, finish = p, func() {
 			b.Abort(true)
@@ -174,7 +174,7 @@ func (a *app) showCopy(so *transfer.Progress, many bool) (onFile func(transfer.E
 	onFile = func(e transfer.Event) {
 		switch {
 		case e.Err != nil:
-			text := a.withNodeNames(a.explained(e.Err))
+			text := a.withNodeNames(a.errorText(e.Err))
 			if !strings.Contains(" "+text, " "+e.Path+": ") {
 				text = e.Path + ": " + text
 			}

@@ -153,7 +153,7 @@ func (f *credentialFlags) forNode(a *app, name string) error {
 	if err := credential.WriteNew("credential", dir, files); err != nil {
 		return err
 	}
-	return a.printMade(dir, files)
+	return a.printCreatedFiles(dir, files)
 }
 
 // id returns the node ID from --node, or generates an ID for "new".
@@ -180,8 +180,8 @@ func (f *credentialFlags) authority() (*auth.Authority, error) {
 	return key.Authority()
 }
 
-// printMade lists the files that were created, and where each file is needed.
-func (a *app) printMade(dir string, files []credential.File) error {
+// printCreatedFiles lists the files that were created, and where each file is needed.
+func (a *app) printCreatedFiles(dir string, files []credential.File) error {
 	made := struct {
 		Dir   string            `json:"dir"`
 		Files []credential.File `json:"files"`

@@ -14,7 +14,7 @@ import (
 )
 
 func doctorCommand(a *app) *cobra.Command {
-	return a.ask(&cobra.Command{
+	return a.clusterQueryCommand(&cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose problems with nodes and networks, and suggest fixes",
 		Long: `Check the health of every node and the network paths between nodes. This client and every node try

@@ -18,7 +18,7 @@ type usedLine struct {
 }
 
 func duCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "du BUCKET[/PREFIX]",
 		Short: "Show the number and size of objects below a prefix, by folder",

@@ -48,8 +48,8 @@ each node's own clock.
 	return c
 }
 
-// eventsEvery is the interval at which --follow polls the nodes.
-const eventsEvery = time.Second
+// eventsPollInterval is the interval at which --follow polls the nodes.
+const eventsPollInterval = time.Second
 
 // nodeEvent is an event with its node.
 type nodeEvent struct {
@@ -66,7 +66,7 @@ func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duratio
 		if ctx.Err() != nil || err != nil && !follow {
 			return err
 		}
-		var news []nodeEvent
+		var fresh []nodeEvent
 		for i := range all {
 			p := &all[i]
 			if p.Is == nil {
@@ -78,17 +78,17 @@ func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duratio
 			}
 			silent[p.ID] = false
 			for _, e := range *p.Is {
-				news, seen[p.ID] = append(news, nodeEvent{p.Name, e}), e.At
+				fresh, seen[p.ID] = append(fresh, nodeEvent{p.Name, e}), e.At
 			}
 		}
-		slices.SortStableFunc(news, func(x, y nodeEvent) int { return x.At.Compare(y.At) })
-		for i := range news {
-			if err := a.print(&news[i], func() error { return a.line("%s", escapeText(news[i].String())) }); err != nil {
+		slices.SortStableFunc(fresh, func(x, y nodeEvent) int { return x.At.Compare(y.At) })
+		for i := range fresh {
+			if err := a.print(&fresh[i], func() error { return a.line("%s", escapeText(fresh[i].String())) }); err != nil {
 				return err
 			}
 		}
 		if !follow {
-			if len(news) == 0 && len(silent) > 0 {
+			if len(fresh) == 0 && len(silent) > 0 {
 				return errReported
 			}
 			return nil
@@ -96,7 +96,7 @@ func (a *app) events(ctx context.Context, c *client.Client, timeout time.Duratio
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(eventsEvery):
+		case <-time.After(eventsPollInterval):
 		}
 	}
 }

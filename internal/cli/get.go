@@ -76,8 +76,8 @@ func (a *app) copyObject(ctx context.Context, s *client.Session, n foci.Name, o 
 	return obj.WriteTo(bar.writer(w))
 }
 
-// gotFile is the output of foci get -o --json.
-type gotFile struct {
+// downloadResult is the output of foci get -o --json.
+type downloadResult struct {
 	Key  string `json:"key"`
 	File string `json:"file"`
 	Size int64  `json:"size"`
@@ -94,7 +94,7 @@ func (a *app) getFile(ctx context.Context, s *client.Session, n foci.Name, o cli
 	if err = commit(err); err != nil || !a.json {
 		return err
 	}
-	return a.print(gotFile{n.String(), path, size}, nil)
+	return a.print(downloadResult{n.String(), path, size}, nil)
 }
 
 // byteRange is the value of --range. "first-last" is an inclusive range of bytes counted from 0,

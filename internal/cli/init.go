@@ -114,5 +114,5 @@ func (i *initFlags) run(a *app) error {
 	if err := credential.WriteNew("init", filepath.Dir(i.out), files); err != nil {
 		return err
 	}
-	return a.printMade(filepath.Dir(i.out), files)
+	return a.printCreatedFiles(filepath.Dir(i.out), files)
 }

@@ -22,8 +22,8 @@ type interruptible struct {
 	reading bool // reading reports whether a background read is in progress.
 	done    chan readResult
 	buf     []byte
-	rest    []byte // rest is the part of buf that has not been returned yet.
-	err     error  // err is returned once rest is empty.
+	unread  []byte // unread is the part of buf that has not been returned yet.
+	err     error  // err is returned once unread is empty.
 }
 
 type readResult struct {
@@ -37,7 +37,7 @@ func newInterruptible(ctx context.Context, from io.Reader) *interruptible {
 
 // Read returns the available data, or an error of kind Canceled if ctx is done first.
 func (r *interruptible) Read(p []byte) (int, error) {
-	for len(r.rest) == 0 && r.err == nil {
+	for len(r.unread) == 0 && r.err == nil {
 		if !r.reading {
 			r.reading = true
 			go func() {
@@ -47,13 +47,13 @@ func (r *interruptible) Read(p []byte) (int, error) {
 		}
 		select {
 		case got := <-r.done:
-			r.reading, r.rest, r.err = false, r.buf[:got.n], got.err
+			r.reading, r.unread, r.err = false, r.buf[:got.n], got.err
 		case <-r.ctx.Done():
 			return 0, foci.Errorf(foci.Canceled, "%w", context.Cause(r.ctx))
 		}
 	}
-	n := copy(p, r.rest)
-	if r.rest = r.rest[n:]; n > 0 || len(p) == 0 {
+	n := copy(p, r.unread)
+	if r.unread = r.unread[n:]; n > 0 || len(p) == 0 {
 		return n, nil
 	}
 	return 0, r.err

@@ -37,7 +37,7 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 }
 
 func layoutShow(a *app) *cobra.Command {
-	return a.ask(&cobra.Command{
+	return a.clusterQueryCommand(&cobra.Command{
 		Use:   "show",
 		Short: "Show the keepers, nodes, backends and moves in progress",
 		Long: `Show the keepers, the nodes, the backends with their share of their group, and the moves in
@@ -92,7 +92,7 @@ func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStat
 }
 
 func layoutExport(a *app) *cobra.Command {
-	return a.ask(&cobra.Command{
+	return a.clusterQueryCommand(&cobra.Command{
 		Use:   "export",
 		Short: "Print the layout in the format of layout.json",
 		Long: `Print the layout in the format of a node's layout.json. Use the output as a backup, or to restore
@@ -185,7 +185,7 @@ func keeperState(k *client.KeeperStatus) string {
 
 func backendRows(l *client.LayoutStatus) (rows [][]string) {
 	for _, b := range l.Backends {
-		dir := cmp.Or(b.Dir, "unknown") // The directory is empty if the node did not respond.
+		dir := cmp.Or(b.Dir, "unknown") // b.Dir is "" if the node did not respond.
 		rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir})
 	}
 	return rows

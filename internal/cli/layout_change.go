@@ -23,16 +23,16 @@ type changeFlags struct {
 	dry, yes, wait bool
 }
 
-// request is a layout change that a command wants to make.
-type request struct {
+// layoutRequest is a layout change that a command wants to make.
+type layoutRequest struct {
 	client.LayoutChange
-	ends string // ends describes what is removed, for the confirmation prompt. If empty, there is no prompt.
+	warning string // warning describes what is removed, for the confirmation prompt. If empty, there is no prompt.
 }
 
-// change turns c into a command that changes the layout, with the flags --dry-run, --yes and
-// --wait. The function ask builds the request from the current layout.
-func (a *app) change(c *cobra.Command, ask func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error)) *cobra.Command {
-	s := changeFlags{remoteFlags: remoteFlags{each: true}}
+// layoutChangeCommand turns c into a command that changes the layout, with the flags --dry-run, --yes and
+// --wait. buildRequest builds the request from the current layout.
+func (a *app) layoutChangeCommand(c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error)) *cobra.Command {
+	s := changeFlags{remoteFlags: remoteFlags{timeoutPerOperation: true}}
 	c.Long += `
 
 Objects move in the background, and stay readable and writable while they move. This command needs
@@ -43,7 +43,7 @@ an administrator credential, such as the admin.credential that foci init creates
 			if err != nil {
 				return err
 			}
-			q, err := ask(ctx, cl, l, args)
+			q, err := buildRequest(ctx, cl, l, args)
 			if err != nil {
 				return err
 			}
@@ -76,13 +76,13 @@ func (r *remoteFlags) layout(ctx context.Context, cl *client.Client) (*client.La
 	return cl.Layout(ctx)
 }
 
-func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlags, l *client.LayoutStatus, q *request) error {
+func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlags, l *client.LayoutStatus, q *layoutRequest) error {
 	one := func(do func(context.Context, *client.LayoutChange) (*client.LayoutPlan, error)) (*client.LayoutPlan, error) {
 		ctx, cancel := context.WithTimeout(ctx, s.timeout)
 		defer cancel()
 		return do(ctx, &q.LayoutChange)
 	}
-	if asks := q.ends != "" && !s.yes; s.dry || asks {
+	if asks := q.warning != "" && !s.yes; s.dry || asks {
 		plan, err := one(cl.PlanLayout)
 		switch {
 		case err != nil:
@@ -90,12 +90,12 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 		case s.dry:
 			return a.printPlan(l, plan, "would move")
 		case !a.interactive():
-			return usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.ends)
+			return usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.warning)
 		}
 		if err := a.printPlan(l, plan, "will move"); err != nil {
 			return err
 		}
-		if err := a.confirm(ctx, q.ends); err != nil {
+		if err := a.confirm(ctx, q.warning); err != nil {
 			return err
 		}
 	}
@@ -110,8 +110,8 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 }
 
 // confirm prompts on the terminal, and returns an error unless the user answers yes.
-func (a *app) confirm(ctx context.Context, ends string) error {
-	a.message("%s. Continue? [y/N]", ends)
+func (a *app) confirm(ctx context.Context, warning string) error {
+	a.message("%s. Continue? [y/N]", warning)
 	answer := make(chan string, 1)
 	go func() {
 		text, _ := bufio.NewReader(a.stdin).ReadString('\n')
@@ -127,12 +127,12 @@ func (a *app) confirm(ctx context.Context, ends string) error {
 	return foci.Errorf(foci.Canceled, "nothing was changed")
 }
 
-// printPlan prints the transfers of a layout change. moves is the verb phrase for the summary, such
-// as "would move".
-func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves string) error {
+// printPlan prints the transfers of a layout change. verbPhrase is used in the summary line,
+// for example "would move".
+func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, verbPhrase string) error {
 	return a.print(p, func() error {
 		if len(p.Transfers) == 0 {
-			return a.line("nothing %s; layout epoch %d", moves, p.Epoch)
+			return a.line("nothing %s; layout epoch %d", verbPhrase, p.Epoch)
 		}
 		var rows [][]string
 		var objects, bytes uint64
@@ -150,15 +150,15 @@ func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, moves stri
 		if err := a.table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
 			return err
 		}
-		return a.line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), moves, formatAge(estimateDuration(l, p)), p.Epoch)
+		return a.line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), verbPhrase, formatAge(estimateDuration(l, p)), p.Epoch)
 	})
 }
 
 // These constants are the assumed transfer rates of one backend, per second, when there is no
 // running move to measure.
 const (
-	usualBytes   = 32 << 20
-	usualObjects = 2000
+	assumedBytesPerSecond   = 32 << 20
+	assumedObjectsPerSecond = 2000
 )
 
 // estimateDuration estimates the duration of a plan from the backend that receives the most data. If moves are
@@ -180,14 +180,14 @@ func estimateDuration(l *client.LayoutStatus, p *client.LayoutPlan) time.Duratio
 		if rate > 0 {
 			longest = max(longest, objects[to]/rate)
 		} else {
-			longest = max(longest, objects[to]/usualObjects, bytes[to]/usualBytes)
+			longest = max(longest, objects[to]/assumedObjectsPerSecond, bytes[to]/assumedBytesPerSecond)
 		}
 	}
 	return time.Duration(longest) * time.Second
 }
 
 // awaitMoves waits until a change is complete.
-func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags, done *client.LayoutPlan, q *request) error {
+func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags, done *client.LayoutPlan, q *layoutRequest) error {
 	var total uint64
 	for _, t := range done.Transfers {
 		total += t.Objects
@@ -202,7 +202,7 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 		case err != nil && !isTransient(err):
 			return err
 		case err == nil && l.Epoch >= done.Epoch:
-			left := pending(l, done, q)
+			left := pendingMoves(l, done, q)
 			if left == nil {
 				return nil
 			}
@@ -221,9 +221,9 @@ func isTransient(err error) bool {
 	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
 }
 
-// pending returns the unfinished moves of a change, or nil if the change is complete. The result is
+// pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The result is
 // empty but not nil if only the removal of a node or backend is outstanding.
-func pending(l *client.LayoutStatus, done *client.LayoutPlan, q *request) []client.MoveReport {
+func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *layoutRequest) []client.MoveReport {
 	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
 		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })
 	})

@@ -28,19 +28,19 @@ type listeners struct {
 
 	traces *otlp.Exporter // nil if traces are not exported
 
-	pair *atomic.Pointer[tls.Certificate] // pair is the gateway's TLS certificate, or nil without HTTPS.
+	certificate *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
 }
 
 // reload rereads the S3 gateway's TLS certificate.
 func (f *listeners) reload(c *settings.Node) error {
-	if f.pair == nil || c.S3.Cert == "" {
+	if f.certificate == nil || c.S3.Cert == "" {
 		return nil
 	}
 	pair, err := loadKeyPair(c.S3.Cert, c.S3.Key)
 	if err != nil {
 		return foci.Errorf(foci.Invalid, "s3: %w", err)
 	}
-	f.pair.Store(&pair)
+	f.certificate.Store(&pair)
 	return nil
 }
 
@@ -60,8 +60,8 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 // openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
-// ifFree, and continues without S3 if that address is in use.
-func openListeners(c *settings.Node, ifFree string, served *node.Node, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
+// fallbackS3Addr, and continues without S3 if that address is in use.
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
@@ -74,7 +74,7 @@ func openListeners(c *settings.Node, ifFree string, served *node.Node, token *me
 	}
 	at := *c
 	if at.S3.Listen == "" {
-		at.S3.Listen = ifFree
+		at.S3.Listen = fallbackS3Addr
 	}
 	if at.S3.Listen == "" {
 		return f, nil
@@ -109,14 +109,14 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	cfg := s3.Config{
 		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3),
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
-		Clients: account.NewBook(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
+		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}
 	if c.S3.Cert != "" {
-		f.pair = new(atomic.Pointer[tls.Certificate])
+		f.certificate = new(atomic.Pointer[tls.Certificate])
 		if err := f.reload(c); err != nil {
 			return nil, err
 		}
-		current := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.pair.Load(), nil }
+		current := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.certificate.Load(), nil }
 		cfg.TLS = &tls.Config{GetCertificate: current, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
 	}
 	return s3.Serve(cfg)

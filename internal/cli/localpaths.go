@@ -33,10 +33,10 @@ func directoryArg(c *cobra.Command, args []string) error {
 }
 
 // checkLocalPath rejects a URL, which the operating system would treat as a relative path. The
-// argument what names the path in the error.
-func checkLocalPath(what, path string) error {
+// error refers to the path by label.
+func checkLocalPath(label, path string) error {
 	if scheme := transfer.SchemeOf(path); scheme != "" {
-		return usagef("%s must be a local path, but %.40s starts a URL; for a local folder with that name, start the path with ./", what, scheme)
+		return usagef("%s must be a local path, but %.40s starts a URL; for a local folder with that name, start the path with ./", label, scheme)
 	}
 	return nil
 }

@@ -19,8 +19,8 @@ import (
 )
 
 func lockCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
-	l := locking{app: a}
+	r := remoteFlags{timeoutPerOperation: true}
+	l := lockRunner{app: a}
 	c := &cobra.Command{
 		Use:   "lock NAME -- COMMAND…",
 		Short: "Run a command while holding a distributed lock",
@@ -50,7 +50,7 @@ has written an object, the object rejects the older token.
 			if err != nil {
 				return err
 			}
-			l.waits = !c.Flags().Changed("wait")
+			l.waitForever = !c.Flags().Changed("wait")
 			return r.session(c.Context(), a, func(s *client.Session) error { return l.run(c.Context(), s, name, args[1:]) })
 		},
 	}
@@ -60,20 +60,20 @@ has written an object, the object rejects the older token.
 	return c
 }
 
-// locking holds the state of one foci lock command.
-type locking struct {
+// lockRunner holds the state of one foci lock command.
+type lockRunner struct {
 	*app
-	ttl   time.Duration
-	wait  time.Duration
-	waits bool // waits reports whether to wait for the lock without a time limit.
+	ttl         time.Duration
+	wait        time.Duration
+	waitForever bool // waitForever reports whether to wait for the lock without a time limit.
 }
 
 const (
-	unlockWithin = 5 * time.Second // time allowed for unlocking; after that, the lock expires by its TTL
-	killAfter    = 5 * time.Second // time between terminating and killing a command whose lock was lost
+	unlockTimeout = 5 * time.Second // time allowed for unlocking; after that, the lock expires by its TTL
+	killDelay     = 5 * time.Second // time between terminating and killing a command whose lock was lost
 )
 
-func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name, command []string) error {
+func (l *lockRunner) run(ctx context.Context, store *client.Session, name foci.Name, command []string) error {
 	path, err := exec.LookPath(command[0])
 	if err != nil {
 		return usagef("%w", err)
@@ -83,7 +83,7 @@ func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name
 		return err
 	}
 	defer func() {
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockWithin)
+		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockTimeout)
 		defer cancel()
 		_ = s.Close(end) // If Close fails, the session expires after its TTL.
 	}()
@@ -91,8 +91,8 @@ func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name
 	if err != nil {
 		return err
 	}
-	status := l.child(held, path, command)
-	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockWithin)
+	status := l.runChild(held, path, command)
+	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockTimeout)
 	defer cancel()
 	if err := held.Unlock(end); err != nil {
 		l.message("%v", err)
@@ -100,9 +100,9 @@ func (l *locking) run(ctx context.Context, store *client.Session, name foci.Name
 	return status
 }
 
-func (l *locking) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error) {
+func (l *lockRunner) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error) {
 	switch {
-	case l.waits:
+	case l.waitForever:
 		return m.Lock(ctx)
 	case l.wait <= 0:
 		return m.TryLock(ctx)
@@ -112,10 +112,10 @@ func (l *locking) acquire(ctx context.Context, m *lock.Mutex) (*lock.Held, error
 	return m.Lock(ctx)
 }
 
-// child runs the command and forwards signals to it. If the lock is lost, child terminates the
+// runChild runs the command and forwards signals to it. If the lock is lost, runChild terminates the
 // command.
-func (l *locking) child(held *lock.Held, path string, command []string) error {
-	l.allow(24 * 365 * time.Hour) // After a signal, foci waits for the command to exit.
+func (l *lockRunner) runChild(held *lock.Held, path string, command []string) error {
+	l.setGrace(24 * 365 * time.Hour) // After a signal, foci waits indefinitely for the command to exit.
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, forwardedSignals...)
 	defer signal.Stop(signals)
@@ -140,15 +140,15 @@ func (l *locking) child(held *lock.Held, path string, command []string) error {
 	for {
 		select {
 		case s := <-signals:
-			signal.Notify(signals, forwardedSignals...) // start resets the handlers after the first signal.
-			if s != os.Interrupt || !onTerminal() {
+			signal.Notify(signals, forwardedSignals...) // Register again, because start in root.go calls signal.Reset after the first signal.
+			if s != os.Interrupt || !stdinIsTerminal() {
 				_ = cmd.Process.Signal(s) // The process may have exited already.
 			}
 		case <-lost:
 			l.message("the lock is lost, so the command is being stopped: this process could not reach enough nodes for %v", l.ttl)
 			lost = nil
 			guarded.terminate()
-			defer time.AfterFunc(killAfter, func() { _ = cmd.Process.Kill() }).Stop()
+			defer time.AfterFunc(killDelay, func() { _ = cmd.Process.Kill() }).Stop()
 		case err := <-ended:
 			var exit *exec.ExitError
 			switch {
@@ -177,9 +177,9 @@ func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
 	return guarded, nil
 }
 
-// onTerminal reports whether standard input looks like a terminal. A terminal sends Ctrl-C to the
+// stdinIsTerminal reports whether standard input looks like a terminal. A terminal sends Ctrl-C to the
 // child as well, so foci must not forward it.
-func onTerminal() bool {
+func stdinIsTerminal() bool {
 	in, err := os.Stdin.Stat()
 	null, none := os.Stat(os.DevNull)
 	return err == nil && in.Mode()&os.ModeCharDevice != 0 && (none != nil || !os.SameFile(in, null))

@@ -16,19 +16,19 @@ import (
 // nodes.
 type taskFlags struct {
 	remoteFlags
-	show, wait bool
+	statusOnly, wait bool
 }
 
-// addTask defines the flags on c. show and wait are the help texts of --status and --wait.
-func (s *taskFlags) addTask(a *app, c *cobra.Command, show, wait string) {
-	c.Flags().BoolVar(&s.show, "status", false, show)
-	c.Flags().BoolVar(&s.wait, "wait", false, wait+"; --timeout applies to each request to the nodes")
+// addTask defines the flags on c. statusHelp and waitHelp are the help texts of --status and --wait.
+func (s *taskFlags) addTask(a *app, c *cobra.Command, statusHelp, waitHelp string) {
+	c.Flags().BoolVar(&s.statusOnly, "status", false, statusHelp)
+	c.Flags().BoolVar(&s.wait, "wait", false, waitHelp+"; --timeout applies to each request to the nodes")
 	s.add(a, c)
 }
 
 // withClient validates the flags, connects to the cluster, and calls do.
 func (s *taskFlags) withClient(c *cobra.Command, do func(context.Context, *client.Client) error) error {
-	if s.show && s.wait {
+	if s.statusOnly && s.wait {
 		return usagef("--status and --wait cannot be used together")
 	}
 	return s.remoteFlags.withClient(c.Context(), do)
@@ -39,26 +39,26 @@ const pollInterval = 500 * time.Millisecond
 
 // task starts and monitors one kind of background task. R is the type of a backend's report.
 type task[R any] struct {
-	ask func(ctx context.Context, start bool) ([]client.ProcessStatus[[]R], error)
-	run func(*R) taskRun
+	requestReports func(ctx context.Context, start bool) ([]client.ProcessStatus[[]R], error)
+	run            func(*R) taskRun
 }
 
 // taskRun is the part of a backend's report that all kinds of task have in common.
 type taskRun struct {
-	node    foci.NodeID
-	backend foci.BackendID
-	with    foci.BackendID // with is the backend of another group, for a task that involves a pair.
-	asked   bool           // asked reports whether a requested run has yet to finish.
-	ended   time.Time      // ended is when the last run finished.
-	why     *string        // why points to the report's error text, which explain may overwrite.
+	node        foci.NodeID
+	backend     foci.BackendID
+	peerBackend foci.BackendID // peerBackend is the backend of another group, for a task that involves a pair.
+	requested   bool           // requested reports whether a requested run has yet to finish.
+	ended       time.Time      // ended is when the last run finished.
+	errorText   *string        // errorText points to the report's error text, which markIncomplete may overwrite.
 }
 
-// once requests a report from every node, and also starts the task if start is set. A node that
+// poll requests a report from every node, and also starts the task if start is set. A node that
 // does not respond within --timeout has no report in the result.
-func (t *task[R]) once(ctx context.Context, s *taskFlags, start bool) ([]client.ProcessStatus[[]R], error) {
+func (t *task[R]) poll(ctx context.Context, s *taskFlags, start bool) ([]client.ProcessStatus[[]R], error) {
 	one, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	all, err := t.ask(one, start)
+	all, err := t.requestReports(one, start)
 	switch {
 	case ctx.Err() != nil:
 		return nil, foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))
@@ -72,50 +72,50 @@ func (t *task[R]) once(ctx context.Context, s *taskFlags, start bool) ([]client.
 // polls until the task has finished, and returns the final reports with an error text for each
 // backend that did not complete the task.
 func (t *task[R]) follow(ctx context.Context, s *taskFlags) ([]client.ProcessStatus[[]R], error) {
-	first, err := t.once(ctx, s, !s.show)
+	first, err := t.poll(ctx, s, !s.statusOnly)
 	if err != nil || !s.wait {
 		return first, err
 	}
 	last := first
-	for t.runs(last) {
+	for t.isRunning(last) {
 		select {
-		case <-ctx.Done(): // The next call of once returns the error.
+		case <-ctx.Done(): // The next call of poll returns the error.
 		case <-time.After(pollInterval):
 		}
-		if last, err = t.once(ctx, s, false); err != nil {
+		if last, err = t.poll(ctx, s, false); err != nil {
 			return nil, err
 		}
 	}
-	t.explain(first, last)
+	t.markIncomplete(first, last)
 	return last, nil
 }
 
-// runs reports whether any backend is still working on the requested task.
-func (t *task[R]) runs(all []client.ProcessStatus[[]R]) bool {
+// isRunning reports whether any backend is still working on the requested task.
+func (t *task[R]) isRunning(all []client.ProcessStatus[[]R]) bool {
 	for _, r := range t.backends(all) {
-		if r.asked {
+		if r.requested {
 			return true
 		}
 	}
 	return false
 }
 
-// explain compares the final reports with the first ones, and records in last why a backend did not
-// complete the task. Its node may have been down when the task started, or may have restarted
-// since.
-func (t *task[R]) explain(first, last []client.ProcessStatus[[]R]) {
+// markIncomplete compares the final reports with the first ones, and sets the error text of each final report
+// whose backend did not complete the task. The backend's node may have been down when the task
+// started, or may have restarted since.
+func (t *task[R]) markIncomplete(first, last []client.ProcessStatus[[]R]) {
 	before, silent := t.backends(first), map[foci.NodeID]string{}
 	for i := range first {
 		silent[first[i].ID] = first[i].Error
 	}
-	for id, now := range t.backends(last) {
-		switch was, answered := before[id]; {
+	for id, final := range t.backends(last) {
+		switch initial, answered := before[id]; {
 		case !answered:
-			*now.why = "the backend did not receive the request: " + cmp.Or(silent[now.node], "its node joined after the request was sent")
-		case *was.why != "":
-			*now.why = *was.why
-		case was.asked && now.ended.Equal(was.ended):
-			*now.why = "the task was interrupted, for example by a node restart or a full disk: run the command again"
+			*final.errorText = "the backend did not receive the request: " + cmp.Or(silent[final.node], "its node joined after the request was sent")
+		case *initial.errorText != "":
+			*final.errorText = *initial.errorText
+		case initial.requested && final.ended.Equal(initial.ended):
+			*final.errorText = "the task was interrupted, for example by a node restart or a full disk: run the command again"
 		}
 	}
 }
@@ -129,7 +129,7 @@ func (t *task[R]) backends(all []client.ProcessStatus[[]R]) map[[2]foci.BackendI
 			for i := range *p.Is {
 				r := t.run(&(*p.Is)[i])
 				r.node = p.ID
-				runs[[2]foci.BackendID{r.backend, r.with}] = r
+				runs[[2]foci.BackendID{r.backend, r.peerBackend}] = r
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func (t *task[R]) incompleteError(all []client.ProcessStatus[[]R]) error {
 		}
 	}
 	for _, r := range t.backends(all) {
-		if *r.why != "" {
+		if *r.errorText != "" {
 			idle++
 		}
 	}

@@ -63,7 +63,7 @@ func besideBusy(first, then *[]client.ScrubReport, done time.Time) *task[client.
 	began := time.Now()
 	return &task[client.ScrubReport]{
 		run: scrubRun,
-		ask: func(_ context.Context, start bool) ([]client.ProcessStatus[[]client.ScrubReport], error) {
+		requestReports: func(_ context.Context, start bool) ([]client.ProcessStatus[[]client.ScrubReport], error) {
 			busy, other := client.ScrubReport{Backend: foci.BackendID{1}, Asked: true}, then
 			if time.Since(began) > time.Minute {
 				busy.Asked, busy.Ended = false, done

@@ -18,7 +18,7 @@ import (
 func meshCommand(a *app) *cobra.Command {
 	var f meshFilter
 	limits := false
-	c := a.ask(&cobra.Command{
+	c := a.clusterQueryCommand(&cobra.Command{
 		Use:   "mesh",
 		Short: "Show the links between processes and their channels",
 		Long: `Show the links of every node and of this client, with one line for each channel that is open or

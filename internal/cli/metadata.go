@@ -11,13 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// description holds the flags that set an object's S3-compatible metadata in put and cp.
-type description struct {
+// metadataFlags holds the flags that set an object's S3-compatible metadata in put and cp.
+type metadataFlags struct {
 	contentType string
 	pairs       []string // name=value
 }
 
-func (d *description) add(c *cobra.Command) {
+func (d *metadataFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&d.contentType, "content-type", "", "media type of the content, such as text/html; S3 clients see it as Content-Type")
 	c.Flags().StringArrayVar(&d.pairs, "meta", nil, "user metadata as NAME=VALUE, which S3 clients see as x-amz-meta-NAME; repeatable")
 }
@@ -26,7 +26,7 @@ func (d *description) add(c *cobra.Command) {
 const maxMetadata = 2 << 10
 
 // encode returns the metadata in its stored form, or nil if there is none.
-func (d *description) encode() ([]byte, error) {
+func (d *metadataFlags) encode() ([]byte, error) {
 	if d.contentType == "" && len(d.pairs) == 0 {
 		return nil, nil
 	}
@@ -50,8 +50,8 @@ func (d *description) encode() ([]byte, error) {
 	return a.Encode()
 }
 
-// described is the part of an object's metadata that foci stat shows.
-type described struct {
+// shownMetadata is the part of an object's metadata that foci stat shows.
+type shownMetadata struct {
 	ContentType        string            `json:"content_type,omitempty"`
 	ContentEncoding    string            `json:"content_encoding,omitempty"`
 	ContentLanguage    string            `json:"content_language,omitempty"`
@@ -62,16 +62,16 @@ type described struct {
 	Metadata           map[string]string `json:"metadata,omitempty"`
 }
 
-func describe(info *client.Info) described {
+func describe(info *client.Info) shownMetadata {
 	a := objmeta.Of(info)
-	return described{
+	return shownMetadata{
 		a.ContentType, a.ContentEncoding, a.ContentLanguage, a.ContentDisposition,
 		a.CacheControl, a.Expires, a.Tags, a.Metadata,
 	}
 }
 
 // rows returns a row of foci stat for each field that is set.
-func (d *described) rows() (rows [][]string) {
+func (d *shownMetadata) rows() (rows [][]string) {
 	for _, r := range [][]string{
 		{"content-type", d.ContentType},
 		{"content-encoding", d.ContentEncoding},

@@ -14,7 +14,7 @@ import (
 // TestBothDoorsShowTheSameMetadata: S3 clients see what foci put gave an object, and foci stat what
 // an S3 client did.
 func TestBothDoorsShowTheSameMetadata(t *testing.T) {
-	d := description{contentType: "text/html", pairs: []string{"Author=ada", "note=a=b, c"}}
+	d := metadataFlags{contentType: "text/html", pairs: []string{"Author=ada", "note=a=b, c"}}
 	meta, err := d.encode()
 	if err != nil {
 		t.Fatal(err)
@@ -47,12 +47,12 @@ func TestBothDoorsShowTheSameMetadata(t *testing.T) {
 // TestMetadataThatNoHeaderCanCarryIsRefused: an S3 client could not read the object.
 func TestMetadataThatNoHeaderCanCarryIsRefused(t *testing.T) {
 	for _, pair := range []string{"", "a", "=b", "a b=c", "a:=c", "a=b\nc", "a=" + strings.Repeat("x", maxMetadata)} {
-		d := description{pairs: []string{pair}}
+		d := metadataFlags{pairs: []string{pair}}
 		if _, err := d.encode(); exitStatus(err) != statusUsage {
 			t.Errorf("%.20q: %v", pair, err)
 		}
 	}
-	if meta, err := (&description{}).encode(); meta != nil || err != nil {
+	if meta, err := (&metadataFlags{}).encode(); meta != nil || err != nil {
 		t.Errorf("without flags: %q, %v", meta, err)
 	}
 }
@@ -72,7 +72,7 @@ func TestVerboseShowsEveryAttempt(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := &app{stderr: &out, verbose: verbose}
-		a.failed(err, statusFailed)
+		a.printError(err, statusFailed)
 		if got := out.String(); !strings.HasSuffix(got, want) || strings.Contains(got, "attempt") != verbose {
 			t.Errorf("verbose %v: %q", verbose, got)
 		}

@@ -35,7 +35,7 @@ add it to the layout with foci node add.
 
 func nodeAdd(a *app) *cobra.Command {
 	name, dir, group, weight := "", "", uint32(0), weightFlag(0)
-	c := a.change(&cobra.Command{
+	c := a.layoutChangeCommand(&cobra.Command{
 		Use:   "add ADDRESS|ID",
 		Short: "Add a running node to the layout",
 		Long: `Add a running node to the layout. With --group, the node also gets a backend, which takes over a
@@ -46,7 +46,7 @@ share of that group. Without --group, the node stores nothing until you run foci
   # Then add it from any machine
   foci node add 10.0.0.20 --name d --group 1 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
+	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
 		r, err := findNewMember(ctx, cl, l, args[0])
 		if err != nil {
 			return nil, err
@@ -58,7 +58,7 @@ share of that group. Without --group, the node stores nothing until you run foci
 		for _, addr := range r.Addrs {
 			n.Addrs = append(n.Addrs, addr.Addr)
 		}
-		q := &request{LayoutChange: client.LayoutChange{AddNodes: []client.NewNode{n}}}
+		q := &layoutRequest{LayoutChange: client.LayoutChange{AddNodes: []client.NewNode{n}}}
 		switch {
 		case group != 0:
 			q.AddBackends = []client.NewBackend{{Node: r.ID, Group: foci.Group(group), Dir: dir, Weight: uint32(weight)}}
@@ -75,12 +75,12 @@ share of that group. Without --group, the node stores nothing until you run foci
 	return c
 }
 
-// learnWithin is how long the client waits to discover a new member.
-const learnWithin = 5 * time.Second
+// discoveryTimeout is how long the client waits to discover a new member.
+const discoveryTimeout = 5 * time.Second
 
 // findNewMember finds a member that is not in the layout yet, by its address or a prefix of its ID.
 func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatus, text string) (*client.Route, error) {
-	for late := time.Now().Add(learnWithin); ; {
+	for deadline := time.Now().Add(discoveryTimeout); ; {
 		var found, others []client.Route
 		for _, r := range cl.Routes() {
 			switch known, _ := findNode(l, r.ID.String()); {
@@ -101,7 +101,7 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 			return &found[0], nil
 		case len(found) > 1:
 			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("matches %d new nodes", len(found)), Fix: "specify the address with its port, or the node ID"}
-		case time.Now().After(late) || ctx.Err() != nil:
+		case time.Now().After(deadline) || ctx.Err() != nil:
 			return nil, notMemberError(text, others)
 		}
 		select {
@@ -157,7 +157,7 @@ necessary.
   # Drain the node without a prompt, and wait until it is empty
   foci node drain d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(l *client.LayoutStatus, n *client.LayoutNode, q *request) error {
+	}, func(l *client.LayoutStatus, n *client.LayoutNode, q *layoutRequest) error {
 		for _, b := range l.Backends {
 			if b.Node == n.ID {
 				q.Remove = append(q.Remove, b.ID)
@@ -166,7 +166,7 @@ necessary.
 		if len(q.Remove) == 0 {
 			return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends, so there is nothing to drain", Fix: "run foci node remove to remove the node"}
 		}
-		q.ends = fmt.Sprintf("this removes all %d backends of node %s", len(q.Remove), n.Name)
+		q.warning = fmt.Sprintf("this removes all %d backends of node %s", len(q.Remove), n.Name)
 		return nil
 	})
 }
@@ -185,21 +185,21 @@ foci layout show stops listing it.
   # Remove the node without a prompt, and wait until it is gone
   foci node remove d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(_ *client.LayoutStatus, n *client.LayoutNode, q *request) error {
-		q.RemoveNodes, q.ends = []foci.NodeID{n.ID}, "this removes node "+n.Name+" with all its backends"
+	}, func(_ *client.LayoutStatus, n *client.LayoutNode, q *layoutRequest) error {
+		q.RemoveNodes, q.warning = []foci.NodeID{n.ID}, "this removes node "+n.Name+" with all its backends"
 		return nil
 	})
 }
 
 // changeNode turns c into a layout change command for the node named by its first argument. The
-// function ask fills in the request.
-func (a *app) changeNode(c *cobra.Command, ask func(l *client.LayoutStatus, n *client.LayoutNode, q *request) error) *cobra.Command {
-	return a.change(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*request, error) {
+// fillRequest callback fills in the request.
+func (a *app) changeNode(c *cobra.Command, fillRequest func(l *client.LayoutStatus, n *client.LayoutNode, q *layoutRequest) error) *cobra.Command {
+	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
 		n, err := findNode(l, args[0])
 		if err != nil {
 			return nil, err
 		}
-		q := new(request)
-		return q, ask(l, n, q)
+		q := new(layoutRequest)
+		return q, fillRequest(l, n, q)
 	})
 }

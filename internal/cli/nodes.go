@@ -15,9 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-// ask turns c into a command that takes no arguments, connects to the cluster and calls do, all
+// clusterQueryCommand turns c into a command that takes no arguments, connects to the cluster and calls do, all
 // within --timeout.
-func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
+func (a *app) clusterQueryCommand(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
 	var r remoteFlags
 	c.Args = usageArgs(cobra.NoArgs)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -35,7 +35,7 @@ func (a *app) ask(c *cobra.Command, do func(context.Context, *client.Client) err
 }
 
 func nodesCommand(a *app) *cobra.Command {
-	return a.ask(&cobra.Command{
+	return a.clusterQueryCommand(&cobra.Command{
 		Use:   "nodes",
 		Short: "List the nodes with their roles, groups and health",
 		Long: `List the nodes with their roles, groups, addresses and state. For a node that does not respond, the
@@ -170,9 +170,9 @@ func nodeRow(n *client.NodeStatus) []string {
 		state = diskHung
 	}
 	var count, bytes uint64
-	least := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
+	minFree := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
 	for _, b := range s.Backends {
-		count, bytes, least = count+b.Objects, bytes+b.Bytes, min(least, b.Free)
+		count, bytes, minFree = count+b.Objects, bytes+b.Bytes, min(minFree, b.Free)
 		state = worseState(state, &b)
 	}
 	if len(s.Moves) > 0 && state == "up" {
@@ -182,10 +182,10 @@ func nodeRow(n *client.NodeStatus) []string {
 		state = "not voting"
 	}
 	free := "-"
-	if len(s.Backends) > 0 && least > 0 {
-		free = settings.Size(least).String()
+	if len(s.Backends) > 0 && minFree > 0 {
+		free = settings.Size(minFree).String()
 	}
 	served, took := servedClients(s)
 	return append(row, state, formatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
-		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), within(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short())
+		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), formatQuantile(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short())
 }

@@ -22,8 +22,8 @@ func (a *app) print(v any, text func() error) error {
 	return text()
 }
 
-// failure is the error that a command writes to standard error with --json.
-type failure struct {
+// jsonError is the error that a command writes to standard error with --json.
+type jsonError struct {
 	Error    string         `json:"error"`
 	Kind     string         `json:"kind"`
 	Status   int            `json:"status"`             // the exit status
@@ -31,13 +31,13 @@ type failure struct {
 	Version  string         `json:"version,omitempty"`  // the object's current version, if a condition failed
 }
 
-// failed prints why the command failed.
-func (a *app) failed(err error, status int) {
+// printError prints why the command failed.
+func (a *app) printError(err error, status int) {
 	if !a.json {
-		a.message("%s", a.explained(err))
+		a.message("%s", a.errorText(err))
 		return
 	}
-	f := failure{Error: a.withNodeNames(err.Error()), Kind: foci.KindOf(err).String(), Status: status}
+	f := jsonError{Error: a.withNodeNames(err.Error()), Kind: foci.KindOf(err).String(), Status: status}
 	if all := foci.Replicas(nil); errors.As(err, &all) {
 		f.Replicas = all
 	}
@@ -47,9 +47,9 @@ func (a *app) failed(err error, status int) {
 	_ = writeJSON(a.stderr, f) // an error here cannot be reported anywhere
 }
 
-// explained returns the text of an error. With --verbose, it appends the attempts made on each
+// errorText returns the text of an error. With --verbose, it appends the attempts made on each
 // replica.
-func (a *app) explained(err error) string {
+func (a *app) errorText(err error) string {
 	text := err.Error()
 	if !a.verbose {
 		return text

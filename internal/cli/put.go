@@ -14,7 +14,7 @@ import (
 func putCommand(a *app) *cobra.Command {
 	var r remoteFlags
 	var when conditionFlags
-	var d description
+	var d metadataFlags
 	c := &cobra.Command{
 		Use:   "put KEY [FILE|-]",
 		Short: "Upload a file or standard input as an object",
@@ -48,7 +48,7 @@ lock.
 			if err != nil {
 				return err
 			}
-			o := client.PutOptions{IfAbsent: when.IfAbsent, IfVersion: when.IfVersion, Fence: when.Fence, Meta: transfer.Described(meta).Meta}
+			o := client.PutOptions{IfAbsent: when.IfAbsent, IfVersion: when.IfVersion, Fence: when.Fence, Meta: transfer.PutOptionsFor(meta).Meta}
 			return a.write(c, &r, args, func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
 				return s.Put(c.Context(), n, in, size, o)
 			})
@@ -97,8 +97,8 @@ can be at most 4 MiB.
 	return c
 }
 
-// written is the output of foci put and foci append with --json.
-type written struct {
+// writeResult is the output of foci put and foci append with --json.
+type writeResult struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
 	Size    int64  `json:"size"`
@@ -127,7 +127,7 @@ func (a *app) write(c *cobra.Command, r *remoteFlags, args []string, do func(*cl
 		if err != nil {
 			return err
 		}
-		return a.print(written{name.String(), res.Version.String(), res.Size, res.Chunks}, func() error {
+		return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks}, func() error {
 			return a.line("%v", res.Version)
 		})
 	})

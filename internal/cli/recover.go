@@ -17,7 +17,7 @@ import (
 func commandLine() string { return "foci " + strings.Join(os.Args[1:], " ") }
 
 func layoutHistory(a *app) *cobra.Command {
-	return a.ask(&cobra.Command{
+	return a.clusterQueryCommand(&cobra.Command{
 		Use:   "history",
 		Short: "List recent layout changes and the commands that made them",
 		Long: `List the last 50 layout changes and the commands that made them. The intermediate steps of moves are
@@ -51,7 +51,7 @@ the change.
 }
 
 func layoutRecover(a *app) *cobra.Command {
-	s := changeFlags{remoteFlags: remoteFlags{each: true}}
+	s := changeFlags{remoteFlags: remoteFlags{timeoutPerOperation: true}}
 	var from string
 	c := &cobra.Command{
 		Use:   "recover",
@@ -129,11 +129,11 @@ func (a *app) recoverLayout(ctx context.Context, cl *client.Client, s *changeFla
 	return a.printRecovery(done, "start")
 }
 
-func (a *app) printRecovery(r *client.Recovery, begin string) error {
+func (a *app) printRecovery(r *client.Recovery, verbPhrase string) error {
 	return a.print(r, func() error {
 		if len(r.Silent) > 0 {
 			a.message("these nodes do not respond: %s; layout changes that only they know are discarded", strings.Join(r.Silent, ", "))
 		}
-		return a.line("keepers %s %s from the layout of node %s, epoch %d; the new layout has epoch %d", strings.Join(r.Keepers, ", "), begin, r.From, r.Base, r.Epoch)
+		return a.line("keepers %s %s from the layout of node %s, epoch %d; the new layout has epoch %d", strings.Join(r.Keepers, ", "), verbPhrase, r.From, r.Base, r.Epoch)
 	})
 }

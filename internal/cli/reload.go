@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/node"
 )
 
-// hangups subscribes to SIGHUP, which would otherwise terminate the process.
-func hangups() (_ <-chan os.Signal, stop func()) {
+// notifySIGHUP subscribes to SIGHUP, which would otherwise terminate the process.
+func notifySIGHUP() (_ <-chan os.Signal, stop func()) {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)
 	return c, func() { signal.Stop(c) }
@@ -22,13 +22,13 @@ func hangups() (_ <-chan os.Signal, stop func()) {
 
 // reload rereads the configuration on each SIGHUP. It applies the settings that can change at run
 // time, and logs the changed settings that need a restart.
-func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now settings.Node, n *node.Node, f *listeners, log *slog.Logger, levels *event.Filter) {
+func (s *serveFlags) reload(ctx context.Context, signals <-chan os.Signal, current settings.Node, n *node.Node, f *listeners, log *slog.Logger, levels *event.Filter) {
 	log = event.Of(log, event.Role)
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-asked:
+		case <-signals:
 		}
 		next, err := s.settings()
 		if err == nil {
@@ -38,9 +38,9 @@ func (s *serveFlags) reload(ctx context.Context, asked <-chan os.Signal, now set
 			log.Error("reloading the settings failed; the node keeps its current settings", "err", err)
 			continue
 		}
-		taken, restart := now.TakeOver(&next)
-		levels.Set(now.Log)
-		n.SetRates(int64(now.Scrub.Rate), int64(now.Repair.Rate), int64(now.Compaction.Rate))
+		taken, restart := current.ApplyReloadable(&next)
+		levels.Set(current.Log)
+		n.SetRates(int64(current.Scrub.Rate), int64(current.Repair.Rate), int64(current.Compaction.Rate))
 		// Keys, certificates and the deny list need no SIGHUP: they are reloaded whenever their
 		// files change.
 		log := log.With("in_effect", strings.Join(taken, ", "))

@@ -36,14 +36,14 @@ type remoteFlags struct {
 	trace      foci.TraceID // trace is set when the command starts, if traced or span is set.
 	span       *otlp.Call   // span is this command's span in its caller's trace, or nil.
 
-	each    bool            // each makes --timeout apply to each operation instead of the command.
-	given   bool            // given reports whether --timeout was given.
-	bounded bool            // bounded reports whether --timeout limits the whole command.
-	signals context.Context // signals is the command's context without the --timeout deadline.
+	timeoutPerOperation  bool            // timeoutPerOperation makes --timeout apply to each operation instead of the command.
+	timeoutGiven         bool            // timeoutGiven reports whether --timeout was given.
+	timeoutCoversCommand bool            // timeoutCoversCommand reports whether --timeout limits the whole command.
+	signalCtx            context.Context // signalCtx is the command's context without the --timeout deadline.
 
-	used    contexts.Context // used is the context that supplied the nodes. Its name is empty if none did.
-	nowhere bool             // nowhere reports whether defaultRemote is used because no node was specified.
-	damaged error            // damaged is the error from reading the contexts file. It is not fatal if --remote names the nodes.
+	usedContext       contexts.Context // usedContext is the context that supplied the nodes. Its name is empty if none did.
+	usesDefaultRemote bool             // usesDefaultRemote reports whether defaultRemote is used because no node was specified.
+	contextsErr       error            // contextsErr is the error from reading the contexts file. It is not fatal if --remote names the nodes.
 }
 
 // The defaults of --stall and --resends match the client's defaults.
@@ -61,7 +61,7 @@ const defaultTimeout = 30 * time.Second
 // add defines the connection flags on c, and wraps c.RunE to enforce --timeout. Set RunE before
 // calling add.
 func (r *remoteFlags) add(a *app, c *cobra.Command) {
-	r.app, c.RunE = a, r.command(a, c.RunE)
+	r.app, c.RunE = a, r.withCommandTimeout(a, c.RunE)
 	f := c.Flags()
 	f.StringArrayVarP(&r.remotes, "remote", "R", nil, "node to contact, as host:port or srv:name; repeatable (default: $FOCI_REMOTE, or the context's nodes)")
 	f.StringVar(&r.context, "context", "", "context to use, as listed by foci context ls (default: $FOCI_CONTEXT, or the selected context)")
@@ -73,7 +73,7 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	f.StringVar(&r.credential, "credential", "", "credential file of this client, from foci init or foci credential (default: $FOCI_CREDENTIAL, or the context's credential)")
 	f.BoolVar(&r.sniff, "sniff", true, "discover and connect to all nodes; with --sniff=false, connect only to the --remote nodes, which relay to the others")
 	timeout := "time limit for the whole command, including reading its input; the default applies to each operation instead"
-	if r.each {
+	if r.timeoutPerOperation {
 		timeout = "time limit for each operation"
 	}
 	f.DurationVar(&r.timeout, "timeout", defaultTimeout, timeout)
@@ -81,21 +81,21 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	f.IntVar(&r.resends, "resends", defaultResends, "number of times to resend a request that gets no response; 0 disables resends")
 }
 
-// command wraps a command's RunE. An explicit --timeout limits the whole command, including reading
+// withCommandTimeout wraps a command's RunE. An explicit --timeout limits the whole command, including reading
 // its input. The default timeout limits only each operation, so that slow input, as in tar c . |
 // foci put, does not fail the command.
-func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+func (r *remoteFlags) withCommandTimeout(a *app, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		r.signals = c.Context()
-		r.given = c.Flags().Changed("timeout")
-		if r.each || !r.given || r.timeout <= 0 {
+		r.signalCtx = c.Context()
+		r.timeoutGiven = c.Flags().Changed("timeout")
+		if r.timeoutPerOperation || !r.timeoutGiven || r.timeout <= 0 {
 			return run(c, args)
 		}
-		ctx, cancel := context.WithTimeoutCause(r.signals, r.timeout, errTimeout)
+		ctx, cancel := context.WithTimeoutCause(r.signalCtx, r.timeout, errTimeout)
 		defer cancel()
-		r.bounded = true
+		r.timeoutCoversCommand = true
 		c.SetContext(ctx)
-		defer a.follow(ctx, r.afterTimeout)()
+		defer a.abandonAfter(ctx, r.timeoutGrace)()
 		return run(c, args)
 	}
 }
@@ -103,18 +103,18 @@ func (r *remoteFlags) command(a *app, run func(*cobra.Command, []string) error) 
 // operationTimeout returns the client's timeout. Without --timeout it returns zero, which selects
 // the client's default. That default never aborts an upload that is making progress.
 func (r *remoteFlags) operationTimeout() time.Duration {
-	if !r.given && r.timeout == defaultTimeout {
+	if !r.timeoutGiven && r.timeout == defaultTimeout {
 		return 0
 	}
 	return r.timeout
 }
 
-// afterTimeout returns how long a command may continue after its --timeout.
-func (r *remoteFlags) afterTimeout() time.Duration {
+// timeoutGrace returns how long a command may continue after its --timeout.
+func (r *remoteFlags) timeoutGrace() time.Duration {
 	if r.traced || r.span != nil {
-		return traceWait + endWithin
+		return traceWait + exitGrace
 	}
-	return endWithin
+	return exitGrace
 }
 
 // addLevels adds the flags of commands that read or write objects.
@@ -165,7 +165,7 @@ func (r *remoteFlags) config() (client.Config, error) {
 	}
 	resends := r.resends
 	if resends == 0 {
-		resends = -1 // 0 in the configuration means the default
+		resends = -1 // In client.Config, 0 selects the default and -1 disables resends.
 	}
 	t, err := r.target()
 	if err != nil {
@@ -178,7 +178,7 @@ func (r *remoteFlags) config() (client.Config, error) {
 	return client.Config{Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential, Timeout: r.operationTimeout(), Stall: r.stall, Resends: resends, Stay: !r.sniff}, nil
 }
 
-// parseTables reads --tables.
+// parseTables parses the value of --tables.
 func parseTables(s string) (foci.Tables, error) {
 	tables, err := foci.ParseTables(s)
 	if err != nil {
@@ -197,12 +197,12 @@ func (r *remoteFlags) dial(ctx context.Context) (*client.Client, error) {
 	defer cancel()
 	c, err := client.Dial(ctx, cfg)
 	switch {
-	case r.nowhere && foci.KindOf(err) == foci.Unreachable:
+	case r.usesDefaultRemote && foci.KindOf(err) == foci.Unreachable:
 		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no cluster is selected, and no node responds at " + defaultRemote, Fix: "run foci up to start a local cluster, or foci context to select another", Err: foci.Cause(err)}
-	case err != nil && r.used.Name != "":
-		return nil, fmt.Errorf("context %s: %w", r.used.Name, err)
-	case err != nil && r.damaged != nil:
-		return nil, fmt.Errorf("%w\nthe saved contexts were not used, because they cannot be read: %w", err, r.damaged)
+	case err != nil && r.usedContext.Name != "":
+		return nil, fmt.Errorf("context %s: %w", r.usedContext.Name, err)
+	case err != nil && r.contextsErr != nil:
+		return nil, fmt.Errorf("%w\nthe saved contexts were not used, because they cannot be read: %w", err, r.contextsErr)
 	}
 	if err == nil {
 		r.saveMembers(c)
@@ -225,10 +225,10 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 		a.message("--read one: the result may be stale")
 	}
 	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask]}))
-	if r.traced && r.signals.Err() == nil {
-		a.showTrace(r.signals, c, r.trace)
+	if r.traced && r.signalCtx.Err() == nil {
+		a.showTrace(r.signalCtx, c, r.trace)
 	}
-	if r.span != nil && r.signals.Err() == nil {
+	if r.span != nil && r.signalCtx.Err() == nil {
 		r.sendSpan(a, c, err)
 	}
 	return err

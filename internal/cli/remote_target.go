@@ -33,14 +33,14 @@ func (r *remoteFlags) target() (contexts.Context, error) {
 	if err != nil && (len(remotes) == 0 || name != "") {
 		return t, err
 	}
-	r.damaged = err // With explicit nodes, the command may work without the contexts file.
+	r.contextsErr = err // The nodes were named explicitly, so the command may work without the contexts file.
 	switch {
 	case len(remotes) > 0:
 		t.Remotes, t.Members = remotes, nil
 	case !r.sniff:
 		t.Members = nil
 	default:
-		r.used, r.nowhere = t, t.Name == ""
+		r.usedContext, r.usesDefaultRemote = t, t.Name == ""
 	}
 	t.Cluster = cmp.Or(r.cluster, os.Getenv("FOCI_CLUSTER"), t.Cluster)
 	t.Tables = cmp.Or(r.tables, t.Tables)
@@ -63,7 +63,7 @@ func contextOf(remotes []string, name string) (contexts.Context, error) {
 			return contexts.Context{}, usage(noContext(name))
 		}
 	case len(remotes) > 0:
-		c = all.Reaching(remotes)
+		c = all.ForRemotes(remotes)
 	default:
 		c = all.Named(all.Selected)
 	}
@@ -77,7 +77,7 @@ func contextOf(remotes []string, name string) (contexts.Context, error) {
 // it uses. Later commands can then reach the cluster even if the context's configured nodes are
 // down.
 func (r *remoteFlags) saveMembers(c *client.Client) {
-	if r.used.Name == "" {
+	if r.usedContext.Name == "" {
 		return
 	}
 	nodes, tables := c.Routes(), map[foci.Table]bool{}
@@ -94,12 +94,12 @@ func (r *remoteFlags) saveMembers(c *client.Client) {
 			}
 		}
 	}
-	if !r.used.Met(members) {
+	if !r.usedContext.RecordMembers(members) {
 		return
 	}
 	_ = contexts.Change(func(all *contexts.All) error { // On failure, the next command simply tries the same nodes.
-		if known := all.Named(r.used.Name); known != nil {
-			known.Met(members)
+		if known := all.Named(r.usedContext.Name); known != nil {
+			known.RecordMembers(members)
 		}
 		return nil
 	})

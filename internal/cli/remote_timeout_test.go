@@ -12,7 +12,7 @@ import (
 func TestDefaultTimeoutIsLeftToTheClient(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for want, args := range map[time.Duration][]string{0: nil, 30 * time.Second: {"--timeout", "30s"}} {
-		r := remoteFlags{each: true}
+		r := remoteFlags{timeoutPerOperation: true}
 		c := &cobra.Command{RunE: func(*cobra.Command, []string) error {
 			cfg, err := r.config()
 			if cfg.Timeout != want {

@@ -32,7 +32,7 @@ of differences, not on the number of objects.
 }
 
 func repairStatus(a *app) *cobra.Command {
-	s := taskFlags{show: true}
+	s := taskFlags{statusOnly: true}
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show the results of the latest replica comparisons",
@@ -93,7 +93,7 @@ func (a *app) repair(ctx context.Context, c *client.Client, s *taskFlags) error 
 	if err := t.print(a, all, "NODE GROUP WITH GROUP COMPARED EQUAL DIFFER REPAIRED", a.comparisonRow); err != nil {
 		return err
 	}
-	if s.show && !a.json {
+	if s.statusOnly && !a.json {
 		if err := a.showMoves(ctx, c, s); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (a *app) showMoves(ctx context.Context, c *client.Client, s *taskFlags) err
 }
 
 func comparisonRun(r *client.ComparisonReport) taskRun {
-	return taskRun{backend: r.Backend, with: r.With, asked: r.Asked, ended: r.Ended, why: &r.Error}
+	return taskRun{backend: r.Backend, peerBackend: r.With, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 }
 
 func (a *app) comparisonRow(node string, r *client.ComparisonReport) []string {

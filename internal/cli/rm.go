@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// removed is the output of foci rm --json. Version is the version of the removal itself.
-type removed struct {
+// removeResult is the output of foci rm --json. Version is the version of the removal itself.
+type removeResult struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
 }
@@ -44,7 +44,7 @@ confirmation, and removes them all.
   foci rm docs/hello.txt --version 01k9...`
 
 func rmCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	var version string
 	var when conditionFlags
 	var recursive, yes bool
@@ -72,7 +72,7 @@ func rmCommand(a *app) *cobra.Command {
 				}
 			}
 			if c.Flags().Changed("version") {
-				return a.void(c.Context(), &r, names, version)
+				return a.removeVersion(c.Context(), &r, names, version)
 			}
 			return a.remove(c.Context(), &r, names, only)
 		},
@@ -91,7 +91,7 @@ func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, whe
 	return r.session(ctx, a, func(s *client.Session) error {
 		var probe existenceProbe
 		for _, name := range names {
-			if err := notAFolder(ctx, s, name); err != nil {
+			if err := rejectFolder(ctx, s, name); err != nil {
 				return err
 			}
 			missing := probe.missing(ctx, s, name)
@@ -102,7 +102,7 @@ func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, whe
 			if missing {
 				a.message("%s: no such object, so nothing was removed; foci rm -r removes the objects below a prefix%s", printable(name.String()), patternHint(name.Key))
 			}
-			err = a.print(removed{name.String(), v.String()}, func() error { return a.line("%v", v) })
+			err = a.print(removeResult{name.String(), v.String()}, func() error { return a.line("%v", v) })
 			if err != nil {
 				return err
 			}
@@ -141,9 +141,9 @@ func patternHint(key string) string {
 	return "; foci does not expand patterns such as *"
 }
 
-// notAFolder rejects a key that ends with a slash and is not an object. The user probably meant the
+// rejectFolder rejects a key that ends with a slash and is not an object. The user probably meant the
 // objects below that prefix.
-func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
+func rejectFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 	if !strings.HasSuffix(n.Key, "/") {
 		return nil
 	}
@@ -154,8 +154,8 @@ func notAFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 	return err
 }
 
-// void removes one version of an object.
-func (a *app) void(ctx context.Context, r *remoteFlags, names []foci.Name, version string) error {
+// removeVersion removes one version of an object.
+func (a *app) removeVersion(ctx context.Context, r *remoteFlags, names []foci.Name, version string) error {
 	if len(names) != 1 {
 		return usagef("--version applies to a single object: name one KEY")
 	}
@@ -169,15 +169,15 @@ func (a *app) void(ctx context.Context, r *remoteFlags, names []foci.Name, versi
 		if err != nil {
 			return err
 		}
-		return a.print(removed{name.String(), v.String()}, func() error { return a.line("%v", v) })
+		return a.print(removeResult{name.String(), v.String()}, func() error { return a.line("%v", v) })
 	})
 }
 
 // maxRemovals is how many objects rm -r removes at a time.
 const maxRemovals = 64
 
-// removedBelow is the output of foci rm -r --json for one prefix.
-type removedBelow struct {
+// removePrefixResult is the output of foci rm -r --json for one prefix.
+type removePrefixResult struct {
 	Prefix  string `json:"prefix"`
 	Objects int64  `json:"objects"`
 	Bytes   int64  `json:"bytes"`
@@ -207,7 +207,7 @@ func (a *app) removeBelow(ctx context.Context, r *remoteFlags, args []string, ye
 }
 
 func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place, yes bool) error {
-	below := removedBelow{Prefix: p.Bucket + "/" + p.Prefix()}
+	below := removePrefixResult{Prefix: p.Bucket + "/" + p.Prefix()}
 	o := client.ListOptions{Prefix: p.Prefix()}
 	for item, err := range s.List(ctx, p.Bucket, o) {
 		if err != nil {
@@ -219,7 +219,7 @@ func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place
 		return noneBelow(below.Prefix)
 	}
 	if !yes {
-		if err := a.confirm(ctx, "This removes "+counted(below.Objects, below.Bytes)+" below "+printable(below.Prefix)); err != nil {
+		if err := a.confirm(ctx, "This removes "+formatObjectTotals(below.Objects, below.Bytes)+" below "+printable(below.Prefix)); err != nil {
 			return err
 		}
 	}
@@ -238,15 +238,15 @@ func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place
 		})
 	}
 	if err := cmp.Or(g.Wait(), listed); err != nil {
-		return fmt.Errorf("at most %s below %s were removed: %w", counted(below.Objects, below.Bytes), below.Prefix, err)
+		return fmt.Errorf("at most %s below %s were removed: %w", formatObjectTotals(below.Objects, below.Bytes), below.Prefix, err)
 	}
 	return a.print(below, func() error {
-		return a.line("%s below %s removed", counted(below.Objects, below.Bytes), printable(below.Prefix))
+		return a.line("%s below %s removed", formatObjectTotals(below.Objects, below.Bytes), printable(below.Prefix))
 	})
 }
 
-// counted formats a number of objects and their total size.
-func counted(objects, bytes int64) string {
+// formatObjectTotals formats a number of objects and their total size.
+func formatObjectTotals(objects, bytes int64) string {
 	if objects == 1 {
 		return "1 object, " + settings.Size(bytes).String()
 	}

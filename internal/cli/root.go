@@ -32,7 +32,7 @@ func start(a *app, args []string) int {
 	go func() {
 		s := <-signals
 		signal.Reset(os.Interrupt, syscall.SIGTERM) // A second signal terminates the process immediately.
-		cancel(interrupted(s.(syscall.Signal)))
+		cancel(signalCause(s.(syscall.Signal)))
 	}()
 	return run(ctx, a, args)
 }
@@ -47,8 +47,8 @@ type app struct {
 
 	now func() int64 // now is the clock of foci serve. Nil means the system clock; tests skew it.
 
-	verbose bool   // --verbose: show each attempt behind an error
-	leftOut string // leftOut lists the columns that were last reported as dropped from a table.
+	verbose        bool   // --verbose: show each attempt behind an error
+	omittedColumns string // omittedColumns lists the columns that were last reported as dropped from a table.
 
 	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
 }
@@ -64,20 +64,20 @@ func run(ctx context.Context, a *app, args []string) int {
 		return int(ended)
 	}
 	status := exitStatus(err)
-	var by interrupted
+	var by signalCause
 	if err != nil && errors.As(context.Cause(ctx), &by) {
 		status = statusSignal + int(by)
 	}
 	if err != nil && !errors.Is(err, errReported) {
-		a.failed(err, status)
+		a.printError(err, status)
 	}
 	return status
 }
 
-// interrupted is the cancellation cause of a command's context after a signal.
-type interrupted syscall.Signal
+// signalCause is the cancellation cause of a command's context after a signal.
+type signalCause syscall.Signal
 
-func (i interrupted) Error() string { return syscall.Signal(i).String() + " signal received" }
+func (i signalCause) Error() string { return syscall.Signal(i).String() + " signal received" }
 
 func rootCommand(a *app) *cobra.Command {
 	root := &cobra.Command{

@@ -89,7 +89,7 @@ func TestPrintable(t *testing.T) {
 func TestJSONFailures(t *testing.T) {
 	var stderr bytes.Buffer
 	a := &app{stderr: &stderr, json: true}
-	a.failed(foci.Errorf(foci.NoQuorum, "get: %w", &foci.Error{Kind: foci.NoQuorum, Msg: "1 of 2 groups answered", Err: foci.Replicas{
+	a.printError(foci.Errorf(foci.NoQuorum, "get: %w", &foci.Error{Kind: foci.NoQuorum, Msg: "1 of 2 groups answered", Err: foci.Replicas{
 		{Group: 1, Node: foci.NodeID{1}, Name: "n1"}, {Group: 2, Err: foci.Errorf(foci.Unreachable, "no\x1b channel")},
 	}}), statusFailed)
 	var f struct {

@@ -22,7 +22,7 @@ type routeFlags struct {
 
 func routeCommand(a *app) *cobra.Command {
 	f := routeFlags{table: -1}
-	c := a.ask(&cobra.Command{
+	c := a.clusterQueryCommand(&cobra.Command{
 		Use:   "route",
 		Short: "Show the network paths to each node and the path that each class uses",
 		Long: `Show the addresses and route tables of every member that this client knows. Addresses with the same
@@ -110,9 +110,9 @@ func (a *app) routes(routes []client.Route, f *routeFlags, class foci.Class) err
 	var paths, classes [][]string
 	for i := range routes {
 		r := &routes[i]
-		r.Addrs = only(r.Addrs, func(addr client.RouteAddr) bool { return f.table < 0 || int(addr.Table) == f.table })
-		r.Tables = only(r.Tables, func(t client.TableStatus) bool { return f.table < 0 || int(t.Table) == f.table })
-		r.Classes = only(r.Classes, func(c client.ClassTable) bool {
+		r.Addrs = filtered(r.Addrs, func(addr client.RouteAddr) bool { return f.table < 0 || int(addr.Table) == f.table })
+		r.Tables = filtered(r.Tables, func(t client.TableStatus) bool { return f.table < 0 || int(t.Table) == f.table })
+		r.Classes = filtered(r.Classes, func(c client.ClassTable) bool {
 			return (f.table < 0 || int(c.Table) == f.table) && (f.class == "" || c.Class == class)
 		})
 		if a.json {
@@ -131,8 +131,8 @@ func (a *app) routes(routes []client.Route, f *routeFlags, class foci.Class) err
 	)
 }
 
-// only returns a new slice with the elements for which keep returns true.
-func only[T any](all []T, keep func(T) bool) []T {
+// filtered returns a new slice with the elements for which keep returns true.
+func filtered[T any](all []T, keep func(T) bool) []T {
 	kept := all[:0:0]
 	for _, v := range all {
 		if keep(v) {

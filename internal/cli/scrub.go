@@ -79,7 +79,7 @@ func (a *app) scrub(ctx context.Context, c *client.Client, s *taskFlags) error {
 }
 
 func scrubRun(r *client.ScrubReport) taskRun {
-	return taskRun{backend: r.Backend, asked: r.Asked, ended: r.Ended, why: &r.Error}
+	return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 }
 
 // warnAboutScrub prints the problems in a report that are not about individual records.

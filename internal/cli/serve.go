@@ -113,12 +113,12 @@ func (s *serveFlags) file() (settings.Node, error) {
 }
 
 func (a *app) serve(ctx context.Context, s *serveFlags) error {
-	a.allow(serveWithin)
+	a.setGrace(serveGrace)
 	c, err := s.settings()
 	if err != nil {
 		return err
 	}
-	hups, stop := hangups()
+	hups, stop := notifySIGHUP()
 	defer stop()
 	log, events, levels := c.Logger(a.stderr)
 	cfg, err := c.Config(log)

@@ -12,10 +12,10 @@ import (
 // These constants limit how long the process may keep running after a signal or after --timeout.
 // When the time is up, the process exits even if work is still in progress.
 const (
-	endWithin   = 700 * time.Millisecond // for ordinary commands, which must exit within a second
-	closeWithin = 300 * time.Millisecond // the part of endWithin for closing connections gracefully
-	serveWithin = 10 * time.Second       // for serve to finish its requests and close its backends
-	upWithin    = 20 * time.Second       // for up to stop its nodes, and kill those that do not exit
+	exitGrace  = 700 * time.Millisecond // for ordinary commands, which must exit within a second
+	closeGrace = 300 * time.Millisecond // the part of exitGrace for closing connections gracefully
+	serveGrace = 10 * time.Second       // for serve to finish its requests and close its backends
+	upGrace    = 20 * time.Second       // for up to stop its nodes, and kill those that do not exit
 )
 
 // shutdown ensures that a command returns soon after its context is done, even if the command is
@@ -23,32 +23,32 @@ const (
 type shutdown struct {
 	abandon chan error // abandon holds the first reason to stop waiting for the command.
 
-	mu     sync.Mutex    // guards the fields below
-	within time.Duration // within is the grace period after a signal. Zero means endWithin.
+	mu    sync.Mutex    // guards the fields below
+	grace time.Duration // grace is the grace period after a signal. Zero means exitGrace.
 }
 
-// allow gives the command more time after a signal.
-func (e *shutdown) allow(within time.Duration) {
+// setGrace gives the command more time after a signal.
+func (e *shutdown) setGrace(grace time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.within = within
+	e.grace = grace
 }
 
-// after returns how long the command may continue after a signal.
-func (e *shutdown) after() time.Duration {
+// gracePeriod returns how long the command may continue after a signal.
+func (e *shutdown) gracePeriod() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.within == 0 {
-		return endWithin
+	if e.grace == 0 {
+		return exitGrace
 	}
-	return e.within
+	return e.grace
 }
 
-// follow abandons the command if it is still running some time after ctx is done. The function
-// within returns that time. Calling stop before ctx is done cancels this.
-func (e *shutdown) follow(ctx context.Context, within func() time.Duration) (stop func() bool) {
+// abandonAfter abandons the command if it is still running a grace period after ctx is done.
+// The grace callback returns the length of that period. Calling stop before ctx is done disarms the timer.
+func (e *shutdown) abandonAfter(ctx context.Context, grace func() time.Duration) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
-		time.AfterFunc(within(), func() {
+		time.AfterFunc(grace(), func() {
 			select {
 			case e.abandon <- foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx)):
 			default: // An earlier reason takes precedence.
@@ -60,7 +60,7 @@ func (e *shutdown) follow(ctx context.Context, within func() time.Duration) (sto
 // await runs do and returns its error. If the command is abandoned first, await returns the reason
 // and leaves do running, because the process is about to exit.
 func (e *shutdown) await(ctx context.Context, do func() error) error {
-	defer e.follow(ctx, e.after)()
+	defer e.abandonAfter(ctx, e.gracePeriod)()
 	done := make(chan error, 1)
 	go func() { done <- do() }()
 	select {
@@ -71,7 +71,7 @@ func (e *shutdown) await(ctx context.Context, do func() error) error {
 	}
 }
 
-// closeClient closes c. Once ctx is done, it waits at most closeWithin for Close to return.
+// closeClient closes c. Once ctx is done, it waits at most closeGrace for Close to return.
 func closeClient(ctx context.Context, c io.Closer) error {
 	closed := make(chan error, 1)
 	go func() { closed <- c.Close() }()
@@ -83,17 +83,17 @@ func closeClient(ctx context.Context, c io.Closer) error {
 	select {
 	case err := <-closed:
 		return err
-	case <-time.After(closeWithin):
+	case <-time.After(closeGrace):
 		return nil // the process exits, which closes the connections too
 	}
 }
 
 // errTimeout is the cancellation cause when --timeout expires.
-var errTimeout error = timeoutOver{}
+var errTimeout error = timeoutExpired{}
 
-type timeoutOver struct{}
+type timeoutExpired struct{}
 
-func (timeoutOver) Error() string { return "--timeout expired" }
+func (timeoutExpired) Error() string { return "--timeout expired" }
 
 // Is makes the error match context.DeadlineExceeded, which the client checks for.
-func (timeoutOver) Is(target error) bool { return target == context.DeadlineExceeded }
+func (timeoutExpired) Is(target error) bool { return target == context.DeadlineExceeded }

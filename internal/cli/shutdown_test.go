@@ -101,7 +101,7 @@ func TestInterruptedCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
-	store := interruptedStore{signal: func() { cancel(interrupted(syscall.SIGINT)) }}
+	store := interruptedStore{signal: func() { cancel(signalCause(syscall.SIGINT)) }}
 	var errs bytes.Buffer
 	a := &app{stdout: io.Discard, stderr: &errs}
 	err = a.copy(ctx, transfer.Options{Objects: store, From: from, To: to, Recursive: true, Parallel: 16})

@@ -23,7 +23,7 @@ type objectInfo struct {
 	Size     int64     `json:"size"`
 	Appends  int       `json:"appends"`
 	Modified time.Time `json:"modified"`
-	described
+	shownMetadata
 }
 
 func statCommand(a *app) *cobra.Command {
@@ -61,7 +61,7 @@ func (a *app) printInfo(name foci.Name, info client.Info) error {
 	o := objectInfo{
 		Key: name.String(), Version: info.Version.String(), Size: info.Size,
 		Appends: info.Appends, Modified: modified(info.Version).UTC(),
-		described: describe(&info),
+		shownMetadata: describe(&info),
 	}
 	if !info.Base.IsZero() {
 		o.Base = info.Base.String()

@@ -8,7 +8,7 @@ import (
 )
 
 func syncCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	o := transfer.Options{Sync: true}
 	c := &cobra.Command{
 		Use:   "sync SRC DST",
@@ -36,7 +36,7 @@ read or a listing fails. Links and devices are left untouched.
 				return err
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				o.Objects = transfer.Through(s)
+				o.Objects = transfer.ForSession(s)
 				return a.copy(c.Context(), o)
 			})
 		},
@@ -50,7 +50,7 @@ read or a listing fails. Links and devices are left untouched.
 }
 
 func mvCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	o := transfer.Options{Move: true}
 	c := &cobra.Command{
 		Use:   "mv [-r] SRC DST",
@@ -74,7 +74,7 @@ The history stays with SRC.
 				return err
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				o.Objects = transfer.Through(s)
+				o.Objects = transfer.ForSession(s)
 				return a.copy(c.Context(), o)
 			})
 		},
@@ -104,23 +104,23 @@ func checkParallel(n int) error {
 	return nil
 }
 
-// change is the output of foci sync --dry-run --json for one file.
-type change struct {
+// plannedChange is the output of foci sync --dry-run --json for one file.
+type plannedChange struct {
 	Path   string `json:"path"`
 	Action string `json:"action"` // copy or remove
 }
 
-// planned wraps onFile to print each action that a dry run would take.
-func (a *app) planned(onFile func(transfer.Event)) func(transfer.Event) {
+// printingPlan wraps onFile to print each action that a dry run would take.
+func (a *app) printingPlan(onFile func(transfer.Event)) func(transfer.Event) {
 	return func(e transfer.Event) {
 		onFile(e)
 		if e.Err != nil || e.Skipped != "" {
 			return
 		}
-		do := change{e.Path, "copy"}
+		do := plannedChange{e.Path, "copy"}
 		if e.Removed {
 			do.Action = "remove"
 		}
-		_ = a.print(do, func() error { return a.line("%-6s %s", do.Action, printable(do.Path)) }) // Printing the summary reports the same write error.
+		_ = a.print(do, func() error { return a.line("%-6s %s", do.Action, printable(do.Path)) }) // A write error recurs, and is reported, when the summary is printed.
 	}
 }

@@ -8,12 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// minor is the header prefix that marks a column as optional. Optional columns are dropped when the
+// optionalPrefix is the header prefix that marks a column as optional. Optional columns are dropped when the
 // table is too wide.
-const minor = "~"
+const optionalPrefix = "~"
 
 const (
-	gap          = 2  // spaces between columns
+	columnGap    = 2  // spaces between columns
 	minCellWidth = 12 // minimum width of a wrapped column
 )
 
@@ -30,37 +30,36 @@ func (a *app) width() int {
 }
 
 // fit shrinks a table to at most width characters. It first drops empty columns, then drops
-// optional columns from the right, and finally wraps the widest columns. minors reports for each
-// column whether it is optional. lacking names the dropped columns that contained information.
-func fit(rows [][]string, minors []bool, width int) (fitted [][]string, lacking []string) {
+// optional columns from the right, and finally wraps the widest columns. The optional argument has one
+// entry per column. The result omitted names the dropped columns that contained information.
+func fit(rows [][]string, optional []bool, width int) (fitted [][]string, omitted []string) {
 	if width == 0 || len(rows) == 0 {
 		return rows, nil
 	}
-	for _, silent := range []bool{true, false} {
-		for i := len(minors) - 1; i >= 0 && total(rows) > width; i-- {
-			if silent && hasValues(rows, i, "", "-") || !silent && !minors[i] {
+	for _, emptyOnly := range []bool{true, false} {
+		for i := len(optional) - 1; i >= 0 && totalWidth(rows) > width; i-- {
+			if emptyOnly && hasValues(rows, i, "", "-") || !emptyOnly && !optional[i] {
 				continue
 			}
 			if hasValues(rows, i, "", "-", "0", "0B") {
-				lacking = append(lacking, rows[0][i])
+				omitted = append(omitted, rows[0][i])
 			}
-			minors = slices.Delete(minors, i, i+1)
+			optional = slices.Delete(optional, i, i+1)
 			for r := range rows {
-				if len(rows[r]) == len(minors)+1 {
+				if len(rows[r]) == len(optional)+1 {
 					rows[r] = slices.Delete(slices.Clone(rows[r]), i, i+1)
 				}
 			}
 		}
 	}
-	slices.Reverse(lacking)
-	return wrapped(rows, width), lacking
+	slices.Reverse(omitted)
+	return wrapped(rows, width), omitted
 }
 
-// hasValues reports whether a column contains any value other than the placeholders in the argument
-// nothing.
-func hasValues(rows [][]string, column int, nothing ...string) bool {
+// hasValues reports whether a column contains any value other than the given placeholders.
+func hasValues(rows [][]string, column int, placeholders ...string) bool {
 	return slices.ContainsFunc(rows[1:], func(r []string) bool {
-		return len(r) == len(rows[0]) && !slices.Contains(nothing, r[column])
+		return len(r) == len(rows[0]) && !slices.Contains(placeholders, r[column])
 	})
 }
 
@@ -82,10 +81,10 @@ func widths(rows [][]string) []int {
 	return w
 }
 
-func total(rows [][]string) int {
-	n := -gap
+func totalWidth(rows [][]string) int {
+	n := -columnGap
 	for _, w := range widths(rows) {
-		n += w + gap
+		n += w + columnGap
 	}
 	return n
 }
@@ -93,7 +92,7 @@ func total(rows [][]string) int {
 // wrapped wraps cells onto further lines until the rows fit in width.
 func wrapped(rows [][]string, width int) [][]string {
 	limits := widths(rows)
-	for over := total(rows) - width; over > 0; {
+	for over := totalWidth(rows) - width; over > 0; {
 		widest := 0
 		for i := range limits {
 			if limits[i] >= limits[widest] {
@@ -124,7 +123,7 @@ func wrapRow(row []string, limits []int, width int) [][]string {
 		if i == len(row)-1 {
 			limit = max(minCellWidth, width-at)
 		}
-		at += limits[i] + gap
+		at += limits[i] + columnGap
 		for n, part := range wrap(cell, limit) {
 			if n == len(lines) {
 				lines = append(lines, make([]string, i, len(row)))
@@ -146,7 +145,7 @@ func lines(rows [][]string) string {
 		for i, cell := range r {
 			b.WriteString(cell)
 			if i < len(r)-1 {
-				b.WriteString(strings.Repeat(" ", w[i]+gap-utf8.RuneCountInString(cell)))
+				b.WriteString(strings.Repeat(" ", w[i]+columnGap-utf8.RuneCountInString(cell)))
 			}
 		}
 		b.WriteByte('\n')

@@ -56,25 +56,25 @@ func (a *app) line(format string, args ...any) error {
 // marks the column as optional.
 func (a *app) table(header string, rows [][]string) error {
 	names := strings.Fields(header)
-	minors := make([]bool, len(names))
+	optional := make([]bool, len(names))
 	for i := range names {
-		names[i], minors[i] = strings.CutPrefix(names[i], minor)
+		names[i], optional[i] = strings.CutPrefix(names[i], optionalPrefix)
 	}
-	return a.columns(append([][]string{names}, rows...), minors...)
+	return a.columns(append([][]string{names}, rows...), optional...)
 }
 
 // columns writes rows in columns.
-func (a *app) columns(rows [][]string, minors ...bool) error {
+func (a *app) columns(rows [][]string, optional ...bool) error {
 	safe := make([][]string, len(rows))
 	for i, r := range rows {
 		for _, cell := range r {
 			safe[i] = append(safe[i], escapeText(cell))
 		}
 	}
-	fitted, lacking := fit(safe, minors, a.width())
+	fitted, omitted := fit(safe, optional, a.width())
 	_, err := io.WriteString(a.stdout, lines(fitted))
-	if text := strings.Join(lacking, ", "); text != "" && text != a.leftOut { // With --watch, print the note only once.
-		a.leftOut = text
+	if text := strings.Join(omitted, ", "); text != "" && text != a.omittedColumns { // With --watch, print the note only once.
+		a.omittedColumns = text
 		a.message("columns omitted to fit the terminal: %s", text)
 	}
 	return err
@@ -147,9 +147,9 @@ func jsonEscape(dst []byte, r rune, _ []byte) []byte {
 	return fmt.Appendf(dst, `\u%04x`, r)
 }
 
-// quickSize is the size in bytes below which a transfer shows no progress bar, because the bar
+// minProgressSize is the size in bytes below which a transfer shows no progress bar, because the bar
 // would only flicker.
-const quickSize = 8 << 20
+const minProgressSize = 8 << 20
 
 // bar is the progress bar of one transfer. A nil bar displays nothing.
 type bar struct {
@@ -165,7 +165,7 @@ func (a *app) onTerminal() bool {
 
 // bar starts a progress bar for a transfer of total bytes. total is -1 if the size is unknown.
 func (a *app) bar(name string, total int64) *bar {
-	if !a.onTerminal() || total >= 0 && total < quickSize {
+	if !a.onTerminal() || total >= 0 && total < minProgressSize {
 		return nil
 	}
 	b := &bar{all: mpb.New(mpb.WithOutput(a.stderr))}
@@ -183,19 +183,19 @@ func (a *app) interactive() bool {
 	return ok && a.onTerminal() && cwriter.IsTerminal(int(f.Fd()))
 }
 
-// moving is the progress bar of a layout change. A nil moving displays nothing.
-type moving struct {
+// moveProgress is the progress bar of a layout change. A nil moveProgress displays nothing.
+type moveProgress struct {
 	bar
 	total int64 // estimated number of objects to move
 	state atomic.Pointer[string]
 }
 
 // progress starts a progress bar for moving an estimated total number of objects.
-func (a *app) progress(total int64) *moving {
+func (a *app) progress(total int64) *moveProgress {
 	if !a.onTerminal() {
 		return nil
 	}
-	m := &moving{bar: bar{all: mpb.New(mpb.WithOutput(a.stderr))}, total: max(total, 1)}
+	m := &moveProgress{bar: bar{all: mpb.New(mpb.WithOutput(a.stderr))}, total: max(total, 1)}
 	m.state.Store(new(string))
 	m.one = m.all.AddBar(m.total,
 		mpb.BarRemoveOnComplete(),
@@ -206,7 +206,7 @@ func (a *app) progress(total int64) *moving {
 }
 
 // show updates the progress.
-func (m *moving) show(left []client.MoveReport) {
+func (m *moveProgress) show(left []client.MoveReport) {
 	if m == nil {
 		return
 	}
@@ -253,15 +253,15 @@ const explainAfter = 2 * time.Second
 
 // waiting prints the given message on a terminal, unless the returned function is called within
 // explainAfter.
-func (a *app) waiting(what string) (ended func()) {
+func (a *app) waiting(text string) (ended func()) {
 	if !a.onTerminal() {
 		return func() {}
 	}
-	t := time.AfterFunc(explainAfter, func() { a.message("%s", what) })
+	t := time.AfterFunc(explainAfter, func() { a.message("%s", text) })
 	return func() { t.Stop() }
 }
 
-func (m *moving) done() {
+func (m *moveProgress) done() {
 	if m != nil {
 		m.bar.done()
 	}

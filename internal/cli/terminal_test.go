@@ -32,7 +32,7 @@ func TestPeersTextIsShownQuoted(t *testing.T) {
 	failed := &foci.Error{Kind: foci.NoQuorum, Msg: hostile, Err: foci.Replicas{{Group: 1, Name: hostile, Node: foci.NodeID{1}, Err: errors.New(hostile)}}}
 	for name, write := range map[string]func(*app) error{
 		"message": func(a *app) error { a.message("node %s", hostile); return nil },
-		"error":   func(a *app) error { a.failed(failed, statusFailed); return nil },
+		"error":   func(a *app) error { a.printError(failed, statusFailed); return nil },
 		"line":    func(a *app) error { return a.line("%s", hostile) },
 		"table":   func(a *app) error { return a.table("NODE", [][]string{{hostile}}) },
 		"key":     func(a *app) error { return a.printItem(client.Item{Key: hostile}) },

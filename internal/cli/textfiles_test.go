@@ -162,13 +162,13 @@ func TestSecretsFromEveryEditor(t *testing.T) {
 	}
 	for _, path := range []string{"node-a.pem", "node-a.key"} {
 		sameFromEveryEditor(t, path, func() (any, error) {
-			f := listeners{pair: new(atomic.Pointer[tls.Certificate])}
+			f := listeners{certificate: new(atomic.Pointer[tls.Certificate])}
 			var c settings.Node
 			c.S3.Cert, c.S3.Key = "node-a.pem", "node-a.key"
 			if err := f.reload(&c); err != nil {
 				return nil, err
 			}
-			return f.pair.Load().Certificate, nil
+			return f.certificate.Load().Certificate, nil
 		})
 	}
 	write(t, "secret", []byte("0123456789abcdefghijklmnopqrstuvwxyz\n"))

@@ -51,14 +51,14 @@ func (m *instrumentedNode) answered(ctx context.Context, operation string, statu
 	}
 }
 
-// collector is the standard environment variable for the address of a trace collector.
-const collector = "OTEL_EXPORTER_OTLP_ENDPOINT"
+// collectorEnv is the standard environment variable for the address of a trace collector.
+const collectorEnv = "OTEL_EXPORTER_OTLP_ENDPOINT"
 
 // callersSpan starts a span for the command in the trace that $TRACEPARENT names. It returns nil
 // unless that trace is sampled and a collector is configured.
 func callersSpan(command string) *otlp.Call {
 	p, err := foci.ParseTraceParent(os.Getenv("TRACEPARENT"))
-	if err != nil || !p.Sampled || os.Getenv(collector) == "" {
+	if err != nil || !p.Sampled || os.Getenv(collectorEnv) == "" {
 		return nil
 	}
 	return &otlp.Call{Parent: p, By: "client", Made: true, Name: command, Began: time.Now()}
@@ -66,11 +66,11 @@ func callersSpan(command string) *otlp.Call {
 
 // sendSpan ends the command's span and exports it with the steps that the nodes recorded.
 func (r *remoteFlags) sendSpan(a *app, c *client.Client, result error) {
-	ctx, cancel := context.WithTimeout(r.signals, traceWait)
+	ctx, cancel := context.WithTimeout(r.signalCtx, traceWait)
 	defer cancel()
 	r.span.End(result)
 	steps, _ := c.Trace(ctx, r.trace) // Steps from nodes that do not respond are left out.
-	if err := otlp.Post(ctx, os.Getenv(collector), r.span, steps); err != nil {
+	if err := otlp.Post(ctx, os.Getenv(collectorEnv), r.span, steps); err != nil {
 		a.message("cannot export this command's span: %v", err)
 	}
 }

@@ -53,10 +53,10 @@ waits until the node has responded to earlier large requests. See docs/concepts/
 				return err
 			}
 			defer func() { _ = closeClient(c.Context(), cl) }()
-			return a.watchTxns(c.Context(), cl, r.each, every, r.timeout)
+			return a.watchTxns(c.Context(), cl, r.timeoutPerOperation, every, r.timeout)
 		},
 	}
-	c.Flags().BoolVar(&r.each, "watch", false, "print the report repeatedly until interrupted")
+	c.Flags().BoolVar(&r.timeoutPerOperation, "watch", false, "print the report repeatedly until interrupted")
 	c.Flags().DurationVar(&every, "every", 2*time.Second, "interval between reports with --watch")
 	r.add(a, c)
 	return c
@@ -135,14 +135,14 @@ func servedRows(p *client.ProcessStatus[client.TxnStatus]) (rows [][]string) {
 	for i := range p.Is.Served {
 		s := &p.Is.Served[i]
 		rows = append(rows, []string{
-			p.Name, s.Class.String(), strconv.FormatUint(s.Done, 10), strconv.FormatUint(s.Failed, 10), within(&s.Took, 0.5), within(&s.Took, 0.99),
+			p.Name, s.Class.String(), strconv.FormatUint(s.Done, 10), strconv.FormatUint(s.Failed, 10), formatQuantile(&s.Took, 0.5), formatQuantile(&s.Took, 0.99),
 		})
 	}
 	return rows
 }
 
-// within formats a latency quantile. Only the upper bound of its histogram bucket is known.
-func within(l *client.Latencies, q float64) string {
+// formatQuantile formats a latency quantile. Only the upper bound of its histogram bucket is known.
+func formatQuantile(l *client.Latencies, q float64) string {
 	switch d := l.Quantile(q); d {
 	case 0:
 		return "-"

@@ -84,7 +84,7 @@ kept, and foci up starts the cluster again.
 		Args:    usageArgs(cobra.NoArgs),
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
-			ctx, cancel := context.WithTimeout(c.Context(), upWithin+endWithin)
+			ctx, cancel := context.WithTimeout(c.Context(), upGrace+exitGrace)
 			defer cancel()
 			return localcluster.Down(ctx, dir)
 		},
@@ -97,7 +97,7 @@ kept, and foci up starts the cluster again.
 const defaultDir = "foci-data"
 
 func (a *app) up(ctx context.Context, l *localcluster.Spec, respawn bool) error {
-	a.allow(upWithin)
+	a.setGrace(upGrace)
 	a.stderr = &lockedWriter{w: a.stderr}
 	r := localcluster.Runner{
 		Respawn: respawn, Command: func(n localcluster.Node) *exec.Cmd { return serveProcess(n, l.S3) }, Config: localConfig,
@@ -142,7 +142,7 @@ func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
 		Cluster:   l.Cluster,
 		Key:       key,
 		Name:      n.Name,
-		Log:       event.Levels{Rest: slog.LevelWarn}, // Nodes start one by one, and would log that their peers are briefly missing.
+		Log:       event.Levels{Rest: slog.LevelWarn}, // The nodes start one by one, so at level info they would log each peer that is not up yet.
 		Addresses: []settings.Address{{Addr: n.Addr.String()}},
 		Backends:  []settings.Backend{{Dir: "data", Group: n.Group}},
 	})
@@ -196,8 +196,8 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 	switch {
 	case !l.Key:
 		a.message("this cluster has no key: every user of this machine can join it, and read and write all objects; to create a cluster with a key, use a new --dir without --insecure")
-	case e.Unknown != nil:
-		a.message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.Unknown, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
+	case e.ContextErr != nil:
+		a.message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.ContextErr, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
 	}
 	access := s3Of(l, e.Nodes)
 	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access}, func() error {
@@ -211,7 +211,7 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 		if err := a.printS3(access, l.S3); err != nil {
 			return err
 		}
-		if e.Unknown == nil {
+		if e.ContextErr == nil {
 			err := errors.Join(a.line("Context %s is selected. In another terminal, try", e.Context), a.line("  echo hello | foci put docs/hello.txt"))
 			if err != nil {
 				return err

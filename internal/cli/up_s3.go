@@ -32,7 +32,7 @@ func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
 		if l.Key {
 			var err error
 			if key, err = auth.LoadKey(files.OS(), filepath.Join(l.Dir, credential.KeyFile)); err != nil {
-				return nil // The nodes have already loaded the key, so the cluster keeps running.
+				return nil // The cluster keeps running without printed S3 settings; its nodes have already loaded the key.
 			}
 		}
 		pair, err := account.NewPair(key, localClient, rights.Data())
@@ -46,12 +46,12 @@ func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
 
 // printS3 prints how to configure S3 clients. If s is nil, it reports that the requested address is
 // in use.
-func (a *app) printS3(s *s3Access, wanted string) error {
+func (a *app) printS3(s *s3Access, requestedAddr string) error {
 	switch {
-	case s == nil && wanted == "":
+	case s == nil && requestedAddr == "":
 		return nil
 	case s == nil:
-		return a.line("S3 is not served, because %s is in use: choose another address with --s3", wanted)
+		return a.line("S3 is not served, because %s is in use: choose another address with --s3", requestedAddr)
 	}
 	for _, line := range []string{
 		"",

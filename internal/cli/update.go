@@ -14,7 +14,7 @@ import (
 )
 
 func updateCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "update KEY -- COMMAND…",
 		Short: "Atomically update an object by piping it through a command",
@@ -50,7 +50,7 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 				if err != nil {
 					return err
 				}
-				return a.print(written{name.String(), res.Version.String(), res.Size, res.Chunks}, func() error {
+				return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks}, func() error {
 					return a.line("%v", res.Version)
 				})
 			})
@@ -66,7 +66,7 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 // update is rejected as too large.
 func (a *app) filter(ctx context.Context, command []string, in []byte) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(in), a.stderr, closeWithin
+	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(in), a.stderr, closeGrace
 	pipe, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

@@ -111,7 +111,7 @@ that buckets still grant to that name, and the command prints a warning.
 		}
 		return r.session(c.Context(), a, func(s *client.Session) error {
 			users := account.Users{Session: s}
-			inherited, err := users.LeftGrants(c.Context(), pair.AccessKey)
+			inherited, err := users.LeftoverGrants(c.Context(), pair.AccessKey)
 			if err != nil {
 				return err
 			}

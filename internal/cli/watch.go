@@ -12,7 +12,7 @@ import (
 )
 
 func watchCommand(a *app) *cobra.Command {
-	r := remoteFlags{each: true}
+	r := remoteFlags{timeoutPerOperation: true}
 	var changes int
 	c := &cobra.Command{
 		Use:   "watch KEY",

@@ -247,7 +247,7 @@ func (c *call) putBucketACL() error {
 	if err != nil {
 		return err
 	}
-	acl, granted, err := iam.Given(c.r.Header)
+	acl, granted, err := iam.ParseGrantHeaders(c.r.Header)
 	name := c.r.Header.Get("X-Amz-Acl")
 	switch {
 	case err != nil:

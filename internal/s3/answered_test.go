@@ -24,7 +24,7 @@ func TestEachCallIsTold(t *testing.T) {
 	var told []string
 	session := own.Session(client.SessionOptions{})
 	s := New(Config{
-		Session: session, Ready: func() bool { return true }, Clients: account.NewBook(nil, account.Users{Session: session}),
+		Session: session, Ready: func() bool { return true }, Clients: account.NewDirectory(nil, account.Users{Session: session}),
 		Begin: func(r *http.Request) *http.Request {
 			return r.WithContext(context.WithValue(r.Context(), mark{}, r.Header.Get("Traceparent")))
 		},

@@ -29,7 +29,7 @@ func BenchmarkObjects(b *testing.B) {
 	session := own.Session(client.SessionOptions{})
 	s, err := Serve(Config{
 		Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true },
-		Clients: account.NewBook(nil, account.Users{Session: session}), Denied: cluster.Nodes[0].Denied, Log: testcluster.Logger(),
+		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: cluster.Nodes[0].Denied, Log: testcluster.Logger(),
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -219,9 +219,9 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 
 // storeFile stores the file of a form. The file's size is not known in advance.
 func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes, fields map[string]string) error {
-	most := int64(maxContent)
+	maxSize := int64(maxContent)
 	if p.Max >= 0 {
-		most = min(most, p.Max)
+		maxSize = min(maxSize, p.Max)
 	}
 	var expected content
 	if err := expected.findSum(c.r.Header); err != nil {
@@ -232,12 +232,12 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 		return err
 	}
 	defer ticket.Release()
-	d := checksum.NewDigest(io.LimitReader(file, most+1), expected.algorithm)
+	d := checksum.NewDigest(io.LimitReader(file, maxSize+1), expected.algorithm)
 	d.Keep()
 	res, err := c.store(d, -1, nil, a, func() error {
 		switch {
-		case d.Size > most:
-			return s3err.EntityTooLarge.About("ProposedSize", d.Size).About("MaxSizeAllowed", most)
+		case d.Size > maxSize:
+			return s3err.EntityTooLarge.About("ProposedSize", d.Size).About("MaxSizeAllowed", maxSize)
 		case d.Size < p.Min:
 			return s3err.EntityTooSmall.About("ProposedSize", d.Size).About("MinSizeAllowed", p.Min)
 		case expected.sum != "" && expected.sum != d.Sum():

@@ -189,7 +189,7 @@ func bucketAccess(h http.Header) (acl iam.ACL, owns string, err error) {
 	default:
 		return nil, "", s3err.Argument("x-amz-object-ownership", owns, "Invalid x-amz-object-ownership header: %.50s", owns)
 	}
-	acl, granted, err := iam.Given(h)
+	acl, granted, err := iam.ParseGrantHeaders(h)
 	name := h.Get("X-Amz-Acl")
 	if err == nil && name != "" {
 		acl, err = iam.Canned(name)

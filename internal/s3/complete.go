@@ -108,7 +108,7 @@ func (c *call) end(u *upload.Upload) {
 		c.cfg.Log.Debug("cannot delete the record of a completed multipart upload", "upload", u.ID, "err", err)
 		return
 	}
-	c.forget(u.ID)
+	c.removePartRecords(u.ID)
 }
 
 func (c *call) answerCompleted(a *objmeta.Attributes) error {

@@ -60,7 +60,7 @@ func (c *call) deleteObjects() error {
 	return c.answer(http.StatusOK, out)
 }
 
-func (c *call) removeOne(v *s3xml.Victim, status string, done *s3xml.DeletedKey) error {
+func (c *call) removeOne(v *s3xml.ObjectIdentifier, status string, done *s3xml.DeletedKey) error {
 	if err := foci.ValidateKey(v.Key); err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func newDoorWith(t *testing.T, change func(*Config)) *door {
 	session := own.Session(client.SessionOptions{})
 	cfg := Config{
 		Listen: "127.0.0.1:0", Domain: "s3.test", Session: session, Ready: func() bool { return true },
-		Clients: account.NewBook(nil, account.Users{Session: session}), Denied: n.Denied, Log: testcluster.Logger(),
+		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: n.Denied, Log: testcluster.Logger(),
 	}
 	change(&cfg)
 	s, err := Serve(cfg)

@@ -14,15 +14,15 @@ type handler struct {
 	run   func(*call) error
 }
 
-// none returns a handler for a setting that Foci does not support. The handler fails with the given
+// unsupportedSetting returns a handler for a setting that Foci does not support. The handler fails with the given
 // error, or responds with 204 if that error is nil.
-func none(answer *s3err.Fault) func(*call) error {
+func unsupportedSetting(fault *s3err.Fault) func(*call) error {
 	return func(c *call) error {
 		if err := c.requireBucket(c.bucket); err != nil {
 			return err
 		}
-		if answer != nil {
-			return answer
+		if fault != nil {
+			return fault
 		}
 		c.w.WriteHeader(http.StatusNoContent)
 		return nil
@@ -77,9 +77,9 @@ var handlers = map[string]handler{
 	"PutBucketLifecycleConfiguration": {rights.Write, lifecycleDocument.put},
 	"DeleteBucketLifecycle":           {rights.Write, lifecycleDocument.delete},
 
-	"GetBucketWebsite":           {rights.Read, none(s3err.NoSuchWebsite)},
-	"DeleteBucketWebsite":        {rights.Write, none(nil)},
-	"GetObjectLockConfiguration": {rights.Read, none(s3err.NoSuchLock)},
+	"GetBucketWebsite":           {rights.Read, unsupportedSetting(s3err.NoSuchWebsite)},
+	"DeleteBucketWebsite":        {rights.Write, unsupportedSetting(nil)},
+	"GetObjectLockConfiguration": {rights.Read, unsupportedSetting(s3err.NoSuchLock)},
 	"GetObjectLegalHold":         {rights.Read, (*call).noLock},
 	"GetObjectRetention":         {rights.Read, (*call).noLock},
 	"PutObjectLegalHold":         {rights.Write, (*call).lock},

@@ -56,7 +56,7 @@ func TestNativeCopyIsANewVersion(t *testing.T) {
 	s.put("target", "x")
 	s.put("target", "x")
 	s.day.Add(10)
-	_, err := transfer.Through(s.session).Copy(t.Context(), sandboxName("source"), sandboxName("target"))
+	_, err := transfer.ForSession(s.session).Copy(t.Context(), sandboxName("source"), sandboxName("target"))
 	s.check(err)
 	id := versionOf(s.must("HEAD", "target", "", ""))
 	(&listQuery{call: listVersionsCall, limit: 1}).verify(s, s.listAll("versions"))

@@ -118,12 +118,12 @@ var keyEscapes = strings.NewReplacer("+", "%20", "%2F", "/")
 
 func encodeKey(s string) string { return keyEscapes.Replace(url.QueryEscape(s)) }
 
-// limit parses a parameter that limits the number of results. The most argument is both the
+// limit parses a parameter that limits the number of results. maxValue is both the
 // parameter's default and its maximum.
-func (c *call) limit(parameter string, most int) (int, error) {
+func (c *call) limit(parameter string, maxValue int) (int, error) {
 	text := c.query.Get(parameter)
 	if text == "" {
-		return most, nil
+		return maxValue, nil
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	switch {
@@ -132,7 +132,7 @@ func (c *call) limit(parameter string, most int) (int, error) {
 	case n < 0:
 		return 0, s3err.Argument(parameter, text, "Argument %.20s must be an integer between 0 and %d", text, 1<<31-1)
 	}
-	return min(int(n), most), nil
+	return min(int(n), maxValue), nil
 }
 
 // token returns the key in the continuation token, after which the listing resumes.

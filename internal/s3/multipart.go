@@ -40,7 +40,7 @@ func (c *call) createUpload() error {
 		h.Set("X-Amz-Checksum-Algorithm", string(u.Algorithm))
 		h.Set("X-Amz-Checksum-Type", uploadSumType(u))
 	}
-	return c.answer(http.StatusOK, &s3xml.Begun{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
+	return c.answer(http.StatusOK, &s3xml.UploadInitiated{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
 }
 
 // readAlgorithm sets the upload's checksum algorithm and type from the headers.
@@ -182,21 +182,21 @@ func (c *call) abortUpload() error {
 	if err := c.uploads().End(c.r.Context(), u.Name, u.ID); err != nil {
 		return err
 	}
-	c.forget(u.ID)
+	c.removePartRecords(u.ID)
 	c.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// forget removes the records of an upload's parts in the background. This is best effort:
+// removePartRecords removes the records of an upload's parts in the background. This is best effort:
 // [Server.expire] removes any records that remain.
-func (s *Server) forget(id string) {
+func (s *Server) removePartRecords(id string) {
 	select {
-	case s.forgetting <- struct{}{}:
+	case s.cleanupSlots <- struct{}{}:
 	default:
 		return
 	}
 	s.tasks.Go(func() {
-		defer func() { <-s.forgetting }()
+		defer func() { <-s.cleanupSlots }()
 		if err := s.uploads().Forget(s.running, id); err != nil {
 			s.cfg.Log.Debug("cannot delete the records of a multipart upload; cleanup is deferred", "upload", id, "err", err)
 		}

@@ -20,7 +20,7 @@ import (
 // begun begins an upload and returns its id.
 func (d *door) begun(target string, headers ...string) string {
 	d.t.Helper()
-	return parsed[s3xml.Begun](d, d.want(d.do("POST", target+"?uploads", "", headers...), 200, "")).UploadID
+	return parsed[s3xml.UploadInitiated](d, d.want(d.do("POST", target+"?uploads", "", headers...), 200, "")).UploadID
 }
 
 // part uploads a part and returns how it is named when the upload is completed.

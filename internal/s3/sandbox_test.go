@@ -62,7 +62,7 @@ func newSandbox(t sandboxT) *sandbox {
 	s.session = own.Session(client.SessionOptions{})
 	s.server, err = Serve(Config{
 		Listen: "127.0.0.1:0", Session: s.session, Ready: func() bool { return true }, Denied: c.Nodes[0].Denied,
-		Clients: account.NewBook(nil, account.Users{Session: s.session}), Log: testcluster.Logger(),
+		Clients: account.NewDirectory(nil, account.Users{Session: s.session}), Log: testcluster.Logger(),
 		Now: func() time.Time {
 			if f := s.onClock.Load(); f != nil {
 				(*f)()

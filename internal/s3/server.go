@@ -31,7 +31,7 @@ const (
 	idleTimeout   = 2 * time.Minute
 	closeTimeout  = 3 * time.Second // grace period for running requests in Close
 	maxSettings   = 20_000          // size of the cache of bucket settings
-	maxForgetting = 4               // number of uploads whose records are removed concurrently
+	maxCleanups   = 4               // number of uploads whose records are removed concurrently
 )
 
 // Config sets the address on which a Server listens and the cluster that it serves.
@@ -42,7 +42,7 @@ type Config struct {
 
 	Session *client.Session
 	Ready   func() bool // Ready reports whether the session's client has a layout.
-	Clients *account.Book
+	Clients *account.Directory
 	Denied  func(rights.Principal) error // Denied returns an error for a client on the deny list.
 	Log     *slog.Logger
 	Now     func() time.Time // nil: the system's clock
@@ -68,10 +68,10 @@ type Server struct {
 	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
 	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
 
-	running    context.Context // canceled by Close
-	stop       context.CancelFunc
-	tasks      sync.WaitGroup
-	forgetting chan struct{} // forgetting is a semaphore for the background removals that Server.forget starts.
+	running      context.Context // canceled by Close
+	stop         context.CancelFunc
+	tasks        sync.WaitGroup
+	cleanupSlots chan struct{} // cleanupSlots is a semaphore for the background removals that Server.removePartRecords starts.
 
 	http  *http.Server
 	addr  net.Addr
@@ -86,7 +86,7 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketCacheTime), seen: ttlcache.New[string](maxBuckets, seenCacheTime), settings: ttlcache.New[any](maxSettings, bucketCacheTime), forgetting: make(chan struct{}, maxForgetting)}
+	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketCacheTime), seen: ttlcache.New[string](maxBuckets, seenCacheTime), settings: ttlcache.New[any](maxSettings, bucketCacheTime), cleanupSlots: make(chan struct{}, maxCleanups)}
 	s.running, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -115,7 +115,7 @@ func Serve(cfg Config) (*Server, error) {
 		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
 	s.tasks.Go(func() {
-		s.every(keepKeyEvery, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.keepKey)
+		s.every(resealInterval, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.resealGatewayKey)
 	})
 	go func() {
 		defer close(s.ended)
@@ -145,7 +145,7 @@ func (s *Server) Close() error {
 
 // every runs task at the given interval until Close, and skips runs while the client has no layout. It
 // logs errors with the given message.
-func (s *Server) every(interval time.Duration, failed string, task func() error) {
+func (s *Server) every(interval time.Duration, errorMessage string, task func() error) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
@@ -158,17 +158,17 @@ func (s *Server) every(interval time.Duration, failed string, task func() error)
 			continue
 		}
 		if err := task(); err != nil && s.running.Err() == nil {
-			s.cfg.Log.Warn(failed, "err", err)
+			s.cfg.Log.Warn(errorMessage, "err", err)
 		}
 	}
 }
 
-// keepKeyEvery is how often the server checks whether the gateway key must be resealed.
-const keepKeyEvery = time.Minute
+// resealInterval is how often the server checks whether the gateway key must be resealed.
+const resealInterval = time.Minute
 
-// keepKey reseals the gateway key, which opens users' secrets, after the cluster key is rotated.
-func (s *Server) keepKey() error {
-	_, err := s.cfg.Clients.Keep(s.running, s.cfg.Now())
+// resealGatewayKey reseals the gateway key, which decrypts users' secrets, after the cluster key is rotated.
+func (s *Server) resealGatewayKey() error {
+	_, err := s.cfg.Clients.LoadGatewayKey(s.running, s.cfg.Now())
 	return err
 }
 

@@ -13,7 +13,7 @@ func TestGrantsOfARemovedUserAreFound(t *testing.T) {
 	add := func() error { return u.Add(ctx, "leaver", rights.Rights{}, account.NewSecret()) }
 	wantLeft := func(want string) {
 		t.Helper()
-		if left, err := u.LeftGrants(ctx, "leaver"); err != nil || strings.Join(left, ", ") != want {
+		if left, err := u.LeftoverGrants(ctx, "leaver"); err != nil || strings.Join(left, ", ") != want {
 			t.Errorf("the grants are %q, %v; want %q", left, err, want)
 		}
 	}

@@ -44,7 +44,7 @@ func TestUsersAreKnownWithinASecond(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		later.Add(int64(account.KnownFor) + 1)
+		later.Add(int64(account.CacheTTL) + 1)
 		for _, d := range doors {
 			for secret, want := range status {
 				as := &door{t, d.url, account.Pair{AccessKey: "ada", SecretKey: secret}, d.s}
@@ -113,13 +113,13 @@ func TestSecretsAreSealed(t *testing.T) {
 func TestUsersOutliveTheClusterKey(t *testing.T) {
 	u, old, next := users(t), account.Open, auth.Key{7}
 	find := func(name string, keys ...auth.Key) error {
-		b := account.NewBook(auth.FixedKeys(keys...), u)
+		b := account.NewDirectory(auth.FixedKeys(keys...), u)
 		_, err := b.Find(t.Context(), name, time.Now())
 		return err
 	}
 	keep := func(keys ...auth.Key) {
 		t.Helper()
-		if _, err := account.NewBook(auth.FixedKeys(keys...), u).Keep(t.Context(), time.Now()); err != nil {
+		if _, err := account.NewDirectory(auth.FixedKeys(keys...), u).LoadGatewayKey(t.Context(), time.Now()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -145,7 +145,7 @@ func TestPairsAreFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	book := account.NewBook(auth.FixedKeys(key, other), users(t))
+	book := account.NewDirectory(auth.FixedKeys(key, other), users(t))
 	for _, r := range []rights.Rights{rights.Data(), photos} {
 		p, err := account.NewPair(key, "reader", r)
 		if err != nil {

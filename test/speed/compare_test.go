@@ -9,7 +9,7 @@ import (
 // runs are runs with one row of puts, whose clients and nodes took that long.
 func runs(nodes ...float64) (out []bench.AllReport) {
 	for _, n := range nodes {
-		out = append(out, bench.AllReport{Rows: []bench.Work{{Op: "put", Size: 1024, Concurrency: 64, Client: 20, Nodes: n}}})
+		out = append(out, bench.AllReport{Rows: []bench.WorkloadResult{{Op: "put", Size: 1024, Concurrency: 64, Client: 20, Nodes: n}}})
 	}
 	return out
 }
@@ -39,7 +39,7 @@ func TestJudgement(t *testing.T) {
 
 func TestRowsOfOneBuildAreLeftOut(t *testing.T) {
 	base, now := runs(80), runs(80)
-	now[0].Rows = append(now[0].Rows, bench.Work{Op: "append", Client: 1, Nodes: 1})
+	now[0].Rows = append(now[0].Rows, bench.WorkloadResult{Op: "append", Client: 1, Nodes: 1})
 	if got, err := Compare(base, now); err != nil || len(got) != 1 || got[0].Row != "put 1 KiB × 64" {
 		t.Errorf("%v, %v", got, err)
 	}

@@ -10,16 +10,16 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// work is one workload of [All]: objects are put, then read. The operation counts are fixed
+// workload is one workload of [All]: objects are put, then read. The operation counts are fixed
 // because the first operations cost more, so a time limit would make the average cost depend on
 // the speed of the machine.
-type work struct {
+type workload struct {
 	size       int64
 	callers    int
 	puts, gets int64
 }
 
-var works = []work{
+var workloads = []workload{
 	{1 << 10, 64, 20_000, 40_000},
 	{64 << 10, 16, 4000, 8000},
 	{4 << 20, 4, 320, 512},
@@ -39,14 +39,14 @@ type AllOptions struct {
 
 // AllReport holds the results of [All].
 type AllReport struct {
-	Runs  int    `json:"runs"`
-	Files int    `json:"files"` // files written concurrently to measure the disk limit
-	Ack   string `json:"ack"`
-	Rows  []Work `json:"rows"`
+	Runs  int              `json:"runs"`
+	Files int              `json:"files"` // files written concurrently to measure the disk limit
+	Ack   string           `json:"ack"`
+	Rows  []WorkloadResult `json:"rows"`
 }
 
-// Work is one row of [All]. Each figure is the median of the runs.
-type Work struct {
+// WorkloadResult is one row of [All]. Each figure is the median of the runs.
+type WorkloadResult struct {
 	Op          string  `json:"op"`
 	Size        int64   `json:"size"`
 	Concurrency int     `json:"concurrency"`
@@ -67,7 +67,7 @@ type Work struct {
 }
 
 // figures returns pointers to the fields that are reported as medians.
-func (w *Work) figures() []*float64 {
+func (w *WorkloadResult) figures() []*float64 {
 	return []*float64{
 		&w.Count, &w.PerSecond, &w.Bytes, &w.P50, &w.P99, &w.Spread,
 		&w.Client, &w.Nodes, &w.Resident, &w.Limit, &w.Ratio,
@@ -80,14 +80,14 @@ func All(ctx context.Context, s *client.Session, o *AllOptions) (*AllReport, err
 	r := &AllReport{Runs: o.Runs, Files: o.Files}
 	if r.Files == 0 {
 		var err error
-		if r.Files, err = Logs(ctx, s.Client()); err != nil {
+		if r.Files, err = LogsPerDisk(ctx, s.Client()); err != nil {
 			return nil, err
 		}
 	}
-	var runs [][]Work
+	var runs [][]WorkloadResult
 	for i := range o.Runs {
-		var rows []Work
-		for _, w := range works {
+		var rows []WorkloadResult
+		for _, w := range workloads {
 			both, err := w.measure(ctx, s, o, Options{
 				Size: w.size, Concurrency: w.callers, Dir: o.Dir, Files: r.Files, Time: o.Time, LimitTime: o.LimitTime,
 			}, i)
@@ -103,9 +103,9 @@ func All(ctx context.Context, s *client.Session, o *AllOptions) (*AllReport, err
 }
 
 // measure puts new objects, reads them, and removes them.
-func (w *work) measure(ctx context.Context, s *client.Session, all *AllOptions, o Options, run int) ([]Work, error) {
+func (w *workload) measure(ctx context.Context, s *client.Session, all *AllOptions, o Options, run int) ([]WorkloadResult, error) {
 	t := newTarget(s, o.Size)
-	var rows []Work
+	var rows []WorkloadResult
 	row := func(op string, count int64, do func(context.Context, int64) error) error {
 		if all.Progress != nil {
 			all.Progress(fmt.Sprintf("run %d of %d: %s, %d KiB objects, %d concurrent", run+1, all.Runs, op, o.Size>>10, o.Concurrency))
@@ -116,7 +116,7 @@ func (w *work) measure(ctx context.Context, s *client.Session, all *AllOptions, 
 		}
 		r, err := t.measure(ctx, &o, []Op{{Name: op, Size: o.Size, Do: do}})
 		if err == nil {
-			rows = append(rows, workOf(r))
+			rows = append(rows, resultRow(r))
 		}
 		return err
 	}
@@ -144,21 +144,21 @@ func (t *target) remove(ctx context.Context, stored int64) error {
 	return nil
 }
 
-// workOf converts a report with one kind of operation into a row. Puts are compared with the disk
+// resultRow converts a report with one kind of operation into a row. Puts are compared with the disk
 // limit. Gets are compared with the echo limit up to 64 KiB, and with one-way TCP above that.
-func workOf(r *Report) Work {
+func resultRow(r *Report) WorkloadResult {
 	res, of, limit := &r.Results[0], "disk", &r.Disk
 	if r.Mode == "get" {
 		of, limit = "net", &r.Net
-		if r.Size > longFrom {
+		if r.Size > minOneWaySize {
 			of, limit = "tcp", &r.TCP
 		}
 	}
-	return Work{
+	return WorkloadResult{
 		Op: r.Mode, Size: r.Size, Concurrency: r.Concurrency, Count: float64(res.Count), Errors: res.Errors, FirstErr: res.FirstErr,
 		PerSecond: res.PerSecond, Bytes: res.Bytes, P50: res.P50, P99: res.P99, Spread: res.P99 / max(res.P50, 1),
 		Client: r.Client, Nodes: r.Nodes, Resident: float64(r.Resident),
-		LimitOf: of, Limit: limit.PerSecond, Ratio: limit.of(res.PerSecond),
+		LimitOf: of, Limit: limit.PerSecond, Ratio: limit.ratio(res.PerSecond),
 	}
 }
 
@@ -178,8 +178,8 @@ func medianRows[T any](runs [][]T, figures func(*T) []*float64) []T {
 }
 
 // medians merges runs like medianRows, and also sums their error counts.
-func medians(runs [][]Work) []Work {
-	out := medianRows(runs, (*Work).figures)
+func medians(runs [][]WorkloadResult) []WorkloadResult {
+	out := medianRows(runs, (*WorkloadResult).figures)
 	for row := range out {
 		for _, r := range runs[1:] {
 			out[row].Errors += r[row].Errors
@@ -192,8 +192,8 @@ func medians(runs [][]Work) []Work {
 }
 
 // Median sorts its argument and returns the median.
-func Median(of []float64) float64 {
-	slices.Sort(of)
-	n := len(of)
-	return (of[(n-1)/2] + of[n/2]) / 2
+func Median(values []float64) float64 {
+	slices.Sort(values)
+	n := len(values)
+	return (values[(n-1)/2] + values[n/2]) / 2
 }

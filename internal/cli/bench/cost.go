@@ -22,11 +22,11 @@ type Cost struct {
 type nodeReports map[foci.NodeID]*client.NodeReport
 
 // resident returns the largest resident memory of any node.
-func (all nodeReports) resident() (most uint64) {
+func (all nodeReports) resident() (largest uint64) {
 	for _, r := range all {
-		most = max(most, r.Resident)
+		largest = max(largest, r.Resident)
 	}
-	return most
+	return largest
 }
 
 // meter measures the cost of a load. It belongs to one goroutine.
@@ -46,14 +46,14 @@ func (m *meter) start(ctx context.Context) (err error) {
 	return nil
 }
 
-// stop returns the cost since the start.
+// stop returns the cost of the load since the call of start.
 func (m *meter) stop(ctx context.Context, results []Result) (c Cost, err error) {
 	own := usage.Processor() - m.own
 	loaded, err := m.reports(ctx)
 	if err != nil {
 		return c, err
 	}
-	after, err := m.quiet(ctx)
+	after, err := m.awaitIdle(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -64,15 +64,15 @@ func (m *meter) stop(ctx context.Context, results []Result) (c Cost, err error) 
 	each := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 / float64(max(n, 1)) }
 	c.Resident = loaded.resident()
 	c.Client = each(own)
-	if used, known := processorSince(m.before, after); known {
+	if used, known := cpuTimeBetween(m.before, after); known {
 		c.Nodes = each(used)
 	}
 	return c, nil
 }
 
-// processorSince returns the CPU time that all nodes used between two sets of reports. The time
+// cpuTimeBetween returns the CPU time that all nodes used between two sets of reports. The time
 // is unknown if a node started or stopped in between, or does not report it.
-func processorSince(before, after nodeReports) (total time.Duration, known bool) {
+func cpuTimeBetween(before, after nodeReports) (total time.Duration, known bool) {
 	if len(before) != len(after) {
 		return 0, false
 	}
@@ -87,17 +87,17 @@ func processorSince(before, after nodeReports) (total time.Duration, known bool)
 }
 
 // The nodes count as idle when together they use less than this fraction of one CPU between two
-// polls. The wait ends after quietWithin, because the nodes may have other clients.
+// polls. The wait ends after idleTimeout, because the nodes may have other clients.
 const (
-	quietPart   = 0.1
-	quietLook   = 100 * time.Millisecond
-	quietWithin = 2 * time.Second
+	idleCPUFraction  = 0.1
+	idlePollInterval = 100 * time.Millisecond
+	idleTimeout      = 2 * time.Second
 )
 
-// quiet waits for the background work of a load (last replica writes, flushes and compactions),
+// awaitIdle waits for the background work of a load (last replica writes, flushes and compactions),
 // which would otherwise distort the next measurement. It returns the latest node reports.
-func (m *meter) quiet(ctx context.Context) (nodeReports, error) {
-	look := time.NewTicker(quietLook)
+func (m *meter) awaitIdle(ctx context.Context) (nodeReports, error) {
+	look := time.NewTicker(idlePollInterval)
 	defer look.Stop()
 	began := time.Now()
 	last, err := m.reports(ctx)
@@ -111,8 +111,8 @@ func (m *meter) quiet(ctx context.Context) (nodeReports, error) {
 		if now, err = m.reports(ctx); err != nil {
 			break
 		}
-		used, known := processorSince(last, now)
-		if known && used.Seconds() < quietPart*time.Since(at).Seconds() || time.Since(began) > quietWithin {
+		used, known := cpuTimeBetween(last, now)
+		if known && used.Seconds() < idleCPUFraction*time.Since(at).Seconds() || time.Since(began) > idleTimeout {
 			return now, nil
 		}
 		last, at = now, time.Now()

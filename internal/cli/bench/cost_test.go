@@ -10,10 +10,10 @@ import (
 )
 
 func TestMediansOfRuns(t *testing.T) {
-	row := func(v float64, errors int64, first string) []Work {
-		return []Work{{Op: "put", PerSecond: v, P99: -v, Errors: errors, FirstErr: first}}
+	row := func(v float64, errors int64, first string) []WorkloadResult {
+		return []WorkloadResult{{Op: "put", PerSecond: v, P99: -v, Errors: errors, FirstErr: first}}
 	}
-	got := medians([][]Work{row(5, 1, ""), row(100, 2, "no"), row(6, 0, "")})[0]
+	got := medians([][]WorkloadResult{row(5, 1, ""), row(100, 2, "no"), row(6, 0, "")})[0]
 	if got.PerSecond != 6 || got.P99 != -6 || got.Errors != 3 || got.FirstErr != "no" || got.Op != "put" {
 		t.Errorf("%+v", got)
 	}
@@ -41,7 +41,7 @@ func TestProcessorTimeOfNodes(t *testing.T) {
 		"one is new":                  {nodeReports{one: at(13, 1), two: at(24, 1), {3}: at(5, 1)}, -1},
 		"one is in the other's place": {nodeReports{one: at(13, 1), {3}: at(24, 1)}, -1},
 	} {
-		got, known := processorSince(before, is.after)
+		got, known := cpuTimeBetween(before, is.after)
 		if !known {
 			got = -1
 		}
@@ -54,12 +54,12 @@ func TestProcessorTimeOfNodes(t *testing.T) {
 func TestNodesOfThisMachine(t *testing.T) {
 	own := map[netip.Addr]bool{netip.MustParseAddr("10.0.0.5"): true}
 	for _, text := range []string{"127.0.0.1:1025:2-0", "[::1]:1025:10-0", "10.0.0.5:1025:2-0", "localhost:1025:2-0"} {
-		if !here([]string{"10.9.9.9:1025:2-1", text}, own) {
+		if !isLocalNode([]string{"10.9.9.9:1025:2-1", text}, own) {
 			t.Errorf("%s is elsewhere", text)
 		}
 	}
 	for _, text := range []string{"10.0.0.6:1025:2-0", "n1.example:1025:2-0", "?"} {
-		if here([]string{text}, own) {
+		if isLocalNode([]string{text}, own) {
 			t.Errorf("%s is here", text)
 		}
 	}

@@ -18,8 +18,8 @@ const (
 	commitBytes = 16 << 20
 )
 
-// errOver tells writers that the measurement has ended.
-var errOver = errors.New("the measurement is over")
+// errTimeUp tells writers that the measurement has ended.
+var errTimeUp = errors.New("the measurement is over")
 
 // Disk measures the put rate that the disk allows. It appends records to p.Files files concurrently,
 // each with p.Callers writers that share fdatasync calls (group commit). The result is the rate per
@@ -38,15 +38,15 @@ func (p *Probe) Disk(ctx context.Context) (Rate, error) {
 			return Rate{}, err
 		}
 		defer func() { _ = errors.Join(f.Close(), vfs.OS().Remove(name)) }() // best-effort cleanup of a scratch file
-		logs[i] = &commitLog{f: f, queue: make(chan chan error, p.Callers), most: max(1, commitBytes/max(1, p.Size))}
+		logs[i] = &commitLog{f: f, queue: make(chan chan error, p.Callers), maxBatch: max(1, commitBytes/max(1, p.Size))}
 	}
-	each := diskBytes / int64(p.Files*p.Callers*max(p.Size, 1)) // records per writer
+	recordsPerWriter := diskBytes / int64(p.Files*p.Callers*max(p.Size, 1)) // records per writer
 	counts := make([]int64, p.Files)
 	errs := make([]error, p.Files)
 	var all sync.WaitGroup
 	began := time.Now()
 	for i, l := range logs {
-		all.Go(func() { counts[i], errs[i] = l.load(ctx, buf, p.Callers, max(1, each)) })
+		all.Go(func() { counts[i], errs[i] = l.load(ctx, buf, p.Callers, max(1, recordsPerWriter)) })
 	}
 	all.Wait()
 	r := rateOf(sum(counts), p.Size, time.Since(began))
@@ -56,14 +56,14 @@ func (p *Probe) Disk(ctx context.Context) (Rate, error) {
 // commitLog is a minimal group commit: it writes the waiting records, then one
 // fdatasync acknowledges them all.
 type commitLog struct {
-	f     vfs.File
-	queue chan chan error
-	most  int // maximum records per fdatasync
+	f        vfs.File
+	queue    chan chan error
+	maxBatch int // maximum records per fdatasync
 }
 
-// load appends buf from several writers until ctx is done or every writer has appended the number
-// of records given by each. It returns the number of committed records.
-func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int64) (int64, error) {
+// load appends buf from several writers until ctx is done or every writer has appended
+// recordsPerWriter records. It returns the number of committed records.
+func (l *commitLog) load(ctx context.Context, buf []byte, writers int, recordsPerWriter int64) (int64, error) {
 	var committer, all sync.WaitGroup
 	committer.Go(func() { l.run(ctx, buf) })
 	counts := make([]int64, writers)
@@ -71,7 +71,7 @@ func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int6
 	for i := range writers {
 		all.Go(func() {
 			done := make(chan error, 1)
-			for counts[i] < each {
+			for counts[i] < recordsPerWriter {
 				l.queue <- done
 				if err := <-done; err != nil {
 					errs[i] = err
@@ -85,7 +85,7 @@ func (l *commitLog) load(ctx context.Context, buf []byte, writers int, each int6
 	close(l.queue)
 	committer.Wait()
 	for i := range errs {
-		if errors.Is(errs[i], errOver) {
+		if errors.Is(errs[i], errTimeUp) {
 			errs[i] = nil
 		}
 	}
@@ -99,11 +99,11 @@ func (l *commitLog) run(ctx context.Context, buf []byte) {
 	committed := false
 	for first := range l.queue {
 		if committed && ctx.Err() != nil {
-			first <- errOver
+			first <- errTimeUp
 			continue
 		}
 		waiting = append(waiting[:0], first)
-		for range min(len(l.queue), l.most-1) {
+		for range min(len(l.queue), l.maxBatch-1) {
 			waiting = append(waiting, <-l.queue)
 		}
 		var err error

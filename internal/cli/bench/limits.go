@@ -36,8 +36,8 @@ type Limit struct {
 	After  float64 `json:"after_per_second"`
 }
 
-// of returns perSecond divided by the limit, or 0 if the limit was not measured.
-func (l *Limit) of(perSecond float64) float64 {
+// ratio returns perSecond divided by the limit, or 0 if the limit was not measured.
+func (l *Limit) ratio(perSecond float64) float64 {
 	if l.PerSecond == 0 {
 		return 0
 	}
@@ -52,8 +52,8 @@ type Limits struct {
 	TCP   Limit `json:"limit_tcp"` // zero for bodies under 64 KiB
 }
 
-// longFrom is the body size in bytes at which the one-way TCP limit starts to apply.
-const longFrom = 64 << 10
+// minOneWaySize is the body size in bytes at which the one-way TCP limit starts to apply.
+const minOneWaySize = 64 << 10
 
 // rates holds one measurement of each limit, in the order disk, echo, one-way TCP.
 type rates [3]Rate
@@ -66,13 +66,13 @@ func (p *Probe) measure(ctx context.Context) (r rates, err error) {
 		return r, foci.Errorf(foci.Internal, "measuring the disk of %s: %w", p.Dir, err)
 	}
 	if r[1], err = p.Net(ctx); err != nil {
-		return r, unmeasured("a TCP connection", err)
+		return r, measureError("a TCP connection", err)
 	}
-	if p.Size < longFrom {
+	if p.Size < minOneWaySize {
 		return r, nil
 	}
 	if r[2], err = p.TCP(); err != nil {
-		return r, unmeasured("one-way TCP", err)
+		return r, measureError("one-way TCP", err)
 	}
 	return r, nil
 }

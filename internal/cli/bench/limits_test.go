@@ -9,13 +9,13 @@ import (
 
 func TestProbe(t *testing.T) {
 	dir := t.TempDir()
-	p := Probe{Dir: dir, Files: 3, Size: longFrom, Callers: 4, Time: 50 * time.Millisecond}
+	p := Probe{Dir: dir, Files: 3, Size: minOneWaySize, Callers: 4, Time: 50 * time.Millisecond}
 	all, err := p.measure(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, r := range all {
-		if r.PerSecond <= 0 || math.Abs(r.Bytes/r.PerSecond-longFrom) > 1 {
+		if r.PerSecond <= 0 || math.Abs(r.Bytes/r.PerSecond-minOneWaySize) > 1 {
 			t.Errorf("limit %d: %+v", i, r)
 		}
 	}
@@ -49,8 +49,8 @@ func TestLimitIsMeanOfBeforeAndAfter(t *testing.T) {
 	if want := (Limit{Rate{200, 2000}, 100, 300}); l.Disk != want || l.Net.PerSecond != 8 || l.Files != 3 {
 		t.Errorf("%+v", l)
 	}
-	if l.Disk.of(50) != 0.25 || l.TCP.of(50) != 0 {
-		t.Errorf("ratios %v, %v", l.Disk.of(50), l.TCP.of(50))
+	if l.Disk.ratio(50) != 0.25 || l.TCP.ratio(50) != 0 {
+		t.Errorf("ratios %v, %v", l.Disk.ratio(50), l.TCP.ratio(50))
 	}
 }
 

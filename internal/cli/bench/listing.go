@@ -81,9 +81,9 @@ func Listing(ctx context.Context, s *client.Session, keys int64, concurrency int
 // timePages lists the prefix page by page, repeating the listing until it has enough samples. It
 // returns the page latencies in milliseconds, sorted.
 func timePages(ctx context.Context, s *client.Session, prefix string) (took []float64, err error) {
-	const least = 300 // minimum number of pages for a meaningful p99
+	const minPages = 300 // minimum number of pages for a meaningful p99
 	o := client.ListOptions{Prefix: prefix, Limit: 1000}
-	for o.After != "" || len(took) < least {
+	for o.After != "" || len(took) < minPages {
 		began := time.Now()
 		p, err := s.ListPage(ctx, Bucket, o)
 		if err != nil {

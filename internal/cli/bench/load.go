@@ -69,7 +69,7 @@ func (l *Load) Run(ctx context.Context) []Result {
 	perWorker := make([][]tally, l.Concurrency)
 	began := time.Now()
 	over := func() bool {
-		return ctx.Err() != nil || l.Time > 0 && time.Since(began) > l.Time || failed.Load() >= hopeless*int64(l.Concurrency)
+		return ctx.Err() != nil || l.Time > 0 && time.Since(began) > l.Time || failed.Load() >= maxConsecutiveFailures*int64(l.Concurrency)
 	}
 	var workers sync.WaitGroup
 	for w := range l.Concurrency {
@@ -100,9 +100,9 @@ func (l *Load) Run(ctx context.Context) []Result {
 	return out
 }
 
-// hopeless is the number of consecutive failures per worker that ends a load. It is small
+// maxConsecutiveFailures is the number of consecutive failures per worker that ends a load. It is small
 // because each failure may take a full timeout.
-const hopeless = 4
+const maxConsecutiveFailures = 4
 
 // measure runs one operation, records its latency or error, and reports whether it succeeded.
 func (t *tally) measure(ctx context.Context, op Op, i int64) bool {

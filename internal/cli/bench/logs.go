@@ -9,26 +9,26 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// Logs estimates how many logs on one disk receive each put of [Objects]. It returns the number of
+// LogsPerDisk estimates how many logs on one disk receive each put of [Objects]. It returns the number of
 // replicas if the layout's addresses place all nodes on this machine, and 1 otherwise. It assumes
 // that nodes on the same machine share a disk.
-func Logs(ctx context.Context, cl *client.Client) (int, error) {
+func LogsPerDisk(ctx context.Context, cl *client.Client) (int, error) {
 	nodes, err := cl.Nodes(ctx)
 	if err != nil {
 		return 0, err
 	}
 	own := ownAddresses()
 	for i := range nodes {
-		if !here(nodes[i].Addrs, own) {
+		if !isLocalNode(nodes[i].Addrs, own) {
 			return 1, nil
 		}
 	}
 	return max(1, len(cl.Bucket(Bucket).Groups)), nil
 }
 
-// here reports whether any of a node's addresses belongs to this machine. It does not resolve host
+// isLocalNode reports whether any of a node's addresses belongs to this machine. It does not resolve host
 // names, so that a wrong DNS response cannot change a result.
-func here(addrs []string, own map[netip.Addr]bool) bool {
+func isLocalNode(addrs []string, own map[netip.Addr]bool) bool {
 	for _, text := range addrs {
 		a, err := route.ParseAddress(text)
 		if err != nil {

@@ -37,23 +37,23 @@ func Mesh(ctx context.Context, d time.Duration) ([]Row, error) {
 	return rows, nil
 }
 
-// ratioRow returns a row whose target is value >= least*limit.
-func ratioRow(what string, value, limit float64, unit, of string, least float64) Row {
+// atLeastRow returns a row whose target is value >= minRatio*limit.
+func atLeastRow(what string, value, limit float64, unit, baselineName string, minRatio float64) Row {
 	return Row{
-		What: what, Value: value, Unit: unit, Limit: limit, Of: of,
-		Wanted: fmt.Sprintf(">=%.2gx", least), Reached: value >= least*limit,
+		What: what, Value: value, Unit: unit, Limit: limit, Of: baselineName,
+		Wanted: fmt.Sprintf(">=%.2gx", minRatio), Reached: value >= minRatio*limit,
 	}
 }
 
-// atMost returns a row whose target is value <= most*limit.
-func atMost(what string, value, limit float64, unit, of string, most float64) Row {
+// atMostRow returns a row whose target is value <= maxRatio*limit.
+func atMostRow(what string, value, limit float64, unit, baselineName string, maxRatio float64) Row {
 	return Row{
-		What: what, Value: value, Unit: unit, Limit: limit, Of: of,
-		Wanted: fmt.Sprintf("<=%.3gx", most), Reached: value <= most*limit,
+		What: what, Value: value, Unit: unit, Limit: limit, Of: baselineName,
+		Wanted: fmt.Sprintf("<=%.3gx", maxRatio), Reached: value <= maxRatio*limit,
 	}
 }
 
-// unmeasured wraps the error of a failed measurement.
-func unmeasured(what string, err error) error {
+// measureError wraps the error of a failed measurement.
+func measureError(what string, err error) error {
 	return foci.Errorf(foci.Internal, "measuring %s: %w", what, err)
 }

@@ -24,8 +24,8 @@ type meshPair struct {
 	conns []net.Conn // connections that the client has dialed
 }
 
-// answer echoes small requests and sends an empty response to streamed requests.
-func answer(in *mesh.Incoming) {
+// echoHandler echoes small requests and sends an empty response to streamed requests.
+func echoHandler(in *mesh.Incoming) {
 	if in.Stream() == nil {
 		in.Reply(in.Head, in.Body)
 		return
@@ -40,7 +40,7 @@ func newMeshPair(ctx context.Context, channels int) (*meshPair, error) {
 	var err error
 	p.server, err = mesh.New(mesh.Config{
 		Cluster: "bench", Node: foci.NodeID{1}, Role: foci.RoleData, Channels: each,
-		Listen: []mesh.Listener{{Addr: "127.0.0.1:0"}}, Handler: mesh.HandlerFunc(answer),
+		Listen: []mesh.Listener{{Addr: "127.0.0.1:0"}}, Handler: mesh.HandlerFunc(echoHandler),
 	})
 	if err != nil {
 		return nil, err
@@ -69,9 +69,9 @@ func (p *meshPair) call(ctx context.Context, class foci.Class, head, body []byte
 	return err
 }
 
-// callers runs do repeatedly in n goroutines for d. It returns how long each call took,
+// runCallers runs do repeatedly in n goroutines for d. It returns how long each call took,
 // sorted, and the first error.
-func callers(n int, d time.Duration, do func() error) (took []time.Duration, failed error) {
+func runCallers(n int, d time.Duration, do func() error) (took []time.Duration, failed error) {
 	var stop atomic.Bool
 	time.AfterFunc(d, func() { stop.Store(true) })
 	each := make([][]time.Duration, n)
@@ -100,8 +100,8 @@ func callers(n int, d time.Duration, do func() error) (took []time.Duration, fai
 	return took, failed
 }
 
-// at returns the q-quantile of sorted times, in microseconds.
-func at(took []time.Duration, q float64) float64 {
+// quantile returns the q-quantile of sorted times, in microseconds.
+func quantile(took []time.Duration, q float64) float64 {
 	if len(took) == 0 {
 		return 0
 	}

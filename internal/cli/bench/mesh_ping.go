@@ -18,10 +18,10 @@ import (
 func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 	p, err := newMeshPair(ctx, 1)
 	if err != nil {
-		return nil, unmeasured("pings", err)
+		return nil, measureError("pings", err)
 	}
 	defer p.close()
-	body := make([]byte, longBody)
+	body := make([]byte, largeBodySize)
 	pings := func(pause time.Duration, load int) ([]time.Duration, error) {
 		inner, stop := context.WithCancel(ctx)
 		var bulk sync.WaitGroup
@@ -33,36 +33,36 @@ func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 				}
 			})
 		}
-		took, err := pinged(d, func() error { return p.call(ctx, foci.Ping, make([]byte, 8), nil) })
+		took, err := timePings(d, func() error { return p.call(ctx, foci.Ping, make([]byte, 8), nil) })
 		stop()
 		bulk.Wait()
 		return took, err
 	}
 	idle, err := pings(0, 0)
 	if err != nil {
-		return nil, unmeasured("pings", err)
+		return nil, measureError("pings", err)
 	}
 	some, err := pings(6*time.Millisecond, 1)
 	if err != nil {
-		return nil, unmeasured("pings", err)
+		return nil, measureError("pings", err)
 	}
 	full, err := pings(0, 4)
 	if err != nil {
-		return nil, unmeasured("pings", err)
+		return nil, measureError("pings", err)
 	}
 	shared, err := sharedPings(d, body)
 	if err != nil {
-		return nil, unmeasured("pings on one shared connection", err)
+		return nil, measureError("pings on one shared connection", err)
 	}
 	return []Row{
-		atMost("ping p99 during light bulk traffic", at(some, 0.99), at(idle, 0.99), "us", "idle p99", 2),
-		atMost("ping p50 during bulk traffic that saturates the CPUs", at(full, 0.5), at(shared, 0.5), "us", "p50 on one shared connection", 0.1),
-		atMost("ping max during bulk traffic that saturates the CPUs", at(full, 1), 25e3, "us", "fixed target", 1),
+		atMostRow("ping p99 during light bulk traffic", quantile(some, 0.99), quantile(idle, 0.99), "us", "idle p99", 2),
+		atMostRow("ping p50 during bulk traffic that saturates the CPUs", quantile(full, 0.5), quantile(shared, 0.5), "us", "p50 on one shared connection", 0.1),
+		atMostRow("ping max during bulk traffic that saturates the CPUs", quantile(full, 1), 25e3, "us", "fixed target", 1),
 	}, nil
 }
 
-// pinged sends sequential pings, one millisecond apart, for d. It returns the sorted latencies.
-func pinged(d time.Duration, ping func() error) (took []time.Duration, err error) {
+// timePings sends sequential pings, one millisecond apart, for d. It returns the sorted latencies.
+func timePings(d time.Duration, ping func() error) (took []time.Duration, err error) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 		began := time.Now()
@@ -103,7 +103,7 @@ func sharedPings(d time.Duration, body []byte) ([]time.Duration, error) {
 		})
 	}
 	answer := make([]byte, 8)
-	took, err := pinged(d, func() error {
+	took, err := timePings(d, func() error {
 		if err := send(answer); err != nil {
 			return err
 		}

@@ -14,38 +14,38 @@ import (
 func meshReset(ctx context.Context, d time.Duration) ([]Row, error) {
 	p, err := newMeshPair(ctx, 6)
 	if err != nil {
-		return nil, unmeasured("resets", err)
+		return nil, measureError("resets", err)
 	}
 	defer p.close()
 	head := make([]byte, 64)
 	do := func() error { return p.call(ctx, foci.Reg, head, nil) }
 	var quiet, cut []float64
 	failed, closed := 0, 0
-	if _, err := callers(256, d/5, do); err != nil { // opens the connections
-		return nil, unmeasured("resets", err)
+	if _, err := runCallers(256, d/5, do); err != nil { // opens the connections
+		return nil, measureError("resets", err)
 	}
 	for i := range 10 {
 		before := p.open()
 		if i%2 == 1 {
 			time.AfterFunc(d/10, p.reset)
 		}
-		took, err := callers(256, d/5, do)
+		took, err := runCallers(256, d/5, do)
 		if err != nil {
 			failed++
 		}
 		if i%2 == 1 {
-			cut = append(cut, at(took, 0.99))
-			closed += max(0, gone(before, p.open())-1)
+			cut = append(cut, quantile(took, 0.99))
+			closed += max(0, countClosed(before, p.open())-1)
 		} else {
-			quiet = append(quiet, at(took, 0.99))
+			quiet = append(quiet, quantile(took, 0.99))
 		}
 	}
 	slices.Sort(quiet)
 	slices.Sort(cut)
 	return []Row{
-		atMost("requests that fail when one connection is reset", float64(failed), 0, "", "fixed target", 1),
-		atMost("other connections that the reset closes", float64(closed), 0, "", "fixed target", 1),
-		atMost("p99 with one reset, median of five", cut[2], quiet[2], "us", "p99 without a reset", 1.5),
+		atMostRow("requests that fail when one connection is reset", float64(failed), 0, "", "fixed target", 1),
+		atMostRow("other connections that the reset closes", float64(closed), 0, "", "fixed target", 1),
+		atMostRow("p99 with one reset, median of five", cut[2], quiet[2], "us", "p99 without a reset", 1.5),
 	}, nil
 }
 
@@ -60,8 +60,8 @@ func (p *meshPair) open() map[string]bool {
 	return all
 }
 
-// gone counts the connections in before that are not in after.
-func gone(before, after map[string]bool) int {
+// countClosed counts the connections in before that are not in after.
+func countClosed(before, after map[string]bool) int {
 	n := 0
 	for local := range before {
 		if !after[local] {

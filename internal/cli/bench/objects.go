@@ -25,7 +25,7 @@ type Options struct {
 	Count       int64         // number of operations
 	Concurrency int           // number of concurrent operations
 	Dir         string        // a directory on the disk whose limit is measured
-	Files       int           // files written concurrently to measure the disk limit; 0 uses [Logs]
+	Files       int           // files written concurrently to measure the disk limit; 0 uses [LogsPerDisk]
 	Time        time.Duration // time limit, after which no operation starts; 0 means no limit
 	LimitTime   time.Duration // duration of each limit measurement, before and after the load; 0 skips them
 }
@@ -78,12 +78,12 @@ func (t *target) measure(ctx context.Context, o *Options, ops []Op) (*Report, er
 	p := Probe{Dir: o.Dir, Files: o.Files, Size: int(o.Size), Callers: o.Concurrency, Time: o.LimitTime}
 	if p.Files == 0 {
 		var err error
-		if p.Files, err = Logs(ctx, t.s.Client()); err != nil {
+		if p.Files, err = LogsPerDisk(ctx, t.s.Client()); err != nil {
 			return nil, err
 		}
 	}
 	m := meter{client: t.s.Client()}
-	if _, err := m.quiet(ctx); err != nil { // the objects to read may have just been uploaded
+	if _, err := m.awaitIdle(ctx); err != nil { // the objects to read may have just been uploaded
 		return nil, err
 	}
 	before, err := p.measure(ctx)
@@ -108,7 +108,7 @@ func (t *target) measure(ctx context.Context, o *Options, ops []Op) (*Report, er
 	}
 	r.Limits = limitsOf(p.Files, &before, &after)
 	for _, res := range results {
-		r.Results = append(r.Results, RatedResult{res, r.Disk.of(res.PerSecond), r.Net.of(res.PerSecond), r.TCP.of(res.PerSecond)})
+		r.Results = append(r.Results, RatedResult{res, r.Disk.ratio(res.PerSecond), r.Net.ratio(res.PerSecond), r.TCP.ratio(res.PerSecond)})
 	}
 	return r, nil
 }
@@ -173,8 +173,9 @@ func (t *target) append(ctx context.Context, i int64) error {
 	return err
 }
 
-// warm reads the first n objects once to load the caches. Large objects are evicted soon after a
-// put, but gets are compared with the network limit, not the disk. Errors are ignored because
+// warm reads the first n objects once to load the caches. Gets are compared with the network
+// limit, so they must not read from the disk, and large objects leave the cache soon after a put.
+// Errors are ignored because
 // they recur in the measurement.
 func (t *target) warm(ctx context.Context, n int64, callers int) {
 	l := Load{Ops: []Op{{Do: t.get}}, Count: n, Concurrency: callers}

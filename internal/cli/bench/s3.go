@@ -27,53 +27,53 @@ type S3Options struct {
 
 // S3Report holds the results of [S3].
 type S3Report struct {
-	Runs int     `json:"runs"`
-	Rows []Doors `json:"rows"`
+	Runs int            `json:"runs"`
+	Rows []S3Comparison `json:"rows"`
 }
 
-// Doors is one row of [S3]: the same operations through the Go client and through S3.
-type Doors struct {
-	Op     string `json:"op"`
-	Size   int64  `json:"size"`
-	Client Door   `json:"client"`
-	S3     Door   `json:"s3"`
+// S3Comparison is one row of [S3]: the same operations through the Go client and through S3.
+type S3Comparison struct {
+	Op     string       `json:"op"`
+	Size   int64        `json:"size"`
+	Client AccessResult `json:"client"`
+	S3     AccessResult `json:"s3"`
 	// Ratio is S3's operations per second divided by the Go client's.
 	Ratio float64 `json:"ratio"`
-	// More is the extra CPU time per operation through S3, in this process and the nodes.
-	More float64 `json:"s3_more_cpu_us"`
+	// ExtraCPU is the extra CPU time per operation through S3, in this process and the nodes.
+	ExtraCPU float64 `json:"s3_more_cpu_us"`
 }
 
-// Door holds the results for one access path: the Go client or S3.
-type Door struct {
+// AccessResult holds the results for one access path: the Go client or S3.
+type AccessResult struct {
 	PerSecond float64 `json:"ops_per_second"`
 	P50       float64 `json:"p50_us"`
 	P99       float64 `json:"p99_us"`
 	CPU       float64 `json:"cpu_us"` // CPU time per operation in this process and all nodes; 0 means unknown
 }
 
-func (d *Doors) figures() []*float64 {
+func (d *S3Comparison) figures() []*float64 {
 	return []*float64{
 		&d.Client.PerSecond, &d.Client.P50, &d.Client.P99, &d.Client.CPU,
-		&d.S3.PerSecond, &d.S3.P50, &d.S3.P99, &d.S3.CPU, &d.Ratio, &d.More,
+		&d.S3.PerSecond, &d.S3.P50, &d.S3.P99, &d.S3.CPU, &d.Ratio, &d.ExtraCPU,
 	}
 }
 
-// s3Works lists the object sizes, each with its number of puts and gets.
-var s3Works = []work{{size: 1 << 10, puts: 10_000, gets: 20_000}, {size: 64 << 10, puts: 3000, gets: 6000}, {size: 4 << 20, puts: 200, gets: 400}}
+// s3Workloads lists the object sizes, each with its number of puts and gets.
+var s3Workloads = []workload{{size: 1 << 10, puts: 10_000, gets: 20_000}, {size: 64 << 10, puts: 3000, gets: 6000}, {size: 4 << 20, puts: 200, gets: 400}}
 
 // S3 measures puts and gets, alternating between the Go client and S3 so that both see the same
 // conditions. It removes the objects unless ctx is canceled.
 func S3(ctx context.Context, s *client.Session, o *S3Options) (*S3Report, error) {
 	d := o.dial()
 	defer d.web.CloseIdleConnections()
-	var runs [][]Doors
+	var runs [][]S3Comparison
 	for run := range o.Runs {
-		var rows []Doors
-		for _, w := range s3Works {
+		var rows []S3Comparison
+		for _, w := range s3Workloads {
 			if o.Progress != nil {
 				o.Progress(fmt.Sprintf("run %d of %d: %d KiB", run+1, o.Runs, w.size>>10))
 			}
-			both, err := w.doors(ctx, newTarget(s, w.size), &s3Caller{newTarget(s, w.size), d}, o)
+			both, err := w.compareS3(ctx, newTarget(s, w.size), &s3Caller{newTarget(s, w.size), d}, o)
 			if err != nil {
 				return nil, err
 			}
@@ -81,32 +81,32 @@ func S3(ctx context.Context, s *client.Session, o *S3Options) (*S3Report, error)
 		}
 		runs = append(runs, rows)
 	}
-	return &S3Report{o.Runs, medianRows(runs, (*Doors).figures)}, nil
+	return &S3Report{o.Runs, medianRows(runs, (*S3Comparison).figures)}, nil
 }
 
-// door is a client of an S3 endpoint.
-type door struct {
+// s3Client is a client of an S3 endpoint.
+type s3Client struct {
 	*S3Options
 	web    *http.Client
 	header http.Header // header is added to every request.
 }
 
-func (o *S3Options) dial() *door {
-	return &door{S3Options: o, web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true, ExpectContinueTimeout: time.Minute}}}
+func (o *S3Options) dial() *s3Client {
+	return &s3Client{S3Options: o, web: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.Callers, DisableCompression: true, ExpectContinueTimeout: time.Minute}}}
 }
 
-// doors measures puts and gets of one size through both access paths.
-func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Options) ([]Doors, error) {
+// compareS3 measures puts and gets of one size through both access paths.
+func (w *workload) compareS3(ctx context.Context, own *target, other *s3Caller, o *S3Options) ([]S3Comparison, error) {
 	puts, gets := w.puts, w.gets
 	if o.Count > 0 {
 		puts, gets = min(puts, o.Count), min(gets, o.Count)
 	}
 	var ownStored, otherStored int64
-	put := Doors{Op: "put", Size: w.size}
-	get := Doors{Op: "get", Size: w.size}
+	put := S3Comparison{Op: "put", Size: w.size}
+	get := S3Comparison{Op: "get", Size: w.size}
 	var err error
 	for _, step := range []struct {
-		d      *Door
+		d      *AccessResult
 		count  int64
 		do     func(context.Context, int64) error
 		stored *int64
@@ -127,7 +127,7 @@ func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Opt
 		if step.stored != nil {
 			*step.stored = res.Count
 		}
-		*step.d = Door{PerSecond: res.PerSecond, P50: res.P50, P99: res.P99}
+		*step.d = AccessResult{PerSecond: res.PerSecond, P50: res.P50, P99: res.P99}
 		if r.Nodes > 0 {
 			step.d.CPU = r.Client + r.Nodes
 		}
@@ -135,12 +135,12 @@ func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Opt
 	if err = own.remove(ctx, ownStored); err == nil {
 		err = other.remove(ctx, otherStored)
 	}
-	rows := []Doors{put, get}
+	rows := []S3Comparison{put, get}
 	for i := range rows {
 		d := &rows[i]
 		d.Ratio = d.S3.PerSecond / d.Client.PerSecond
 		if d.S3.CPU > 0 && d.Client.CPU > 0 {
-			d.More = d.S3.CPU - d.Client.CPU
+			d.ExtraCPU = d.S3.CPU - d.Client.CPU
 		}
 	}
 	return rows, err
@@ -149,11 +149,11 @@ func (w *work) doors(ctx context.Context, own *target, other *s3Caller, o *S3Opt
 // s3Caller performs the operations of a target through S3.
 type s3Caller struct {
 	*target
-	door *door
+	s3Client *s3Client
 }
 
 func (c *s3Caller) put(ctx context.Context, i int64) error {
-	res, err := c.door.ask(ctx, http.MethodPut, c.name(i).String(), bytes.NewReader(c.bytes))
+	res, err := c.s3Client.send(ctx, http.MethodPut, c.name(i).String(), bytes.NewReader(c.bytes))
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (c *s3Caller) put(ctx context.Context, i int64) error {
 }
 
 func (c *s3Caller) get(ctx context.Context, i int64) error {
-	res, err := c.door.ask(ctx, http.MethodGet, c.name(i).String(), nil)
+	res, err := c.s3Client.send(ctx, http.MethodGet, c.name(i).String(), nil)
 	if err != nil {
 		return err
 	}
@@ -173,9 +173,9 @@ func (c *s3Caller) get(ctx context.Context, i int64) error {
 	return err
 }
 
-// ask sends a signed request and returns an error unless it succeeds. The caller closes the
+// send sends a signed request and returns an error unless it succeeds. The caller closes the
 // response body.
-func (d *door) ask(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+func (d *s3Client) send(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, d.Endpoint+"/"+path, body)
 	if err != nil {
 		return nil, err

@@ -24,12 +24,12 @@ const (
 
 // LargeReport holds the results of [S3Large].
 type LargeReport struct {
-	Size int64       `json:"size"`
-	Rows []LargeDoor `json:"rows"`
+	Size int64             `json:"size"`
+	Rows []LargeComparison `json:"rows"`
 }
 
-// LargeDoor compares one operation through the Go client and S3. Rates are in bytes per second.
-type LargeDoor struct {
+// LargeComparison compares one operation through the Go client and S3. Rates are in bytes per second.
+type LargeComparison struct {
 	Op       string  `json:"op"`
 	Client   float64 `json:"client_bytes_per_second"`
 	S3       float64 `json:"s3_bytes_per_second"`
@@ -51,14 +51,14 @@ func S3Large(ctx context.Context, s *client.Session, size int64, o *S3Options) (
 		do func() error
 	}{
 		{"put", func() error {
-			_, err := s.Put(ctx, t.name(0), io.LimitReader(&endless{block: t.bytes}, size), size, client.PutOptions{})
+			_, err := s.Put(ctx, t.name(0), io.LimitReader(&repeatingReader{block: t.bytes}, size), size, client.PutOptions{})
 			return err
 		}},
 		{"put", func() error { return d.upload(ctx, t.name(1), t.bytes, size) }},
 		{"get", func() error { return (&target{s: s, prefix: t.prefix, size: size}).get(ctx, 0) }},
 		{"get", func() error { return (&s3Caller{&target{prefix: t.prefix, size: size}, d}).get(ctx, 1) }},
 	} {
-		if _, err := m.quiet(ctx); err != nil {
+		if _, err := m.awaitIdle(ctx); err != nil {
 			return nil, err
 		}
 		if o.Progress != nil {
@@ -77,31 +77,31 @@ func S3Large(ctx context.Context, s *client.Session, size int64, o *S3Options) (
 		if err != nil {
 			return nil, err
 		}
-		r.Rows = append(r.Rows, LargeDoor{step.op, rates[step.op], rate, rate / rates[step.op], all.resident()})
+		r.Rows = append(r.Rows, LargeComparison{step.op, rates[step.op], rate, rate / rates[step.op], all.resident()})
 	}
 	return r, t.remove(ctx, 2)
 }
 
-// endless is a reader that repeats a block forever. Repetition does not affect the results, because
+// repeatingReader is a reader that repeats a block forever. Repetition does not affect the results, because
 // Foci does not deduplicate.
-type endless struct {
+type repeatingReader struct {
 	block []byte
 	at    int
 }
 
-func (e *endless) Read(p []byte) (int, error) {
+func (e *repeatingReader) Read(p []byte) (int, error) {
 	n := copy(p, e.block[e.at:])
 	e.at = (e.at + n) % len(e.block)
 	return n, nil
 }
 
 // upload writes an object with a multipart upload in which all parts have the same content.
-func (d *door) upload(ctx context.Context, n foci.Name, part []byte, size int64) error {
+func (d *s3Client) upload(ctx context.Context, n foci.Name, part []byte, size int64) error {
 	path := n.String()
 	var begun struct {
 		ID string `xml:"UploadId"`
 	}
-	res, err := d.ask(ctx, http.MethodPost, path+"?uploads=", nil)
+	res, err := d.send(ctx, http.MethodPost, path+"?uploads=", nil)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (d *door) upload(ctx context.Context, n foci.Name, part []byte, size int64)
 	for i := range tags {
 		eg.Go(func() error {
 			content := part[:min(partSize, size-int64(i)*partSize)]
-			res, err := d.ask(all, http.MethodPut, fmt.Sprintf("%s?partNumber=%d&uploadId=%s", path, i+1, begun.ID), bytes.NewReader(content))
+			res, err := d.send(all, http.MethodPut, fmt.Sprintf("%s?partNumber=%d&uploadId=%s", path, i+1, begun.ID), bytes.NewReader(content))
 			if err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ func (d *door) upload(ctx context.Context, n foci.Name, part []byte, size int64)
 	for i, tag := range tags {
 		fmt.Fprintf(&list, "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", i+1, tag)
 	}
-	res, err = d.ask(ctx, http.MethodPost, path+"?uploadId="+begun.ID, strings.NewReader("<CompleteMultipartUpload>"+list.String()+"</CompleteMultipartUpload>"))
+	res, err = d.send(ctx, http.MethodPost, path+"?uploadId="+begun.ID, strings.NewReader("<CompleteMultipartUpload>"+list.String()+"</CompleteMultipartUpload>"))
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func S3Listing(ctx context.Context, s *client.Session, keys int64, o *S3Options)
 		return nil, err
 	}
 	m := meter{client: s.Client()}
-	before, err := m.quiet(ctx)
+	before, err := m.awaitIdle(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func S3Listing(ctx context.Context, s *client.Session, keys int64, o *S3Options)
 }
 
 // fill uploads the objects to be listed, unless they already exist.
-func (d *door) fill(ctx context.Context, s *client.Session, prefix string, keys int64) error {
+func (d *s3Client) fill(ctx context.Context, s *client.Session, prefix string, keys int64) error {
 	there := int64(0)
 	for _, err := range s.List(ctx, Bucket, client.ListOptions{Prefix: prefix}) {
 		if err != nil {
@@ -97,7 +97,7 @@ func (d *door) fill(ctx context.Context, s *client.Session, prefix string, keys 
 		return err
 	}
 	put := func(ctx context.Context, i int64) error {
-		res, err := d.ask(ctx, http.MethodPut, name(i).String(), nil)
+		res, err := d.send(ctx, http.MethodPut, name(i).String(), nil)
 		if err != nil {
 			return err
 		}
@@ -118,12 +118,12 @@ type s3Page struct {
 
 // page fetches a page of 1,000 keys. It only counts the entries, because decoding the XML would
 // take longer than the listing.
-func (d *door) page(ctx context.Context, prefix, delimiter, after string) (p s3Page, err error) {
+func (d *s3Client) page(ctx context.Context, prefix, delimiter, after string) (p s3Page, err error) {
 	q := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {delimiter}}
 	if after != "" {
 		q.Set("continuation-token", after)
 	}
-	res, err := d.ask(ctx, http.MethodGet, Bucket+"?"+q.Encode(), nil)
+	res, err := d.send(ctx, http.MethodGet, Bucket+"?"+q.Encode(), nil)
 	if err != nil {
 		return p, err
 	}

@@ -34,7 +34,7 @@ func S3Puts(ctx context.Context, s *client.Session, size int64, o *S3Options) (*
 		d.header = http.Header{"Expect": {"100-continue"}}
 	}
 	c := &s3Caller{newTarget(s, size), d}
-	// The bucket exists as long as it holds an object.
+	// S3 puts need an existing bucket, so keep one object in the bucket during the run.
 	marker := newTarget(s, 0)
 	if err := marker.put(ctx, 0); err != nil {
 		return nil, err

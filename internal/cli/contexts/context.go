@@ -22,12 +22,12 @@ type Context struct {
 
 // Limits on the size of a context and on the number of contexts.
 const (
-	maxName    = 64
-	maxText    = 256 // maximum length of the Cluster and Tables fields
-	maxPath    = 4096
-	maxRemotes = 64
-	maxMembers = 16
-	maxAll     = 256
+	maxName     = 64
+	maxText     = 256 // maximum length of the Cluster and Tables fields
+	maxPath     = 4096
+	maxRemotes  = 64
+	maxMembers  = 16
+	maxContexts = 256
 )
 
 // Validate returns an Invalid error if the context is not valid.
@@ -52,15 +52,15 @@ func (c *Context) Validate() error {
 	return nil
 }
 
-// reaches reports whether remote is a known address of this cluster.
-func (c *Context) reaches(remote string) bool {
-	want := place(remote)
-	return want != "" && slices.ContainsFunc(slices.Concat(c.Remotes, c.Members), func(s string) bool { return place(s) == want })
+// hasRemote reports whether remote is a known address of this cluster.
+func (c *Context) hasRemote(remote string) bool {
+	want := normalizeRemote(remote)
+	return want != "" && slices.ContainsFunc(slices.Concat(c.Remotes, c.Members), func(s string) bool { return normalizeRemote(s) == want })
 }
 
-// place returns a remote in a comparable form, without its address family. It returns "" for an
+// normalizeRemote returns a remote in a comparable form, without its address family. It returns "" for an
 // invalid remote.
-func place(remote string) string {
+func normalizeRemote(remote string) string {
 	r, err := route.ParseRemote(remote)
 	switch {
 	case err != nil:
@@ -88,11 +88,11 @@ func (a *All) Named(name string) *Context {
 	return &a.Contexts[i]
 }
 
-// Reaching returns a context that knows all of the given addresses, or nil. If several contexts
+// ForRemotes returns a context that knows all of the given addresses, or nil. If several contexts
 // match, it prefers the selected context, and then the newest.
-func (a *All) Reaching(remotes []string) *Context {
+func (a *All) ForRemotes(remotes []string) *Context {
 	reaches := func(c *Context) bool {
-		return c != nil && !slices.ContainsFunc(remotes, func(r string) bool { return !c.reaches(r) })
+		return c != nil && !slices.ContainsFunc(remotes, func(r string) bool { return !c.hasRemote(r) })
 	}
 	if c := a.Named(a.Selected); reaches(c) {
 		return c
@@ -112,10 +112,10 @@ func (a *All) Add(c Context) error {
 		return err
 	}
 	a.Contexts = slices.DeleteFunc(a.Contexts, func(old Context) bool {
-		return old.Name == c.Name || old.Local && c.Local && slices.ContainsFunc(c.Remotes, old.reaches)
+		return old.Name == c.Name || old.Local && c.Local && slices.ContainsFunc(c.Remotes, old.hasRemote)
 	})
-	if len(a.Contexts) >= maxAll {
-		return foci.Errorf(foci.TooLarge, "there are %d contexts already: remove one with foci context rm", maxAll)
+	if len(a.Contexts) >= maxContexts {
+		return foci.Errorf(foci.TooLarge, "there are %d contexts already: remove one with foci context rm", maxContexts)
 	}
 	a.Contexts, a.Selected = append(a.Contexts, c), c.Name
 	return nil
@@ -131,11 +131,11 @@ func (a *All) Remove(name string) bool {
 	return len(a.Contexts) < n
 }
 
-// Met records the addresses of discovered members, except those already in Remotes. It reports
+// RecordMembers records the addresses of discovered members, except those already in Remotes. It reports
 // whether the context changed.
-func (c *Context) Met(members []string) bool {
+func (c *Context) RecordMembers(members []string) bool {
 	others := slices.DeleteFunc(slices.Clone(members), func(m string) bool {
-		return place(m) == "" || slices.ContainsFunc(c.Remotes, func(r string) bool { return place(r) == place(m) })
+		return normalizeRemote(m) == "" || slices.ContainsFunc(c.Remotes, func(r string) bool { return normalizeRemote(r) == normalizeRemote(m) })
 	})
 	slices.Sort(others)
 	others = slices.Compact(others)

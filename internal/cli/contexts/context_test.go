@@ -27,7 +27,7 @@ func TestReaching(t *testing.T) {
 		"":                              "far",
 	} {
 		got := ""
-		if c := a.Reaching(strings.Fields(remotes)); c != nil {
+		if c := a.ForRemotes(strings.Fields(remotes)); c != nil {
 			got = c.Name
 		}
 		if got != want {
@@ -57,7 +57,7 @@ func TestAdd(t *testing.T) {
 	if err := a.Add(Context{Name: "no remote"}); foci.KindOf(err) != foci.Invalid {
 		t.Error(err)
 	}
-	for i := len(a.Contexts); i < maxAll; i++ {
+	for i := len(a.Contexts); i < maxContexts; i++ {
 		if err := a.Add(Context{Name: fmt.Sprint(i), Remotes: []string{"node1"}}); err != nil {
 			t.Fatal(err)
 		}
@@ -69,18 +69,18 @@ func TestAdd(t *testing.T) {
 
 func TestMet(t *testing.T) {
 	c := Context{Remotes: []string{"node1", "10.0.0.1:1025"}}
-	if !c.Met([]string{"10.0.0.3:1025:2", "10.0.0.1:1025:2", "10.0.0.2:1025:2", "10.0.0.2:1025:2"}) ||
+	if !c.RecordMembers([]string{"10.0.0.3:1025:2", "10.0.0.1:1025:2", "10.0.0.2:1025:2", "10.0.0.2:1025:2"}) ||
 		!slices.Equal(c.Members, []string{"10.0.0.2:1025:2", "10.0.0.3:1025:2"}) {
 		t.Errorf("%v", c.Members)
 	}
-	if c.Met([]string{"10.0.0.3:1025:2", "10.0.0.2:1025:2"}) || c.Met(nil) {
+	if c.RecordMembers([]string{"10.0.0.3:1025:2", "10.0.0.2:1025:2"}) || c.RecordMembers(nil) {
 		t.Error("nothing has changed")
 	}
 	var many []string
 	for i := range 100 {
 		many = append(many, fmt.Sprintf("10.0.1.%d", i))
 	}
-	if !c.Met(many) || len(c.Members) != maxMembers {
+	if !c.RecordMembers(many) || len(c.Members) != maxMembers {
 		t.Errorf("%d members", len(c.Members))
 	}
 }

@@ -97,8 +97,8 @@ func parse(text []byte) (*All, error) {
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("unexpected data after the JSON value")
 	}
-	if len(a.Contexts) > maxAll {
-		return nil, fmt.Errorf("the file has %d contexts; the limit is %d", len(a.Contexts), maxAll)
+	if len(a.Contexts) > maxContexts {
+		return nil, fmt.Errorf("the file has %d contexts; the limit is %d", len(a.Contexts), maxContexts)
 	}
 	for i := range a.Contexts {
 		if err := a.Contexts[i].Validate(); err != nil {

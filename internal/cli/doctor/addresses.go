@@ -40,25 +40,25 @@ func (e *examination) isSilent(id foci.NodeID) bool {
 	return tried
 }
 
-// tried collects the results of all probes of one address.
-type tried struct {
+// addressProbes collects the results of all probes of one address.
+type addressProbes struct {
 	client.PathProbe
-	answered, refused []string // processes whose probe succeeded; processes whose probe failed
-	why               string   // error of the first failed probe
+	succeeded, failed []string // processes whose probe succeeded; processes whose probe failed
+	firstError        string   // error of the first failed probe
 }
 
 // addresses finds addresses that do not answer.
 func (e *examination) addresses() {
-	for _, t := range e.tried() {
-		if len(t.refused) == 0 {
+	for _, t := range e.probesByAddress() {
+		if len(t.failed) == 0 {
 			continue
 		}
 		name, others := e.name(t.Node), ""
-		if len(t.answered) > 0 {
-			others = " (but can be reached from " + strings.Join(t.answered, ", ") + ")"
+		if len(t.succeeded) > 0 {
+			others = " (but can be reached from " + strings.Join(t.succeeded, ", ") + ")"
 		}
 		e.add(Address, t.Addr,
-			fmt.Sprintf("%s advertises this address, which cannot be reached from %s%s: %s", name, strings.Join(t.refused, ", "), others, t.why),
+			fmt.Sprintf("%s advertises this address, which cannot be reached from %s%s: %s", name, strings.Join(t.failed, ", "), others, t.firstError),
 			fmt.Sprintf("correct the address or its route table in the foci.toml of %s, or open port %s in the firewall or NAT in front of that node", name, port(t.Addr)))
 	}
 }
@@ -85,7 +85,7 @@ func (e *examination) packets() {
 	}
 }
 
-func (e *examination) tried() (all []*tried) {
+func (e *examination) probesByAddress() (all []*addressProbes) {
 	for i := range e.reports {
 		r := &e.reports[i]
 		if r.Is == nil {
@@ -95,10 +95,10 @@ func (e *examination) tried() (all []*tried) {
 			if e.isSilent(p.Node) {
 				continue
 			}
-			at := slices.IndexFunc(all, func(t *tried) bool { return t.Node == p.Node && t.Addr == p.Addr })
+			at := slices.IndexFunc(all, func(t *addressProbes) bool { return t.Node == p.Node && t.Addr == p.Addr })
 			if at < 0 {
 				at = len(all)
-				all = append(all, &tried{PathProbe: p})
+				all = append(all, &addressProbes{PathProbe: p})
 			}
 			all[at].observe(r.Name, p)
 		}
@@ -106,15 +106,15 @@ func (e *examination) tried() (all []*tried) {
 	return all
 }
 
-func (t *tried) observe(from string, p client.PathProbe) {
+func (t *addressProbes) observe(from string, p client.PathProbe) {
 	if p.Error == "" {
-		t.answered = append(t.answered, from)
+		t.succeeded = append(t.succeeded, from)
 		return
 	}
-	if len(t.refused) == 0 {
-		t.why = p.Error
+	if len(t.failed) == 0 {
+		t.firstError = p.Error
 	}
-	t.refused = append(t.refused, from)
+	t.failed = append(t.failed, from)
 }
 
 func (e *examination) name(id foci.NodeID) string {

@@ -11,11 +11,11 @@ import (
 
 // Thresholds for early warnings.
 const (
-	clockOff  = time.Second         // clock skew relative to the other nodes
-	certLeft  = 14 * 24 * time.Hour // remaining validity; renewal starts 30 days before expiry
-	fullest   = 0.1                 // minimum free fraction of the space that Foci may use
-	fewFiles  = 4096                // minimum open file limit; large clusters need more
-	manyFiles = 0.8                 // maximum used fraction of the open file limit
+	maxClockSkew    = time.Second         // clock skew relative to the other nodes
+	minCertValidity = 14 * 24 * time.Hour // remaining validity; renewal starts 30 days before expiry
+	minFreeFraction = 0.1                 // minimum free fraction of the space that Foci may use
+	minFileLimit    = 4096                // minimum open file limit; large clusters need more
+	maxFileUsage    = 0.8                 // maximum used fraction of the open file limit
 )
 
 // Health returns the problems that the nodes report about themselves. [Examine] finds the nodes
@@ -43,7 +43,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 
 func (e *examination) clock(n *client.NodeStatus) {
 	off := n.Node.ClockOff
-	if off.Abs() < clockOff {
+	if off.Abs() < maxClockSkew {
 		return
 	}
 	way, states := "ahead of", ""
@@ -93,7 +93,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "mount or repair the disk and restart the node; replace a lost disk with foci backend add and foci backend remove")
 		case b.ReadOnly != "":
 			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, free space with foci compact or foci rm, or add a disk with foci backend add; otherwise replace the disk")
-		case free > 0 && free/(free+used) < fullest:
+		case free > 0 && free/(free+used) < minFreeFraction:
 			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), "free space with foci compact or foci rm, or add a disk with foci backend add")
 		}
 		if b.Damaged > 0 || b.IndexWrong != "" {
@@ -104,7 +104,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 
 func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
 	ends := n.Node.Certificate
-	if ends.IsZero() || ends.Sub(now) > certLeft {
+	if ends.IsZero() || ends.Sub(now) > minCertValidity {
 		return
 	}
 	e.add(Certificate, n.Name, fmt.Sprintf("the node's certificate has not been renewed and expires at %s", ends.Local().Format("2006-01-02 15:04")),
@@ -113,7 +113,7 @@ func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
 
 func (e *examination) files(n *client.NodeStatus) {
 	open, limit := n.Node.OpenFiles, n.Node.MaxFiles
-	if limit == 0 || limit >= fewFiles && float64(open) < manyFiles*float64(limit) {
+	if limit == 0 || limit >= minFileLimit && float64(open) < maxFileUsage*float64(limit) {
 		return
 	}
 	e.add(Files, n.Name, fmt.Sprintf("the node has %d files and connections open, and its limit is %d", open, limit),

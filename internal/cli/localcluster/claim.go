@@ -18,15 +18,15 @@ import (
 const clusterFile = "cluster.json"
 
 // claim marks the directory as belonging to this cluster, or checks that an existing mark
-// matches. It calls ready before it creates anything, so that a first foci up that fails on a
+// matches. It calls checkPorts before it creates anything, so that a first foci up that fails on a
 // busy port can be retried with another port.
-func (l *Spec) claim(ready func() error) error {
+func (l *Spec) claim(checkPorts func() error) error {
 	refuse := func(format string, args ...any) error {
 		return &foci.Error{Kind: foci.Invalid, Op: "up", Where: l.Dir, Msg: fmt.Sprintf(format, args...), Fix: "choose another directory with --dir"}
 	}
 	text, err := files.ReadTextFile(files.OS(), filepath.Join(l.Dir, clusterFile), maxClusterFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return l.claimEmpty(ready, refuse)
+		return l.claimEmpty(checkPorts, refuse)
 	}
 	if err != nil {
 		return refuse("%v", err)
@@ -51,10 +51,10 @@ func (l *Spec) claim(ready func() error) error {
 	if err := writable(l.Dir, refuse); err != nil {
 		return err
 	}
-	return ready()
+	return checkPorts()
 }
 
-func (l *Spec) claimEmpty(ready func() error, refuse func(string, ...any) error) error {
+func (l *Spec) claimEmpty(checkPorts func() error, refuse func(string, ...any) error) error {
 	entries, err := os.ReadDir(l.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return refuse("%v", err)
@@ -62,7 +62,7 @@ func (l *Spec) claimEmpty(ready func() error, refuse func(string, ...any) error)
 	if len(entries) > 0 {
 		return refuse("is not empty, and does not hold a cluster that foci up created")
 	}
-	if err := ready(); err != nil {
+	if err := checkPorts(); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(l.Dir, 0o700); err != nil {

@@ -6,6 +6,6 @@
 //
 // Each child has three goroutines: two that read its pipes and one that waits for
 // it to exit. Run starts one more goroutine per node to watch and restart the node, and
-// returns when all have finished. Runner.mu guards the running children, and Runner.out
+// returns when all have finished. Runner.mu guards the running children, and Runner.eventMu
 // serializes calls to OnEvent. Neither lock is acquired while the other is held.
 package localcluster

@@ -17,19 +17,19 @@ import (
 // runFile holds the process ID of the directory's Runner, which keeps the file locked.
 const runFile = "up.pid"
 
-// idle returns a Busy error if another process is running the cluster.
-func (l *Spec) idle() error {
+// checkNotRunning returns a Busy error if another process is running the cluster.
+func (l *Spec) checkNotRunning() error {
 	f, err := os.Open(filepath.Join(l.Dir, runFile))
 	if err != nil {
-		return nil // the cluster has never run, or hold will report why the file is unreadable
+		return nil // the cluster has never run, or lockRunFile will report why the file is unreadable
 	}
 	defer f.Close()
 	return l.lock(f)
 }
 
-// hold locks runFile and writes this process's ID to it. The lock lasts until release is called
+// lockRunFile locks runFile and writes this process's ID to it. The lock lasts until release is called
 // or the process exits.
-func (l *Spec) hold() (release func() error, err error) {
+func (l *Spec) lockRunFile() (release func() error, err error) {
 	f, err := os.OpenFile(filepath.Join(l.Dir, runFile), os.O_RDWR|os.O_CREATE|noFollow, 0o600)
 	if err != nil {
 		return nil, err
@@ -44,10 +44,10 @@ func (l *Spec) hold() (release func() error, err error) {
 }
 
 func (l *Spec) lock(f *os.File) error {
-	if locked(f) {
+	if tryLock(f) {
 		return nil
 	}
-	return &foci.Error{Kind: foci.Busy, Op: "up", Where: l.Dir, Msg: "the cluster in this directory is already running as process " + strconv.Itoa(runner(f)), Fix: "stop it with foci down"}
+	return &foci.Error{Kind: foci.Busy, Op: "up", Where: l.Dir, Msg: "the cluster in this directory is already running as process " + strconv.Itoa(readPID(f)), Fix: "stop it with foci down"}
 }
 
 func write(f *os.File, text string) error {
@@ -55,8 +55,8 @@ func write(f *os.File, text string) error {
 	return err
 }
 
-// runner returns the process ID stored in f, or 0 if there is no valid ID.
-func runner(f *os.File) int {
+// readPID returns the process ID stored in f, or 0 if there is no valid ID.
+func readPID(f *os.File) int {
 	var text [20]byte
 	n, _ := f.ReadAt(text[:], 0) // a short read returns io.EOF
 	pid, err := strconv.Atoi(string(bytes.TrimSpace(text[:n])))
@@ -79,14 +79,14 @@ func Down(ctx context.Context, dir string) error {
 		return err
 	}
 	defer f.Close()
-	pid := runner(f)
-	if pid == 0 || locked(f) {
+	pid := readPID(f)
+	if pid == 0 || tryLock(f) {
 		return none
 	}
 	if err := terminate(pid); err != nil {
 		return foci.Errorf(foci.Denied, "cannot stop process %d, which runs the cluster in %s: %w", pid, dir, err)
 	}
-	for again := time.NewTicker(50 * time.Millisecond); !locked(f); {
+	for again := time.NewTicker(50 * time.Millisecond); !tryLock(f); {
 		select {
 		case <-ctx.Done():
 			return foci.Errorf(foci.Canceled, "the nodes of %s are still stopping: %w", dir, context.Cause(ctx))

@@ -46,8 +46,8 @@ func (l *Spec) makeKey() error {
 	return nil
 }
 
-// remember saves and selects a context for this cluster, and returns the name of the context.
-func (l *Spec) remember(nodes []Node) (string, error) {
+// saveContext saves and selects a context for this cluster, and returns the name of the context.
+func (l *Spec) saveContext(nodes []Node) (string, error) {
 	c := contexts.Context{Name: l.Cluster, Cluster: l.Cluster, Local: true}
 	if first := nodes[0].Addr.Port; first != route.DefaultPort {
 		c.Name += "-" + strconv.Itoa(int(first))

@@ -12,7 +12,7 @@ import (
 func portsFree(nodes []Node) error {
 	for _, n := range nodes {
 		l, err := net.Listen(n.Addr.Family.Network(), n.Addr.HostPort())
-		if pid := serves(n.Dir); err != nil && pid > 0 {
+		if pid := lockHolder(n.Dir); err != nil && pid > 0 {
 			return &foci.Error{
 				Kind: foci.Busy, Op: "up", Where: n.Dir, Err: foci.Cause(err),
 				Msg: "node " + n.Name + " is already running as process " + strconv.Itoa(pid), Fix: "stop this manually started node, then run foci up again",

@@ -22,7 +22,7 @@ type Runner struct {
 	// several goroutines at once.
 	OnLine func(Node, string)
 
-	out sync.Mutex // held while OnEvent runs
+	eventMu sync.Mutex // held while OnEvent runs
 
 	mu      sync.Mutex        // guards the fields below
 	running map[string]*child // by node name; nil while no node may be started
@@ -42,14 +42,14 @@ type Event struct {
 	Nodes []Node // all nodes for Ready; otherwise the affected node
 	Err   error  // the cause of an Exit or Failed event; nil after a clean exit
 
-	// Context is the name of the context that was saved for the cluster. Unknown is the error if
+	// Context is the name of the context that was saved for the cluster. ContextErr is the error if
 	// saving failed. Both are set only for Ready.
-	Context string
-	Unknown error
+	Context    string
+	ContextErr error
 }
 
-// readyWithin bounds how long the nodes may take to recover and serve.
-const readyWithin = 2 * time.Minute
+// readyTimeout bounds how long the nodes may take to recover and serve.
+const readyTimeout = 2 * time.Minute
 
 // Run starts the cluster, reports Ready once all nodes serve, and stops the nodes
 // when ctx ends.
@@ -79,8 +79,8 @@ func (r *Runner) Run(ctx context.Context, l *Spec) error {
 		}
 		return err
 	}
-	name, unknown := l.remember(nodes)
-	if err := r.event(Event{Kind: Ready, Nodes: nodes, Context: name, Unknown: unknown}); err != nil {
+	name, contextErr := l.saveContext(nodes)
+	if err := r.event(Event{Kind: Ready, Nodes: nodes, Context: name, ContextErr: contextErr}); err != nil {
 		return err
 	}
 	<-ctx.Done()
@@ -97,13 +97,13 @@ func (r *Runner) prepare(l *Spec) (nodes []Node, release func() error, err error
 		return nil, nil, err
 	}
 	nodes = l.members()
-	if err := l.idle(); err != nil { // checked first: a clearer error than "port in use"
+	if err := l.checkNotRunning(); err != nil { // checked first: a clearer error than "port in use"
 		return nil, nil, err
 	}
 	if err := l.claim(func() error { return portsFree(nodes) }); err != nil {
 		return nil, nil, err
 	}
-	if release, err = l.hold(); err != nil {
+	if release, err = l.lockRunFile(); err != nil {
 		return nil, nil, err
 	}
 	if err := l.create(nodes, r.Config); err != nil {
@@ -176,7 +176,7 @@ func (r *Runner) watch(ctx context.Context, c *child) {
 }
 
 func (r *Runner) awaitAll(ctx context.Context, nodes []Node) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for i, n := range nodes {
 		r.mu.Lock()
@@ -191,7 +191,7 @@ func (r *Runner) awaitAll(ctx context.Context, nodes []Node) error {
 }
 
 func (r *Runner) event(e Event) error {
-	r.out.Lock()
-	defer r.out.Unlock()
+	r.eventMu.Lock()
+	defer r.eventMu.Unlock()
 	return r.OnEvent(e)
 }

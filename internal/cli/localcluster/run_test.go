@@ -118,7 +118,7 @@ func TestUpAnnouncesDeathsAndStops(t *testing.T) {
 		l := &Spec{Cluster: "c", Nodes: 3, Groups: 3, Port: testports.Reserve(t, 3), Dir: t.TempDir()}
 		r := start(t, &Runner{Command: playing("serve"), Respawn: respawn}, l)
 		ready := r.next(t)
-		if ready.Kind != Ready || len(ready.Nodes) != 3 || ready.Unknown != nil {
+		if ready.Kind != Ready || len(ready.Nodes) != 3 || ready.ContextErr != nil {
 			t.Fatalf("%+v", ready)
 		}
 		pid := ready.Nodes[1].PID

@@ -21,13 +21,13 @@ func ownProcessGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgi
 // terminate asks a process to stop.
 func terminate(pid int) error { return syscall.Kill(pid, syscall.SIGTERM) }
 
-// locked tries to lock f without blocking, and reports whether it succeeded.
-func locked(f *os.File) bool {
+// tryLock tries to lock f without blocking, and reports whether it succeeded.
+func tryLock(f *os.File) bool {
 	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil
 }
 
-// serves returns the ID of the process that has locked a node's directory, or 0.
-func serves(dir string) int {
+// lockHolder returns the ID of the process that has locked a node's directory, or 0.
+func lockHolder(dir string) int {
 	f, err := os.Open(filepath.Join(dir, "LOCK"))
 	if err != nil {
 		return 0

@@ -13,5 +13,5 @@ const noFollow = 0
 
 func ownProcessGroup() *syscall.SysProcAttr { return nil }
 func terminate(int) error                   { return errors.ErrUnsupported }
-func locked(*os.File) bool                  { return false }
-func serves(string) int                     { return 0 }
+func tryLock(*os.File) bool                 { return false }
+func lockHolder(string) int                 { return 0 }

@@ -12,14 +12,14 @@ import (
 // credentials loads the node's credentials and attaches the deny list. It returns nil if no
 // authentication is configured.
 func (c *Node) credentials(log *slog.Logger) (*auth.Credentials, error) {
-	proof, err := c.proof(event.Of(log, event.Certificate))
-	if err != nil || proof == nil {
+	creds, err := c.loadCredentials(event.Of(log, event.Certificate))
+	if err != nil || creds == nil {
 		return nil, err
 	}
 	if c.Auth.Deny != "" {
-		return proof, proof.DenyExpecting(files.OS(), c.Auth.Deny)
+		return creds, creds.DenyExpecting(files.OS(), c.Auth.Deny)
 	}
-	return proof, proof.Deny(files.OS(), filepath.Join(c.Dir, denyFile))
+	return creds, creds.Deny(files.OS(), filepath.Join(c.Dir, denyFile))
 }
 
 // denyFile is the name of the deny list in a node's directory.
@@ -33,8 +33,8 @@ func (c *Node) Keys(log *slog.Logger) (*auth.Keys, error) {
 	return auth.LoadKeys(files.OS(), c.Key, log)
 }
 
-// proof loads the node's credentials without the deny list.
-func (c *Node) proof(log *slog.Logger) (*auth.Credentials, error) {
+// loadCredentials loads the node's credentials without the deny list.
+func (c *Node) loadCredentials(log *slog.Logger) (*auth.Credentials, error) {
 	keys, err := c.Keys(log)
 	if err != nil {
 		return nil, err

@@ -38,7 +38,7 @@ func (c *Node) Complete() error {
 			return err
 		}
 	}
-	if err := c.checkSeen(); err != nil {
+	if err := c.checkObservability(); err != nil {
 		return err
 	}
 	if err := c.S3.check(c.Key != "" || c.Insecure); err != nil {

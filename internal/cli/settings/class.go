@@ -40,27 +40,27 @@ func (s *Class) mesh() (m mesh.ClassConfig, err error) {
 	switch {
 	case s.DSCP < 0 || s.DSCP > mesh.MaxDSCP:
 		return m, foci.Errorf(foci.Invalid, "dscp = %d: want 0 to %d", s.DSCP, mesh.MaxDSCP)
-	case s.Queue < 0 || s.Queue > 0 && s.Queue < leastQueue:
-		return m, foci.Errorf(foci.Invalid, "queue = %v: want at least %v, or 0 for the default", s.Queue, Size(leastQueue))
+	case s.Queue < 0 || s.Queue > 0 && s.Queue < minQueue:
+		return m, foci.Errorf(foci.Invalid, "queue = %v: want at least %v, or 0 for the default", s.Queue, Size(minQueue))
 	}
 	m = mesh.ClassConfig{DSCP: uint8(s.DSCP), QueueBytes: int64(s.Queue)}
-	if m.Tables, err = ranked(s.Tables); err != nil {
+	if m.Tables, err = parseRankedTables(s.Tables); err != nil {
 		return m, err
 	}
 	m.Compress, err = mesh.ParseCompression(s.Compress)
 	return m, err
 }
 
-// ranked parses a tables setting such as [[0, 1], 2].
-func ranked(list []any) (foci.Tables, error) {
+// parseRankedTables parses a tables setting such as [[0, 1], 2].
+func parseRankedTables(list []any) (foci.Tables, error) {
 	var all foci.Tables
 	for _, v := range list {
-		alike, ok := v.([]any)
+		sameRank, ok := v.([]any)
 		if !ok {
-			alike = []any{v}
+			sameRank = []any{v}
 		}
 		var rank []foci.Table
-		for _, v := range alike {
+		for _, v := range sameRank {
 			n, ok := v.(int64)
 			if !ok || n < 0 || n >= foci.MaxTable {
 				return nil, foci.Errorf(foci.Invalid, "tables: %.40v, want numbers below %d, best first; put tables of equal rank in a nested list, like [[0, 1], 2]", v, foci.MaxTable)
@@ -75,5 +75,5 @@ func ranked(list []any) (foci.Tables, error) {
 	return all, all.Check()
 }
 
-// leastQueue is the minimum queue size of a class, because one chunk must fit in the queue.
-const leastQueue = foci.MaxPayload
+// minQueue is the minimum queue size of a class, because one chunk must fit in the queue.
+const minQueue = foci.MaxPayload

@@ -16,7 +16,7 @@ import (
 // Logger returns the node's logger, the ring of recent events that it feeds, and its level
 // filter.
 func (c *Node) Logger(w io.Writer) (*slog.Logger, *event.Ring, *event.Filter) {
-	ring, filter, opts := new(event.Ring), new(event.Filter), &slog.HandlerOptions{Level: slog.Level(math.MinInt), ReplaceAttr: shown}
+	ring, filter, opts := new(event.Ring), new(event.Filter), &slog.HandlerOptions{Level: slog.Level(math.MinInt), ReplaceAttr: formatAttr}
 	filter.Set(c.Log)
 	if c.LogFormat == "json" {
 		return slog.New(ring.Keep(slog.NewJSONHandler(w, opts), filter)), ring, filter
@@ -24,8 +24,8 @@ func (c *Node) Logger(w io.Writer) (*slog.Logger, *event.Ring, *event.Filter) {
 	return slog.New(ring.Keep(slog.NewTextHandler(w, opts), filter)), ring, filter
 }
 
-// shown formats durations and errors in a log attribute as readable text.
-func shown(_ []string, a slog.Attr) slog.Attr {
+// formatAttr formats durations and errors in a log attribute as readable text.
+func formatAttr(_ []string, a slog.Attr) slog.Attr {
 	if d, ok := a.Value.Any().(time.Duration); ok { // the JSON handler would print nanoseconds without a unit
 		a.Value = slog.StringValue(d.String())
 	}
@@ -35,11 +35,11 @@ func shown(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// TakeOver copies the reloadable settings from next into c. It returns the keys that changed:
-// taken lists those that were applied, and restart lists those that need a restart.
-func (c *Node) TakeOver(next *Node) (taken, restart []string) {
+// ApplyReloadable copies the reloadable settings from next into c. It returns the keys that changed:
+// applied lists those that were applied, and restart lists those that need a restart.
+func (c *Node) ApplyReloadable(next *Node) (applied, restart []string) {
 	if !reflect.DeepEqual(c.Log, next.Log) {
-		c.Log, taken = next.Log, append(taken, "log")
+		c.Log, applied = next.Log, append(applied, "log")
 	}
 	for _, r := range []struct {
 		key string
@@ -51,7 +51,7 @@ func (c *Node) TakeOver(next *Node) (taken, restart []string) {
 		{"compaction.rate", &c.Compaction.Rate, next.Compaction.Rate},
 	} {
 		if *r.now != r.to {
-			*r.now, taken = r.to, append(taken, r.key)
+			*r.now, applied = r.to, append(applied, r.key)
 		}
 	}
 	a, b := reflect.ValueOf(*c), reflect.ValueOf(*next)
@@ -61,11 +61,11 @@ func (c *Node) TakeOver(next *Node) (taken, restart []string) {
 			restart = append(restart, key)
 		}
 	}
-	return taken, restart
+	return applied, restart
 }
 
-// checkSeen validates the settings for tracing, logging and profiling.
-func (c *Node) checkSeen() error {
+// checkObservability validates the settings for tracing, logging and profiling.
+func (c *Node) checkObservability() error {
 	if c.Traces != "" {
 		if err := otlp.CheckEndpoint(c.Traces); err != nil {
 			return err

@@ -44,7 +44,7 @@ func (c *Classes) perClass() [foci.NumClasses]*Class {
 // type.
 func (c *Classes) checkTables() error {
 	for class, s := range c.perClass() {
-		if _, err := ranked(s.Tables); err != nil {
+		if _, err := parseRankedTables(s.Tables); err != nil {
 			return foci.Errorf(foci.Invalid, "class.%v.%w", foci.Class(class), err)
 		}
 	}

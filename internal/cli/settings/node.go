@@ -16,7 +16,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 	if err != nil {
 		return node.Config{}, err
 	}
-	proof, err := c.credentials(log)
+	creds, err := c.credentials(log)
 	if err != nil {
 		return node.Config{}, err
 	}
@@ -26,7 +26,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 	}
 	n := node.Config{
 		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Role: foci.RoleData, KeepersNow: true,
-		Auth: proof, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
+		Auth: creds, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
 		Eager: c.Mesh.Eager, Return: time.Duration(c.Mesh.Return), Classes: classes,
 		Stall: time.Duration(c.Txn.Stall), Resends: c.Txn.Resends, Deadline: time.Duration(c.Txn.Deadline),
 		HungAfter:  time.Duration(c.Disk.HungAfter),

@@ -30,7 +30,7 @@ func Read(path string) (Node, error) {
 	if err != nil {
 		return Node{}, foci.Errorf(foci.KindOf(err), "%s: %w", path, err)
 	}
-	c.anchor(filepath.Dir(path))
+	c.resolvePaths(filepath.Dir(path))
 	return c, nil
 }
 
@@ -62,8 +62,8 @@ func Parse(text []byte) (Node, error) {
 	return Node{}, foci.Errorf(foci.Invalid, "%w", err)
 }
 
-// anchor resolves the relative paths in c against base.
-func (c *Node) anchor(base string) {
+// resolvePaths resolves the relative paths in c against base.
+func (c *Node) resolvePaths(base string) {
 	at := func(p string) string {
 		if filepath.IsAbs(p) {
 			return p

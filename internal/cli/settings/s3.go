@@ -24,9 +24,9 @@ type S3 struct {
 	Key  string `toml:"key,omitempty"`
 }
 
-// check validates the section. It allows a non-loopback address only if proved is true, which
-// means that a cluster key or insecure is set.
-func (s *S3) check(proved bool) error {
+// check validates the section. It allows a non-loopback address only if allowPublic is true,
+// which it is when the configuration has a cluster key or sets insecure.
+func (s *S3) check(allowPublic bool) error {
 	switch host, port, err := net.SplitHostPort(s.Listen); {
 	case s.Listen == "" && *s != (S3{}):
 		return foci.Errorf(foci.Invalid, "[s3] has no listen address: set listen to IP:port, like 127.0.0.1:9000")
@@ -36,7 +36,7 @@ func (s *S3) check(proved bool) error {
 		return foci.Errorf(foci.Invalid, "s3.listen %.80q: want IP:port, like 127.0.0.1:9000, or :port", s.Listen)
 	case (s.Cert == "") != (s.Key == ""):
 		return foci.Errorf(foci.Invalid, "[s3] needs both cert and key, or neither")
-	case !proved && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
+	case !allowPublic && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
 		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to authenticate clients: set key, or set insecure to allow anyone access", s.Listen)
 	}
 	return nil

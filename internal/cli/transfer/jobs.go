@@ -29,7 +29,7 @@ type job struct {
 // marked as skipped, because an object cannot represent them.
 func uploads(root string, to Place) iter.Seq[job] {
 	return func(yield func(job) bool) {
-		walk(root, func(f found) bool {
+		walk(root, func(f walkResult) bool {
 			j := job{path: f.path, size: -1, err: f.err}
 			if f.err == nil {
 				j.fill(root, to, f.entry)
@@ -92,9 +92,10 @@ func downloads(jobs iter.Seq[job]) iter.Seq[job] {
 	}
 }
 
-// some returns jobs if the sequence is not empty, and otherwise NotFound, because the prefix is
-// probably wrong. The caller must either iterate over the result or call stop.
-func some(jobs iter.Seq[job], from Place) (all iter.Seq[job], stop func(), err error) {
+// requireNonEmpty fails with NotFound if jobs is empty, because the prefix is then probably
+// wrong. Otherwise it returns the same jobs.
+// The caller must either iterate over the result or call stop.
+func requireNonEmpty(jobs iter.Seq[job], from Place) (all iter.Seq[job], stop func(), err error) {
 	next, stop := iter.Pull(jobs)
 	first, found := next()
 	if !found {

@@ -30,15 +30,15 @@ type Listed struct {
 	Hash     [16]byte // hash of content and metadata; zero if unknown
 }
 
-// Through returns an Objects that uses the session s.
-func Through(s *client.Session) Objects { return session{s: s} }
+// ForSession returns an Objects that uses the session s.
+func ForSession(s *client.Session) Objects { return session{s: s} }
 
-// Describing is like [Through], but stores meta with each object unless meta is nil.
-func Describing(s *client.Session, meta []byte) Objects { return session{s: s, meta: meta} }
+// WithMeta is like [ForSession], but stores meta with each object unless meta is nil.
+func WithMeta(s *client.Session, meta []byte) Objects { return session{s: s, meta: meta} }
 
-// Described returns the options for a put with the given metadata. With nil metadata, the put
+// PutOptionsFor returns the options for a put with the given metadata. With nil metadata, the put
 // reads the content only once.
-func Described(meta []byte) client.PutOptions {
+func PutOptionsFor(meta []byte) client.PutOptions {
 	if meta == nil {
 		return client.PutOptions{}
 	}
@@ -54,11 +54,11 @@ type session struct {
 
 func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64) (int64, error) {
 	if o.progress == nil {
-		res, err := o.s.Put(ctx, n, f, size, Described(o.meta))
+		res, err := o.s.Put(ctx, n, f, size, PutOptionsFor(o.meta))
 		return res.Size, err
 	}
 	counted := o.progress.begin(f, size)
-	res, err := o.s.Put(ctx, n, counted.reader(), size, Described(o.meta))
+	res, err := o.s.Put(ctx, n, counted.reader(), size, PutOptionsFor(o.meta))
 	counted.end(err)
 	return res.Size, err
 }
@@ -98,7 +98,7 @@ func (o session) Copy(ctx context.Context, from, to foci.Name) (int64, error) {
 	if o.meta != nil {
 		meta = o.meta
 	}
-	res, err := o.s.Put(ctx, to, obj, obj.Size, Described(meta))
+	res, err := o.s.Put(ctx, to, obj, obj.Size, PutOptionsFor(meta))
 	if err == nil && o.progress != nil {
 		o.progress.begin(nil, res.Size).reach(res.Size)
 	}

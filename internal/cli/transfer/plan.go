@@ -88,7 +88,7 @@ func (c *Copy) planDownload(o *Options) error {
 
 // planFolder plans the download of all keys below a prefix.
 func (c *Copy) planFolder(ctx context.Context, o *Options) error {
-	jobs, stop, err := some(downloads(listed(ctx, o.Objects, o.From)), o.From)
+	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o.From)
 	if err != nil {
 		return err
 	}

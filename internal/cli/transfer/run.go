@@ -56,7 +56,7 @@ func (c *Copy) Run(ctx context.Context, onFile func(Event)) (Summary, error) {
 	for range c.parallel {
 		workers.Go(func() {
 			for j := range queue {
-				c.one(ctx, j)
+				c.runJob(ctx, j)
 			}
 		})
 	}
@@ -76,27 +76,27 @@ func (c *Copy) Run(ctx context.Context, onFile func(Event)) (Summary, error) {
 	return c.sum, c.first
 }
 
-// tries is the number of attempts for a file after transient errors. Copying a complete file is
+// maxAttempts is the number of attempts for a file after transient errors. Copying a complete file is
 // idempotent.
-const tries = 3
+const maxAttempts = 3
 
-func (c *Copy) one(ctx context.Context, j job) {
+func (c *Copy) runJob(ctx context.Context, j job) {
 	if j.skip != "" || j.err != nil {
 		c.finish(j, 0, j.err)
 		return
 	}
 	var n int64
 	var err error
-	for range tries {
+	for range maxAttempts {
 		n, err = c.do(ctx, j)
-		if err == nil || ctx.Err() != nil || !mayPass(err) {
+		if err == nil || ctx.Err() != nil || !isTransient(err) {
 			break
 		}
 	}
 	c.finish(j, n, err)
 }
 
-func mayPass(err error) bool {
+func isTransient(err error) bool {
 	switch foci.KindOf(err) {
 	case foci.OutcomeUnknown, foci.Busy, foci.NoQuorum, foci.Unreachable, foci.Stalled, foci.Gone:
 		return true

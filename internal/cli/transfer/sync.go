@@ -35,7 +35,7 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 		c.do = unlessSame(o, func(j job) string { return j.path }, upload(o.Objects), func(ctx context.Context, j job) error { return o.Objects.Remove(ctx, j.name) })
 		return nil
 	}
-	jobs, stop, err := some(downloads(listed(ctx, o.Objects, o.From)), o.From)
+	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o.From)
 	if err != nil {
 		return err
 	}
@@ -50,12 +50,12 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 		c.closeTarget = root.Close
 		c.do = unlessSame(o, func(j job) string { return filepath.Join(o.To.Path, j.path) }, download(o.Objects, root), func(_ context.Context, j job) error { return root.Remove(j.rel) })
 	}
-	c.jobs = merge(jobs, present(o.To.Path), o.Delete)
+	c.jobs = merge(jobs, targetFiles(o.To.Path), o.Delete)
 	return nil
 }
 
-// present yields the files of a target folder, which may be missing.
-func present(folder string) iter.Seq[job] {
+// targetFiles yields the files of a target folder, which may be missing.
+func targetFiles(folder string) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
 			return
@@ -74,10 +74,11 @@ func present(folder string) iter.Seq[job] {
 	}
 }
 
-// merge joins two sorted sequences by relative name and yields every source job. If extras is
-// set, it also yields the entries that exist only in the target. It yields no more extras after
-// a listing error, because an entry that seems to be missing from the source may exist.
-func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
+// merge joins two sorted sequences by relative name and yields every source job. If
+// includeTargetOnly is set, it also yields the entries that exist only in the target. It stops
+// yielding those after a listing error, because an entry that seems to be missing from the source
+// may exist.
+func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		next, stop := iter.Pull(target)
 		defer stop()
@@ -91,7 +92,7 @@ func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
 		}
 		extra := func() bool {
 			other.extra = true
-			return !extras || yield(other)
+			return !includeTargetOnly || yield(other)
 		}
 		for j := range source {
 			for more && j.rel != "" && other.rel < j.rel {
@@ -111,7 +112,7 @@ func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
 				}
 				other, more = next()
 			}
-			extras = extras && (j.err == nil || j.rel != "")
+			includeTargetOnly = includeTargetOnly && (j.err == nil || j.rel != "")
 			if !yield(j) {
 				return
 			}
@@ -129,7 +130,7 @@ func merge(source, target iter.Seq[job], extras bool) iter.Seq[job] {
 func unlessSame(o *Options, path func(job) string, do func(context.Context, job) (int64, error), remove func(context.Context, job) error) func(context.Context, job) (int64, error) {
 	return func(ctx context.Context, j job) (int64, error) {
 		if !j.extra && j.item != nil && j.file != nil {
-			same, err := same(ctx, o, &j, path(j))
+			same, err := sameContent(ctx, o, &j, path(j))
 			if err == nil && same {
 				err = errSame
 			}
@@ -147,10 +148,10 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 	}
 }
 
-// same reports whether a file and an object have the same content. The sizes must match. An
+// sameContent reports whether a file and an object have the same content. The sizes must match. An
 // object that fits in one record is then compared by hash. If the object is larger or has no
 // hash, the two count as equal unless the target is older.
-func same(ctx context.Context, o *Options, j *job, path string) (bool, error) {
+func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	if j.file.Size() != j.item.Size {
 		return false, nil
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// found is one result of a walk: an entry that is not a directory, or the error from reading a
+// walkResult is one result of a walk: an entry that is not a directory, or the error from reading a
 // directory.
-type found struct {
+type walkResult struct {
 	path  string
 	entry fs.DirEntry // nil if err is set
 	err   error
@@ -19,9 +19,9 @@ type found struct {
 // walk calls yield for each entry below folder until yield returns false. Entries come in key
 // order (a.txt before a/b), so that they can be merged with a listing. Only folder itself may be
 // a symbolic link; other links are not followed.
-func walk(folder string, yield func(found) bool) (more bool) {
+func walk(folder string, yield func(walkResult) bool) (more bool) {
 	entries, err := os.ReadDir(folder)
-	if err != nil && !yield(found{path: folder, err: err}) {
+	if err != nil && !yield(walkResult{path: folder, err: err}) {
 		return false
 	}
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(keyPart(a), keyPart(b)) })
@@ -30,7 +30,7 @@ func walk(folder string, yield func(found) bool) (more bool) {
 		if e.IsDir() {
 			more = walk(path, yield)
 		} else {
-			more = yield(found{path: path, entry: e})
+			more = yield(walkResult{path: path, entry: e})
 		}
 		if !more {
 			return false

@@ -29,17 +29,17 @@ func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 	if o.From.Bucket == o.To.Bucket && strings.HasPrefix(o.To.Prefix(), o.From.Prefix()) {
 		return badArgument("DST is inside SRC, so the copy would never end: choose a DST outside SRC")
 	}
-	jobs, _, err := some(listed(ctx, o.Objects, o.From), o.From)
+	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o.From)
 	c.jobs = renamed(jobs, o.To)
 	return err
 }
 
-// renamed sets the destination of each job to its relative name below to.
-func renamed(jobs iter.Seq[job], to Place) iter.Seq[job] {
+// renamed sets the destination of each job to the job's relative name below destination.
+func renamed(jobs iter.Seq[job], destination Place) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
 			if j.err == nil {
-				j.to = foci.Name{Bucket: to.Bucket, Key: to.Prefix() + j.rel}
+				j.to = foci.Name{Bucket: destination.Bucket, Key: destination.Prefix() + j.rel}
 				j.err = checkWithin(&j)
 			}
 			if !yield(j) {

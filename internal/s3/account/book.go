@@ -23,43 +23,43 @@ type Client struct {
 // Principal returns the client's identity in the form that deny lists and certificates use.
 func (c *Client) Principal() rights.Principal { return rights.Client(c.Name) }
 
-// Book finds clients by their access keys. It is safe for concurrent use.
-type Book struct {
+// Directory finds clients by their access keys. It is safe for concurrent use.
+type Directory struct {
 	keys  *auth.Keys
 	users Users
 
-	known *ttlcache.Map[*Client] // known caches clients by access key; nil marks an invalid key.
+	cache *ttlcache.Map[*Client] // cache caches clients by access key; nil marks an invalid key.
 
 	mu  sync.Mutex
-	key hpke.PrivateKey // key opens users' secrets. It is nil until loaded.
+	key hpke.PrivateKey // key decrypts users' secrets. It is nil until loaded.
 }
 
-// NewBook returns the Book of a cluster. The keys argument is nil if the cluster has no key.
-func NewBook(keys *auth.Keys, users Users) *Book {
+// NewDirectory returns the Directory of a cluster. The keys argument is nil if the cluster has no key.
+func NewDirectory(keys *auth.Keys, users Users) *Directory {
 	if keys == nil {
 		keys = auth.FixedKeys(Open)
 	}
-	return &Book{keys: keys, users: users, known: ttlcache.New[*Client](maxKnown, KnownFor)}
+	return &Directory{keys: keys, users: users, cache: ttlcache.New[*Client](maxCached, CacheTTL)}
 }
 
 const (
-	maxKnown = 1024
-	// KnownFor is how long a server caches a client's rights and secrets.
-	KnownFor = time.Second
+	maxCached = 1024
+	// CacheTTL is how long a server caches a client's rights and secrets.
+	CacheTTL = time.Second
 )
 
 // Find returns the owner of an access key, or fails with Denied if the key is invalid. Find does
 // not authenticate: the caller must verify the request's signature with the returned secrets.
-func (b *Book) Find(ctx context.Context, access string, now time.Time) (*Client, error) {
-	c, err := b.known.Find(ctx, access, now, func(ctx context.Context) (*Client, error) { return b.ask(ctx, access, now) })
+func (b *Directory) Find(ctx context.Context, access string, now time.Time) (*Client, error) {
+	c, err := b.cache.Find(ctx, access, now, func(ctx context.Context) (*Client, error) { return b.lookup(ctx, access, now) })
 	if err == nil && c == nil {
 		err = noKey(access)
 	}
 	return c, err
 }
 
-// ask looks up a client after a cache miss.
-func (b *Book) ask(ctx context.Context, access string, now time.Time) (*Client, error) {
+// lookup looks up a client after a cache miss.
+func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*Client, error) {
 	access = strings.Clone(access) // A substring would keep all of the request's headers alive.
 	name, r, err := parse(access)
 	if err != nil {
@@ -78,7 +78,7 @@ func (b *Book) ask(ctx context.Context, access string, now time.Time) (*Client, 
 }
 
 // derived returns the secrets of a derived key pair, one for each valid cluster key.
-func (b *Book) derived(access string, now time.Time) *sigv4.Secrets {
+func (b *Directory) derived(access string, now time.Time) *sigv4.Secrets {
 	var secrets []string
 	for _, derived := range b.keys.Derive(label+access, now) {
 		secrets = append(secrets, secret(derived))

@@ -12,5 +12,5 @@
 //
 // A user's record overrides derived pairs with the same name, even after the user is removed.
 //
-// The package has no goroutines. Book.mu is never held with another lock or during I/O.
+// The package has no goroutines. Directory.mu is never held with another lock or during I/O.
 package account

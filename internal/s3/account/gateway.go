@@ -72,7 +72,7 @@ func sealGateway(pair hpke.PrivateKey, sealing []byte) (gatewayKey, error) {
 
 // find returns the user with the given name, or nil if that user has never existed. A removed user has
 // no secrets.
-func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, error) {
+func (b *Directory) find(ctx context.Context, name string, now time.Time) (*Client, error) {
 	user, _, err := b.users.read(ctx, name)
 	if err != nil || user == nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, e
 	key := b.key
 	b.mu.Unlock()
 	if key == nil {
-		if key, err = b.Keep(ctx, now); err != nil {
+		if key, err = b.LoadGatewayKey(ctx, now); err != nil {
 			return nil, err
 		}
 	}
@@ -104,10 +104,10 @@ func (b *Book) find(ctx context.Context, name string, now time.Time) (*Client, e
 	return c, nil
 }
 
-// Keep returns the private gateway key, which opens users' secrets, or nil if no user was ever
-// added. If the key is sealed with an older cluster key, Keep reseals it with the newest one.
-// Servers call Keep periodically for that reason.
-func (b *Book) Keep(ctx context.Context, now time.Time) (hpke.PrivateKey, error) {
+// LoadGatewayKey returns the private gateway key, which decrypts users' secrets, or nil if no user was ever
+// added. If the key is sealed with an older cluster key, LoadGatewayKey reseals it with the newest one.
+// Servers call LoadGatewayKey periodically for that reason.
+func (b *Directory) LoadGatewayKey(ctx context.Context, now time.Time) (hpke.PrivateKey, error) {
 	var k gatewayKey
 	version, err := b.users.load(ctx, gatewayRecord, &k)
 	if err != nil || version.IsZero() {

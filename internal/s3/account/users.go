@@ -79,14 +79,13 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
 }
 
-// Renew gives a user a new secret. The previous secret stays valid unless the last argument is
-// true.
-func (u Users) Renew(ctx context.Context, name, secret string, only bool) error {
+// Renew gives a user a new secret. The previous secret stays valid unless revokePrevious is true.
+func (u Users) Renew(ctx context.Context, name, secret string, revokePrevious bool) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
 		return err
 	}
-	if only {
+	if revokePrevious {
 		user.Secrets = nil
 	}
 	return u.renew(ctx, user, secret, version)

@@ -28,8 +28,8 @@ type ACL []Grant
 
 var permissions = []string{FullControl, Read, readACL, Write, writeACL}
 
-// Permitted reports whether permission is a valid S3 ACL permission.
-func Permitted(permission string) bool { return slices.Contains(permissions, permission) }
+// ValidPermission reports whether permission is a valid S3 ACL permission.
+func ValidPermission(permission string) bool { return slices.Contains(permissions, permission) }
 
 // canned maps the names of the canned ACLs to their grants.
 var canned = map[string]ACL{
@@ -50,9 +50,9 @@ func Canned(name string) (ACL, error) {
 	return nil, s3err.Argument("x-amz-acl", name, "")
 }
 
-// Given parses the x-amz-grant-* headers, whose grantees have the form id="NAME", uri="GROUP" or
+// ParseGrantHeaders parses the x-amz-grant-* headers, whose grantees have the form id="NAME", uri="GROUP" or
 // NAME. It reports whether any such header is present.
-func Given(h http.Header) (ACL, bool, error) {
+func ParseGrantHeaders(h http.Header) (ACL, bool, error) {
 	var all ACL
 	found := false
 	for _, permission := range permissions {
@@ -76,11 +76,11 @@ func Given(h http.Header) (ACL, bool, error) {
 	return all, found, nil
 }
 
-// reading and writing are the actions that READ and WRITE grant. Objects have no ACLs of their own,
+// readActions and writeActions are the actions that READ and WRITE grant. Objects have no ACLs of their own,
 // so a bucket's ACL also covers its objects.
 var (
-	reading = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
-	writing = []string{"s3:PutObject", "s3:DeleteObject"}
+	readActions  = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
+	writeActions = []string{"s3:PutObject", "s3:DeleteObject"}
 )
 
 // Allows reports whether the ACL grants a request.
@@ -89,8 +89,8 @@ func (a ACL) Allows(r *Request) bool {
 		if g.Grantee != AllUsers && (r.Principal == "" || g.Grantee != r.Principal) {
 			return false
 		}
-		return (g.Permission == Read || g.Permission == FullControl) && slices.Contains(reading, r.Action) ||
-			(g.Permission == Write || g.Permission == FullControl) && slices.Contains(writing, r.Action)
+		return (g.Permission == Read || g.Permission == FullControl) && slices.Contains(readActions, r.Action) ||
+			(g.Permission == Write || g.Permission == FullControl) && slices.Contains(writeActions, r.Action)
 	})
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
-// renamed maps operations to their policy actions where the two names differ.
-var renamed = map[string]string{
+// actionForOperation maps operations to their policy actions where the two names differ.
+var actionForOperation = map[string]string{
 	"HeadObject": "GetObject", "CopyObject": "PutObject", "PostObject": "PutObject", "CreateMultipartUpload": "PutObject",
 	"UploadPart": "PutObject", "UploadPartCopy": "PutObject", "CompleteMultipartUpload": "PutObject",
 	"ListParts": "ListMultipartUploadParts", "ListMultipartUploads": "ListBucketMultipartUploads",
@@ -26,13 +26,13 @@ var renamed = map[string]string{
 // versioned lists the actions that have a different name when the request has a version ID.
 var versioned = []string{"GetObject", "DeleteObject", "GetObjectAttributes", "GetObjectAcl", "PutObjectAcl", "GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
 
-// Action returns the policy action for an operation. The version argument reports whether the
+// Action returns the policy action for an operation. hasVersionID reports whether the
 // request has a version ID.
-func Action(call string, version bool) string {
-	if name := renamed[call]; name != "" {
+func Action(call string, hasVersionID bool) string {
+	if name := actionForOperation[call]; name != "" {
 		call = name
 	}
-	if version {
+	if hasVersionID {
 		for _, name := range versioned {
 			if name == call {
 				return "s3:" + strings.Replace(call, "Object", "ObjectVersion", 1)
@@ -42,8 +42,8 @@ func Action(call string, version bool) string {
 	return "s3:" + call
 }
 
-// ofObjects maps each action, in lower case, to whether its resource is an object.
-var ofObjects = func() map[string]bool {
+// isObjectAction maps each action, in lower case, to whether its resource is an object.
+var isObjectAction = func() map[string]bool {
 	all := map[string]bool{"s3:bypassgovernanceretention": true}
 	for _, o := range s3op.All {
 		if o.Level == s3op.Service {
@@ -69,7 +69,7 @@ func checkAction(text string, resources []string) error {
 		return nil
 	}
 	known, object, p := false, false, glob(name)
-	for action, ofObject := range ofObjects {
+	for action, ofObject := range isObjectAction {
 		if strings.HasPrefix(name, "s3:") && p.match(action) {
 			known, object = true, object || ofObject
 		}

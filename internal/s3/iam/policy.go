@@ -48,14 +48,14 @@ type Decision uint8
 
 // The decisions.
 const (
-	Silent  Decision = iota // no statement matches
+	NoMatch Decision = iota // no statement matches
 	Allowed                 // an Allow matches and no Deny does
 	Denied                  // a Deny matches, which overrides rights and ACLs too
 )
 
-// Decide evaluates the policy for a request. For a nil policy, the decision is Silent.
+// Decide evaluates the policy for a request. For a nil policy, the decision is NoMatch.
 func (p *Policy) Decide(r *Request) Decision {
-	d := Silent
+	d := NoMatch
 	if p == nil {
 		return d
 	}

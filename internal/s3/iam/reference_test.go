@@ -125,7 +125,7 @@ func TestSupportedElements(t *testing.T) {
 	for _, c := range supported {
 		for effect, want := range map[string]Decision{"Allow": Allowed, "Deny": Denied} {
 			if !c.matches {
-				want = Silent
+				want = NoMatch
 			}
 			p, err := ParsePolicy(bucket, c.apply(effect))
 			if got := p.Decide(cmp.Or(c.request, listing)); err != nil || got != want {
@@ -139,7 +139,7 @@ func TestVariablesAreLiteralInOldVersions(t *testing.T) {
 	for _, version := range []string{`"Version":"2008-10-17",`, ""} {
 		text := strings.Replace(string(resource("${aws:username}").apply("Allow")), `"Version":"2012-10-17",`, version, 1)
 		p, err := ParsePolicy(bucket, []byte(text))
-		if err != nil || p.Decide(get("anna", "anna")) != Silent || p.Decide(get("anna", "${aws:username}")) != Allowed {
+		if err != nil || p.Decide(get("anna", "anna")) != NoMatch || p.Decide(get("anna", "${aws:username}")) != Allowed {
 			t.Errorf("%s: the variable is not literal text (error %v)", text, err)
 		}
 	}
@@ -244,11 +244,11 @@ func TestStoredPolicyKeepsItsValidParts(t *testing.T) {
 		{principal(`["anna","111122223333"]`), "111122223333", "Allow", listing, Allowed},
 		{principal(`"111122223333"`), "111122223333", "Allow", get("111122223333", "a"), Allowed},
 		{principal(`{"AWS":"anna","Service":"s3.amazonaws.com"}`), "Service", "Deny", listing, Denied},
-		{principal(`{"AWS":"ben","Federated":"a"}`), "Federated", "Deny", listing, Silent},
-		{action(`["s3:ListAllMyBuckets","s3:GetObject"]`), "s3:ListAllMyBuckets", "Deny", listing, Silent},
+		{principal(`{"AWS":"ben","Federated":"a"}`), "Federated", "Deny", listing, NoMatch},
+		{action(`["s3:ListAllMyBuckets","s3:GetObject"]`), "s3:ListAllMyBuckets", "Deny", listing, NoMatch},
 		{action(`["s3:ListAllMyBuckets","s3:ListBucket"]`), "s3:ListAllMyBuckets", "Allow", listing, Allowed},
-		{resource("ro/${aws:userid}"), "aws:userid", "Deny", get("anna", "rw/a"), Silent},
-		{extra(`"Condition":{"StringEquals":{"aws:username":"ben"},"Bool":{"aws:SecureTransport":"no"}}`), "no", "Deny", listing, Silent},
+		{resource("ro/${aws:userid}"), "aws:userid", "Deny", get("anna", "rw/a"), NoMatch},
+		{extra(`"Condition":{"StringEquals":{"aws:username":"ben"},"Bool":{"aws:SecureTransport":"no"}}`), "no", "Deny", listing, NoMatch},
 	} {
 		text := c.apply(c.effect)
 		wantRefusal(t, text, c.named)

@@ -23,7 +23,7 @@ type Body struct {
 
 	mu      sync.Mutex
 	total   progress
-	paced   progress  // paced is a copy of the total field, taken whenever the client has sent another paceBytes.
+	paced   progress  // paced is a snapshot of total, taken whenever the client has sent another paceBytes.
 	reading time.Time // reading is when the Read in progress began, or zero.
 	err     error     // err is the error that ended the body, io.EOF if it is complete.
 }

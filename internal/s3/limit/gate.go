@@ -63,12 +63,12 @@ type Ticket struct {
 	ready chan struct{} // ready is closed when a queued ticket is admitted.
 
 	// The lock of the gate guards the remaining fields.
-	size    int64
-	element *list.Element
-	pool    *int64    // pool is the counter that includes size, or nil while the ticket waits.
-	busy    bool      // busy reports whether busyHeld includes size.
-	since   time.Time // since is the start of the period in which the sender is measured.
-	mark    progress  // mark is the body's progress at the start of that period.
+	size          int64
+	element       *list.Element
+	pool          *int64    // pool is the counter that includes size, or nil while the ticket waits.
+	busy          bool      // busy reports whether busyHeld includes size.
+	periodStart   time.Time // periodStart is the start of the period in which the sender is measured.
+	startProgress progress  // startProgress is the body's progress at the start of that period.
 }
 
 // NewGate returns a gate with the given limits.
@@ -124,8 +124,8 @@ func (g *Gate) admit(t *Ticket) {
 	g.held += t.size
 	t.pool, t.element = &g.held, g.admitted.PushBack(t)
 	if t.body != nil {
-		t.since = time.Now()
-		t.mark, _ = t.body.state()
+		t.periodStart = time.Now()
+		t.startProgress, _ = t.body.state()
 	}
 }
 
@@ -174,14 +174,14 @@ func (g *Gate) displace(t *Ticket) bool {
 	if ended != nil {
 		return ended == error(errEvicted)
 	}
-	recent, elapsed := total.since(t.mark), time.Since(t.since)
+	recent, elapsed := total.since(t.startProgress), time.Since(t.periodStart)
 	switch {
 	case recent.waited >= max(reviewEvery, elapsed/2) && g.slowHeld+t.size <= g.cfg.Slow:
 		g.admitted.Remove(t.element)
 		g.held -= t.size
 		g.slowHeld += t.size
 		t.pool, t.element = &g.slowHeld, g.slow.PushBack(t)
-		t.mark, t.since = total, time.Now()
+		t.startProgress, t.periodStart = total, time.Now()
 		return true
 	case recent.waited < evictAfter:
 		return false
@@ -189,16 +189,16 @@ func (g *Gate) displace(t *Ticket) bool {
 		t.body.evict()
 		return true
 	}
-	t.mark, t.since = total, time.Now()
+	t.startProgress, t.periodStart = total, time.Now()
 	return false
 }
 
 // measure decides whether a ticket in the slow pool is busy.
 func (t *Ticket) measure() {
-	if elapsed := time.Since(t.since); elapsed >= busyPeriod {
+	if elapsed := time.Since(t.periodStart); elapsed >= busyPeriod {
 		total, _ := t.body.state()
-		t.setBusy(total.since(t.mark).waited < elapsed/2)
-		t.mark, t.since = total, time.Now()
+		t.setBusy(total.since(t.startProgress).waited < elapsed/2)
+		t.startProgress, t.periodStart = total, time.Now()
 	}
 }
 

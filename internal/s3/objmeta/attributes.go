@@ -77,21 +77,23 @@ func OfItem(item *client.Item) *Attributes {
 	return Of(&client.Info{Size: item.Size, Appends: item.Appends, Meta: item.Meta})
 }
 
-// forCopies is how many bytes of metadata are reserved for the time and key that the record of a
+// versionRecordReserve is how many bytes of metadata are reserved for the time and key that the record of a
 // noncurrent version adds.
-const forCopies = foci.MaxKeyLen*4/3 + 128
+const versionRecordReserve = foci.MaxKeyLen*4/3 + 128
 
 // Encode encodes the attributes as object metadata. It leaves room for the fields that the record
 // of a noncurrent version adds.
-func (a *Attributes) Encode() ([]byte, error) { return a.encode(foci.MaxMetaLen - forCopies) }
+func (a *Attributes) Encode() ([]byte, error) {
+	return a.encode(foci.MaxMetaLen - versionRecordReserve)
+}
 
 // EncodeCopy is like Encode, but may use the room that Encode leaves.
 func (a *Attributes) EncodeCopy() ([]byte, error) { return a.encode(foci.MaxMetaLen) }
 
-func (a *Attributes) encode(most int) ([]byte, error) {
+func (a *Attributes) encode(maxBytes int) ([]byte, error) {
 	b, err := json.Marshal(a)
-	if err == nil && len(b) > most {
-		err = s3err.MetadataTooLarge.With("the metadata is %d bytes long; the limit is %d", len(b), most)
+	if err == nil && len(b) > maxBytes {
+		err = s3err.MetadataTooLarge.With("the metadata is %d bytes long; the limit is %d", len(b), maxBytes)
 	}
 	return b, err
 }

@@ -14,7 +14,7 @@ import (
 func CheckConditions(h http.Header, prefix string, info *client.Info, a *Attributes) error {
 	etag, at := a.ETag(info), a.Modified(info).Truncate(time.Second)
 	if match := h.Get(prefix + "If-Match"); match != "" {
-		if !names(match, etag) {
+		if !containsETag(match, etag) {
 			return s3err.PreconditionFailed
 		}
 	} else if since, ok := TimeIn(h, prefix+"If-Unmodified-Since"); ok && at.After(since) {
@@ -22,7 +22,7 @@ func CheckConditions(h http.Header, prefix string, info *client.Info, a *Attribu
 	}
 	unchanged := false
 	if none := h.Get(prefix + "If-None-Match"); none != "" {
-		unchanged = names(none, etag)
+		unchanged = containsETag(none, etag)
 	} else if since, ok := TimeIn(h, prefix+"If-Modified-Since"); ok {
 		unchanged = !at.After(since)
 	}
@@ -35,8 +35,8 @@ func CheckConditions(h http.Header, prefix string, info *client.Info, a *Attribu
 	return s3err.NotModified
 }
 
-// names reports whether a comma-separated list of ETags contains etag or "*".
-func names(list, etag string) bool {
+// containsETag reports whether a comma-separated list of ETags contains etag or "*".
+func containsETag(list, etag string) bool {
 	for one := range strings.SplitSeq(list, ",") {
 		one = strings.Trim(strings.TrimPrefix(strings.TrimSpace(one), "W/"), `"`)
 		if one == "*" || one == etag {
@@ -66,5 +66,5 @@ func RangeIsOld(h http.Header, info *client.Info, a *Attributes) bool {
 	if at, err := http.ParseTime(only); err == nil {
 		return a.Modified(info).Truncate(time.Second).After(at)
 	}
-	return !names(only, a.ETag(info))
+	return !containsETag(only, a.ETag(info))
 }

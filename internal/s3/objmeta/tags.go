@@ -24,9 +24,8 @@ func ParseTags(text string) (url.Values, error) {
 	return tags, CheckTags(tags, MaxTags, "Object tags cannot be greater than 10")
 }
 
-// CheckTags validates tags. The last two arguments are the maximum number of tags and the error
-// message for exceeding that number.
-func CheckTags(tags url.Values, most int, many string) error {
+// CheckTags validates tags. If there are more tags than limit, it fails with limitMessage.
+func CheckTags(tags url.Values, limit int, limitMessage string) error {
 	count := 0
 	for name, values := range tags {
 		count += len(values)
@@ -39,14 +38,14 @@ func CheckTags(tags url.Values, most int, many string) error {
 			return s3err.InvalidTag.With("The TagValue you have provided is invalid").About("TagKey", name).About("TagValue", values[0])
 		}
 	}
-	if count > most {
-		return s3err.BadRequest.With("%s", many)
+	if count > limit {
+		return s3err.BadRequest.With("%s", limitMessage)
 	}
 	return nil
 }
 
-func validTag(text string, most int) bool {
-	return utf8.RuneCountInString(text) <= most && !strings.ContainsFunc(text, func(r rune) bool {
+func validTag(text string, limit int) bool {
+	return utf8.RuneCountInString(text) <= limit && !strings.ContainsFunc(text, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !unicode.IsSpace(r) && !strings.ContainsRune("_.:/=+-@", r)
 	})
 }

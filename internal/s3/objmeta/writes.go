@@ -69,7 +69,7 @@ func (e *Expected) Validate(info *client.Info, a *Attributes) error {
 		return e.Missing
 	case e.Absent:
 		return unmet("If-None-Match")
-	case info.Appends > 0 || e.ETag != "" && !names(e.ETag, a.ETag(info)):
+	case info.Appends > 0 || e.ETag != "" && !containsETag(e.ETag, a.ETag(info)):
 		return unmet("If-Match")
 	case e.Size != "" && e.Size != strconv.FormatInt(info.Size, 10):
 		return unmet("If-Match-Size")

@@ -114,32 +114,33 @@ func parseRule(e *element) LifecycleRule {
 	f := &r.Filter
 	if r.AbortDays > 0 && len(f.Tags)+len(f.LargerThan)+len(f.SmallerThan) > 0 {
 		r.AbortDays = 0
-		r.refuse(s3err.InvalidRequest.With("<AbortIncompleteMultipartUpload> cannot be filtered by tag or size; give it a rule of its own"))
+		r.recordProblem(s3err.InvalidRequest.With("<AbortIncompleteMultipartUpload> cannot be filtered by tag or size; give it a rule of its own"))
 	}
 	if r.ExpireMarkers && len(f.Tags) > 0 {
-		r.refuse(s3err.InvalidRequest.With("<ExpiredObjectDeleteMarker> cannot be filtered by tag, because delete markers have no tags; give it a rule of its own"))
+		r.recordProblem(s3err.InvalidRequest.With("<ExpiredObjectDeleteMarker> cannot be filtered by tag, because delete markers have no tags; give it a rule of its own"))
 	}
 	return r
 }
 
-// refuse records a problem with a rule that can still be applied safely.
-func (r *LifecycleRule) refuse(err error) { r.Problem = cmp.Or(r.Problem, err) }
+// recordProblem records a problem with a rule. The rule stays enabled, because it can still be
+// applied safely.
+func (r *LifecycleRule) recordProblem(err error) { r.Problem = cmp.Or(r.Problem, err) }
 
 // disable records a problem that makes the rule's intent unclear, and disables the rule.
 func (r *LifecycleRule) disable(err error) {
 	r.Enabled = false
-	r.refuse(err)
+	r.recordProblem(err)
 }
 
 // parseFilter combines the conditions in Rule, Filter and And. An object must meet all of them.
 func (r *LifecycleRule) parseFilter(rule *element) {
 	filter := rule.child("Filter")
 	if filter != nil && rule.child("Prefix") != nil {
-		r.refuse(s3err.MalformedXML.With("a rule cannot have both <Prefix> and <Filter>; move the prefix into the filter"))
+		r.recordProblem(s3err.MalformedXML.With("a rule cannot have both <Prefix> and <Filter>; move the prefix into the filter"))
 	}
 	and := filter.child("And")
 	if and != nil && slices.ContainsFunc(filter.Children, isCondition) {
-		r.refuse(s3err.MalformedXML.With("a filter cannot have conditions beside <And>; move them into it"))
+		r.recordProblem(s3err.MalformedXML.With("a filter cannot have conditions beside <And>; move them into it"))
 	}
 	for _, e := range slices.Concat(rule.children(), filter.children(), and.children()) {
 		r.addCondition(e)

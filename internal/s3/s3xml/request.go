@@ -18,11 +18,11 @@ const (
 // Delete is the body of a DeleteObjects request.
 type Delete struct {
 	Quiet   bool
-	Objects []Victim
+	Objects []ObjectIdentifier
 }
 
-// Victim is one object in a DeleteObjects request.
-type Victim struct {
+// ObjectIdentifier is one object in a DeleteObjects request.
+type ObjectIdentifier struct {
 	Key       string
 	VersionID string `xml:"VersionId"`
 
@@ -43,7 +43,7 @@ func ReadDelete(r io.Reader) (*Delete, error) {
 			if len(d.Objects) == MaxDeletes {
 				return s3err.MalformedXML.With("the request has more than %d keys", MaxDeletes)
 			}
-			d.Objects = append(d.Objects, Victim{})
+			d.Objects = append(d.Objects, ObjectIdentifier{})
 			return x.DecodeElement(&d.Objects[len(d.Objects)-1], e)
 		}
 		return x.Skip()
@@ -99,7 +99,7 @@ func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 // the document is invalid. The cause is io.EOF if the body is empty.
 func read(r io.Reader, root string, each func(*xml.Decoder, *xml.StartElement) error) error {
 	limited := &io.LimitedReader{R: r, N: maxBody + 1}
-	x := xml.NewTokenDecoder(&shallow{in: xml.NewDecoder(limited)})
+	x := xml.NewTokenDecoder(&depthLimiter{in: xml.NewDecoder(limited)})
 	err := walk(x, root, each)
 	var known *s3err.Fault
 	switch {
@@ -136,9 +136,9 @@ func walk(x *xml.Decoder, root string, each func(*xml.Decoder, *xml.StartElement
 	}
 }
 
-// shallow rejects documents that are nested more deeply than any valid S3 request. The limit is needed
+// depthLimiter rejects documents that are nested more deeply than any valid S3 request. The limit is needed
 // because the decoder keeps all open elements in memory.
-type shallow struct {
+type depthLimiter struct {
 	in    *xml.Decoder
 	depth int
 }
@@ -146,7 +146,7 @@ type shallow struct {
 var errDeep = errors.New("the XML elements are nested too deeply")
 
 // Token implements xml.TokenReader.
-func (s *shallow) Token() (xml.Token, error) {
+func (s *depthLimiter) Token() (xml.Token, error) {
 	t, err := s.in.RawToken()
 	switch t.(type) {
 	case xml.StartElement:

@@ -128,7 +128,7 @@ func ReadACL(r io.Reader) (iam.ACL, error) {
 				if g.Grantee.Type == "Group" {
 					to = g.Grantee.URI
 				}
-				if to == "" || g.Grantee.Type != "Group" && g.Grantee.Type != "CanonicalUser" || !iam.Permitted(g.Permission) || len(all) == maxGrants {
+				if to == "" || g.Grantee.Type != "Group" && g.Grantee.Type != "CanonicalUser" || !iam.ValidPermission(g.Permission) || len(all) == maxGrants {
 					return s3err.MalformedACL
 				}
 				if g.Grantee.Type == "Group" && to != iam.AllUsers {

@@ -2,8 +2,8 @@ package s3xml
 
 import "encoding/xml"
 
-// Begun is the response to CreateMultipartUpload.
-type Begun struct {
+// UploadInitiated is the response to CreateMultipartUpload.
+type UploadInitiated struct {
 	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ InitiateMultipartUploadResult"`
 	Bucket   string
 	Key      string

@@ -31,9 +31,9 @@ func (c *Claim) Body(r io.Reader) Body {
 	case !c.Streams():
 		return Body{Reader: &hashed{r: r, sum: sha256.New(), want: c.payload}}
 	}
-	d := &chunks{r: bufio.NewReaderSize(r, chunkBuffer), trailer: http.Header{}, trails: c.payload != signedChunks}
+	d := &chunks{r: bufio.NewReaderSize(r, chunkBuffer), trailer: http.Header{}, hasTrailers: c.payload != signedChunks}
 	if c.payload != unsignedTrailer {
-		d.claim, d.last, d.sum = c, c.signature, sha256.New()
+		d.claim, d.previousSignature, d.sum = c, c.signature, sha256.New()
 	}
 	return Body{d, d.trailer}
 }

@@ -10,13 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// usualText is a buffer size that fits most canonical requests.
-const usualText = 512
+// canonicalBufferSize is a buffer size that fits most canonical requests.
+const canonicalBufferSize = 512
 
 // canonical returns the canonical request, which the signature covers.
 func (c *Claim) canonical(r *http.Request) (string, error) {
 	var b strings.Builder
-	b.Grow(usualText)
+	b.Grow(canonicalBufferSize)
 	b.WriteString(r.Method)
 	b.WriteByte('\n')
 	if r.URL.Path == "" {

@@ -27,19 +27,19 @@ const emptyHash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b
 // chunks decodes aws-chunked encoding: a sequence of "SIZE[;chunk-signature=…]\r\nDATA\r\n", ended
 // by a chunk of size 0 and the trailers.
 type chunks struct {
-	r       *bufio.Reader
-	claim   *Claim    // nil: chunks are not signed
-	sum     hash.Hash // sum hashes the current chunk's data.
-	last    string    // last is the previous signature, which the next signature covers.
-	own     string    // signature of the chunk that is being read
-	left    int64     // left is the number of unread bytes in the current chunk.
-	size    int64     // size is the size of the current chunk.
-	count   int       // count is the number of chunks so far.
-	open    bool      // open reports whether a chunk is being read.
-	short   bool      // short reports that the chunk is below minChunk and must be the last.
-	trails  bool      // trails reports whether trailers follow the last chunk.
-	trailer http.Header
-	err     error
+	r                 *bufio.Reader
+	claim             *Claim    // nil: chunks are not signed
+	sum               hash.Hash // sum hashes the current chunk's data.
+	previousSignature string    // previousSignature is the previous signature, which the next signature covers.
+	signature         string    // signature of the chunk that is being read
+	remaining         int64     // remaining is the number of unread bytes in the current chunk.
+	size              int64     // size is the size of the current chunk.
+	count             int       // count is the number of chunks so far.
+	open              bool      // open reports whether a chunk is being read.
+	short             bool      // short reports that the chunk is below minChunk and must be the last.
+	hasTrailers       bool      // hasTrailers reports whether trailers follow the last chunk.
+	trailer           http.Header
+	err               error
 }
 
 // Read implements io.Reader.
@@ -47,18 +47,18 @@ func (d *chunks) Read(p []byte) (int, error) {
 	if d.err != nil || len(p) == 0 {
 		return 0, d.err
 	}
-	for d.left == 0 {
+	for d.remaining == 0 {
 		if d.err = d.next(); d.err != nil {
 			return 0, d.err
 		}
 	}
-	n, err := d.r.Read(p[:min(int64(len(p)), d.left)])
-	d.left -= int64(n)
+	n, err := d.r.Read(p[:min(int64(len(p)), d.remaining)])
+	d.remaining -= int64(n)
 	if d.sum != nil {
 		d.sum.Write(p[:n])
 	}
 	if err != nil {
-		d.err = cut(err)
+		d.err = truncatedError(err)
 	}
 	return n, d.err
 }
@@ -68,7 +68,7 @@ func (d *chunks) Read(p []byte) (int, error) {
 func (d *chunks) next() error {
 	if d.open {
 		if line, err := d.line(); err != nil || line != "" {
-			return bad("the length of a chunk does not match its declared size", err)
+			return malformedChunk("the length of a chunk does not match its declared size", err)
 		}
 		if err := d.verify(); err != nil {
 			return err
@@ -76,19 +76,19 @@ func (d *chunks) next() error {
 	}
 	line, err := d.line()
 	if err != nil {
-		return bad("a chunk has no size", err)
+		return malformedChunk("a chunk has no size", err)
 	}
 	size, extension, _ := strings.Cut(line, ";")
 	n, err := strconv.ParseUint(size, 16, 63)
 	if err != nil {
-		return bad("a chunk has no size", nil)
+		return malformedChunk("a chunk has no size", nil)
 	}
-	own, signed := strings.CutPrefix(extension, "chunk-signature=")
-	if d.claim != nil && (!signed || len(own) != 2*sha256.Size) {
-		return bad("a chunk has no signature", nil)
+	signature, signed := strings.CutPrefix(extension, "chunk-signature=")
+	if d.claim != nil && (!signed || len(signature) != 2*sha256.Size) {
+		return malformedChunk("a chunk has no signature", nil)
 	}
-	d.own, d.open = own, true
-	if d.left = int64(n); n > 0 {
+	d.signature, d.open = signature, true
+	if d.remaining = int64(n); n > 0 {
 		if d.short {
 			return s3err.InvalidChunkSize.About("Chunk", d.count).About("BadChunkSize", d.size)
 		}
@@ -107,55 +107,55 @@ func (d *chunks) verify() error {
 	if d.claim == nil {
 		return nil
 	}
-	text := algorithm + "-PAYLOAD\n" + d.claim.time + "\n" + d.claim.scopeText() + "\n" + d.last + "\n" + emptyHash + "\n" + hex.EncodeToString(d.sum.Sum(nil))
+	text := algorithm + "-PAYLOAD\n" + d.claim.time + "\n" + d.claim.scopeText() + "\n" + d.previousSignature + "\n" + emptyHash + "\n" + hex.EncodeToString(d.sum.Sum(nil))
 	d.sum.Reset()
-	if !equal(d.own, sign(d.claim.key, text)) {
+	if !equal(d.signature, sign(d.claim.key, text)) {
 		return s3err.SignatureDoesNotMatch.With("the signature of a chunk does not match")
 	}
-	d.last = d.own
+	d.previousSignature = d.signature
 	return nil
 }
 
 // end reads the trailers, which end with an empty line. It returns io.EOF.
 func (d *chunks) end() error {
 	var signed strings.Builder
-	own := ""
+	signature := ""
 	for range maxTrailers {
 		line, err := d.line()
 		if err != nil && !(errors.Is(err, io.EOF) && line == "") { // some clients leave the empty line out
-			return bad("the body ends within its trailers", err)
+			return malformedChunk("the body ends within its trailers", err)
 		}
-		if line == "" && err == nil && d.claim != nil && d.trails && own == "" {
+		if line == "" && err == nil && d.claim != nil && d.hasTrailers && signature == "" {
 			continue // Some clients, and AWS's documentation, put an empty line before the signature.
 		}
 		if line == "" {
-			return d.verifyTrailers(signed.String(), own)
+			return d.verifyTrailers(signed.String(), signature)
 		}
 		name, value, ok := strings.Cut(line, ":")
 		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
 		switch {
-		case !ok || !d.trails:
-			return bad("a trailer is malformed", nil)
+		case !ok || !d.hasTrailers:
+			return malformedChunk("a trailer is malformed", nil)
 		case name == "x-amz-trailer-signature":
-			own = value
+			signature = value
 		default:
 			signed.WriteString(name + ":" + value + "\n")
 			d.trailer.Set(name, value)
 		}
 	}
-	return bad("there are too many trailers", nil)
+	return malformedChunk("there are too many trailers", nil)
 }
 
-func (d *chunks) verifyTrailers(signed, own string) error {
-	if d.claim == nil || !d.trails {
+func (d *chunks) verifyTrailers(signed, signature string) error {
+	if d.claim == nil || !d.hasTrailers {
 		return io.EOF
 	}
 	if signed == "" {
 		return s3err.MalformedTrailer
 	}
 	sum := sha256.Sum256([]byte(signed))
-	text := algorithm + "-TRAILER\n" + d.claim.time + "\n" + d.claim.scopeText() + "\n" + d.last + "\n" + hex.EncodeToString(sum[:])
-	if !equal(own, sign(d.claim.key, text)) {
+	text := algorithm + "-TRAILER\n" + d.claim.time + "\n" + d.claim.scopeText() + "\n" + d.previousSignature + "\n" + hex.EncodeToString(sum[:])
+	if !equal(signature, sign(d.claim.key, text)) {
 		return s3err.SignatureDoesNotMatch.With("the signature of the trailers does not match")
 	}
 	return io.EOF
@@ -179,16 +179,16 @@ func (d *chunks) line() (string, error) {
 
 var errLong = errors.New("a line of the chunked body is too long")
 
-// bad returns the error for malformed chunked encoding.
-func bad(what string, err error) error {
+// malformedChunk returns the error for malformed chunked encoding.
+func malformedChunk(what string, err error) error {
 	if err != nil && !errors.Is(err, errLong) {
-		return cut(err)
+		return truncatedError(err)
 	}
 	return s3err.IncompleteBody.Because(errors.New(what))
 }
 
-// cut converts an unexpected end of the body to IncompleteBody.
-func cut(err error) error {
+// truncatedError converts an unexpected end of the body to IncompleteBody.
+func truncatedError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return s3err.IncompleteBody.Because(io.ErrUnexpectedEOF)
 	}

@@ -118,9 +118,9 @@ func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
 	case err != nil:
 		return s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header.")
 	case !strings.HasPrefix(c.time, c.date) && c.Presigned:
-		return queryWrong("Invalid credential date \"%.20s\". This date is not the same as X-Amz-Date: \"%s\".", c.date, c.time[:8])
+		return queryError("Invalid credential date \"%.20s\". This date is not the same as X-Amz-Date: \"%s\".", c.date, c.time[:8])
 	case !strings.HasPrefix(c.time, c.date):
-		return headerWrong("Invalid credential date. Date is not the same as X-Amz-Date.")
+		return headerError("Invalid credential date. Date is not the same as X-Amz-Date.")
 	case c.Presigned && now.After(at.Add(expires)):
 		return s3err.AccessDenied.With("Request has expired.").About("ServerTime", now.UTC().Format(time.RFC3339)).
 			About("X-Amz-Expires", int64(expires/time.Second)).About("Expires", at.Add(expires).Format(time.RFC3339))

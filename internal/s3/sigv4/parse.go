@@ -10,11 +10,11 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-func headerWrong(format string, args ...any) error {
+func headerError(format string, args ...any) error {
 	return s3err.AuthorizationWrong.With("The authorization header is malformed; %s", fmt.Sprintf(format, args...))
 }
 
-func queryWrong(format string, args ...any) error {
+func queryError(format string, args ...any) error {
 	return s3err.AuthorizationQuery.With(format, args...)
 }
 
@@ -34,27 +34,27 @@ func parseHeader(text string) (*Claim, error) {
 	}
 	parts := strings.SplitN(rest, ",", 4)
 	if len(parts) != 3 {
-		return nil, headerWrong("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
+		return nil, headerError("the authorization header requires three components: Credential, SignedHeaders, and Signature.")
 	}
 	given := map[string]string{}
 	for _, part := range parts {
 		name, value, ok := strings.Cut(strings.TrimSpace(part), "=")
 		if !ok {
-			return nil, headerWrong("the authorization component %q is malformed.", part)
+			return nil, headerError("the authorization component %q is malformed.", part)
 		}
 		given[name] = value
 	}
 	for _, name := range [...]string{"Credential", "SignedHeaders", "Signature"} {
 		if given[name] == "" {
-			return nil, headerWrong("missing %s.", name)
+			return nil, headerError("missing %s.", name)
 		}
 	}
 	c := &Claim{signature: given["Signature"], headers: strings.SplitN(given["SignedHeaders"], ";", maxSigned+1)}
-	if wrong := c.scope(given["Credential"]); wrong != "" {
-		return nil, headerWrong("%s", wrong)
+	if problem := c.scope(given["Credential"]); problem != "" {
+		return nil, headerError("%s", problem)
 	}
 	if len(c.headers) > maxSigned {
-		return nil, headerWrong("the request has more than %d signed headers.", maxSigned)
+		return nil, headerError("the request has more than %d signed headers.", maxSigned)
 	}
 	return c, nil
 }
@@ -64,29 +64,29 @@ func parseQuery(q url.Values) (*Claim, time.Duration, error) {
 	switch a := q.Get("X-Amz-Algorithm"); {
 	case a == algorithm:
 	case a == "AWS4-ECDSA-P256-SHA256":
-		return nil, 0, queryWrong("X-Amz-Algorithm only supports %q", algorithm)
+		return nil, 0, queryError("X-Amz-Algorithm only supports %q", algorithm)
 	default:
-		return nil, 0, queryWrong("X-Amz-Algorithm only supports %q", algorithm+" and AWS4-ECDSA-P256-SHA256")
+		return nil, 0, queryError("X-Amz-Algorithm only supports %q", algorithm+" and AWS4-ECDSA-P256-SHA256")
 	}
 	for _, name := range [...]string{"X-Amz-Credential", "X-Amz-Signature", "X-Amz-Date", "X-Amz-SignedHeaders", "X-Amz-Expires"} {
 		if q.Get(name) == "" {
-			return nil, 0, queryWrong("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
+			return nil, 0, queryError("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 		}
 	}
 	c := &Claim{Presigned: true, time: q.Get("X-Amz-Date"), signature: q.Get("X-Amz-Signature"), headers: strings.SplitN(q.Get("X-Amz-SignedHeaders"), ";", maxSigned+1)}
-	if wrong := c.scope(q.Get("X-Amz-Credential")); wrong != "" {
-		return nil, 0, queryWrong("Error parsing the X-Amz-Credential parameter; %s", wrong)
+	if problem := c.scope(q.Get("X-Amz-Credential")); problem != "" {
+		return nil, 0, queryError("Error parsing the X-Amz-Credential parameter; %s", problem)
 	}
 	seconds, err := strconv.ParseInt(q.Get("X-Amz-Expires"), 10, 32)
 	switch {
 	case err != nil:
-		return nil, 0, queryWrong("X-Amz-Expires should be a number")
+		return nil, 0, queryError("X-Amz-Expires should be a number")
 	case seconds < 0:
-		return nil, 0, queryWrong("X-Amz-Expires must be non-negative")
+		return nil, 0, queryError("X-Amz-Expires must be non-negative")
 	case seconds > maxExpires:
-		return nil, 0, queryWrong("X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than %d seconds", maxExpires)
+		return nil, 0, queryError("X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than %d seconds", maxExpires)
 	case len(c.headers) > maxSigned:
-		return nil, 0, queryWrong("the request has more than %d signed headers", maxSigned)
+		return nil, 0, queryError("the request has more than %d signed headers", maxSigned)
 	}
 	return c, time.Duration(seconds) * time.Second, nil
 }
@@ -96,7 +96,7 @@ const maxRegion = 64
 
 // scope parses the credential KEY/DATE/REGION/s3/aws4_request, and accepts any region. It returns a
 // description of the problem, or "" if the credential is valid.
-func (c *Claim) scope(text string) (wrong string) {
+func (c *Claim) scope(text string) (problem string) {
 	parts := strings.Split(text, "/")
 	n := len(parts)
 	if n != 5 || parts[0] == "" {

@@ -13,13 +13,13 @@ import (
 // Map is a cache with two generations. When the newer generation is full, the older one is dropped.
 // A Map is safe for concurrent use. Its mutex is never held with another lock or during I/O.
 type Map[V any] struct {
-	half   int           // half is the capacity of one generation.
-	age    time.Duration // age is the time to live of an entry.
-	asking singleflight.Group
+	generationSize int           // generationSize is the capacity of one generation.
+	ttl            time.Duration // ttl is the time to live of an entry.
+	loads          singleflight.Group
 
-	mu        sync.Mutex
-	now, past map[string]entry[V] // guarded by mu
-	forgotten int                 // calls of Forget; guarded by mu
+	mu                sync.Mutex
+	current, previous map[string]entry[V] // guarded by mu
+	forgotten         int                 // calls of Forget; guarded by mu
 }
 
 type entry[V any] struct {
@@ -27,24 +27,23 @@ type entry[V any] struct {
 	at    time.Time
 }
 
-// New returns a cache that holds up to 2*half entries. An entry expires when it reaches the given
-// age.
-func New[V any](half int, age time.Duration) *Map[V] {
-	return &Map[V]{half: half, age: age, now: map[string]entry[V]{}}
+// New returns a cache that holds up to 2*generationSize entries. An entry expires after ttl.
+func New[V any](generationSize int, ttl time.Duration) *Map[V] {
+	return &Map[V]{generationSize: generationSize, ttl: ttl, current: map[string]entry[V]{}}
 }
 
-// Find returns the value of a key. On a miss it calls the ask callback, once for all concurrent
+// Find returns the value of a key. On a miss it calls the load callback, once for all concurrent
 // callers, and caches the result unless the callback fails or Forget is called meanwhile.
-func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, ask func(context.Context) (V, error)) (V, error) {
+func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, load func(context.Context) (V, error)) (V, error) {
 	if v, known := m.Get(key, now); known {
 		return v, nil
 	}
-	found, err, _ := m.asking.Do(key, func() (any, error) {
+	found, err, _ := m.loads.Do(key, func() (any, error) {
 		m.mu.Lock()
 		forgotten := m.forgotten
 		m.mu.Unlock()
 		// The first caller may be canceled while other callers wait for the same result.
-		v, err := ask(context.WithoutCancel(ctx))
+		v, err := load(context.WithoutCancel(ctx))
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if err == nil && m.forgotten == forgotten {
@@ -60,11 +59,11 @@ func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, ask func(c
 func (m *Map[V]) Get(key string, now time.Time) (V, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e, ok := m.now[key]
+	e, ok := m.current[key]
 	if !ok {
-		e, ok = m.past[key]
+		e, ok = m.previous[key]
 	}
-	if !ok || now.Sub(e.at) > m.age {
+	if !ok || now.Sub(e.at) > m.ttl {
 		var none V
 		return none, false
 	}
@@ -80,10 +79,10 @@ func (m *Map[V]) Set(key string, value V, now time.Time) {
 
 // set is Set for a caller that holds m.mu.
 func (m *Map[V]) set(key string, value V, now time.Time) {
-	if len(m.now) >= m.half {
-		m.now, m.past = map[string]entry[V]{}, m.now
+	if len(m.current) >= m.generationSize {
+		m.current, m.previous = map[string]entry[V]{}, m.current
 	}
-	m.now[strings.Clone(key)] = entry[V]{value, now} // A substring could keep a request's headers alive.
+	m.current[strings.Clone(key)] = entry[V]{value, now} // A substring could keep a request's headers alive.
 }
 
 // Forget removes a key from the cache, and keeps running lookups from caching their results.
@@ -91,7 +90,7 @@ func (m *Map[V]) Forget(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.forgotten++
-	m.asking.Forget(key)
-	delete(m.now, key)
-	delete(m.past, key)
+	m.loads.Forget(key)
+	delete(m.current, key)
+	delete(m.previous, key)
 }

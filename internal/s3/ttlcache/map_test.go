@@ -16,7 +16,7 @@ func TestMapIsBounded(t *testing.T) {
 		if v, ok := m.Get(strconv.Itoa(i), start); !ok || v != -i {
 			t.Fatalf("%d is %d, %v", i, v, ok)
 		}
-		if n := len(m.now) + len(m.past); n > 20 {
+		if n := len(m.current) + len(m.previous); n > 20 {
 			t.Fatalf("%d entries", n)
 		}
 	}
