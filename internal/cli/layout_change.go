@@ -29,8 +29,8 @@ type layoutRequest struct {
 	warning string // warning describes what is removed, for the confirmation prompt. If empty, there is no prompt.
 }
 
-// layoutChangeCommand turns c into a command that changes the layout, with the flags --dry-run, --yes and
-// --wait. buildRequest builds the request from the current layout.
+// layoutChangeCommand turns c into a command that changes the layout, with the flags --dry-run,
+// --yes and --wait. buildRequest builds the request from the current layout.
 func (a *app) layoutChangeCommand(c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error)) *cobra.Command {
 	s := changeFlags{remoteFlags: remoteFlags{timeoutPerOperation: true}}
 	c.Long += `
@@ -221,8 +221,8 @@ func isTransient(err error) bool {
 	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
 }
 
-// pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The result is
-// empty but not nil if only the removal of a node or backend is outstanding.
+// pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The
+// result is empty but not nil if only the removal of a node or backend is outstanding.
 func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *layoutRequest) []client.MoveReport {
 	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
 		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })

@@ -177,8 +177,8 @@ func startGuarded(cmd *exec.Cmd) (guardedProcess, error) {
 	return guarded, nil
 }
 
-// stdinIsTerminal reports whether standard input looks like a terminal. A terminal sends Ctrl-C to the
-// child as well, so foci must not forward it.
+// stdinIsTerminal reports whether standard input looks like a terminal. A terminal sends Ctrl-C to
+// the child as well, so foci must not forward it.
 func stdinIsTerminal() bool {
 	in, err := os.Stdin.Stat()
 	null, none := os.Stat(os.DevNull)

@@ -48,7 +48,7 @@ type taskRun struct {
 	node        foci.NodeID
 	backend     foci.BackendID
 	peerBackend foci.BackendID // peerBackend is the backend of another group, for a task that involves a pair.
-	requested   bool           // requested reports whether a requested run has yet to finish.
+	requested   bool           // requested is true from the request for a run until that run finishes.
 	ended       time.Time      // ended is when the last run finished.
 	errorText   *string        // errorText points to the report's error text, which markIncomplete may overwrite.
 }
@@ -100,9 +100,9 @@ func (t *task[R]) isRunning(all []client.ProcessStatus[[]R]) bool {
 	return false
 }
 
-// markIncomplete compares the final reports with the first ones, and sets the error text of each final report
-// whose backend did not complete the task. The backend's node may have been down when the task
-// started, or may have restarted since.
+// markIncomplete compares the final reports with the first ones, and sets the error text of each
+// final report whose backend did not complete the task. The backend's node may have been down when
+// the task started, or may have restarted since.
 func (t *task[R]) markIncomplete(first, last []client.ProcessStatus[[]R]) {
 	before, silent := t.backends(first), map[foci.NodeID]string{}
 	for i := range first {

@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-// clusterQueryCommand turns c into a command that takes no arguments, connects to the cluster and calls do, all
-// within --timeout.
+// clusterQueryCommand turns c into a command that takes no arguments, connects to the cluster and
+// calls do, all within --timeout.
 func (a *app) clusterQueryCommand(c *cobra.Command, do func(context.Context, *client.Client) error) *cobra.Command {
 	var r remoteFlags
 	c.Args = usageArgs(cobra.NoArgs)

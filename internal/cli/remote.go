@@ -81,9 +81,9 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	f.IntVar(&r.resends, "resends", defaultResends, "number of times to resend a request that gets no response; 0 disables resends")
 }
 
-// withCommandTimeout wraps a command's RunE. An explicit --timeout limits the whole command, including reading
-// its input. The default timeout limits only each operation, so that slow input, as in tar c . |
-// foci put, does not fail the command.
+// withCommandTimeout wraps a command's RunE. An explicit --timeout limits the whole command,
+// including reading its input. The default timeout limits only each operation, so that slow input,
+// as in tar c . | foci put, does not fail the command.
 func (r *remoteFlags) withCommandTimeout(a *app, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		r.signalCtx = c.Context()

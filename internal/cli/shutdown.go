@@ -44,8 +44,9 @@ func (e *shutdown) gracePeriod() time.Duration {
 	return e.grace
 }
 
-// abandonAfter abandons the command if it is still running a grace period after ctx is done.
-// The grace callback returns the length of that period. Calling stop before ctx is done disarms the timer.
+// abandonAfter abandons the command if it is still running a grace period after ctx is done. The
+// grace callback returns the length of that period. Calling stop before ctx is done disarms the
+// timer.
 func (e *shutdown) abandonAfter(ctx context.Context, grace func() time.Duration) (stop func() bool) {
 	return context.AfterFunc(ctx, func() {
 		time.AfterFunc(grace(), func() {

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// optionalPrefix is the header prefix that marks a column as optional. Optional columns are dropped when the
-// table is too wide.
+// optionalPrefix is the header prefix that marks a column as optional. Optional columns are dropped
+// when the table is too wide.
 const optionalPrefix = "~"
 
 const (
@@ -30,8 +30,8 @@ func (a *app) width() int {
 }
 
 // fit shrinks a table to at most width characters. It first drops empty columns, then drops
-// optional columns from the right, and finally wraps the widest columns. The optional argument has one
-// entry per column. The result omitted names the dropped columns that contained information.
+// optional columns from the right, and finally wraps the widest columns. The optional argument has
+// one entry per column. The result omitted names the dropped columns that contained information.
 func fit(rows [][]string, optional []bool, width int) (fitted [][]string, omitted []string) {
 	if width == 0 || len(rows) == 0 {
 		return rows, nil

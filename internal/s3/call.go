@@ -58,8 +58,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// the response to its next request and waits for that response to end.
 		w.WriteHeader(http.StatusContinue)
 	}
-	// Package http must keep seeing its own Body in r. Otherwise it does not know that the client
-	// awaits 100 Continue, and it waits for the body before it sends a refusal.
+	// Replace the Body only in a copy of r. If package http does not see its own Body in r, it does
+	// not know that the client awaits 100 Continue, and it waits for the body before it sends a
+	// refusal.
 	c := &call{Server: s, r: r.WithContext(r.Context()), sent: r, id: strings.ToUpper(hex.EncodeToString(id[:]))}
 	c.body = limit.NewBody(w, r, cmp.Or(s.cfg.stallTimeout, limit.StallTimeout))
 	c.r.Body, c.w = c.body, limit.NewWriter(w, r, c.body)

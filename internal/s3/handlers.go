@@ -14,8 +14,8 @@ type handler struct {
 	run   func(*call) error
 }
 
-// unsupportedSetting returns a handler for a setting that Foci does not support. The handler fails with the given
-// error, or responds with 204 if that error is nil.
+// unsupportedSetting returns a handler for a setting that Foci does not support. The handler fails
+// with the given error, or responds with 204 if that error is nil.
 func unsupportedSetting(fault *s3err.Fault) func(*call) error {
 	return func(c *call) error {
 		if err := c.requireBucket(c.bucket); err != nil {

@@ -166,14 +166,15 @@ func (s *Server) every(interval time.Duration, errorMessage string, task func() 
 // resealInterval is how often the server checks whether the gateway key must be resealed.
 const resealInterval = time.Minute
 
-// resealGatewayKey reseals the gateway key, which decrypts users' secrets, after the cluster key is rotated.
+// resealGatewayKey reseals the gateway key, which decrypts users' secrets, after the cluster key is
+// rotated.
 func (s *Server) resealGatewayKey() error {
 	_, err := s.cfg.Clients.LoadGatewayKey(s.running, s.cfg.Now())
 	return err
 }
 
-// The records of an upload expire after its parts have become unusable. By default, a part can no
-// longer be added to an object 7 days after it was started.
+// The records of a multipart upload are removed after expireAfter. By then its parts are unusable,
+// because by default a part must be added to an object within 7 days of the start of its upload.
 const (
 	expireEvery    = time.Hour
 	expireAfter    = 8 * 24 * time.Hour

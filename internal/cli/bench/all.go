@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// workload is one workload of [All]: objects are put, then read. The operation counts are fixed
-// because the first operations cost more, so a time limit would make the average cost depend on
-// the speed of the machine.
+// workload is one object size and concurrency that [All] measures with puts and then gets. The
+// operation counts are fixed because the first operations cost more, so a time limit would make the
+// average cost depend on the speed of the machine.
 type workload struct {
 	size       int64
 	callers    int

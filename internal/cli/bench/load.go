@@ -100,8 +100,8 @@ func (l *Load) Run(ctx context.Context) []Result {
 	return out
 }
 
-// maxConsecutiveFailures is the number of consecutive failures per worker that ends a load. It is small
-// because each failure may take a full timeout.
+// maxConsecutiveFailures is the number of consecutive failures per worker that ends a load. It is
+// small because each failure may take a full timeout.
 const maxConsecutiveFailures = 4
 
 // measure runs one operation, records its latency or error, and reports whether it succeeded.

@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 )
 
-// LogsPerDisk estimates how many logs on one disk receive each put of [Objects]. It returns the number of
-// replicas if the layout's addresses place all nodes on this machine, and 1 otherwise. It assumes
-// that nodes on the same machine share a disk.
+// LogsPerDisk estimates how many logs on one disk receive each put of [Objects]. It returns the
+// number of replicas if the layout's addresses place all nodes on this machine, and 1 otherwise. It
+// assumes that nodes on the same machine share a disk.
 func LogsPerDisk(ctx context.Context, cl *client.Client) (int, error) {
 	nodes, err := cl.Nodes(ctx)
 	if err != nil {
@@ -26,8 +26,8 @@ func LogsPerDisk(ctx context.Context, cl *client.Client) (int, error) {
 	return max(1, len(cl.Bucket(Bucket).Groups)), nil
 }
 
-// isLocalNode reports whether any of a node's addresses belongs to this machine. It does not resolve host
-// names, so that a wrong DNS response cannot change a result.
+// isLocalNode reports whether any of a node's addresses belongs to this machine. It does not
+// resolve host names, so that a wrong DNS response cannot change a result.
 func isLocalNode(addrs []string, own map[netip.Addr]bool) bool {
 	for _, text := range addrs {
 		a, err := route.ParseAddress(text)

@@ -175,8 +175,7 @@ func (t *target) append(ctx context.Context, i int64) error {
 
 // warm reads the first n objects once to load the caches. Gets are compared with the network
 // limit, so they must not read from the disk, and large objects leave the cache soon after a put.
-// Errors are ignored because
-// they recur in the measurement.
+// Errors are ignored because they recur in the measurement.
 func (t *target) warm(ctx context.Context, n int64, callers int) {
 	l := Load{Ops: []Op{{Do: t.get}}, Count: n, Concurrency: callers}
 	l.Run(ctx)

@@ -82,8 +82,8 @@ func S3Large(ctx context.Context, s *client.Session, size int64, o *S3Options) (
 	return r, t.remove(ctx, 2)
 }
 
-// repeatingReader is a reader that repeats a block forever. Repetition does not affect the results, because
-// Foci does not deduplicate.
+// repeatingReader is a reader that repeats a block forever. Repetition does not affect the results,
+// because Foci does not deduplicate.
 type repeatingReader struct {
 	block []byte
 	at    int

@@ -58,8 +58,8 @@ func (c *Context) hasRemote(remote string) bool {
 	return want != "" && slices.ContainsFunc(slices.Concat(c.Remotes, c.Members), func(s string) bool { return normalizeRemote(s) == want })
 }
 
-// normalizeRemote returns a remote in a comparable form, without its address family. It returns "" for an
-// invalid remote.
+// normalizeRemote returns a remote in a comparable form, without its address family. It returns ""
+// for an invalid remote.
 func normalizeRemote(remote string) string {
 	r, err := route.ParseRemote(remote)
 	switch {
@@ -131,8 +131,8 @@ func (a *All) Remove(name string) bool {
 	return len(a.Contexts) < n
 }
 
-// RecordMembers records the addresses of discovered members, except those already in Remotes. It reports
-// whether the context changed.
+// RecordMembers records the addresses of discovered members, except those already in Remotes. It
+// reports whether the context changed.
 func (c *Context) RecordMembers(members []string) bool {
 	others := slices.DeleteFunc(slices.Clone(members), func(m string) bool {
 		return normalizeRemote(m) == "" || slices.ContainsFunc(c.Remotes, func(r string) bool { return normalizeRemote(r) == normalizeRemote(m) })

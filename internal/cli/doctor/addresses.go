@@ -43,7 +43,7 @@ func (e *examination) isSilent(id foci.NodeID) bool {
 // addressProbes collects the results of all probes of one address.
 type addressProbes struct {
 	client.PathProbe
-	succeeded, failed []string // processes whose probe succeeded; processes whose probe failed
+	succeeded, failed []string // names of the probing processes, by outcome
 	firstError        string   // error of the first failed probe
 }
 

@@ -1,8 +1,8 @@
 // Package localcluster runs a cluster on this machine, one child process per node, for
 // trials and tests. It creates the directory, layout, keys and credentials, starts the
 // processes, waits until they serve, reports those that end, restarts them if asked,
-// and stops them in order. It prints nothing: it reports each [Event], and passes the
-// output of the nodes to OnLine.
+// and stops them in order. It prints nothing: it passes each [Event] to Runner.OnEvent, and the
+// output of the nodes to Runner.OnLine.
 //
 // Each child has three goroutines: two that read its pipes and one that waits for
 // it to exit. Run starts one more goroutine per node to watch and restart the node, and

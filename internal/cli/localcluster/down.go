@@ -27,8 +27,8 @@ func (l *Spec) checkNotRunning() error {
 	return l.lock(f)
 }
 
-// lockRunFile locks runFile and writes this process's ID to it. The lock lasts until release is called
-// or the process exits.
+// lockRunFile locks runFile and writes this process's ID to it. The lock lasts until release is
+// called or the process exits.
 func (l *Spec) lockRunFile() (release func() error, err error) {
 	f, err := os.OpenFile(filepath.Join(l.Dir, runFile), os.O_RDWR|os.O_CREATE|noFollow, 0o600)
 	if err != nil {

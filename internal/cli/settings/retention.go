@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 )
 
-// history returns how much history a node keeps. Both results are zero only if neither key is
-// set, because a migrated backend keeps all history in that case.
+// history returns how much history a node keeps. If neither versions nor age is set, both results
+// are zero, which tells a migrated backend to keep all history. Otherwise age is never zero.
 func (r *Retention) history() (versions int, age time.Duration) {
 	if r.Versions == nil && r.Age == nil {
 		return 0, 0

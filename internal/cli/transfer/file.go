@@ -11,9 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// openRegular opens a file to be copied and refuses one that is not regular. It never
-// waits for the writer of a named pipe, not even if the pipe has replaced the file since
-// the copy was planned.
+// openRegular opens a file to be copied and refuses one that is not regular. It opens the
+// file without blocking, because a named pipe may have replaced the file since the copy was planned.
 func openRegular(path string) (f *os.File, size int64, err error) {
 	flags := os.O_RDONLY | syscall.O_NONBLOCK | syscall.O_NOCTTY
 	f, err = os.OpenFile(path, flags, 0)

@@ -104,9 +104,9 @@ func (b *Directory) find(ctx context.Context, name string, now time.Time) (*Clie
 	return c, nil
 }
 
-// LoadGatewayKey returns the private gateway key, which decrypts users' secrets, or nil if no user was ever
-// added. If the key is sealed with an older cluster key, LoadGatewayKey reseals it with the newest one.
-// Servers call LoadGatewayKey periodically for that reason.
+// LoadGatewayKey returns the private gateway key, which decrypts users' secrets, or nil if no user
+// was ever added. If the key is sealed with an older cluster key, LoadGatewayKey reseals it with
+// the newest one. Servers call LoadGatewayKey periodically for that reason.
 func (b *Directory) LoadGatewayKey(ctx context.Context, now time.Time) (hpke.PrivateKey, error) {
 	var k gatewayKey
 	version, err := b.users.load(ctx, gatewayRecord, &k)

@@ -14,9 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// LeftoverGrants returns the policies and ACLs that still grant access to a removed user, such as "the
-// policy of bucket photos". Policies and ACLs identify users by name, so a new user of that name
-// inherits the access. LeftoverGrants returns nothing if the user exists or has never existed.
+// LeftoverGrants returns the policies and ACLs that still grant access to a removed user, such as
+// "the policy of bucket photos". Policies and ACLs identify users by name, so a new user of that
+// name inherits the access. LeftoverGrants returns nothing if the user exists or has never existed.
 func (u Users) LeftoverGrants(ctx context.Context, name string) ([]string, error) {
 	user, _, err := u.read(ctx, name)
 	if err != nil || user == nil || len(user.Secrets) > 0 {

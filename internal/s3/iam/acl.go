@@ -50,8 +50,8 @@ func Canned(name string) (ACL, error) {
 	return nil, s3err.Argument("x-amz-acl", name, "")
 }
 
-// ParseGrantHeaders parses the x-amz-grant-* headers, whose grantees have the form id="NAME", uri="GROUP" or
-// NAME. It reports whether any such header is present.
+// ParseGrantHeaders parses the x-amz-grant-* headers, whose grantees have the form id="NAME",
+// uri="GROUP" or NAME. It reports whether any such header is present.
 func ParseGrantHeaders(h http.Header) (ACL, bool, error) {
 	var all ACL
 	found := false
@@ -76,8 +76,8 @@ func ParseGrantHeaders(h http.Header) (ACL, bool, error) {
 	return all, found, nil
 }
 
-// readActions and writeActions are the actions that READ and WRITE grant. Objects have no ACLs of their own,
-// so a bucket's ACL also covers its objects.
+// readActions and writeActions are the actions that READ and WRITE grant. Objects have no ACLs of
+// their own, so a bucket's ACL also covers its objects.
 var (
 	readActions  = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
 	writeActions = []string{"s3:PutObject", "s3:DeleteObject"}

@@ -77,8 +77,8 @@ func OfItem(item *client.Item) *Attributes {
 	return Of(&client.Info{Size: item.Size, Appends: item.Appends, Meta: item.Meta})
 }
 
-// versionRecordReserve is how many bytes of metadata are reserved for the time and key that the record of a
-// noncurrent version adds.
+// versionRecordReserve is how many bytes of metadata are reserved for the time and key that the
+// record of a noncurrent version adds.
 const versionRecordReserve = foci.MaxKeyLen*4/3 + 128
 
 // Encode encodes the attributes as object metadata. It leaves room for the fields that the record
@@ -87,7 +87,7 @@ func (a *Attributes) Encode() ([]byte, error) {
 	return a.encode(foci.MaxMetaLen - versionRecordReserve)
 }
 
-// EncodeCopy is like Encode, but may use the room that Encode leaves.
+// EncodeCopy is like Encode, but may also use the versionRecordReserve bytes that Encode keeps free.
 func (a *Attributes) EncodeCopy() ([]byte, error) { return a.encode(foci.MaxMetaLen) }
 
 func (a *Attributes) encode(maxBytes int) ([]byte, error) {

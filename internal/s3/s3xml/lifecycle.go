@@ -122,8 +122,8 @@ func parseRule(e *element) LifecycleRule {
 	return r
 }
 
-// recordProblem records a problem with a rule. The rule stays enabled, because it can still be
-// applied safely.
+// recordProblem records a problem with a rule. It does not disable the rule, so call it directly only
+// if the rule can still be applied safely.
 func (r *LifecycleRule) recordProblem(err error) { r.Problem = cmp.Or(r.Problem, err) }
 
 // disable records a problem that makes the rule's intent unclear, and disables the rule.

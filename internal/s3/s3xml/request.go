@@ -136,8 +136,8 @@ func walk(x *xml.Decoder, root string, each func(*xml.Decoder, *xml.StartElement
 	}
 }
 
-// depthLimiter rejects documents that are nested more deeply than any valid S3 request. The limit is needed
-// because the decoder keeps all open elements in memory.
+// depthLimiter rejects documents that are nested more deeply than any valid S3 request. The limit
+// is needed because the decoder keeps all open elements in memory.
 type depthLimiter struct {
 	in    *xml.Decoder
 	depth int

@@ -30,13 +30,13 @@ type chunks struct {
 	r                 *bufio.Reader
 	claim             *Claim    // nil: chunks are not signed
 	sum               hash.Hash // sum hashes the current chunk's data.
-	previousSignature string    // previousSignature is the previous signature, which the next signature covers.
+	previousSignature string    // Each chunk's signature covers the previous signature.
 	signature         string    // signature of the chunk that is being read
 	remaining         int64     // remaining is the number of unread bytes in the current chunk.
 	size              int64     // size is the size of the current chunk.
 	count             int       // count is the number of chunks so far.
 	open              bool      // open reports whether a chunk is being read.
-	short             bool      // short reports that the chunk is below minChunk and must be the last.
+	short             bool      // short reports whether the chunk is smaller than minChunk, and so must be the last.
 	hasTrailers       bool      // hasTrailers reports whether trailers follow the last chunk.
 	trailer           http.Header
 	err               error

@@ -28,13 +28,14 @@ type Directory struct {
 	keys  *auth.Keys
 	users Users
 
-	cache *ttlcache.Map[*Client] // cache caches clients by access key; nil marks an invalid key.
+	cache *ttlcache.Map[*Client] // cache maps access keys to clients; nil marks an invalid key.
 
 	mu  sync.Mutex
 	key hpke.PrivateKey // key decrypts users' secrets. It is nil until loaded.
 }
 
-// NewDirectory returns the Directory of a cluster. The keys argument is nil if the cluster has no key.
+// NewDirectory returns the Directory of a cluster. The keys argument is nil if the cluster has no
+// key.
 func NewDirectory(keys *auth.Keys, users Users) *Directory {
 	if keys == nil {
 		keys = auth.FixedKeys(Open)
