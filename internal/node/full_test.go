@@ -114,7 +114,7 @@ func TestFirstStartOnAFullDisk(t *testing.T) {
 	var full atomic.Bool
 	full.Store(true)
 	cfg.FS = nodeDiskFull(cfg.FS, &full, 0)
-	if _, err := node.New(cfg); foci.KindOf(err) != foci.ReadOnly || !strings.Contains(err.Error(), "make room") {
+	if _, err := node.New(cfg); foci.KindOf(err) != foci.ReadOnly || !strings.Contains(err.Error(), "free disk space") {
 		t.Fatal(err)
 	}
 }
