@@ -40,9 +40,9 @@ func FuzzRows(f *testing.F) {
 				t.Errorf("summary %+v became %+v, %v", s, again, err)
 			}
 		}
-		if rest, named, _, ok := takeRest(row); ok {
+		if rest, named, _, ok := takeIDSuffix(row); ok {
 			id, _ := rowID(make([]byte, 1+keyLen), rest, named)
-			if again, _, after, ok := takeRest(appendRest(nil, &id, foci.Name{})); !ok || len(after) > 0 || !bytes.Equal(again, id[keyLen:]) {
+			if again, _, after, ok := takeIDSuffix(appendIDSuffix(nil, &id, foci.Name{})); !ok || len(after) > 0 || !bytes.Equal(again, id[keyLen:]) {
 				t.Errorf("the rest of %v became %x, %v", id, again, ok)
 			}
 		}

@@ -175,7 +175,7 @@ func (w *walk) fill(maxRows int) {
 		key := &w.t.keys[k]
 		row := key.newest + 1
 		for row > w.rows {
-			row = w.t.rows[row-1].before
+			row = w.t.rows[row-1].previous
 		}
 		if row > 0 {
 			r := &w.t.rows[row-1]

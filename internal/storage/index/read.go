@@ -110,7 +110,7 @@ func placedOf(key, row []byte) (p Placed, err error) {
 func (x *Index) Objects(from, to foci.ID, yield func(foci.ID, *Summary) bool) error {
 	var s Summary
 	return x.each(objectKey(nil, &from), append(objectKey(nil, &to), 0), func(key, row []byte) (bool, error) {
-		rest, named, b, ok := takeRest(row)
+		rest, named, b, ok := takeIDSuffix(row)
 		id, fits := rowID(key, rest, named)
 		if !ok || !fits {
 			return false, badRow("object")

@@ -61,10 +61,10 @@ func parseHintKey(b []byte) (g foci.Group, id foci.ID, ok bool) {
 	return foci.Group(binary.BigEndian.Uint32(b[1:])), id, true
 }
 
-// appendRest encodes the part of the id that is not in the key. If the object's name is shorter
-// than that part, appendRest stores the name instead, from which the id can be computed. n is empty
+// appendIDSuffix encodes the part of the id that is not in the key. If the object's name is shorter
+// than that part, appendIDSuffix stores the name instead, from which the id can be computed. n is empty
 // for chunks.
-func appendRest(b []byte, id *foci.ID, n foci.Name) []byte {
+func appendIDSuffix(b []byte, id *foci.ID, n foci.Name) []byte {
 	length := len(n.Bucket) + 1 + len(n.Key)
 	if n == (foci.Name{}) || length >= idLen-keyLen {
 		return append(append(b, 0), id[keyLen:]...)
@@ -72,9 +72,9 @@ func appendRest(b []byte, id *foci.ID, n foci.Name) []byte {
 	return append(append(append(append(b, byte(length)), n.Bucket...), 0), n.Key...)
 }
 
-// takeRest splits the output of appendRest off the front of a row. That output is either the rest
+// takeIDSuffix splits the output of appendIDSuffix off the front of a row. That output is either the rest
 // of the id or the name from which the id is derived. ok is false for a malformed row.
-func takeRest(row []byte) (rest []byte, named bool, after []byte, ok bool) {
+func takeIDSuffix(row []byte) (suffix []byte, named bool, remainder []byte, ok bool) {
 	if len(row) == 0 {
 		return nil, false, nil, false
 	}
@@ -88,16 +88,16 @@ func takeRest(row []byte) (rest []byte, named bool, after []byte, ok bool) {
 	return row[1 : 1+n], named, row[1+n:], true
 }
 
-// rowID reconstructs an object's id from its index key and the results of takeRest.
-func rowID(key, rest []byte, named bool) (id foci.ID, ok bool) {
+// rowID reconstructs an object's id from its index key and the results of takeIDSuffix.
+func rowID(key, suffix []byte, named bool) (id foci.ID, ok bool) {
 	if len(key) != 1+keyLen {
 		return id, false
 	}
 	if named {
-		id = sha512.Sum512(rest) // as foci.ObjectID
+		id = sha512.Sum512(suffix) // as foci.ObjectID
 		return id, bytes.Equal(id[:keyLen], key[1:])
 	}
-	copy(id[copy(id[:], key[1:]):], rest)
+	copy(id[copy(id[:], key[1:]):], suffix)
 	return id, true
 }
 

@@ -22,8 +22,8 @@ func TestRestOfID(t *testing.T) {
 		if c.key == "" { // not known
 			n = foci.Name{}
 		}
-		row := append(appendRest(nil, &id, n), "after"...)
-		rest, named, after, ok := takeRest(row)
+		row := append(appendIDSuffix(nil, &id, n), "after"...)
+		rest, named, after, ok := takeIDSuffix(row)
 		if !ok || string(after) != "after" || len(row)-len(after) != c.bytes {
 			t.Fatalf("key of %d bytes: %d bytes, then %q, %v", len(c.key), len(row)-len(after), after, ok)
 		}

@@ -21,8 +21,8 @@ type change struct {
 	deleted       bool
 }
 
-// keepRows is the maximum buffer size that a closed Rows keeps for reuse.
-const keepRows = 1 << 20
+// maxRetainedBytes is the maximum buffer size that a closed Rows keeps for reuse.
+const maxRetainedBytes = 1 << 20
 
 // spareRows keeps the memory of closed rows.
 var spareRows = sync.Pool{New: func() any { return new(Rows) }}
@@ -36,7 +36,7 @@ func (x *Index) NewRows() *Rows {
 
 // Close releases r and discards any uncommitted rows. r must not be used afterwards.
 func (r *Rows) Close() error {
-	if cap(r.memory) <= keepRows {
+	if cap(r.memory) <= maxRetainedBytes {
 		r.x, r.memory, r.changes = nil, r.memory[:0], r.changes[:0]
 		spareRows.Put(r)
 	}
@@ -49,8 +49,8 @@ func (r *Rows) Commit() error { return r.x.commit(r) }
 
 // set adds a row. b is r.memory with the key and the value appended, and the row argument is the
 // offset in b at which the value starts.
-func (r *Rows) set(row int, b []byte) error {
-	r.changes = append(r.changes, change{key: len(r.memory), row: row, end: len(b)})
+func (r *Rows) set(valueOffset int, b []byte) error {
+	r.changes = append(r.changes, change{key: len(r.memory), row: valueOffset, end: len(b)})
 	r.memory = b
 	return nil
 }
@@ -69,7 +69,7 @@ func (r *Rows) SetObject(id *foci.ID, n foci.Name, s *Summary) error {
 		invariant.Check(foci.ObjectID(n) == *id, "the id of %v follows from its name", n)
 	}
 	b := objectKey(r.memory, id)
-	return r.set(len(b), s.append(appendRest(b, id, n)))
+	return r.set(len(b), s.append(appendIDSuffix(b, id, n)))
 }
 
 // SetListed is SetObject and SetName for an object with that name. The data that both rows
@@ -81,7 +81,7 @@ func (r *Rows) SetListed(id *foci.ID, n foci.Name, s *Summary) error {
 	listed := r.memory[r.changes[len(r.changes)-1].row:]
 	b := objectKey(r.memory, id)
 	row := len(b)
-	b = append(binary.AppendUvarint(appendRest(b, id, n), s.Total), listed...)
+	b = append(binary.AppendUvarint(appendIDSuffix(b, id, n), s.Total), listed...)
 	return r.set(row, s.appendSet(b))
 }
 

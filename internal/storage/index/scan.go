@@ -12,14 +12,14 @@ import (
 // scan iterates over a snapshot of the rows of one kind. Rows in the in-memory tables override
 // Pebble's.
 type scan struct {
-	walks []*walk // one per in-memory table, newest first
-	db    cursor
-	more  bool // the iterator of Pebble has a row
+	walks       []*walk // one per in-memory table, newest first
+	db          cursor
+	pebbleValid bool // the iterator of Pebble has a row
 
-	equal uint8  // bit set of the walks that are at the current key
-	ours  bool   // Pebble's iterator is at the current key
-	key   []byte // key of the current row
-	row   []byte
+	walksAtKey  uint8  // bit set of the walks that are at the current key
+	pebbleAtKey bool   // Pebble's iterator is at the current key
+	key         []byte // key of the current row
+	row         []byte
 }
 
 // cursor is a [pebble.Iterator].
@@ -57,7 +57,7 @@ func (s *scan) seek(key []byte) bool {
 	for _, w := range s.walks {
 		w.seek(key)
 	}
-	s.more = s.db.SeekGE(key)
+	s.pebbleValid = s.db.SeekGE(key)
 	return s.settle()
 }
 
@@ -70,12 +70,12 @@ func (s *scan) next() bool {
 // pass advances every source that is at the current key.
 func (s *scan) pass() {
 	for i, w := range s.walks {
-		if s.equal&(1<<i) != 0 {
+		if s.walksAtKey&(1<<i) != 0 {
 			w.next()
 		}
 	}
-	if s.ours {
-		s.more = s.db.Next()
+	if s.pebbleAtKey {
+		s.pebbleValid = s.db.Next()
 	}
 }
 
@@ -83,8 +83,8 @@ func (s *scan) pass() {
 func (s *scan) settle() bool {
 	for {
 		var newest *walked
-		s.equal, s.ours, s.key = 0, s.more, nil
-		if s.more {
+		s.walksAtKey, s.pebbleAtKey, s.key = 0, s.pebbleValid, nil
+		if s.pebbleValid {
 			s.key = s.db.Key()
 		}
 		for i, w := range s.walks {
@@ -98,12 +98,12 @@ func (s *scan) settle() bool {
 			}
 			switch {
 			case c < 0:
-				newest, s.key, s.equal, s.ours = r, r.key, 1<<i, false
+				newest, s.key, s.walksAtKey, s.pebbleAtKey = r, r.key, 1<<i, false
 			case c == 0:
-				if s.equal == 0 { // Pebble's row
+				if s.walksAtKey == 0 { // Pebble's row
 					newest = r
 				}
-				s.equal |= 1 << i
+				s.walksAtKey |= 1 << i
 			}
 		}
 		switch {

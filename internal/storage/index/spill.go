@@ -22,11 +22,11 @@ const (
 	// spillTries is the number of failures after which the index counts as full, so that
 	// callers stop waiting for a failing disk.
 	spillTries = 10
-	// maxUnmerged is the number of level 0 sublevels at which spills wait, because each lookup
+	// maxSublevels is the number of level 0 sublevels at which spills wait, because each lookup
 	// searches all of them. Pebble applies such a limit to writes but not to ingests.
-	maxUnmerged = 100
-	// manyUnmerged is the number of sublevels at which compactions are no longer throttled.
-	manyUnmerged = 24
+	maxSublevels = 100
+	// unthrottledSublevels is the number of sublevels at which compactions are no longer throttled.
+	unthrottledSublevels = 24
 )
 
 // commit makes rows visible, all at once. It waits while both tables are full.
@@ -105,7 +105,7 @@ func (x *Index) spill(t *table, spilled chan struct{}) {
 		}
 	}()
 	for failed := 0; ; {
-		if !x.unmerged() {
+		if !x.tooManySublevels() {
 			err := x.ingest(t)
 			if err == nil {
 				break
@@ -133,15 +133,15 @@ func (x *Index) spill(t *table, spilled chan struct{}) {
 	x.keep(t.empty())
 }
 
-// unmerged reports whether Pebble has too many uncompacted tables. A fork never compacts its
+// tooManySublevels reports whether Pebble has too many uncompacted tables. A fork never compacts its
 // tables.
-func (x *Index) unmerged() bool {
+func (x *Index) tooManySublevels() bool {
 	if x.files == nil {
 		return false
 	}
 	n := pebbleOf(x).Metrics().Levels[0].Sublevels
-	x.behind.Store(n >= manyUnmerged)
-	return n >= maxUnmerged
+	x.behind.Store(n >= unthrottledSublevels)
+	return n >= maxSublevels
 }
 
 // ingest atomically and durably adds a frozen table to Pebble. Atomicity matters. If rows were

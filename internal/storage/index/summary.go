@@ -128,7 +128,7 @@ func (s *Summary) appendSet(b []byte) []byte {
 // parseObject decodes the object row found for id. ok is false if the row belongs to another id
 // with the same key prefix. A client can cause this on purpose by requesting a made-up id.
 func parseObject(id *foci.ID, row []byte) (s Summary, ok bool, err error) {
-	rest, named, b, ok := takeRest(row)
+	rest, named, b, ok := takeIDSuffix(row)
 	var key [1 + keyLen]byte
 	whose, fits := rowID(objectKey(key[:0], id), rest, named)
 	if !ok || !fits {

@@ -36,9 +36,9 @@ type tableKey struct {
 
 // tableRow is one value of a key. Each update can add another.
 type tableRow struct {
-	row     []byte
-	before  uint32 // index of the row that this one replaces, plus one; 0: none
-	deleted bool
+	row      []byte
+	previous uint32 // index of the row that this one replaces, plus one; 0: none
+	deleted  bool
 }
 
 const (
@@ -103,7 +103,7 @@ func (t *table) put(key, row []byte, deleted bool) {
 		last.deleted = deleted
 		return
 	}
-	t.rows = append(t.rows, tableRow{row: t.keep(row), before: *newest + 1, deleted: deleted})
+	t.rows = append(t.rows, tableRow{row: t.keep(row), previous: *newest + 1, deleted: deleted})
 	*newest = uint32(len(t.rows) - 1)
 	t.bytes += tableRowBytes
 }

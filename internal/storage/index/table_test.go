@@ -274,7 +274,7 @@ func TestSpillsWaitForCompaction(t *testing.T) {
 	merging.Lock()
 	x := openTest(t, testOptions(merging.onMerges(vfs.NewCrashable())))
 	defer x.Close()
-	const spills = maxUnmerged + 30
+	const spills = maxSublevels + 30
 	var done atomic.Int64
 	ended := make(chan error, 1)
 	go func() {
@@ -298,8 +298,8 @@ func TestSpillsWaitForCompaction(t *testing.T) {
 		}
 		return last > 0 && time.Since(since) > 300*time.Millisecond
 	})
-	if n := pebbleOf(x).Metrics().Levels[0].Sublevels; n != maxUnmerged {
-		t.Errorf("Pebble has %d tables that are not merged, want %d", n, maxUnmerged)
+	if n := pebbleOf(x).Metrics().Levels[0].Sublevels; n != maxSublevels {
+		t.Errorf("Pebble has %d tables that are not merged, want %d", n, maxSublevels)
 	}
 	merging.Unlock()
 	if err := <-ended; err != nil || hints(t, x) != spills {

@@ -78,7 +78,7 @@ func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Request, ranges []ri
 			k.lastUrgentRequest = time.Now()
 		}
 		return nil, nil, 0, &foci.Error{
-			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are being rebuilt from the index", Fix: "try again later", RetryAfter: askAgain,
+			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are being rebuilt from the index", Fix: "try again later", RetryAfter: retryDelay,
 		}
 	}
 	sums, parts, err = k.tree.Answer(w, q, ranges)

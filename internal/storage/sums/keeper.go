@@ -66,8 +66,8 @@ func New(cfg Config, set uint32) *Keeper {
 // Start starts the keeper. The at argument is the log position that the index has reached. The
 // unchanged argument is an earlier position since which no object has changed, or zero. Start uses
 // the saved sums if they were saved at that earlier position, and scans the index otherwise.
-func (k *Keeper) Start(at, unchanged segment.Pos) {
-	k.tree, k.at = k.load(unchanged), at
+func (k *Keeper) Start(indexPos, lastChangePos segment.Pos) {
+	k.tree, k.at = k.load(lastChangePos), indexPos
 	k.scan.Go(k.run)
 }
 
@@ -79,11 +79,11 @@ func (k *Keeper) Stop() {
 
 // Enter calls commit and adds changes to the sums, atomically with respect to scans. The at
 // argument is the log position that the commit reaches.
-func (k *Keeper) Enter(changes []digest.Change, at segment.Pos, commit func() error) error {
+func (k *Keeper) Enter(changes []digest.Change, endPos segment.Pos, commit func() error) error {
 	k.gate <- struct{}{}
 	err := commit()
 	if err == nil {
-		k.add(changes, at)
+		k.add(changes, endPos)
 	}
 	<-k.gate
 	return err

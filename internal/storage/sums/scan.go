@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	chunk     = 64          // leaves per scan step in a tree of all objects; about a thousand objects
-	rest      = 3           // ratio of sleep time to work time
-	scanRetry = time.Minute // delay before a failed scan is retried
+	leavesPerStep = 64          // leaves per scan step in a tree of all objects; about a thousand objects
+	sleepRatio    = 3           // ratio of sleep time to work time
+	scanRetry     = time.Minute // delay before a failed scan is retried
 
-	// atOnce is how long a scan runs before it starts to sleep between steps, so that a node that lives
+	// fullSpeedTime is how long a scan runs before it starts to sleep between steps, so that a node that lives
 	// only for seconds can finish. A scan also skips its sleeps if a backend that is receiving a range
 	// transfer has requested the sums within this time.
-	atOnce   = time.Second
-	askAgain = 100 * time.Millisecond // retry delay suggested to requesters while the sums are incomplete
+	fullSpeedTime = time.Second
+	retryDelay    = 100 * time.Millisecond // retry delay suggested to requesters while the sums are incomplete
 )
 
 var errStopped = errors.New("stopped")
@@ -27,7 +27,7 @@ var errStopped = errors.New("stopped")
 // run scans whenever there are no sums, or the tree has become too small.
 func (k *Keeper) run() {
 	for {
-		if k.wanted() {
+		if k.needsScan() {
 			begun := time.Now()
 			err := k.fill(k.depth())
 			switch {
@@ -53,7 +53,7 @@ func (k *Keeper) run() {
 	}
 }
 
-func (k *Keeper) wanted() bool {
+func (k *Keeper) needsScan() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.tree == nil || k.tree.Crowded()
@@ -70,7 +70,7 @@ func (k *Keeper) depth() int {
 
 // step is how many leaves of a tree a scan reads at a time.
 func (k *Keeper) step(depth int) int {
-	return max(1, chunk>>max(0, digest.DepthFor(k.cfg.Objects())-depth))
+	return max(1, leavesPerStep>>max(0, digest.DepthFor(k.cfg.Objects())-depth))
 }
 
 // fill builds a new tree by scanning all objects. The old tree stays up to date until the new
@@ -84,7 +84,7 @@ func (k *Keeper) fill(depth int) error {
 	started := time.Now()
 	for i := 0; i < 1<<depth && err == nil; i += step {
 		begun := time.Now()
-		if err = k.read(i, step, depth); err == nil && time.Since(started) > atOnce && !k.awaited() && !k.pause(rest*time.Since(begun)) {
+		if err = k.read(i, step, depth); err == nil && time.Since(started) > fullSpeedTime && !k.isAwaited() && !k.pause(sleepRatio*time.Since(begun)) {
 			err = errStopped
 		}
 	}
@@ -97,11 +97,11 @@ func (k *Keeper) fill(depth int) error {
 	return err
 }
 
-// awaited reports whether a backend that is receiving a range transfer is waiting for the sums.
-func (k *Keeper) awaited() bool {
+// isAwaited reports whether a backend that is receiving a range transfer is waiting for the sums.
+func (k *Keeper) isAwaited() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.tree == nil && time.Since(k.lastUrgentRequest) < atOnce
+	return k.tree == nil && time.Since(k.lastUrgentRequest) < fullSpeedTime
 }
 
 // read adds the objects of the leaves [i, i+step) to the tree being built.

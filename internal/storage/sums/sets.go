@@ -14,9 +14,9 @@ import (
 // buckets. The sums are separate because two groups share only the buckets that are placed on
 // both. Set 0, the default groups, always exists.
 type Sets struct {
-	cfg    Config
-	usual  *Keeper
-	others atomic.Pointer[map[uint32]*Keeper] // replaced while the gate of usual is held
+	cfg        Config
+	defaultSet *Keeper
+	others     atomic.Pointer[map[uint32]*Keeper] // replaced while the gate of usual is held
 
 	tracked sync.WaitGroup
 
@@ -27,18 +27,18 @@ type Sets struct {
 
 // NewSets returns the Sets for one backend. It computes no sums until Start is called.
 func NewSets(cfg Config) *Sets {
-	s := &Sets{cfg: cfg, usual: New(cfg, 0)}
+	s := &Sets{cfg: cfg, defaultSet: New(cfg, 0)}
 	s.others.Store(new(map[uint32]*Keeper))
 	return s
 }
 
 // Start calls [Keeper.Start] for set 0 and for the given sets.
-func (s *Sets) Start(at, unchanged segment.Pos, sets []uint32) {
-	s.usual.Start(at, unchanged)
+func (s *Sets) Start(indexPos, lastChangePos segment.Pos, sets []uint32) {
+	s.defaultSet.Start(indexPos, lastChangePos)
 	all := make(map[uint32]*Keeper, len(sets))
 	for _, set := range sets {
 		all[set] = New(s.cfg, set)
-		all[set].Start(at, unchanged)
+		all[set].Start(indexPos, lastChangePos)
 	}
 	s.others.Store(&all)
 	s.mu.Lock()
@@ -59,8 +59,8 @@ func (s *Sets) Track(sets []uint32) {
 
 func (s *Sets) track() {
 	select {
-	case s.usual.gate <- struct{}{}: // holding the gate keeps rows from changing
-	case <-s.usual.stop:
+	case s.defaultSet.gate <- struct{}{}: // holding the gate keeps rows from changing
+	case <-s.defaultSet.stop:
 		return
 	}
 	s.mu.Lock()
@@ -70,11 +70,11 @@ func (s *Sets) track() {
 	for _, set := range sets {
 		if all[set] = before[set]; all[set] == nil {
 			all[set] = New(s.cfg, set)
-			all[set].Start(s.usual.At(), segment.Pos{})
+			all[set].Start(s.defaultSet.At(), segment.Pos{})
 		}
 	}
 	s.others.Store(&all)
-	<-s.usual.gate
+	<-s.defaultSet.gate
 	for set, k := range before {
 		if all[set] == nil {
 			k.Stop()
@@ -87,7 +87,7 @@ func (s *Sets) Stop() {
 	s.mu.Lock()
 	s.stopped = true
 	s.mu.Unlock()
-	s.usual.Stop()
+	s.defaultSet.Stop()
 	s.tracked.Wait()
 	for _, k := range *s.others.Load() {
 		k.Stop()
@@ -95,12 +95,12 @@ func (s *Sets) Stop() {
 }
 
 // Enter is [Keeper.Enter] for all sets.
-func (s *Sets) Enter(changes []digest.Change, at segment.Pos, commit func() error) error {
-	return s.usual.Enter(changes, at, func() error {
+func (s *Sets) Enter(changes []digest.Change, endPos segment.Pos, commit func() error) error {
+	return s.defaultSet.Enter(changes, endPos, func() error {
 		enter := commit
 		for _, k := range *s.others.Load() {
 			next := enter
-			enter = func() error { return k.Enter(changes, at, next) }
+			enter = func() error { return k.Enter(changes, endPos, next) }
 		}
 		return enter()
 	})
@@ -109,7 +109,7 @@ func (s *Sets) Enter(changes []digest.Change, at segment.Pos, commit func() erro
 // Of returns the keeper of a set. For an untracked set, the sums never become complete.
 func (s *Sets) Of(set uint32) *Keeper {
 	if set == 0 {
-		return s.usual
+		return s.defaultSet
 	}
 	if k := (*s.others.Load())[set]; k != nil {
 		return k
@@ -119,10 +119,10 @@ func (s *Sets) Of(set uint32) *Keeper {
 
 // Roots returns the sums over all sets, or empty strings while any set is incomplete.
 func (s *Sets) Roots() (live, all string) {
-	sum, complete := s.usual.root()
+	sum, complete := s.defaultSet.root()
 	for _, k := range *s.others.Load() {
-		n, whole := k.root()
-		sum, complete = sum.Add(n), complete && whole
+		n, setComplete := k.root()
+		sum, complete = sum.Add(n), complete && setComplete
 	}
 	if !complete {
 		return "", ""
@@ -140,12 +140,12 @@ func (k *Keeper) root() (n digest.Node, complete bool) {
 }
 
 // At returns the log position up to which both the index and the sums are current.
-func (s *Sets) At() segment.Pos { return s.usual.At() }
+func (s *Sets) At() segment.Pos { return s.defaultSet.At() }
 
 // Save writes the sums of all sets to disk. Call it during a clean shutdown, after the last
 // Enter.
 func (s *Sets) Save() error {
-	err := s.usual.Save()
+	err := s.defaultSet.Save()
 	for _, k := range *s.others.Load() {
 		err = errors.Join(err, k.Save())
 	}

@@ -76,17 +76,17 @@ func tear(out, synced, now *pebblevfs.MemFS, keep int, rng *rand.Rand, dir strin
 
 // torn returns the content of a file after a crash in which only some of the sectors written since
 // the last sync survive.
-func torn(was, is []byte, keep int, rng *rand.Rand) []byte {
-	out := bytes.Clone(was)
-	for at := 0; at < len(is); at += Sector {
-		end := min(at+Sector, len(is))
-		if end <= len(was) && bytes.Equal(is[at:end], was[at:end]) || rng.IntN(100) >= keep {
+func torn(synced, current []byte, keepPercent int, rng *rand.Rand) []byte {
+	out := bytes.Clone(synced)
+	for at := 0; at < len(current); at += Sector {
+		end := min(at+Sector, len(current))
+		if end <= len(synced) && bytes.Equal(current[at:end], synced[at:end]) || rng.IntN(100) >= keepPercent {
 			continue
 		}
 		if end > len(out) {
 			out = append(out, make([]byte, end-len(out))...)
 		}
-		copy(out[at:end], is[at:end])
+		copy(out[at:end], current[at:end])
 	}
 	return out
 }

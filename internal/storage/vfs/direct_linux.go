@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// leastStage and mostStage bound the size of the staging buffer for one system call.
-	leastStage = 1 << 20
-	mostStage  = 4<<20 + 64<<10
+	// minStageBytes and maxStageBytes bound the size of the staging buffer for one system call.
+	minStageBytes = 1 << 20
+	maxStageBytes = 4<<20 + 64<<10
 )
 
 // Direct appends to one file without using the page cache (O_DIRECT). Its zero value is ready for
@@ -34,12 +34,12 @@ type Direct struct {
 // Append is like [WriteAll]. The at argument must be the file's current offset. Append returns the
 // offset at which the zero padding ends. It falls back to WriteAll where direct writes are unsafe
 // or rejected.
-func (d *Direct) Append(f File, at int64, parts [][]byte) (zeros int64, err error) {
+func (d *Direct) Append(f File, offset int64, parts [][]byte) (zeros int64, err error) {
 	if !d.checked {
 		d.checked, d.usable = true, coherent(f)
 	}
 	if d.usable {
-		if zeros, err = d.append(f, at, parts); !errors.Is(err, unix.EINVAL) {
+		if zeros, err = d.append(f, offset, parts); !errors.Is(err, unix.EINVAL) {
 			return zeros, err
 		}
 		d.usable = false
@@ -66,7 +66,7 @@ func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err erro
 	for _, p := range parts {
 		length += len(p)
 	}
-	memory := buffer.New(min(max(length+2*Page, leastStage), mostStage))
+	memory := buffer.New(min(max(length+2*Page, minStageBytes), maxStageBytes))
 	defer memory.Free()
 	s := stage{file: f, fd: int(f.Fd()), at: at - at%Page, b: aligned(memory.B)[:at%Page]}
 	if d.end == at {
@@ -74,7 +74,7 @@ func (d *Direct) append(f File, at int64, parts [][]byte) (zeros int64, err erro
 	} else if _, err := f.ReadAt(s.b, s.at); err != nil {
 		return 0, err
 	}
-	if err := s.bypassing(func() error { return s.write(parts) }); err != nil {
+	if err := s.withDirectIO(func() error { return s.write(parts) }); err != nil {
 		return 0, err
 	}
 	end := at - at%Page + int64(length)
@@ -91,8 +91,8 @@ type stage struct {
 	b    []byte // page-aligned in memory; its capacity is a multiple of the page size
 }
 
-// bypassing calls the write function while the file bypasses the page cache.
-func (s *stage) bypassing(write func() error) error {
+// withDirectIO calls the write function while the file bypasses the page cache.
+func (s *stage) withDirectIO(write func() error) error {
 	if _, err := unix.FcntlInt(uintptr(s.fd), unix.F_SETFL, unix.O_DIRECT); err != nil {
 		return os.NewSyscallError("fcntl", err)
 	}

@@ -78,8 +78,8 @@ func TestDirectAppends(t *testing.T) {
 		{false, []int{100}},
 		{true, []int{77, 64 << 10, 77}},
 		{true, []int{Page - 260}}, // to the end of a page
-		{true, []int{mostStage}},
-		{true, []int{5, mostStage, leastStage}},
+		{true, []int{maxStageBytes}},
+		{true, []int{5, maxStageBytes, minStageBytes}},
 		{false, []int{3 * Page}},
 		{true, []int{1}},
 	} {

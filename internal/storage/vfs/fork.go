@@ -28,9 +28,9 @@ type Fork struct {
 	mem *pebblevfs.MemFS
 	dir string
 
-	mu     sync.Mutex           // guards the fields below
-	under  map[string]*original // by path
-	opened []File
+	mu        sync.Mutex           // guards the fields below
+	originals map[string]*original // by path
+	opened    []File
 }
 
 // original is a file of the directory that was forked.
@@ -42,9 +42,9 @@ type original struct {
 // NewFork forks a directory, whose files must not change meanwhile. Files for which the copied
 // function returns true are copied into memory. The others stay on the disk and must not change
 // later, but may be removed. A missing directory counts as empty.
-func NewFork(from FS, dir string, copied func(name string) bool) (*Fork, error) {
+func NewFork(from FS, dir string, shouldCopy func(name string) bool) (*Fork, error) {
 	mem := pebblevfs.NewMem()
-	f := &Fork{FS: mem, mem: mem, dir: dir, under: map[string]*original{}}
+	f := &Fork{FS: mem, mem: mem, dir: dir, originals: map[string]*original{}}
 	if err := mem.MkdirAll(dir, 0o750); err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func NewFork(from FS, dir string, copied func(name string) bool) (*Fork, error) 
 		err = fmt.Errorf("%s has %d files, at most %d can be kept open", dir, len(names), maxForkFiles)
 	}
 	for i := 0; err == nil && i < len(names); i++ {
-		err = f.take(from, from.PathJoin(dir, names[i]), copied(names[i]))
+		err = f.take(from, from.PathJoin(dir, names[i]), shouldCopy(names[i]))
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Release())
@@ -84,7 +84,7 @@ func (f *Fork) take(from FS, name string, copied bool) error {
 		return err
 	}
 	f.opened = append(f.opened, file)
-	f.under[name] = &original{file, info}
+	f.originals[name] = &original{file, info}
 	return nil
 }
 
@@ -115,24 +115,24 @@ func (f *Fork) Release() (err error) {
 	for _, file := range f.opened {
 		err = errors.Join(err, file.Close())
 	}
-	f.opened, f.under = nil, nil
+	f.opened, f.originals = nil, nil
 	return err
 }
 
-// lower returns the original file with the given name, or nil if there is none or the fork has
+// originalFile returns the original file with the given name, or nil if there is none or the fork has
 // changed it.
-func (f *Fork) lower(name string) *original {
+func (f *Fork) originalFile(name string) *original {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.under[name]
+	return f.originals[name]
 }
 
 // drop hides the original file with the given name, and reports whether that file existed.
 func (f *Fork) drop(name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, there := f.under[name]
-	delete(f.under, name)
+	_, there := f.originals[name]
+	delete(f.originals, name)
 	return there
 }
 
@@ -140,9 +140,9 @@ func (f *Fork) drop(name string) bool {
 func (f *Fork) alias(old, name string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	o := f.under[old]
+	o := f.originals[old]
 	if o != nil {
-		f.under[name] = o
+		f.originals[name] = o
 	}
 	return o != nil
 }
@@ -163,7 +163,7 @@ func (f *Fork) Link(old, name string) error {
 
 // Open implements [FS].
 func (f *Fork) Open(name string, o ...pebblevfs.OpenOption) (File, error) {
-	if under := f.lower(name); under != nil {
+	if under := f.originalFile(name); under != nil {
 		return &view{original: under}, nil
 	}
 	return f.mem.Open(name, o...)
@@ -171,7 +171,7 @@ func (f *Fork) Open(name string, o ...pebblevfs.OpenOption) (File, error) {
 
 // OpenReadWrite implements [FS]. A file of the original is copied first.
 func (f *Fork) OpenReadWrite(name string, c pebblevfs.DiskWriteCategory, o ...pebblevfs.OpenOption) (File, error) {
-	if f.lower(name) != nil {
+	if f.originalFile(name) != nil {
 		text, err := ReadFile(f, name, maxForkCopy)
 		if err == nil {
 			err = f.put(name, text)
@@ -195,9 +195,9 @@ func (f *Fork) Remove(name string) error {
 // RemoveAll implements [FS].
 func (f *Fork) RemoveAll(name string) error {
 	f.mu.Lock()
-	for below := range f.under {
+	for below := range f.originals {
 		if below == name || strings.HasPrefix(below, name+"/") {
-			delete(f.under, below)
+			delete(f.originals, below)
 		}
 	}
 	f.mu.Unlock()
@@ -233,7 +233,7 @@ func (f *Fork) List(dir string) ([]string, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for name := range f.under {
+	for name := range f.originals {
 		if f.PathDir(name) == path.Clean(dir) {
 			names = append(names, f.PathBase(name))
 		}
@@ -244,7 +244,7 @@ func (f *Fork) List(dir string) ([]string, error) {
 
 // Stat implements [FS].
 func (f *Fork) Stat(name string) (pebblevfs.FileInfo, error) {
-	if under := f.lower(name); under != nil {
+	if under := f.originalFile(name); under != nil {
 		return under.info, nil
 	}
 	return f.mem.Stat(name)

@@ -33,10 +33,10 @@ type Waiting struct {
 
 // space is the disk state that a Waiting shares with its parent and children.
 type space struct {
-	every time.Duration // the interval at which a waiting change is retried
-	gate  sync.RWMutex  // held for reading during a change
-	cut   chan struct{} // once closed, changes through every Waiting that shares this state block forever
-	once  sync.Once
+	retryInterval time.Duration // the interval at which a waiting change is retried
+	gate          sync.RWMutex  // held for reading during a change
+	cut           chan struct{} // once closed, changes through every Waiting that shares this state block forever
+	once          sync.Once
 
 	mu      sync.Mutex // guards the fields below
 	waiting int
@@ -45,7 +45,7 @@ type space struct {
 
 // WaitForSpace wraps fs so that changes wait for disk space, retrying at the given interval.
 func WaitForSpace(fs FS, every time.Duration) *Waiting {
-	return newWaiting(fs, &space{every: every, cut: make(chan struct{}), full: make(chan struct{})})
+	return newWaiting(fs, &space{retryInterval: every, cut: make(chan struct{}), full: make(chan struct{})})
 }
 
 func newWaiting(fs FS, s *space) *Waiting {
@@ -80,26 +80,26 @@ func (w *Waiting) IsFull() bool {
 
 // Stuck makes the disk count as full until the returned function is called. Use it while retrying
 // changes that fail for a reason other than a full disk.
-func (w *Waiting) Stuck() (over func()) {
-	w.space.wait(+1)
-	return func() { w.space.wait(-1) }
+func (w *Waiting) Stuck() (release func()) {
+	w.space.addWaiters(+1)
+	return func() { w.space.addWaiters(-1) }
 }
 
 // Cut makes every later change through w block forever, and waits for running changes to
 // finish. The parent and children of w are not affected; see CutAll.
 func (w *Waiting) Cut() {
 	w.once.Do(func() { close(w.cut) })
-	w.space.settle()
+	w.space.awaitChanges()
 }
 
 // CutAll applies Cut to every Waiting that shares w's disk state: w, its parent and their children.
 func (w *Waiting) CutAll() {
 	w.space.once.Do(func() { close(w.space.cut) })
-	w.space.settle()
+	w.space.awaitChanges()
 }
 
-// settle waits for the changes under way.
-func (s *space) settle() {
+// awaitChanges waits for the changes under way.
+func (s *space) awaitChanges() {
 	s.gate.Lock()
 	//lint:ignore SA2001 acquiring the lock is the wait
 	s.gate.Unlock()
@@ -115,11 +115,11 @@ func (w *Waiting) Freeze(fn func() error) error {
 	return fn()
 }
 
-func (s *space) wait(more int) {
+func (s *space) addWaiters(delta int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.waiting
-	s.waiting += more
+	s.waiting += delta
 	switch {
 	case before == 0:
 		close(s.full)
@@ -139,11 +139,11 @@ func (w *Waiting) change(op func() error) error {
 		again := IsFull(err) && !w.plain.Load()
 		if again && !waits {
 			waits = true
-			w.space.wait(+1)
+			w.space.addWaiters(+1)
 		}
 		if again {
 			select {
-			case <-time.After(w.space.every):
+			case <-time.After(w.space.retryInterval):
 				continue
 			case <-w.cut:
 				err = errCut
@@ -152,7 +152,7 @@ func (w *Waiting) change(op func() error) error {
 			}
 		}
 		if waits {
-			w.space.wait(-1)
+			w.space.addWaiters(-1)
 		}
 		if errors.Is(err, errCut) {
 			select {}
