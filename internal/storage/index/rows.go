@@ -47,8 +47,8 @@ func (r *Rows) Close() error {
 // when the disk is full. It fails with [ErrGone] if the index has failed.
 func (r *Rows) Commit() error { return r.x.commit(r) }
 
-// set adds a row. b is r.memory with the key and the value appended, and the row argument is the
-// offset in b at which the value starts.
+// set adds a row. b is r.memory with the key and the value appended, and valueOffset is the offset
+// in b at which the value starts.
 func (r *Rows) set(valueOffset int, b []byte) error {
 	r.changes = append(r.changes, change{key: len(r.memory), row: valueOffset, end: len(b)})
 	r.memory = b
@@ -72,8 +72,8 @@ func (r *Rows) SetObject(id *foci.ID, n foci.Name, s *Summary) error {
 	return r.set(len(b), s.append(appendIDSuffix(b, id, n)))
 }
 
-// SetListed is SetObject and SetName for an object with that name. The data that both rows
-// share is encoded once.
+// SetListed does the work of both SetObject and SetName. The data that both rows share is encoded
+// once.
 func (r *Rows) SetListed(id *foci.ID, n foci.Name, s *Summary) error {
 	if err := r.SetName(n, s); err != nil {
 		return err

@@ -22,7 +22,7 @@ type scan struct {
 	row         []byte
 }
 
-// cursor is a [pebble.Iterator].
+// cursor is the subset of [pebble.Iterator] that a scan uses.
 type cursor interface {
 	SeekGE(key []byte) bool
 	Next() bool
@@ -175,5 +175,5 @@ func (a *Ascending) Versions(id *foci.ID, from foci.Version, yield func(Placed) 
 	return a.versions.err()
 }
 
-// Close ends the look-ups.
+// Close releases the snapshot.
 func (a *Ascending) Close() error { return errors.Join(a.objects.close(), a.versions.close()) }

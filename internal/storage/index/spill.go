@@ -60,8 +60,8 @@ func (x *Index) commit(r *Rows) error {
 	return nil
 }
 
-// freeze begins to spill the active table. x.mu is held for writing, and nothing is
-// being spilled.
+// freeze starts to spill the active table. The caller must hold x.mu for writing, and no other
+// spill may be running.
 func (x *Index) freeze() {
 	x.frozen, x.active = x.active, x.spare
 	if x.spare = nil; x.active == nil {
@@ -179,7 +179,7 @@ func (x *Index) writeSpill(path string, t *table) error {
 	return w.Close()
 }
 
-// sortedKind returns all keys of a kind in order. Nothing changes the table any more.
+// sortedKind returns all keys of a kind in order. The table must be frozen.
 func (t *table) sortedKind(kind int) []uint32 {
 	o := &t.kinds[kind]
 	var all []uint32
@@ -203,7 +203,7 @@ func (x *Index) removeSpill() error {
 func (x *Index) Flush() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	t := x.active        // a commit may freeze it while the lock is not held
+	t := x.active        // a commit may freeze this table while the lock is released
 	if x.frozen != nil { // older rows
 		if err := x.awaitSpill(); err != nil {
 			return err

@@ -154,8 +154,8 @@ func parseSummary(b []byte) (s Summary, err error) {
 	return s, err
 }
 
-// appendVersion encodes a version. It ends with the high bytes of the time, which neighbouring
-// rows have in common: see appendPlaced.
+// appendVersion encodes a version. The encoding ends with the high bytes of the time, which
+// neighboring rows tend to share, so that the rows compress better; see appendPlaced.
 func appendVersion(b []byte, v foci.Version) []byte {
 	b = binary.LittleEndian.AppendUint64(b, v.Nonce)
 	return binary.LittleEndian.AppendUint64(b, uint64(v.Time))

@@ -21,8 +21,8 @@ type table struct {
 	rows  []tableRow
 	chunk []byte   // free memory for keys and rows
 	taken [][]byte // chunks in use, including the current one
-	free  [][]byte // chunks for later
-	bytes int64    // about the memory that the table takes
+	free  [][]byte // unused chunks, kept for reuse
+	bytes int64    // approximate memory use of the table
 	kinds [len(rowKinds)]order
 	walks atomic.Int32 // number of running walks
 }

@@ -76,7 +76,7 @@
 //	reader.life        read-locked to use the index and files; write-locked to close or replace the index
 //	committer.turn     the log writer and the plan
 //	PromiseStore.mu    the promise table and its file
-//	pendingBatches.mu         batches that are in the log but not yet in the index
+//	pendingBatches.mu  batches that are in the log but not yet in the index
 //	HintStore.mu       hints that are being stored, delivered or deleted
 //	commitBatch.mu     the result of a batch, and duplicates that wait for it
 //	queue.mu           records that are accepted but not yet visible

@@ -63,9 +63,9 @@ func New(cfg Config, set uint32) *Keeper {
 	return &Keeper{cfg: cfg, set: set, gate: make(chan struct{}, 1), grow: make(chan struct{}, 1), stop: make(chan struct{})}
 }
 
-// Start starts the keeper. The at argument is the log position that the index has reached. The
-// unchanged argument is an earlier position since which no object has changed, or zero. Start uses
-// the saved sums if they were saved at that earlier position, and scans the index otherwise.
+// Start starts the keeper. indexPos is the log position that the index has reached. No object has
+// changed between lastChangePos and indexPos; pass zero if no such position is known. Start uses
+// the saved sums if they were saved at lastChangePos, and scans the index otherwise.
 func (k *Keeper) Start(indexPos, lastChangePos segment.Pos) {
 	k.tree, k.at = k.load(lastChangePos), indexPos
 	k.scan.Go(k.run)
@@ -77,8 +77,8 @@ func (k *Keeper) Stop() {
 	k.scan.Wait()
 }
 
-// Enter calls commit and adds changes to the sums, atomically with respect to scans. The at
-// argument is the log position that the commit reaches.
+// Enter calls commit and adds changes to the sums, atomically with respect to scans. endPos is the
+// log position that the commit reaches.
 func (k *Keeper) Enter(changes []digest.Change, endPos segment.Pos, commit func() error) error {
 	k.gate <- struct{}{}
 	err := commit()

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	leavesPerStep = 64          // leaves per scan step in a tree of all objects; about a thousand objects
+	leavesPerStep = 64          // leaves per scan step if the tree is sized for all objects; they hold about a thousand objects
 	sleepRatio    = 3           // ratio of sleep time to work time
 	scanRetry     = time.Minute // delay before a failed scan is retried
 
@@ -68,7 +68,7 @@ func (k *Keeper) depth() int {
 	return digest.DepthFor(k.Status().Objects)
 }
 
-// step is how many leaves of a tree a scan reads at a time.
+// step returns the number of leaves that one scan step reads in a tree of the given depth.
 func (k *Keeper) step(depth int) int {
 	return max(1, leavesPerStep>>max(0, digest.DepthFor(k.cfg.Objects())-depth))
 }

@@ -16,7 +16,7 @@ import (
 type Sets struct {
 	cfg        Config
 	defaultSet *Keeper
-	others     atomic.Pointer[map[uint32]*Keeper] // replaced while the gate of usual is held
+	others     atomic.Pointer[map[uint32]*Keeper] // replaced while the gate of defaultSet is held
 
 	tracked sync.WaitGroup
 

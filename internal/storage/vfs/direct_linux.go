@@ -31,9 +31,9 @@ type Direct struct {
 	usable  bool
 }
 
-// Append is like [WriteAll]. The at argument must be the file's current offset. Append returns the
-// offset at which the zero padding ends. It falls back to WriteAll where direct writes are unsafe
-// or rejected.
+// Append is like [WriteAll]. offset must be the file's current offset. Append returns the offset at
+// which the zero padding ends. It falls back to WriteAll where direct writes are unsafe or
+// rejected.
 func (d *Direct) Append(f File, offset int64, parts [][]byte) (zeros int64, err error) {
 	if !d.checked {
 		d.checked, d.usable = true, coherent(f)

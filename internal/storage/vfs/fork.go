@@ -39,9 +39,9 @@ type original struct {
 	info pebblevfs.FileInfo
 }
 
-// NewFork forks a directory, whose files must not change meanwhile. Files for which the copied
-// function returns true are copied into memory. The others stay on the disk and must not change
-// later, but may be removed. A missing directory counts as empty.
+// NewFork forks a directory, whose files must not change meanwhile. Files for which shouldCopy
+// returns true are copied into memory. The others stay on the disk and must not change later, but
+// may be removed. A missing directory counts as empty.
 func NewFork(from FS, dir string, shouldCopy func(name string) bool) (*Fork, error) {
 	mem := pebblevfs.NewMem()
 	f := &Fork{FS: mem, mem: mem, dir: dir, originals: map[string]*original{}}
@@ -97,7 +97,7 @@ func (f *Fork) put(name string, text []byte) error {
 	return errors.Join(err, w.Close())
 }
 
-// Bytes is how much the fork holds in memory.
+// Bytes returns the total size of the files that the fork holds in memory.
 func (f *Fork) Bytes() (n int64) {
 	names, _ := f.mem.List(f.dir)
 	for _, name := range names {

@@ -98,7 +98,7 @@ func (w *Waiting) CutAll() {
 	w.space.awaitChanges()
 }
 
-// awaitChanges waits for the changes under way.
+// awaitChanges waits for the running changes to finish.
 func (s *space) awaitChanges() {
 	s.gate.Lock()
 	//lint:ignore SA2001 acquiring the lock is the wait
@@ -128,8 +128,8 @@ func (s *space) addWaiters(delta int) {
 	}
 }
 
-// errCut is the outcome of a change after Cut.
-var errCut = errors.New("file access was stopped because the index or the backend was closed or has failed")
+// errCut signals internally that Cut was called. It is never returned: the caller blocks instead.
+var errCut = errors.New("the file system has been cut off")
 
 // change runs op and retries it while the disk is full.
 func (w *Waiting) change(op func() error) error {
