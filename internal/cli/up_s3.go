@@ -61,7 +61,7 @@ func (a *app) printS3(s *s3Access, requestedAddr string) error {
 		"  export AWS_ACCESS_KEY_ID=%[2]s",
 		"  export AWS_SECRET_ACCESS_KEY=%[3]s",
 		"",
-		"The aws CLI (2.13 or later) and the SDKs read these variables. For rclone and mc, also run:",
+		"The aws CLI (2.13+) and the SDKs read these variables. For rclone and mc, run:",
 		"",
 		"  rclone config create foci s3 provider=Other env_auth=true \\",
 		"    endpoint=$AWS_ENDPOINT_URL",
