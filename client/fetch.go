@@ -58,20 +58,29 @@ func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefet
 	}
 }
 
+// newFetch builds the state machine and the operation for a fetch. On success it takes a reference
+// on bodies, which receives the buffer of the response and may be nil.
+func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, scope wire.Scope, bodies *peer.Bodies) (*quorum.Any, peer.Op, error) {
+	cfg, err := s.config(ctx, n, q.Fetch.ID, foci.Quorum)
+	if err != nil {
+		return nil, peer.Op{}, err
+	}
+	cfg.Hedge = max(cfg.Hedge, bulkHedge)
+	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)
+	op := s.op(q.Fetch.ID, scope, n.Bucket, foci.Bulk, cfg.Deadline)
+	op.Trace, op.Bodies = traceOf(ctx), bodies
+	bodies.Hold()
+	return quorum.NewAny(cfg, q.Fetch), op, nil
+}
+
 // fetch sends a request for a page of an object's log. It fails with Gone if no group has a record
 // in the requested range. If the own argument is not nil, it holds the buffer of the returned body,
 // and the caller must release it unless fetch fails.
 func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own *peer.Bodies) (*wire.FetchReply, []byte, error) {
-	cfg, err := s.config(ctx, n, q.Fetch.ID, foci.Quorum)
+	m, op, err := s.newFetch(ctx, n, q, wire.ObjectScope(n), own)
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg.Hedge = max(cfg.Hedge, bulkHedge)
-	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)
-	m := quorum.NewAny(cfg, q.Fetch)
-	op := s.op(q.Fetch.ID, wire.ObjectScope(n), n.Bucket, foci.Bulk, cfg.Deadline)
-	op.Bodies = own
-	own.Hold()
 	s.run(ctx, m, op)
 	reply, body, err := m.Result()
 	if err = givenUp(ctx, err); err != nil {
@@ -86,16 +95,11 @@ func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own 
 
 // fetchChunk starts fetching a range of one chunk.
 func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) fetching {
-	f := c.Fetch(n.Bucket)
-	cfg, err := s.config(ctx, n, f.ID, foci.Quorum)
+	q := paging.Request{Fetch: c.Fetch(n.Bucket)}
+	m, op, err := s.newFetch(ctx, n, q, wire.ChunkScope(n.Bucket, c.Upload, c.Index), new(peer.Bodies))
 	if err != nil {
 		return fetched(part{err: err})
 	}
-	cfg.Hedge = max(cfg.Hedge, bulkHedge)
-	m := quorum.NewAny(cfg, f)
-	op := s.op(f.ID, wire.ChunkScope(n.Bucket, c.Upload, c.Index), n.Bucket, foci.Bulk, cfg.Deadline)
-	op.Trace, op.Bodies = traceOf(ctx), new(peer.Bodies)
-	op.Bodies.Hold()
 	done := make(chan part, 1)
 	op.Done = func() {
 		reply, body, err := m.Result()
