@@ -65,21 +65,34 @@ func run(ctx context.Context, args []string) error {
 	return nil
 }
 
+// gracePeriod is how long running requests may continue after an interrupt.
+const gracePeriod = 5 * time.Second
+
 // serve streams clips until ctx ends.
 func serve(ctx context.Context, s *client.Session, listen string) error {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
 	if err != nil {
 		return err
 	}
-	web := &http.Server{Handler: &viewers{s}, ReadHeaderTimeout: 10 * time.Second}
-	context.AfterFunc(ctx, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		_ = web.Shutdown(ctx) // the process ends in any case
-	})
 	fmt.Println("serving on", ln.Addr())
-	if err := web.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+	return serveUntil(ctx, ln, &viewers{s})
+}
+
+// serveUntil serves HTTP requests until ctx ends. It then waits for the running requests, for at
+// most gracePeriod.
+func serveUntil(ctx context.Context, ln net.Listener, handler http.Handler) error {
+	web := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
+	failed := make(chan error, 1)
+	go func() { failed <- web.Serve(ln) }()
+	select {
+	case err := <-failed:
 		return err
+	case <-ctx.Done():
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), gracePeriod)
+	defer cancel()
+	if web.Shutdown(grace) != nil {
+		return web.Close() // Disconnect the viewers that have not finished.
 	}
 	return nil
 }

@@ -2,13 +2,17 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -70,4 +74,37 @@ func TestVideo(t *testing.T) {
 	}
 	get("/film.ts/0009.ts", "", http.StatusNotFound)
 	get("/film.ts/0001.ts", "bytes=99999999-", http.StatusRequestedRangeNotSatisfiable)
+}
+
+// TestGracePeriod interrupts the server during a request. The server must not return, and thereby
+// end the process, before the request has finished.
+func TestGracePeriod(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var returned atomic.Bool
+	served := make(chan error, 1)
+	go func() {
+		err := serveUntil(ctx, ln, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+			interrupt()
+			<-time.After(100 * time.Millisecond) // a slow viewer
+			if returned.Load() {
+				t.Error("the server returned while a request was running")
+			}
+		}))
+		returned.Store(true)
+		served <- err
+	}()
+	q, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+ln.Addr().String(), nil)
+	r, err := http.DefaultClient.Do(q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
 }
