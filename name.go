@@ -87,9 +87,9 @@ func ValidateKey(k string) error {
 
 // Clip truncates an untrusted string to 80 bytes for use in an error message.
 func Clip(s string) string {
-	const most = 80
-	if len(s) <= most {
+	const maxBytes = 80
+	if len(s) <= maxBytes {
 		return s
 	}
-	return s[:most] + "…"
+	return s[:maxBytes] + "…"
 }

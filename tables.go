@@ -21,8 +21,8 @@ func TablesInOrder(tables ...Table) Tables {
 
 // Rank returns the index of the element that contains table, or len(t) if table is not listed.
 func (t Tables) Rank(table Table) int {
-	for i, alike := range t {
-		if slices.Contains(alike, table) {
+	for i, sameRank := range t {
+		if slices.Contains(sameRank, table) {
 			return i
 		}
 	}
@@ -32,8 +32,8 @@ func (t Tables) Rank(table Table) int {
 // Widest returns the largest number of tables that share a rank, and at least 1.
 func (t Tables) Widest() int {
 	widest := 1
-	for _, alike := range t {
-		widest = max(widest, len(alike))
+	for _, sameRank := range t {
+		widest = max(widest, len(sameRank))
 	}
 	return widest
 }
@@ -44,8 +44,8 @@ func (t Tables) List() []Table { return slices.Concat(t...) }
 // String returns the ranking in the format that [ParseTables] accepts, such as "0+1,2".
 func (t Tables) String() string {
 	var b strings.Builder
-	for i, alike := range t {
-		for j, table := range alike {
+	for i, sameRank := range t {
+		for j, table := range sameRank {
 			switch {
 			case j > 0:
 				b.WriteByte('+')
@@ -66,15 +66,15 @@ func ParseTables(s string) (Tables, error) {
 	}
 	var all Tables
 	for rank := range strings.SplitSeq(s, ",") {
-		var alike []Table
+		var sameRank []Table
 		for part := range strings.SplitSeq(rank, "+") {
 			n, err := strconv.ParseUint(strings.TrimSpace(part), 10, 32)
 			if err != nil {
 				return nil, Errorf(Invalid, "tables %.80q: want table numbers in order of preference, like 2,0 or 0+1,2", s)
 			}
-			alike = append(alike, Table(n))
+			sameRank = append(sameRank, Table(n))
 		}
-		all = append(all, alike)
+		all = append(all, sameRank)
 	}
 	return all, all.Check()
 }

@@ -23,9 +23,9 @@ const (
 // A subsequent Get returns the object at the returned version or a later one. Await fails with
 // Denied if the client may not read the bucket, with Canceled when ctx ends, with Closed if the
 // client is closed, and with Invalid if n is not a valid name.
-func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (foci.Version, error) {
+func (s *Session) Await(ctx context.Context, n foci.Name, known foci.Version) (foci.Version, error) {
 	if err := n.Validate(); err != nil {
-		return after, err
+		return known, err
 	}
 	id := foci.ObjectID(n)
 	for {
@@ -34,15 +34,15 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 			wait = max(min(wait, time.Until(at)), 0)
 		}
 		deadline := s.client.peer.Now() + wait + awaitSlack
-		cfg, err := s.configBy(n, id, foci.Quorum, deadline)
+		cfg, err := s.configWithDeadline(n, id, foci.Quorum, deadline)
 		if err == nil {
-			w := quorum.NewAwait(cfg, id, after, wait.Truncate(time.Millisecond))
+			w := quorum.NewAwait(cfg, id, known, wait.Truncate(time.Millisecond))
 			op := s.op(id, wire.ObjectScope(n), n.Bucket, foci.Reg, deadline)
 			op.Stall, op.Resends = wait+awaitSlack, Off
 			s.run(ctx, w, op)
 			var v foci.Version
 			if v, err = w.Result(); !v.IsZero() {
-				if v = s.reached(ctx, n, v); after.Less(v) {
+				if v = s.awaitReadable(ctx, n, v); known.Less(v) {
 					return v, nil
 				}
 			}
@@ -52,9 +52,9 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 		}
 		switch {
 		case ctx.Err() != nil:
-			return after, about("await", n, canceled(context.Cause(ctx)))
+			return known, annotate("await", n, canceled(context.Cause(ctx)))
 		case foci.KindOf(err) == foci.Denied || foci.KindOf(err) == foci.Closed:
-			return after, about("await", n, err)
+			return known, annotate("await", n, err)
 		case err != nil:
 			select {
 			case <-time.After(awaitRetryDelay):
@@ -64,17 +64,17 @@ func (s *Session) Await(ctx context.Context, n foci.Name, after foci.Version) (f
 	}
 }
 
-// reached waits until a read returns version v or a later one, and returns that version. A replica may
+// awaitReadable waits until a read returns version v or a later one, and returns that version. A replica may
 // report v before the other replicas have it. If the write never reaches those replicas, repair
 // eventually delivers it. reached returns the zero version when ctx ends.
-func (s *Session) reached(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
-	for rest := time.Millisecond; ctx.Err() == nil; rest = min(2*rest, awaitRetryDelay) {
+func (s *Session) awaitReadable(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
+	for delay := time.Millisecond; ctx.Err() == nil; delay = min(2*delay, awaitRetryDelay) {
 		found, err := s.find(ctx, n, readNoContent, nil)
 		if (err == nil || foci.KindOf(err) == foci.NotFound) && !found.ReplicaState.Newest.Less(v) {
 			return found.ReplicaState.Newest
 		}
 		select {
-		case <-time.After(rest):
+		case <-time.After(delay):
 		case <-ctx.Done():
 		}
 	}

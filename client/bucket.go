@@ -76,22 +76,22 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	return c.AwaitBucket(ctx, name)
 }
 
-// quickLook limits how long CreateBucket with NoWait waits to read the bucket's S3 records.
-const quickLook = 2 * time.Second
+// noWaitReadTimeout limits how long CreateBucket with NoWait waits to read the bucket's S3 records.
+const noWaitReadTimeout = 2 * time.Second
 
 // prepareName makes sure that a new bucket inherits nothing from an earlier one. If quick is set,
 // it skips the check when the default groups do not respond, so that a removed bucket can be
 // recreated with NoWait even during an outage.
-func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, quick, dryRun bool) error {
-	look := ctx
-	if quick {
+func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, bestEffort, dryRun bool) error {
+	readCtx := ctx
+	if bestEffort {
 		var cancel context.CancelFunc
-		look, cancel = context.WithTimeout(ctx, quickLook)
+		readCtx, cancel = context.WithTimeout(ctx, noWaitReadTimeout)
 		defer cancel()
 	}
-	records, err := c.readS3Records(look, q.Name)
+	records, err := c.readS3Records(readCtx, q.Name)
 	switch {
-	case quick && foci.KindOf(err) == foci.NoQuorum:
+	case bestEffort && foci.KindOf(err) == foci.NoQuorum:
 		return nil
 	case err != nil:
 		return err
@@ -201,9 +201,9 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 
 // requireEmpty returns nil if the bucket is empty, and otherwise an error that names some of its
 // keys. If the removed argument is true, tombstones count as keys.
-func (c *Client) requireEmpty(ctx context.Context, name string, removed bool, msg, fix string) error {
+func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones bool, msg, fix string) error {
 	const shown = 3
-	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: removed})
+	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: countTombstones})
 	if err != nil || len(page.Items) == 0 {
 		return err
 	}

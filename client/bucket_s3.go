@@ -83,9 +83,9 @@ func (r *s3Records) confirm(ctx context.Context) error {
 	case err != nil || marker == r.marker:
 		return err
 	case r.marker.IsZero():
-		return r.changing()
+		return r.errConcurrentChange()
 	}
-	return r.alreadyRemoved()
+	return r.errAlreadyRemoved()
 }
 
 // ensureMarker writes the marker if the bucket has none.
@@ -95,17 +95,17 @@ func (r *s3Records) ensureMarker(ctx context.Context) error {
 	}
 	made, err := r.s.Put(ctx, reserved.Name(reserved.Marker, r.bucket), strings.NewReader(""), 0, PutOptions{IfAbsent: true})
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return r.changing()
+		return r.errConcurrentChange()
 	}
 	r.marker = made.Version
 	return err
 }
 
-func (r *s3Records) changing() error {
+func (r *s3Records) errConcurrentChange() error {
 	return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "another client is changing its S3 settings", Fix: "try again"}
 }
 
-func (r *s3Records) alreadyRemoved() error {
+func (r *s3Records) errAlreadyRemoved() error {
 	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "another client has just removed it"}
 }
 
@@ -151,7 +151,7 @@ func (r *s3Records) removeSetting(ctx context.Context, prefix string, v foci.Ver
 	if v, err = r.version(ctx, prefix); err != nil || v.IsZero() {
 		return err
 	}
-	return r.changing()
+	return r.errConcurrentChange()
 }
 
 // removeMarker fails with NotFound if another client has removed the bucket first.
@@ -161,7 +161,7 @@ func (r *s3Records) removeMarker(ctx context.Context) error {
 	}
 	_, err := r.s.RemoveIf(ctx, reserved.Name(reserved.Marker, r.bucket), Condition{IfVersion: r.marker})
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return r.alreadyRemoved()
+		return r.errAlreadyRemoved()
 	}
 	return err
 }

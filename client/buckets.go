@@ -20,9 +20,9 @@ import (
 // the last pair that Buckets yields has a NoQuorum error.
 func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 	return func(yield func(Bucket, error) bool) {
-		for after := ""; ; {
+		for startAfter := ""; ; {
 			l := s.client.layout.Load()
-			names, next, err := s.bucketNames(ctx, l, after)
+			names, next, err := s.bucketNames(ctx, l, startAfter)
 			if err != nil {
 				yield(Bucket{}, &foci.Error{Kind: foci.KindOf(err), Op: "list", Where: "buckets", Msg: err.Error(), Err: foci.Cause(err)})
 				return
@@ -35,7 +35,7 @@ func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 			if next == "" {
 				return
 			}
-			after = next
+			startAfter = next
 		}
 	}
 }
@@ -43,24 +43,24 @@ func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 // bucketNames returns one page of the bucket names that sort after the given name. The next result
 // is the name at which the following page resumes, or "" on the last page. The names come from a
 // quorum of the default groups and from the layout, which lists all buckets on other groups.
-func (s *Session) bucketNames(ctx context.Context, l *layout.Snapshot, after string) (names []string, next string, err error) {
+func (s *Session) bucketNames(ctx context.Context, l *layout.Snapshot, startAfter string) (names []string, next string, err error) {
 	deadline := s.deadline(ctx)
 	for {
-		var stale foci.Epoch
-		names, next, stale, err = s.askBuckets(ctx, l, after, deadline)
-		if stale == 0 {
+		var newEpoch foci.Epoch
+		names, next, newEpoch, err = s.askBuckets(ctx, l, startAfter, deadline)
+		if newEpoch == 0 {
 			break
 		}
-		if err := s.client.peer.AwaitLayout(ctx, stale, deadline); err != nil {
+		if err := s.client.peer.AwaitLayout(ctx, newEpoch, deadline); err != nil {
 			return nil, "", err
 		}
 		l = s.client.layout.Load()
 	}
 	if err != nil {
-		return nil, "", givenUp(ctx, err)
+		return nil, "", orCanceled(ctx, err)
 	}
 	names = slices.AppendSeq(names, maps.Keys(l.Buckets))
-	names = slices.DeleteFunc(names, func(n string) bool { return n <= after || next != "" && n > next })
+	names = slices.DeleteFunc(names, func(n string) bool { return n <= startAfter || next != "" && n > next })
 	slices.Sort(names)
 	return slices.Compact(names), next, nil
 }
@@ -75,20 +75,20 @@ type groupNames struct {
 // askBuckets requests bucket names from all default groups and waits until as many groups have
 // responded as the session's read level requires. If the stale result is not zero, the caller must
 // get the layout of that epoch and retry.
-func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after string, deadline time.Duration) (names []string, next string, stale foci.Epoch, err error) {
-	ctx, enough := context.WithCancel(ctx)
-	defer enough()
-	answers := make(chan groupNames, len(l.DefaultGroups))
+func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, startAfter string, deadline time.Duration) (names []string, next string, newEpoch foci.Epoch, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	responses := make(chan groupNames, len(l.DefaultGroups))
 	for _, g := range l.DefaultGroups {
-		go func() { answers <- s.namesOf(ctx, l, g, after, deadline) }()
+		go func() { responses <- s.namesOf(ctx, l, g, startAfter, deadline) }()
 	}
 	need, got := s.opts.Read.Need(len(l.DefaultGroups)), 0
-	var told foci.Replicas
+	var outcomes foci.Replicas
 	for range l.DefaultGroups {
-		a := <-answers
-		told = append(told, a.Replica)
+		a := <-responses
+		outcomes = append(outcomes, a.Replica)
 		if a.Err != nil {
-			stale = max(stale, peer.StaleEpoch(a.Err))
+			newEpoch = max(newEpoch, peer.StaleEpoch(a.Err))
 			continue
 		}
 		names, next = append(names, a.names...), minName(next, a.next)
@@ -96,7 +96,7 @@ func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, after stri
 			return names, next, 0, nil
 		}
 	}
-	return nil, "", stale, tooFew(got, need, "buckets", told)
+	return nil, "", newEpoch, noQuorumError(got, need, "buckets", outcomes)
 }
 
 // minName returns the lesser of two names, where "" sorts last.
@@ -108,7 +108,7 @@ func minName(a, b string) string {
 }
 
 // namesOf requests bucket names from all backends of a group.
-func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group, after string, deadline time.Duration) groupNames {
+func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group, startAfter string, deadline time.Duration) groupNames {
 	a := groupNames{Replica: foci.Replica{Group: g}}
 	replies := make([]*wire.BucketsReply, len(l.Backends))
 	eg, ctx := errgroup.WithContext(ctx)
@@ -118,13 +118,13 @@ func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group,
 			continue
 		}
 		eg.Go(func() error {
-			q := &wire.Buckets{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, After: after}
+			q := &wire.Buckets{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, After: startAfter}
 			m, _, err := s.client.peer.Call(ctx, q, foci.Reg, deadline)
 			if err != nil {
 				return err
 			}
 			replies[i] = m.(*wire.BucketsReply)
-			if next := replies[i].Next; next != "" && next <= after {
+			if next := replies[i].Next; next != "" && next <= startAfter {
 				return foci.Errorf(foci.Protocol, "group %d: the bucket listing returned a page that does not advance", g)
 			}
 			return nil

@@ -27,8 +27,8 @@ func (l *casCache) take(id foci.ID) paxos.Last {
 	return last
 }
 
-// note stores an object's entry, and evicts an arbitrary entry if the cache is full.
-func (l *casCache) note(id foci.ID, last paxos.Last) {
+// store stores an object's entry, and evicts an arbitrary entry if the cache is full.
+func (l *casCache) store(id foci.ID, last paxos.Last) {
 	if last.Promises == nil && !last.Lost {
 		return
 	}

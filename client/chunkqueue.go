@@ -11,27 +11,27 @@ import (
 )
 
 const (
-	// lineChunks is how many chunks a client stores at a time for each set of replicas. The chunks
+	// chunksInFlight is how many chunks a client stores at a time for each set of replicas. The chunks
 	// fill one and a half send windows, so the window does not run empty while the next chunk is being
 	// hashed.
-	lineChunks = txn.DefaultWindow / foci.MaxPayload * 3 / 2
+	chunksInFlight = txn.DefaultWindow / foci.MaxPayload * 3 / 2
 
-	// turnChunks is how many chunks an upload stores before it moves to the back of the client's
+	// chunksPerRound is how many chunks an upload stores before it moves to the back of the client's
 	// upload queue, so that a huge upload does not starve other uploads.
-	turnChunks = 16
+	chunksPerRound = 16
 )
 
-// chunkLine is the queue in which a client's chunks wait to be sent. It makes a [txn.Line] safe for
+// chunkQueue is the queue in which a client's chunks wait to be sent. It makes a [txn.Line] safe for
 // concurrent use. The Ref of each [txn.Place] is a Go channel that is closed when the chunk may be
 // sent.
-type chunkLine struct {
+type chunkQueue struct {
 	mu   sync.Mutex
 	line txn.Line // guarded by mu
 }
 
 // step calls the event callback under the lock and wakes the chunks that the callback returns. The
 // result is the time at which the queue's next timer tick is due.
-func (l *chunkLine) step(event func(*txn.Line) []*txn.Place) time.Duration {
+func (l *chunkQueue) step(event func(*txn.Line) []*txn.Place) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, p := range event(&l.line) {
@@ -40,47 +40,47 @@ func (l *chunkLine) step(event func(*txn.Line) []*txn.Place) time.Duration {
 	return l.line.Due()
 }
 
-// chunkTurn is the permission to send one chunk.
-type chunkTurn struct {
+// chunkPermit is the permission to send one chunk.
+type chunkPermit struct {
 	client   *Client
 	place    txn.Place
 	deadline time.Duration // deadline is the deadline of the chunk's transaction.
 }
 
-// end releases the permission, so that a waiting chunk can be sent. The stored argument reports
+// release releases the permission, so that a waiting chunk can be sent. The stored argument reports
 // whether this chunk was stored.
-func (t *chunkTurn) end(stored bool) {
-	t.client.line.step(func(l *txn.Line) []*txn.Place { return l.Leave(t.client.peer.Now(), &t.place, stored) })
+func (t *chunkPermit) release(stored bool) {
+	t.client.chunkQueue.step(func(l *txn.Line) []*txn.Place { return l.Leave(t.client.peer.Now(), &t.place, stored) })
 }
 
-var errNoChunkTurn = &foci.Error{
+var errChunkQueueTimeout = &foci.Error{
 	Kind: foci.Busy, Msg: "the upload timed out while it waited behind earlier uploads of this client; the object is unchanged",
 	Fix: "run fewer uploads at a time, or increase the timeout",
 }
 
-// awaitTurn waits until a chunk of size bytes may be sent. The wait counts against a timeout that
+// awaitPermit waits until a chunk of size bytes may be sent. The wait counts against a timeout that
 // the caller has set, but not against the default one.
-func (u *chunkWriter) awaitTurn(index uint32, size int64) (*chunkTurn, error) {
+func (u *chunkWriter) awaitPermit(index uint32, size int64) (*chunkPermit, error) {
 	c, ready := u.client, make(chan struct{})
 	// Waiting counts against an explicit timeout, so uploads with such a timeout move to the back of
 	// the queue more often. This keeps each wait short.
-	if index%turnChunks == 0 || u.fixedTimeout && u.opts.Timeout > 0 && index%chunkWindow == 0 {
-		u.since = c.peer.Now()
+	if index%chunksPerRound == 0 || u.fixedTimeout && u.opts.Timeout > 0 && index%chunkWindow == 0 {
+		u.queuedAt = c.peer.Now()
 	}
-	t := &chunkTurn{client: c, place: txn.Place{Since: u.since, Ref: ready}, deadline: u.deadline(u.ctx)}
+	t := &chunkPermit{client: c, place: txn.Place{Since: u.queuedAt, Ref: ready}, deadline: u.deadline(u.ctx)}
 	if size <= operation.LongPayload {
 		return t, nil
 	}
 	snapshot := c.layout.Load()
-	limit := lineChunks * max(1, len(snapshot.Nodes)/max(1, len(snapshot.GroupsOf(u.name.Bucket))))
-	due := c.line.step(func(l *txn.Line) []*txn.Place {
+	limit := chunksInFlight * max(1, len(snapshot.Nodes)/max(1, len(snapshot.GroupsOf(u.name.Bucket))))
+	due := c.chunkQueue.step(func(l *txn.Line) []*txn.Place {
 		if l.Join(c.peer.Now(), &t.place, limit) {
 			return []*txn.Place{&t.place}
 		}
 		return nil
 	})
-	if err := u.waitInLine(t, ready, due); err != nil {
-		t.end(false)
+	if err := u.waitInQueue(t, ready, due); err != nil {
+		t.release(false)
 		return nil, err
 	}
 	if !u.fixedTimeout {
@@ -89,9 +89,9 @@ func (u *chunkWriter) awaitTurn(index uint32, size int64) (*chunkTurn, error) {
 	return t, nil
 }
 
-// waitInLine waits until ready is closed, and meanwhile runs the chunk queue's timer ticks when they
+// waitInQueue waits until ready is closed, and meanwhile runs the chunk queue's timer ticks when they
 // are due.
-func (u *chunkWriter) waitInLine(t *chunkTurn, ready <-chan struct{}, due time.Duration) error {
+func (u *chunkWriter) waitInQueue(t *chunkPermit, ready <-chan struct{}, due time.Duration) error {
 	now := u.client.peer.Now
 	for {
 		if u.fixedTimeout {
@@ -107,9 +107,9 @@ func (u *chunkWriter) waitInLine(t *chunkTurn, ready <-chan struct{}, due time.D
 		case <-time.After(due - now()):
 		}
 		if u.fixedTimeout && now() >= t.deadline {
-			return errNoChunkTurn
+			return errChunkQueueTimeout
 		}
-		due = u.client.line.step(func(l *txn.Line) []*txn.Place { return l.Tick(now()) })
+		due = u.client.chunkQueue.step(func(l *txn.Line) []*txn.Place { return l.Tick(now()) })
 	}
 }
 

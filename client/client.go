@@ -67,12 +67,12 @@ type Client struct {
 	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
 	casCache     casCache
 
-	snapshots snapshots
-	line      chunkLine
+	snapshots  snapshots
+	chunkQueue chunkQueue
 
 	callbacks callbacks
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
-	ahead     int           // ahead is the number of parts that a download fetches at a time.
+	readAhead int           // readAhead is the number of parts that a download fetches at a time.
 	uploads   chan struct{} // uploads is a semaphore for PutAsync calls that read large content.
 }
 
@@ -83,11 +83,11 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Remotes) == 0 {
 		return nil, foci.Errorf(foci.Invalid, "no remote: name a node as host:port, like 127.0.0.1:1025")
 	}
-	proof, err := credential(cfg)
+	credentials, err := credential(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return connect(ctx, cfg, peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Auth: proof}, Stay: cfg.Stay})
+	return connect(ctx, cfg, peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Auth: credentials}, Stay: cfg.Stay})
 }
 
 // connect completes the configuration of a mesh peer, starts the peer and waits until the peer can run
@@ -96,7 +96,7 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	c := &Client{layout: new(layout.Holder), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), ahead: aheadWindow * cfg.Tables.Widest()}
+	c := &Client{layout: new(layout.Holder), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest()}
 	c.fixedTimeout = cfg.Timeout != 0
 	pc.Mesh.Cluster = cfg.Cluster
 	pc.Tables, pc.Layout, pc.Stall, pc.Resends, pc.Logger = cfg.Tables, c.layout, cfg.Stall, cfg.Resends, cfg.Logger
@@ -179,5 +179,5 @@ func Of(process any) (*Client, error) {
 		return nil, foci.Errorf(foci.Invalid, "a %T is not a mesh peer", process)
 	}
 	cfg := Config{}
-	return &Client{peer: p, borrowed: true, layout: p.Holder(), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), ahead: aheadWindow * cfg.Tables.Widest()}, nil
+	return &Client{peer: p, borrowed: true, layout: p.Holder(), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest()}, nil
 }

@@ -32,15 +32,15 @@ func (c *Condition) toInternal() paxos.Condition {
 // again. It therefore fails with TooLarge if the result exceeds 4 MiB or the object is stored in
 // chunks.
 func (s *Session) AppendIf(ctx context.Context, n foci.Name, r io.Reader, size int64, c Condition) (Result, error) {
-	return s.write(ctx, &change{op: record.OpAppend, name: n, from: r, size: size, when: c.toInternal()})
+	return s.write(ctx, &change{op: record.OpAppend, name: n, content: r, size: size, condition: c.toInternal()})
 }
 
 // RemoveIf is a conditional [Session.Remove]. It fails as a conditional [Session.Put] does, and
 // with Invalid if c.IfAbsent is set.
 func (s *Session) RemoveIf(ctx context.Context, n foci.Name, c Condition) (foci.Version, error) {
 	if c.IfAbsent {
-		return foci.Version{}, about("remove", n, foci.Errorf(foci.Invalid, "a remove cannot have the condition that the object is absent"))
+		return foci.Version{}, annotate("remove", n, foci.Errorf(foci.Invalid, "a remove cannot have the condition that the object is absent"))
 	}
-	res, err := s.write(ctx, &change{op: record.OpRemove, name: n, when: c.toInternal()})
+	res, err := s.write(ctx, &change{op: record.OpRemove, name: n, condition: c.toInternal()})
 	return res.Version, err
 }

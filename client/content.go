@@ -20,36 +20,36 @@ import (
 // content owns the buffers that it has fetched. It releases each buffer when the next
 // one is read, at the end, and when it is closed.
 type content struct {
-	s     *Session
-	ctx   context.Context
-	end   context.CancelFunc
-	name  foci.Name
-	found quorum.Found
+	s      *Session
+	ctx    context.Context
+	cancel context.CancelFunc
+	name   foci.Name
+	found  quorum.Found
 
 	// pages is nil if the bytes came with the version query.
 	pages *paging.Reader
-	// small holds the unread bytes that came with the version query.
-	small []byte
-	// listed lets the readers of an Object share the span of the object's log that was listed last.
+	// inlineData holds the unread bytes that came with the version query.
+	inlineData []byte
+	// lastListed lets the readers of an Object share the span of the object's log that was listed last.
 	// It may be nil.
-	listed *atomic.Pointer[paging.Listed]
-	// own holds the pooled buffer that the pages or small field refers to. It is nil if that buffer
+	lastListed *atomic.Pointer[paging.Listed]
+	// buffers holds the pooled buffer that the pages or small field refers to. It is nil if that buffer
 	// is not pooled.
-	own *peer.Bodies
+	buffers *peer.Bodies
 
-	// ahead holds the next parts in order. The part that is currently being read is kept
+	// prefetched holds the next parts in order. The part that is currently being read is kept
 	// separately, in the now field.
-	ahead []fetching
-	now   part
-	err   error
+	prefetched []pendingPart
+	current    part
+	err        error
 
 	reading sync.Mutex // reading is held while a part is read.
 }
 
-// aheadWindow is how many parts of a download are fetched at a time. The limit keeps a process well
+// readAheadWindow is how many parts of a download are fetched at a time. The limit keeps a process well
 // under 64 MiB. When several route tables are used together, each table gets this many parts, so
 // that no table is idle.
-const aheadWindow = 2
+const readAheadWindow = 2
 
 // begin prepares to read length bytes from offset, and returns the object's metadata. Unless the
 // content came with the version query, begin lists the object's log first, so a changed or
@@ -57,17 +57,17 @@ const aheadWindow = 2
 // the content that came with the version query.
 func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length int64) (meta []byte, err error) {
 	f := &c.found
-	c.own = inline
+	c.buffers = inline
 	if f.Inline && !f.Entry.Manifest {
 		c.ctx = ctx // nothing is fetched, so Close has nothing to cancel
-		return record.ContentMeta(f.Entry.Op, f.Meta), c.beginSmall(offset, length)
+		return record.ContentMeta(f.Entry.Op, f.Meta), c.beginInline(offset, length)
 	}
-	c.ctx, c.end = context.WithCancel(ctx)
+	c.ctx, c.cancel = context.WithCancel(ctx)
 	var prefetch uint32
 	if offset == 0 { // With a nonzero offset, the first records may lie outside the requested range.
 		prefetch = paging.Prefetch(paging.Default(), length)
 	}
-	snapshot, err := c.s.scan(c.ctx, c.name, f, prefetch, &c.own)
+	snapshot, err := c.s.scan(c.ctx, c.name, f, prefetch, &c.buffers)
 	if err != nil {
 		return nil, err
 	}
@@ -75,13 +75,13 @@ func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length
 	return metaOf(snapshot), nil
 }
 
-// beginSmall prepares to read from the bytes that came with the version query.
-func (c *content) beginSmall(offset, length int64) error {
+// beginInline prepares to read from the bytes that came with the version query.
+func (c *content) beginInline(offset, length int64) error {
 	b := c.found.Payload
 	if int64(len(b)) < offset+length {
 		return foci.Errorf(foci.Gone, "the content ends %d bytes early", offset+length-int64(len(b)))
 	}
-	c.small = b[offset : offset+length]
+	c.inlineData = b[offset : offset+length]
 	return nil
 }
 
@@ -96,17 +96,17 @@ func (c *content) beginPages(snapshot *paging.Snapshot, offset, length int64, ca
 // ready, so that a closed object returns nothing.
 func (c *content) advance() error {
 	if c.ctx.Err() != nil {
-		return c.givenUp()
+		return c.canceledError()
 	}
 	err := c.await()
 	if kind := foci.KindOf(err); err != nil && c.ctx.Err() != nil && (kind == foci.Canceled || kind == foci.NoQuorum) {
-		return c.givenUp()
+		return c.canceledError()
 	}
 	return err
 }
 
-// givenUp returns the error for a read after the context has ended.
-func (c *content) givenUp() error {
+// canceledError returns the error for a read after the context has ended.
+func (c *content) canceledError() error {
 	why := context.Cause(c.ctx)
 	if why == errObjectClosed {
 		return why
@@ -117,44 +117,44 @@ func (c *content) givenUp() error {
 // await waits for the next part and starts fetching the parts after it.
 func (c *content) await() error {
 	if c.pages == nil {
-		if len(c.small) == 0 {
+		if len(c.inlineData) == 0 {
 			return io.EOF
 		}
-		c.own.Hold()
-		c.now, c.small = part{b: c.small, own: c.own}, nil
+		c.buffers.Hold()
+		c.current, c.inlineData = part{b: c.inlineData, buffers: c.buffers}, nil
 		return nil
 	}
 	if err := c.plan(); err != nil {
 		return err
 	}
-	if len(c.ahead) == 0 {
+	if len(c.prefetched) == 0 {
 		return io.EOF
 	}
 	select {
-	case p := <-c.ahead[0].part:
-		c.ahead[0].forget()
-		c.ahead = c.ahead[1:]
-		c.now = p
+	case p := <-c.prefetched[0].part:
+		c.prefetched[0].detach()
+		c.prefetched = c.prefetched[1:]
+		c.current = p
 		return p.err
 	case <-c.ctx.Done():
-		return c.givenUp()
+		return c.canceledError()
 	}
 }
 
 // plan carries out the steps of the [paging.Reader] until enough parts are queued. Fetching a page
 // of the log blocks, so plan does that only when the queue is empty.
 func (c *content) plan() error {
-	for len(c.ahead) < c.s.client.ahead {
+	for len(c.prefetched) < c.s.client.readAhead {
 		step, err := c.pages.Next()
 		switch {
 		case err != nil:
 			return err
 		case step.Do == paging.Deliver:
-			c.own.Hold()
-			c.ahead = append(c.ahead, fetched(part{b: step.Data, own: c.own}))
+			c.buffers.Hold()
+			c.prefetched = append(c.prefetched, fetched(part{b: step.Data, buffers: c.buffers}))
 		case step.Do == paging.FetchChunk:
-			c.ahead = append(c.ahead, c.s.fetchChunk(c.ctx, c.name, step.Chunk))
-		case step.Do == paging.End, len(c.ahead) > 0:
+			c.prefetched = append(c.prefetched, c.s.fetchChunk(c.ctx, c.name, step.Chunk))
+		case step.Do == paging.End, len(c.prefetched) > 0:
 			return nil
 		default:
 			if err := c.fetchPage(); err != nil {
@@ -167,18 +167,18 @@ func (c *content) plan() error {
 
 // fetchPage sends the reader's request and passes the reply to the reader.
 func (c *content) fetchPage() error {
-	own := new(peer.Bodies)
-	reply, body, err := c.s.fetch(c.ctx, c.name, c.pages.Request(), own)
+	buffers := new(peer.Bodies)
+	reply, body, err := c.s.fetch(c.ctx, c.name, c.pages.Request(), buffers)
 	if err != nil {
 		return err
 	}
 	kept, err := c.pages.Add(reply, body)
 	if kept {
-		own, c.own = c.own, own
+		buffers, c.buffers = c.buffers, buffers
 	}
-	own.Release()
-	if l := c.pages.Listed(); l != nil && c.listed != nil {
-		c.listed.Store(l)
+	buffers.Release()
+	if l := c.pages.Listed(); l != nil && c.lastListed != nil {
+		c.lastListed.Store(l)
 	}
 	return err
 }

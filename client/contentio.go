@@ -8,22 +8,22 @@ import (
 
 // part is a fetched range of content.
 type part struct {
-	b   []byte
-	own *peer.Bodies // own owns the buffer behind b.
-	err error
+	b       []byte
+	buffers *peer.Bodies // buffers owns the buffer behind b.
+	err     error
 }
 
-// fetching is a part that is being fetched. Calling forget detaches the fetch from the context.
-type fetching struct {
+// pendingPart is a part that is being fetched. Calling forget detaches the fetch from the context.
+type pendingPart struct {
 	part   chan part
-	forget func() bool
+	detach func() bool
 }
 
 // fetched returns a part that needs no fetching.
-func fetched(p part) fetching {
+func fetched(p part) pendingPart {
 	ready := make(chan part, 1)
 	ready <- p
-	return fetching{ready, func() bool { return true }}
+	return pendingPart{ready, func() bool { return true }}
 }
 
 // Read implements [io.Reader]. It fails with Gone if the version is garbage-collected during the
@@ -34,21 +34,21 @@ func (c *content) Read(p []byte) (int, error) {
 	if err := c.wait(); err != nil {
 		return 0, err
 	}
-	n := copy(p, c.now.b)
-	c.now.b = c.now.b[n:]
+	n := copy(p, c.current.b)
+	c.current.b = c.current.b[n:]
 	return n, nil
 }
 
 // wait blocks until there are bytes to read.
 func (c *content) wait() error {
-	for len(c.now.b) == 0 && c.err == nil {
-		c.now.own.Release()
-		c.now = part{}
+	for len(c.current.b) == 0 && c.err == nil {
+		c.current.buffers.Release()
+		c.current = part{}
 		if c.err = c.advance(); c.err != nil {
 			c.release()
 		}
 	}
-	if len(c.now.b) == 0 {
+	if len(c.current.b) == 0 {
 		return c.err
 	}
 	return nil
@@ -57,18 +57,18 @@ func (c *content) wait() error {
 // release releases all fetched buffers. Buffers that are still being fetched are left to the
 // garbage collector.
 func (c *content) release() {
-	c.now.own.Release()
-	c.now = part{}
-	c.own.Release()
-	c.own, c.pages, c.small = nil, nil, nil
-	for _, f := range c.ahead {
+	c.current.buffers.Release()
+	c.current = part{}
+	c.buffers.Release()
+	c.buffers, c.pages, c.inlineData = nil, nil, nil
+	for _, f := range c.prefetched {
 		select {
 		case p := <-f.part:
-			p.own.Release()
+			p.buffers.Release()
 		default:
 		}
 	}
-	c.ahead = nil
+	c.prefetched = nil
 }
 
 // WriteTo writes the rest of the content to w.
@@ -81,9 +81,9 @@ func (c *content) WriteTo(w io.Writer) (n int64, err error) {
 		} else if err != nil {
 			return n, err
 		}
-		k, err := w.Write(c.now.b)
+		k, err := w.Write(c.current.b)
 		n += int64(k)
-		c.now.b = c.now.b[k:]
+		c.current.b = c.current.b[k:]
 		if err != nil {
 			return n, err
 		}
@@ -92,8 +92,8 @@ func (c *content) WriteTo(w io.Writer) (n int64, err error) {
 
 // Close ends the read; it never fails.
 func (c *content) Close() error {
-	if c.end != nil {
-		c.end()
+	if c.cancel != nil {
+		c.cancel()
 	}
 	if c.reading.TryLock() { // If a read holds the lock, the canceled context ends that read.
 		defer c.reading.Unlock()

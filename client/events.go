@@ -23,20 +23,20 @@ type Event struct {
 // Events returns the recent events of every node, oldest first, at most a few hundred per node. To
 // get only new events, pass a map with the time of the last event seen from each node. The map may
 // be nil.
-func (c *Client) Events(ctx context.Context, after map[foci.NodeID]time.Time) ([]ProcessStatus[[]Event], error) {
+func (c *Client) Events(ctx context.Context, lastSeen map[foci.NodeID]time.Time) ([]ProcessStatus[[]Event], error) {
 	snap := c.layout.Load()
 	all := make([]ProcessStatus[[]Event], len(snap.Nodes))
 	var asked sync.WaitGroup
 	for i := range snap.Nodes {
 		p, since := &all[i], int64(0)
 		p.ID, p.Name = snap.Nodes[i].ID, snap.Nodes[i].Name
-		if at, is := after[p.ID]; is {
+		if at, is := lastSeen[p.ID]; is {
 			since = at.UnixNano()
 		}
 		asked.Go(func() {
 			events := new([]Event)
 			if err := c.peer.Ask(ctx, p.ID, status.AskEvents+strconv.FormatInt(since, 10), events); err != nil {
-				p.Error = named(snap, err.Error())
+				p.Error = withNodeNames(snap, err.Error())
 				return
 			}
 			p.Is = events
@@ -49,8 +49,8 @@ func (c *Client) Events(ctx context.Context, after map[foci.NodeID]time.Time) ([
 // maxEventSources is how many live nodes are asked about the nodes that do not respond.
 const maxEventSources = 2
 
-// lost fills in when and why each unresponsive node was lost, using the events of live nodes.
-func (c *Client) lost(ctx context.Context, all []NodeStatus) {
+// addLossReasons fills in when and why each unresponsive node was lost, using the events of live nodes.
+func (c *Client) addLossReasons(ctx context.Context, all []NodeStatus) {
 	silent := func(s NodeStatus) bool { return !s.Up }
 	if !slices.ContainsFunc(all, silent) {
 		return

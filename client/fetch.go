@@ -40,17 +40,17 @@ func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefet
 	scanner := paging.NewScanner(paging.Default(), *resolved(n, f), prefetch)
 	for {
 		q := scanner.Request()
-		var own *peer.Bodies
+		var bodies *peer.Bodies
 		if owner != nil && q.Fetch.MaxBytes > 0 {
-			own = new(peer.Bodies)
+			bodies = new(peer.Bodies)
 		}
-		reply, body, err := s.fetch(ctx, n, q, own)
+		reply, body, err := s.fetch(ctx, n, q, bodies)
 		if err != nil {
 			return nil, err
 		}
-		if own != nil {
+		if bodies != nil {
 			(*owner).Release()
-			*owner = own
+			*owner = bodies
 		}
 		if snapshot, err := scanner.Add(reply, body); snapshot != nil || err != nil {
 			return snapshot, err
@@ -76,15 +76,15 @@ func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, s
 // fetch sends a request for a page of an object's log. It fails with Gone if no group has a record
 // in the requested range. If the own argument is not nil, it holds the buffer of the returned body,
 // and the caller must release it unless fetch fails.
-func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own *peer.Bodies) (*wire.FetchReply, []byte, error) {
-	m, op, err := s.newFetch(ctx, n, q, wire.ObjectScope(n), own)
+func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, bodies *peer.Bodies) (*wire.FetchReply, []byte, error) {
+	m, op, err := s.newFetch(ctx, n, q, wire.ObjectScope(n), bodies)
 	if err != nil {
 		return nil, nil, err
 	}
 	s.run(ctx, m, op)
 	reply, body, err := m.Result()
-	if err = givenUp(ctx, err); err != nil {
-		own.Release()
+	if err = orCanceled(ctx, err); err != nil {
+		bodies.Release()
 		if foci.KindOf(err) == foci.NotFound {
 			err = paging.Destroyed(q.Fetch.From)
 		}
@@ -94,7 +94,7 @@ func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, own 
 }
 
 // fetchChunk starts fetching a range of one chunk.
-func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) fetching {
+func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) pendingPart {
 	q := paging.Request{Fetch: c.Fetch(n.Bucket)}
 	m, op, err := s.newFetch(ctx, n, q, wire.ChunkScope(n.Bucket, c.Upload, c.Index), new(peer.Bodies))
 	if err != nil {
@@ -105,5 +105,5 @@ func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) f
 		reply, body, err := m.Result()
 		done <- part{body, op.Bodies, c.Check(reply, body, err)}
 	}
-	return fetching{done, context.AfterFunc(ctx, s.client.peer.Run(m, op))}
+	return pendingPart{done, context.AfterFunc(ctx, s.client.peer.Run(m, op))}
 }

@@ -11,16 +11,16 @@ import (
 
 // Future is a pending operation. It ends exactly once, by its deadline at the latest.
 type Future[T any] struct {
-	done     chan struct{}
-	value    T     // value is valid once done is closed.
-	err      error // err is valid once done is closed.
-	callback func(T, error)
-	ended    atomic.Bool
-	stop     atomic.Pointer[func(error)] // stop cancels the operation. It is nil unless the operation is running.
-	stopped  atomic.Pointer[error]       // stopped is the reason for the cancellation.
-	settled  func()                      // settled, if not nil, is called after the callback returns.
-	payload  *peer.Payload               // payload, if not nil, is released after the callback returns.
-	run      *callbacks
+	done        chan struct{}
+	value       T     // value is valid once done is closed.
+	err         error // err is valid once done is closed.
+	callback    func(T, error)
+	ended       atomic.Bool
+	stop        atomic.Pointer[func(error)] // stop cancels the operation. It is nil unless the operation is running.
+	cancelCause atomic.Pointer[error]       // cancelCause is the reason for the cancellation.
+	cleanup     func()                      // cleanup, if not nil, is called after the callback returns.
+	payload     *peer.Payload               // payload, if not nil, is released after the callback returns.
+	pool        *callbacks
 }
 
 func newFuture[T any](c *Client, callback func(T, error)) *Future[T] {
@@ -30,7 +30,7 @@ func newFuture[T any](c *Client, callback func(T, error)) *Future[T] {
 }
 
 func (f *Future[T]) init(c *Client, callback func(T, error)) {
-	f.done, f.callback, f.run = make(chan struct{}), callback, &c.callbacks
+	f.done, f.callback, f.pool = make(chan struct{}), callback, &c.callbacks
 }
 
 // Done is closed when the operation has ended.
@@ -69,10 +69,10 @@ var errCancelCalled = foci.Errorf(foci.Canceled, "Cancel was called")
 // on a completed operation.
 func (f *Future[T]) Cancel() { f.cancel(errCancelCalled) }
 
-func (f *Future[T]) cancel(why error) {
-	f.stopped.CompareAndSwap(nil, &why)
+func (f *Future[T]) cancel(cause error) {
+	f.cancelCause.CompareAndSwap(nil, &cause)
 	if stop := f.stop.Load(); stop != nil {
-		(*stop)(why)
+		(*stop)(cause)
 	}
 }
 
@@ -80,8 +80,8 @@ func (f *Future[T]) cancel(why error) {
 // operation is already canceled.
 func (f *Future[T]) onCancel(stop func(error)) {
 	f.stop.Store(&stop)
-	if why := f.stopped.Load(); why != nil {
-		stop(*why)
+	if cause := f.cancelCause.Load(); cause != nil {
+		stop(*cause)
 	}
 }
 
@@ -91,11 +91,11 @@ func (f *Future[T]) follow(ctx context.Context) {
 		return
 	}
 	unhook := context.AfterFunc(ctx, func() { f.cancel(context.Cause(ctx)) })
-	settled := f.settled
-	f.settled = func() {
+	cleanup := f.cleanup
+	f.cleanup = func() {
 		unhook()
-		if settled != nil {
-			settled()
+		if cleanup != nil {
+			cleanup()
 		}
 	}
 }
@@ -110,18 +110,18 @@ func (f *Future[T]) complete(v T, err error) {
 	f.stop.Store(nil)
 	close(f.done)
 	if f.callback == nil {
-		f.settle()
+		f.runCleanup()
 		return
 	}
-	f.run.add(func() {
-		defer f.settle()
+	f.pool.add(func() {
+		defer f.runCleanup()
 		f.callback(f.value, f.err)
 	})
 }
 
-func (f *Future[T]) settle() {
-	if f.settled != nil {
-		f.settled()
+func (f *Future[T]) runCleanup() {
+	if f.cleanup != nil {
+		f.cleanup()
 	}
 	if p := f.payload; p != nil {
 		f.payload = nil // The caller may keep the future, which must not pin the payload.
@@ -138,7 +138,7 @@ const maxWorkers = 64
 type callbacks struct {
 	mu      sync.Mutex
 	queue   []func()
-	at      int // at is the index of the next callback in queue.
+	next    int // next is the index of the next callback in queue.
 	workers int
 }
 
@@ -159,17 +159,17 @@ func (c *callbacks) add(f func()) {
 func (c *callbacks) work() {
 	for {
 		c.mu.Lock()
-		if c.at == len(c.queue) {
-			c.queue, c.at = nil, 0
+		if c.next == len(c.queue) {
+			c.queue, c.next = nil, 0
 			c.workers--
 			c.mu.Unlock()
 			return
 		}
-		f := c.queue[c.at]
-		c.queue[c.at] = nil
-		if c.at++; c.at > 1024 && c.at > len(c.queue)/2 {
-			c.queue = append([]func(){}, c.queue[c.at:]...)
-			c.at = 0
+		f := c.queue[c.next]
+		c.queue[c.next] = nil
+		if c.next++; c.next > 1024 && c.next > len(c.queue)/2 {
+			c.queue = append([]func(){}, c.queue[c.next:]...)
+			c.next = 0
 		}
 		c.mu.Unlock()
 		f()

@@ -63,7 +63,7 @@ func (s *Session) Get(ctx context.Context, n foci.Name, o GetOptions) (*Reader, 
 	}
 	r := new(Reader)
 	if err := s.get(ctx, r, n, o, nil); err != nil {
-		return nil, about("get", n, err)
+		return nil, annotate("get", n, err)
 	}
 	return r, nil
 }
@@ -91,12 +91,12 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 		if o.Offset > r.Size {
 			return foci.Errorf(foci.Invalid, "offset %d is beyond the end of the object's %d bytes", o.Offset, r.Size)
 		}
-		left := r.Size - o.Offset
+		length := r.Size - o.Offset
 		if o.Length > 0 {
-			left = min(left, o.Length)
+			length = min(length, o.Length)
 		}
 		r.content = content{s: s, name: n, found: found}
-		if r.Meta, err = r.begin(ctx, &r.inline, o.Offset, left); err != nil {
+		if r.Meta, err = r.begin(ctx, &r.inline, o.Offset, length); err != nil {
 			_ = r.Close() // never fails
 		}
 		return err
@@ -108,21 +108,21 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 // [paging.ErrChanged]. The argument named first is the object if it is already resolved, and
 // otherwise nil. The inline argument holds the content that the callback receives, and the callback
 // must release it once per call.
-func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *quorum.Found, by finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
+func (s *Session) pin(ctx context.Context, n foci.Name, version foci.Version, resolved *quorum.Found, newQuery finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
 		var found quorum.Found
 		var err error
-		if first != nil && try == 1 {
-			found = *first
+		if resolved != nil && try == 1 {
+			found = *resolved
 		} else {
 			inline.Hold()
-			if found, err = s.resolve(ctx, n, at, by, inline); err != nil {
+			if found, err = s.resolve(ctx, n, version, newQuery, inline); err != nil {
 				inline.Release()
 				return err
 			}
 		}
-		if !at.IsZero() {
+		if !version.IsZero() {
 			// The first group may lack a part of an old version.
 			found.Holders = paging.Rotate(found.Holders, try-1)
 		}
@@ -134,8 +134,8 @@ func (s *Session) pin(ctx context.Context, n foci.Name, at foci.Version, first *
 		case try < tries:
 		case !changed:
 			return err
-		case !at.IsZero():
-			return foci.Errorf(foci.NoQuorum, "no group that responded has all of version %v", at)
+		case !version.IsZero():
+			return foci.Errorf(foci.NoQuorum, "no group that responded has all of version %v", version)
 		default:
 			return &foci.Error{Kind: foci.Busy, Msg: "appends arrive faster than the object can be read", Fix: "try again", RetryAfter: 50 * time.Millisecond}
 		}
@@ -161,7 +161,7 @@ func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 		return err
 	})
 	if err != nil {
-		return Info{}, about("stat", n, err)
+		return Info{}, annotate("stat", n, err)
 	}
 	return info, nil
 }
@@ -194,31 +194,31 @@ func newest(v *record.ReplicaState) foci.Version {
 
 // resolve finds the state of an object at the given version, or its newest state if that version is
 // zero. The inline argument holds any content that arrives with the version responses.
-func (s *Session) resolve(ctx context.Context, n foci.Name, at foci.Version, by finder, inline *peer.Bodies) (quorum.Found, error) {
+func (s *Session) resolve(ctx context.Context, n foci.Name, version foci.Version, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
 	const tries = 16
 	for try := 1; ; try++ {
-		found, err := s.find(ctx, n, by, inline)
-		if at.IsZero() || at == found.ReplicaState.Newest || err != nil && foci.KindOf(err) != foci.NotFound {
+		found, err := s.find(ctx, n, newQuery, inline)
+		if version.IsZero() || version == found.ReplicaState.Newest || err != nil && foci.KindOf(err) != foci.NotFound {
 			return found, err
 		}
-		var since foci.Version
-		was, err := s.asOf(ctx, n, found, at, &since)
-		if err == nil || foci.KindOf(err) != foci.Gone || try == tries || at.Less(since) {
-			return was, err
+		var horizon foci.Version
+		past, err := s.asOf(ctx, n, found, version, &horizon)
+		if err == nil || foci.KindOf(err) != foci.Gone || try == tries || version.Less(horizon) {
+			return past, err
 		}
 	}
 }
 
 // find runs a version query for an object. The inline argument, if not nil, holds any content that
 // arrives with the responses.
-func (s *Session) find(ctx context.Context, n foci.Name, by finder, inline *peer.Bodies) (quorum.Found, error) {
-	m, op, err := s.versionQuery(ctx, n, by)
+func (s *Session) find(ctx context.Context, n foci.Name, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
+	m, op, err := s.versionQuery(ctx, n, newQuery)
 	if err != nil {
 		return quorum.Found{}, err
 	}
 	op.Bodies = inline
 	s.run(ctx, m, op)
-	return s.answer(ctx, n, m)
+	return s.queryResult(ctx, n, m)
 }
 
 // finder creates the state machine of a version query.
@@ -236,7 +236,7 @@ func readSmall(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.NewRe
 func readNoContent(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.NewRead(cfg, id, 1) }
 
 // versionQuery builds the version query for an object.
-func (s *Session) versionQuery(ctx context.Context, n foci.Name, by finder) (*quorum.Read, peer.Op, error) {
+func (s *Session) versionQuery(ctx context.Context, n foci.Name, newQuery finder) (*quorum.Read, peer.Op, error) {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, s.opts.Read)
 	if err != nil {
@@ -244,13 +244,13 @@ func (s *Session) versionQuery(ctx context.Context, n foci.Name, by finder) (*qu
 	}
 	op := s.op(id, wire.Scope{}, n.Bucket, foci.Reg, cfg.Deadline)
 	op.Object, op.Trace = n, traceOf(ctx)
-	return by(cfg, id), op, nil
+	return newQuery(cfg, id), op, nil
 }
 
-// answer returns the result of a version query. The result is also valid if the error is NotFound.
-func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quorum.Found, error) {
+// queryResult returns the result of a version query. The result is also valid if the error is NotFound.
+func (s *Session) queryResult(ctx context.Context, n foci.Name, m *quorum.Read) (quorum.Found, error) {
 	found, err := m.Result()
-	if err = givenUp(ctx, err); err != nil {
+	if err = orCanceled(ctx, err); err != nil {
 		return quorum.Found{}, err
 	}
 	if !found.ReplicaState.Exists() {
@@ -262,30 +262,30 @@ func (s *Session) answer(ctx context.Context, n foci.Name, m *quorum.Read) (quor
 // asOf returns the state of an object right after the transaction with the given version. It reads
 // the log from a quorum, because any one group may lack that transaction or a void that deleted it.
 // asOf updates *since as [Session.log] does.
-func (s *Session) asOf(ctx context.Context, n foci.Name, now quorum.Found, at foci.Version, since *foci.Version) (quorum.Found, error) {
-	was := quorum.Found{Holders: now.Holders, Past: true}
-	resolved := &now.ReplicaState
+func (s *Session) asOf(ctx context.Context, n foci.Name, current quorum.Found, version foci.Version, horizon *foci.Version) (quorum.Found, error) {
+	past := quorum.Found{Holders: current.Holders, Past: true}
+	resolved := &current.ReplicaState
 	if s.opts.Read == foci.One {
 		resolved = nil // A version that was read from one group need not exist on a quorum.
 	}
-	log := object.NewAsOf(at, resolved)
-	for e, err := range s.log(ctx, n, since) {
+	log := object.NewAsOf(version, resolved)
+	for e, err := range s.log(ctx, n, horizon) {
 		if err != nil {
-			return was, err
+			return past, err
 		}
 		if err := log.Add(&e.Entry, e.Meta); err != nil {
-			return was, err
+			return past, err
 		}
 	}
-	if at.Less(*since) && !log.Void() {
-		return was, quorum.Reclaimed(at)
+	if version.Less(*horizon) && !log.Void() {
+		return past, quorum.Reclaimed(version)
 	}
 	var err error
-	if was.ReplicaState, err = log.Result(); err != nil {
-		return was, err
+	if past.ReplicaState, err = log.Result(); err != nil {
+		return past, err
 	}
 	// Read repair does not restore old versions, so any group may be the only one that has this
 	// version.
-	was.Holders = s.client.layout.Load().GroupsOf(n.Bucket)
-	return was, nil
+	past.Holders = s.client.layout.Load().GroupsOf(n.Bucket)
+	return past, nil
 }

@@ -18,10 +18,10 @@ func (s *Session) GetAsync(ctx context.Context, n foci.Name, o GetOptions, done 
 	f := newFuture(s.client, done)
 	free, err := s.client.peer.Admit(0)
 	if err != nil {
-		f.complete(nil, about("get", n, err))
+		f.complete(nil, annotate("get", n, err))
 		return f
 	}
-	f.settled = free
+	f.cleanup = free
 	if err := o.check(n); err != nil {
 		f.complete(nil, err)
 		return f
@@ -36,20 +36,20 @@ func (s *Session) GetAsync(ctx context.Context, n foci.Name, o GetOptions, done 
 
 // asyncGet is a Get without a waiting goroutine.
 type asyncGet struct {
-	s      *Session
-	n      foci.Name
-	o      GetOptions
-	f      *Future[*Reader]
-	r      *Reader
-	ctx    context.Context // ctx also covers reading from r.
-	end    context.CancelCauseFunc
-	giveUp atomic.Pointer[func()] // giveUp cancels the version query. It is nil until the query starts.
+	s           *Session
+	n           foci.Name
+	o           GetOptions
+	f           *Future[*Reader]
+	r           *Reader
+	ctx         context.Context // ctx also covers reading from r.
+	end         context.CancelCauseFunc
+	cancelQuery atomic.Pointer[func()] // cancelQuery cancels the version query. It is nil until the query starts.
 }
 
 func (g *asyncGet) cancel(why error) {
 	g.end(why)
-	if giveUp := g.giveUp.Load(); giveUp != nil {
-		(*giveUp)()
+	if cancelQuery := g.cancelQuery.Load(); cancelQuery != nil {
+		(*cancelQuery)()
 	}
 }
 
@@ -68,7 +68,7 @@ func (g *asyncGet) start() {
 	op.Bodies = &g.r.inline
 	op.Bodies.Hold()
 	op.Done = func() {
-		found, err := g.s.answer(g.ctx, g.n, m)
+		found, err := g.s.queryResult(g.ctx, g.n, m)
 		switch {
 		case err != nil:
 			g.complete(err)
@@ -78,10 +78,10 @@ func (g *asyncGet) start() {
 			g.s.client.readers.add(func() { g.begin(&found) })
 		}
 	}
-	giveUp := g.s.client.peer.Run(m, op)
-	g.giveUp.Store(&giveUp)
+	cancelQuery := g.s.client.peer.Run(m, op)
+	g.cancelQuery.Store(&cancelQuery)
 	if g.ctx.Err() != nil {
-		giveUp() // cancel may have run before giveUp was stored.
+		cancelQuery() // cancel may have run before giveUp was stored.
 	}
 }
 
@@ -90,11 +90,11 @@ func (g *asyncGet) begin(found *quorum.Found) { g.complete(g.s.get(g.ctx, g.r, g
 func (g *asyncGet) complete(err error) {
 	if err != nil {
 		g.end(nil)
-		g.f.complete(nil, about("get", g.n, err))
+		g.f.complete(nil, annotate("get", g.n, err))
 		return
 	}
-	closed := g.r.end
-	g.r.end = func() {
+	closed := g.r.cancel
+	g.r.cancel = func() {
 		if closed != nil {
 			closed()
 		}

@@ -65,7 +65,7 @@ func (s *Session) History(ctx context.Context, n foci.Name) iter.Seq2[HistoryEnt
 			return
 		}
 		if err := s.history(ctx, n, func(e HistoryEntry) bool { return yield(e, nil) }); err != nil {
-			yield(HistoryEntry{}, about("history", n, err))
+			yield(HistoryEntry{}, annotate("history", n, err))
 		}
 	}
 }
@@ -74,11 +74,11 @@ func (s *Session) History(ctx context.Context, n foci.Name) iter.Seq2[HistoryEnt
 // version it deletes. The second pass yields the entries. A log of one page is fetched once.
 func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEntry) bool) error {
 	var voids object.Voids
-	var since foci.Version
+	var horizon foci.Version
 	first, err := s.logPage(ctx, n, foci.Version{})
 	for page := first; err == nil; page, err = s.logPage(ctx, n, page.Next) {
-		if since.Less(page.Since) {
-			since = page.Since
+		if horizon.Less(page.Since) {
+			horizon = page.Since
 		}
 		for i := range page.Entries {
 			if err := voids.Add(&page.Entries[i].Entry, page.Entries[i].Meta); err != nil {
@@ -96,7 +96,7 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 			if e.Op.IsBase() {
 				base = e.Version
 			}
-			if e.Version.Less(since) {
+			if e.Version.Less(horizon) {
 				continue
 			}
 			h := HistoryEntry{Version: e.Version, Op: Op(e.Op), Size: int64(e.Size)}
@@ -121,13 +121,13 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 
 // log yields the entries of an object's log, oldest first, merged from a quorum. It raises *since
 // to the version below which entries may be missing.
-func (s *Session) log(ctx context.Context, n foci.Name, since *foci.Version) iter.Seq2[quorum.SurveyedEntry, error] {
+func (s *Session) log(ctx context.Context, n foci.Name, horizon *foci.Version) iter.Seq2[quorum.SurveyedEntry, error] {
 	return func(yield func(quorum.SurveyedEntry, error) bool) {
 		var pages quorum.Pager
 		for more := true; more; {
 			page, err := s.survey(ctx, n, pages.Groups(), pages.Next)
-			if since.Less(page.Since) {
-				*since = page.Since
+			if horizon.Less(page.Since) {
+				*horizon = page.Since
 			}
 			var entries []quorum.SurveyedEntry
 			if err == nil {
@@ -152,7 +152,7 @@ func (s *Session) logPage(ctx context.Context, n foci.Name, from foci.Version) (
 }
 
 // survey fetches one page of a log from the given groups, or from all groups if the list is nil.
-func (s *Session) survey(ctx context.Context, n foci.Name, among []foci.Group, machine func(quorum.Config, foci.ID) *quorum.Survey) (quorum.Surveyed, error) {
+func (s *Session) survey(ctx context.Context, n foci.Name, groups []foci.Group, machine func(quorum.Config, foci.ID) *quorum.Survey) (quorum.Surveyed, error) {
 	id := foci.ObjectID(n)
 	cfg, err := s.config(ctx, n, id, foci.Quorum)
 	if err != nil {
@@ -160,8 +160,8 @@ func (s *Session) survey(ctx context.Context, n foci.Name, among []foci.Group, m
 	}
 	m := machine(cfg, id)
 	op := s.op(id, wire.ObjectScope(n), n.Bucket, foci.Reg, cfg.Deadline)
-	op.Trace, op.Among = traceOf(ctx), among
+	op.Trace, op.Among = traceOf(ctx), groups
 	s.run(ctx, m, op)
 	page, err := m.Result()
-	return page, givenUp(ctx, err)
+	return page, orCanceled(ctx, err)
 }

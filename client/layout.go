@@ -100,18 +100,18 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 
 // anyNode calls the ask callback for one node after another, reachable nodes first, until a node
 // responds.
-func (c *Client) anyNode(ask func(foci.NodeID) error) error {
-	var near, far []foci.NodeID
+func (c *Client) anyNode(call func(foci.NodeID) error) error {
+	var reachable, unreachable []foci.NodeID
 	for _, n := range c.layout.Load().Nodes {
 		if l := c.peer.Paths().Link(n.ID); l != nil && l.Up() {
-			near = append(near, n.ID)
+			reachable = append(reachable, n.ID)
 		} else {
-			far = append(far, n.ID)
+			unreachable = append(unreachable, n.ID)
 		}
 	}
 	var first error
-	for _, n := range append(near, far...) {
-		err := ask(n)
+	for _, n := range append(reachable, unreachable...) {
+		err := call(n)
 		k := foci.KindOf(err)
 		if err == nil || peer.Answered(err) && k != foci.NotReady || k != foci.Unreachable && !k.NotApplied() {
 			return err

@@ -106,24 +106,24 @@ func (s *Session) List(ctx context.Context, bucket string, o ListOptions) iter.S
 			return
 		}
 		o.After = o.After[:min(len(o.After), foci.MaxKeyLen)]
-		l := listed{s: s, ctx: ctx, bucket: bucket}
+		l := lister{s: s, ctx: ctx, bucket: bucket}
 		if err := l.run(o, yield); err != nil {
 			yield(Item{}, &foci.Error{Kind: foci.KindOf(err), Op: "list", Where: bucket, Msg: err.Error(), Err: foci.Cause(err)})
 		}
 	}
 }
 
-// listed is the state of a running listing.
-type listed struct {
-	s      *Session
-	ctx    context.Context
-	bucket string
-	walk   *listing.Walk
-	late   []foci.Group // late lists the groups that failed or were slow. They are asked last.
+// lister is the state of a running listing.
+type lister struct {
+	s          *Session
+	ctx        context.Context
+	bucket     string
+	walk       *listing.Walk
+	slowGroups []foci.Group // slowGroups lists the groups that failed or were slow. They are asked last.
 }
 
 // run yields the items in order. It stops and returns nil when yield returns false.
-func (l *listed) run(o ListOptions, yield func(Item, error) bool) error {
+func (l *lister) run(o ListOptions, yield func(Item, error) bool) error {
 	if len(o.Delimiter) > foci.MaxKeyLen {
 		o.Delimiter = "" // No key can contain this delimiter.
 	}
@@ -164,12 +164,12 @@ func (l *listed) run(o ListOptions, yield func(Item, error) bool) error {
 
 // describe calls Stat for the items whose metadata no replica returned, and returns the completed
 // items by index.
-func (l *listed) describe(items []listing.Item) (map[int]Item, error) {
-	const atOnce = 64
+func (l *lister) describe(items []listing.Item) (map[int]Item, error) {
+	const concurrency = 64
 	var mu sync.Mutex
 	read := map[int]Item{}
 	eg, ctx := errgroup.WithContext(l.ctx)
-	eg.SetLimit(atOnce)
+	eg.SetLimit(concurrency)
 	for i := range items {
 		if it := &items[i]; it.Prefix || it.Described || !it.ReplicaState.Exists() || it.ReplicaState.Base.IsZero() {
 			continue
@@ -190,7 +190,7 @@ func (l *listed) describe(items []listing.Item) (map[int]Item, error) {
 			return nil
 		})
 	}
-	return read, givenUp(l.ctx, eg.Wait())
+	return read, orCanceled(l.ctx, eg.Wait())
 }
 
 func itemOf(i *listing.Item) Item {
@@ -205,11 +205,11 @@ func itemOf(i *listing.Item) Item {
 }
 
 // read finds the state of keys on which the groups do not agree.
-func (l *listed) read(keys []string) error {
-	const atOnce = 16
+func (l *lister) read(keys []string) error {
+	const concurrency = 16
 	inline := make([]record.ReplicaState, len(keys))
 	eg, ctx := errgroup.WithContext(l.ctx)
-	eg.SetLimit(atOnce)
+	eg.SetLimit(concurrency)
 	for i, key := range keys {
 		eg.Go(func() error {
 			found, err := l.s.find(ctx, foci.Name{Bucket: l.bucket, Key: key}, readNoContent, nil)
@@ -221,7 +221,7 @@ func (l *listed) read(keys []string) error {
 		})
 	}
 	if err := eg.Wait(); err != nil {
-		return givenUp(l.ctx, err)
+		return orCanceled(l.ctx, err)
 	}
 	for i, key := range keys {
 		l.walk.Found(key, inline[i])
@@ -233,17 +233,17 @@ func (l *listed) read(keys []string) error {
 const pageHedge = 100 * time.Millisecond
 
 // page fetches the next page, and retries if a node reports a newer layout.
-func (l *listed) page(q *wire.List) error {
+func (l *lister) page(q *wire.List) error {
 	if l.ctx.Err() != nil {
 		return canceled(context.Cause(l.ctx))
 	}
 	deadline := l.s.deadline(l.ctx)
 	for {
-		stale, err := l.ask(q, deadline)
-		if stale == 0 {
-			return givenUp(l.ctx, err)
+		newEpoch, err := l.ask(q, deadline)
+		if newEpoch == 0 {
+			return orCanceled(l.ctx, err)
 		}
-		if err := l.s.client.peer.AwaitLayout(l.ctx, stale, deadline); err != nil {
+		if err := l.s.client.peer.AwaitLayout(l.ctx, newEpoch, deadline); err != nil {
 			return err
 		}
 	}
@@ -252,27 +252,27 @@ func (l *listed) page(q *wire.List) error {
 // ask requests the next keys from all backends of a quorum of groups, nearest groups first. It adds
 // groups when some fail or are slow. If the stale result is not zero, the caller must get the
 // layout of that epoch and retry.
-func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, err error) {
-	cfg, err := l.s.configBy(foci.Name{Bucket: l.bucket}, foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix}), l.s.opts.Read, deadline)
+func (l *lister) ask(q *wire.List, deadline time.Duration) (newEpoch foci.Epoch, err error) {
+	cfg, err := l.s.configWithDeadline(foci.Name{Bucket: l.bucket}, foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix}), l.s.opts.Read, deadline)
 	if err != nil {
 		return 0, err
 	}
-	r := round{l: l, q: q, deadline: deadline, snap: l.s.client.layout.Load(), order: cfg.Plan.Groups}
+	r := round{l: l, q: q, deadline: deadline, snap: l.s.client.layout.Load(), unasked: cfg.Plan.Groups}
 	if _, created := r.snap.PlannedBy(l.bucket); !created {
 		return r.snap.Epoch + 1, nil
 	}
 	if r.snap.Epoch != cfg.Plan.Epoch { // The layout has just changed, so the groups may differ.
 		return r.snap.Epoch, nil
 	}
-	slices.SortStableFunc(r.order, func(a, b foci.Group) int {
-		return cmp.Compare(slices.Index(l.late, a), slices.Index(l.late, b))
+	slices.SortStableFunc(r.unasked, func(a, b foci.Group) int {
+		return cmp.Compare(slices.Index(l.slowGroups, a), slices.Index(l.slowGroups, b))
 	})
-	r.answers = make(chan groupPages, len(r.order))
-	need := l.s.opts.Read.Need(len(r.order))
-	var enough context.CancelFunc
-	r.ctx, enough = context.WithCancel(l.ctx)
-	defer enough()
-	for len(r.waiting) < need || cfg.Hedge == 0 && len(r.order) > 0 {
+	r.responses = make(chan groupPages, len(r.unasked))
+	need := l.s.opts.Read.Need(len(r.unasked))
+	var cancel context.CancelFunc
+	r.ctx, cancel = context.WithCancel(l.ctx)
+	defer cancel()
+	for len(r.waiting) < need || cfg.Hedge == 0 && len(r.unasked) > 0 {
 		r.next(shareOf(len(r.waiting), need))
 	}
 	hedge := time.NewTicker(max(pageHedge, cfg.Hedge))
@@ -281,11 +281,11 @@ func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, er
 	for len(r.waiting) > 0 {
 		select {
 		case <-hedge.C:
-			if len(r.order) > 0 {
-				l.lag(r.waiting...)
+			if len(r.unasked) > 0 {
+				l.markSlow(r.waiting...)
 				r.next(wire.AllKeys)
 			}
-		case a := <-r.answers:
+		case a := <-r.responses:
 			if r.take(&a); a.err == nil {
 				got++
 			}
@@ -295,23 +295,23 @@ func (l *listed) ask(q *wire.List, deadline time.Duration) (stale foci.Epoch, er
 			return 0, nil
 		}
 	}
-	return r.stale, tooFew(got, need, "keys", r.told)
+	return r.newEpoch, noQuorumError(got, need, "keys", r.outcomes)
 }
 
 // round is one attempt to fetch a page.
 type round struct {
-	l        *listed
+	l        *lister
 	ctx      context.Context
 	q        *wire.List
 	deadline time.Duration
 	snap     *layout.Snapshot
 
-	order   []foci.Group // order lists the groups that have not been asked.
-	waiting []foci.Group // waiting lists the groups that were asked and have not responded.
-	answers chan groupPages
-	told    foci.Replicas
-	pages   []listing.Page
-	stale   foci.Epoch
+	unasked   []foci.Group // unasked lists the groups that have not been asked.
+	waiting   []foci.Group // waiting lists the groups that were asked and have not responded.
+	responses chan groupPages
+	outcomes  foci.Replicas
+	pages     []listing.Page
+	newEpoch  foci.Epoch
 }
 
 // groupPages is the combined response of the backends of one group.
@@ -338,42 +338,42 @@ func shareOf(n, need int) wire.Share {
 // next asks one more group, if one is left. If the listing wants metadata, the group sends it for
 // the given share of the keys.
 func (r *round) next(share wire.Share) {
-	if len(r.order) == 0 {
+	if len(r.unasked) == 0 {
 		return
 	}
-	g := r.order[0]
-	r.order, r.waiting = r.order[1:], append(r.waiting, g)
+	g := r.unasked[0]
+	r.unasked, r.waiting = r.unasked[1:], append(r.waiting, g)
 	q := *r.q
 	q.Describe &= share
 	go func() {
 		pages, err := r.l.group(r.ctx, r.snap, g, q, r.deadline)
-		r.answers <- groupPages{g, pages, err}
+		r.responses <- groupPages{g, pages, err}
 	}()
 }
 
 // take records a group's response. If the group failed, take asks another group.
 func (r *round) take(a *groupPages) {
 	r.waiting = slices.DeleteFunc(r.waiting, func(g foci.Group) bool { return g == a.group })
-	r.told = append(r.told, foci.Replica{Group: a.group, Err: a.err})
+	r.outcomes = append(r.outcomes, foci.Replica{Group: a.group, Err: a.err})
 	r.pages = append(r.pages, a.pages...)
 	if a.err != nil {
-		r.stale = max(r.stale, peer.StaleEpoch(a.err))
-		r.l.lag(a.group)
+		r.newEpoch = max(r.newEpoch, peer.StaleEpoch(a.err))
+		r.l.markSlow(a.group)
 		r.next(wire.AllKeys)
 	}
 }
 
-// lag remembers groups that failed or were late.
-func (l *listed) lag(groups ...foci.Group) {
+// markSlow remembers groups that failed or were late.
+func (l *lister) markSlow(groups ...foci.Group) {
 	for _, g := range groups {
-		if !slices.Contains(l.late, g) {
-			l.late = append(l.late, g)
+		if !slices.Contains(l.slowGroups, g) {
+			l.slowGroups = append(l.slowGroups, g)
 		}
 	}
 }
 
 // group requests a page of keys from all backends of a group.
-func (l *listed) group(ctx context.Context, snap *layout.Snapshot, g foci.Group, q wire.List, deadline time.Duration) ([]listing.Page, error) {
+func (l *lister) group(ctx context.Context, snap *layout.Snapshot, g foci.Group, q wire.List, deadline time.Duration) ([]listing.Page, error) {
 	var backends []foci.BackendID
 	for i := range snap.Backends {
 		if snap.Backends[i].Group == g {

@@ -20,43 +20,43 @@ import (
 // mutation is one write of a session. It waits for earlier writes to its key, runs, and completes
 // its future. It is driven by callbacks and has no goroutine.
 type mutation struct {
-	s        *Session
-	rec      record.Record
-	target   foci.Version // target is the version that a void deletes.
-	when     paxos.Condition
-	from     source
-	payload  peer.Payload  // held until the callback has returned
-	verb     string        // verb names the operation in error messages.
-	deadline time.Duration // deadline is computed from the session's timeout and the context's deadline.
-	limit    time.Duration // limit is the context's deadline. Progress extends deadline up to limit.
-	asked    time.Duration // asked is when the caller started the write.
-	trace    foci.TraceID
-	transfer bool    // transfer reports whether the mutation runs under a progress timeout.
-	by       writing // by is the state machine that is running the write, or that ran it last.
-	future   *Future[Result]
-	own      Future[Result] // own is the future of a blocking call; see await.
+	s           *Session
+	rec         record.Record
+	target      foci.Version // target is the version that a void deletes.
+	condition   paxos.Condition
+	source      source
+	payload     peer.Payload  // held until the callback has returned
+	verb        string        // verb names the operation in error messages.
+	deadline    time.Duration // deadline is computed from the session's timeout and the context's deadline.
+	ctxDeadline time.Duration // ctxDeadline is the context's deadline. Progress extends deadline up to limit.
+	calledAt    time.Duration // calledAt is when the caller started the write.
+	trace       foci.TraceID
+	transfer    bool         // transfer reports whether the mutation runs under a progress timeout.
+	active      writeMachine // active is the state machine that is running the write, or that ran it last.
+	future      *Future[Result]
+	syncFuture  Future[Result] // syncFuture is the future of a blocking call; see await.
 
-	mu       sync.Mutex    // guards the fields below
-	late     *time.Timer   // set while the mutation waits for its turn
-	starting bool          // Run has not returned yet
-	over     bool          // the mutation has ended
-	canceled error         // why the mutation was canceled, or nil if it was not
-	running  *peer.Running // set while the state machine is running
+	mu         sync.Mutex    // guards the fields below
+	queueTimer *time.Timer   // set while the mutation waits for its turn
+	starting   bool          // Run has not returned yet
+	finished   bool          // the mutation has ended
+	canceled   error         // why the mutation was canceled, or nil if it was not
+	running    *peer.Running // set while the state machine is running
 }
 
 // source says where a mutation's payload is. The zero value means that the payload is in the
 // record, in garbage-collected memory.
 type source struct {
-	again  io.ReaderAt    // again, if not nil, supplies the payload anew for each attempt, and the record holds no payload.
-	memory *buffer.Buffer // memory backs the record's payload and is reused after the mutation ends.
-	sums   []uint32       // sums, if not nil, has the checksums of the blocks of memory.
+	rereader io.ReaderAt    // rereader, if not nil, supplies the payload anew for each attempt, and the record holds no payload.
+	memory   *buffer.Buffer // memory backs the record's payload and is reused after the mutation ends.
+	sums     []uint32       // sums, if not nil, has the checksums of the blocks of memory.
 }
 
 // begin starts a mutation. If rec already has a version, the mutation repeats a transaction whose
 // outcome is unknown. If the write has a condition, the source argument must be zero, so the
 // payload must be in rec. If f is nil, the caller must call await.
-func (s *Session) begin(ctx context.Context, verb string, rec record.Record, when paxos.Condition, from source, f *Future[Result]) *mutation {
-	m := &mutation{s: s, rec: rec, when: when, from: from, verb: verb, future: f, trace: traceOf(ctx)}
+func (s *Session) begin(ctx context.Context, verb string, rec record.Record, condition paxos.Condition, from source, f *Future[Result]) *mutation {
+	m := &mutation{s: s, rec: rec, condition: condition, source: from, verb: verb, future: f, trace: traceOf(ctx)}
 	m.begin(ctx, int64(len(rec.Payload)))
 	return m
 }
@@ -64,20 +64,20 @@ func (s *Session) begin(ctx context.Context, verb string, rec record.Record, whe
 // await waits for the result of a blocking call, and cancels the mutation when ctx ends.
 func (m *mutation) await(ctx context.Context) (Result, error) {
 	select {
-	case <-m.own.done:
+	case <-m.syncFuture.done:
 	case <-ctx.Done():
 		m.cancel(context.Cause(ctx))
-		<-m.own.done
+		<-m.syncFuture.done
 	}
-	return m.own.value, m.own.err
+	return m.syncFuture.value, m.syncFuture.err
 }
 
 // begin reserves memory for the mutation's payload and queues the mutation.
 func (m *mutation) begin(ctx context.Context, held int64) {
 	s, rec := m.s, &m.rec
 	if m.future == nil {
-		m.future = &m.own
-		m.own.init(s.client, nil)
+		m.future = &m.syncFuture
+		m.syncFuture.init(s.client, nil)
 	}
 	if ctx.Err() != nil {
 		m.refuse(canceled(context.Cause(ctx)))
@@ -88,17 +88,17 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 		return
 	}
 	m.future.payload = &m.payload
-	m.payload.Own(m.from.memory)
-	m.payload.Summed(rec.Payload, m.from.sums)
-	if m.from.again != nil {
-		m.payload.Reread(m.from.again, int64(rec.Length))
+	m.payload.Own(m.source.memory)
+	m.payload.Summed(rec.Payload, m.source.sums)
+	if m.source.rereader != nil {
+		m.payload.Reread(m.source.rereader, int64(rec.Length))
 	}
 	m.rec.ID = foci.ObjectID(rec.Name)
-	m.asked, m.limit = s.client.peer.Now(), s.deadlineAfter(ctx, Off)
-	if m.deadline = m.limit; s.opts.Timeout >= 0 {
-		m.deadline = min(m.limit, m.asked+min(s.opts.Timeout, endless))
+	m.calledAt, m.ctxDeadline = s.client.peer.Now(), s.deadlineAfter(ctx, Off)
+	if m.deadline = m.ctxDeadline; s.opts.Timeout >= 0 {
+		m.deadline = min(m.ctxDeadline, m.calledAt+min(s.opts.Timeout, noDeadline))
 	}
-	if m.future != &m.own { // For a blocking call, await handles cancellation.
+	if m.future != &m.syncFuture { // For a blocking call, await handles cancellation.
 		m.future.onCancel(m.cancel)
 	}
 	m.queue()
@@ -106,12 +106,12 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 
 // refuse fails a mutation that has not been queued yet.
 func (m *mutation) refuse(err error) {
-	m.future.complete(Result{}, about(m.verb, m.rec.Name, err))
+	m.future.complete(Result{}, annotate(m.verb, m.rec.Name, err))
 }
 
 // queue starts the mutation at once, or queues it behind the earlier writes to its key.
 func (m *mutation) queue() {
-	o := m.s.turns
+	o := m.s.queues
 	o.mu.Lock()
 	now, err := o.order.Acquire(m.rec.Name, m)
 	o.mu.Unlock()
@@ -124,34 +124,34 @@ func (m *mutation) queue() {
 		}
 	default:
 		m.mu.Lock()
-		if !m.over && m.running == nil && !m.starting {
-			m.late = time.AfterFunc(m.deadline-m.s.client.peer.Now(), m.overdue)
+		if !m.finished && m.running == nil && !m.starting {
+			m.queueTimer = time.AfterFunc(m.deadline-m.s.client.peer.Now(), m.onQueueTimeout)
 		}
 		m.mu.Unlock()
 	}
 }
 
 // withdraw ends the mutation if it still waits for its turn, and reports whether it did.
-func (m *mutation) withdraw(why error) bool {
-	o := m.s.turns
+func (m *mutation) withdraw(cause error) bool {
+	o := m.s.queues
 	o.mu.Lock()
 	waited := o.order.Withdraw(m.rec.Name, m)
 	o.mu.Unlock()
 	if waited {
-		m.end(Result{}, why)
+		m.end(Result{}, cause)
 	}
 	return waited
 }
 
 // cancel removes a waiting mutation from the queue, or ends a running mutation as if its deadline had
 // passed.
-func (m *mutation) cancel(why error) {
-	if m.withdraw(canceled(why)) {
+func (m *mutation) cancel(cause error) {
+	if m.withdraw(canceled(cause)) {
 		return
 	}
 	m.mu.Lock()
 	if m.canceled == nil {
-		m.canceled = why
+		m.canceled = cause
 	}
 	running := m.running
 	m.mu.Unlock()
@@ -165,68 +165,68 @@ func (m *mutation) cancel(why error) {
 func (m *mutation) start() bool {
 	m.mu.Lock()
 	m.starting = true
-	if m.late != nil {
-		m.late.Stop()
+	if m.queueTimer != nil {
+		m.queueTimer.Stop()
 	}
-	why := m.canceled
+	cause := m.canceled
 	m.mu.Unlock()
 	s := m.s
-	deadline, _ := m.turnDeadline()
-	cfg, err := s.configBy(m.rec.Name, m.rec.ID, s.opts.Ack, deadline)
+	deadline, _ := m.queueDeadline()
+	cfg, err := s.configWithDeadline(m.rec.Name, m.rec.ID, s.opts.Ack, deadline)
 	switch {
-	case why != nil:
-		err = canceled(why)
+	case cause != nil:
+		err = canceled(cause)
 	case err == nil && s.client.peer.Now() >= deadline:
-		err = errNoTurn
+		err = errQueueTimeout
 	}
 	if err != nil {
 		m.end(Result{}, err)
 		return false
 	}
-	timeout := m.extendOnProgress(&cfg, m.when != paxos.Condition{})
+	timeout := m.extendOnProgress(&cfg, m.condition != paxos.Condition{})
 	if timeout.Length > 0 {
 		m.transfer = true
-		s.turns.transferBegan(m.rec.Name)
+		s.queues.transferBegan(m.rec.Name)
 	}
 	running := m.run(m.machine(cfg), &m.payload, cfg.Deadline, timeout)
 	m.mu.Lock()
 	m.starting = false
-	over := m.over
+	over := m.finished
 	if !over && m.running == nil { // Otherwise the mutation has ended, or settle has started a new run.
 		m.running = running
 	}
-	why = m.canceled
+	cause = m.canceled
 	m.mu.Unlock()
-	if why != nil && !over {
+	if cause != nil && !over {
 		running.GiveUp()
 	}
 	return !over
 }
 
-func (m *mutation) run(w writing, payload *peer.Payload, deadline time.Duration, timeout peer.ProgressTimeout) *peer.Running {
+func (m *mutation) run(w writeMachine, payload *peer.Payload, deadline time.Duration, timeout peer.ProgressTimeout) *peer.Running {
 	op := m.s.op(m.rec.ID, wire.Scope{}, m.rec.Name.Bucket, foci.Reg, deadline)
 	op.Object, op.Payload, op.Trace, op.Owner, op.Timeout = m.rec.Name, payload, m.trace, m, timeout
-	m.by = w
+	m.active = w
 	return m.s.client.peer.Start(w, op)
 }
 
-// settle continues a write that a replica refused because of a Paxos promise. It starts a
+// resolveOutbid continues a write that a replica refused because of a Paxos promise. It starts a
 // compare-and-set that finds out whether the write took effect, and applies the write if not.
-// settle reports whether the compare-and-set could be started.
-func (m *mutation) settle(tried foci.Version) bool {
+// resolveOutbid reports whether the compare-and-set could be started.
+func (m *mutation) resolveOutbid(tried foci.Version) bool {
 	rec := m.rec
 	rec.Payload = bytes.Clone(rec.Payload) // The replica requests may outlive m.payload.
-	if m.from.again != nil {
+	if m.source.rereader != nil {
 		rec.Payload = make([]byte, rec.Length)
-		if _, err := m.from.again.ReadAt(rec.Payload, 0); err != nil && !errors.Is(err, io.EOF) {
+		if _, err := m.source.rereader.ReadAt(rec.Payload, 0); err != nil && !errors.Is(err, io.EOF) {
 			return false
 		}
 	}
-	deadline, _ := m.turnDeadline()
+	deadline, _ := m.queueDeadline()
 	if m.transfer { // The refusal came after the content was sent, which may have taken a long time.
-		deadline = min(m.limit, m.s.client.peer.Now()+m.s.opts.Timeout)
+		deadline = min(m.ctxDeadline, m.s.client.peer.Now()+m.s.opts.Timeout)
 	}
-	cfg, err := m.s.configBy(rec.Name, rec.ID, m.s.opts.Ack, deadline)
+	cfg, err := m.s.configWithDeadline(rec.Name, rec.ID, m.s.opts.Ack, deadline)
 	if err != nil {
 		return false
 	}
@@ -234,7 +234,7 @@ func (m *mutation) settle(tried foci.Version) bool {
 	running := m.run(paxos.New(cfg, paxos.Change{Record: rec, Tried: tried}), nil, cfg.Deadline, timeout)
 	m.mu.Lock()
 	canceled := m.canceled != nil
-	if !m.over {
+	if !m.finished {
 		m.running = running
 	}
 	m.mu.Unlock()
@@ -244,18 +244,18 @@ func (m *mutation) settle(tried foci.Version) bool {
 	return true
 }
 
-// writing is the state machine that runs a mutation.
-type writing interface {
+// writeMachine is the state machine that runs a mutation.
+type writeMachine interface {
 	quorum.Machine
 	Result() (foci.Version, error)
 }
 
-func (m *mutation) machine(cfg quorum.Config) writing {
+func (m *mutation) machine(cfg quorum.Config) writeMachine {
 	switch {
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
-	case m.when != (paxos.Condition{}):
-		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.when, Last: m.s.client.casCache.take(m.rec.ID), Asked: m.asked})
+	case m.condition != (paxos.Condition{}):
+		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.condition, Last: m.s.client.casCache.take(m.rec.ID), Asked: m.calledAt})
 	case !m.rec.Version.IsZero(): // This repeats a transaction whose outcome is unknown.
 		return quorum.NewRepeat(cfg, m.rec)
 	}
@@ -264,40 +264,40 @@ func (m *mutation) machine(cfg quorum.Config) writing {
 
 // Ended is called when the state machine has finished, and completes the mutation with its result.
 func (m *mutation) Ended() {
-	w := m.by
-	if plain, ok := w.(*quorum.Write); ok && plain.Outbid() && m.settle(plain.Version()) {
+	w := m.active
+	if plain, ok := w.(*quorum.Write); ok && plain.Outbid() && m.resolveOutbid(plain.Version()) {
 		return
 	}
 	v, err := w.Result()
 	if m.transfer {
-		m.s.turns.transferEnded(m.rec.Name, m.s.client.peer.Now(), err == nil)
+		m.s.queues.transferEnded(m.rec.Name, m.s.client.peer.Now(), err == nil)
 	}
 	m.mu.Lock()
-	starting, why := m.starting, m.canceled
-	m.over, m.running = true, nil
+	starting, cause := m.starting, m.canceled
+	m.finished, m.running = true, nil
 	m.mu.Unlock()
-	if err != nil && why != nil && foci.KindOf(err) == foci.NoQuorum && !errors.Is(why, context.DeadlineExceeded) {
-		err = canceled(why) // Nothing was written, so report the cancellation.
+	if err != nil && cause != nil && foci.KindOf(err) == foci.NoQuorum && !errors.Is(cause, context.DeadlineExceeded) {
+		err = canceled(cause) // Nothing was written, so report the cancellation.
 	}
 	if foci.KindOf(err) == foci.Outbid { // Only Session.Void can fail with Outbid here.
 		err = &foci.Error{Kind: foci.Busy, Msg: "a concurrent compare-and-set took precedence", Err: err, Fix: "try again; if the object has fencing tokens, its current version cannot be voided, so remove the object instead"}
 	}
 	p, conditional := w.(*paxos.Proposer)
 	if conditional {
-		m.s.client.casCache.note(m.rec.ID, p.Last())
+		m.s.client.casCache.store(m.rec.ID, p.Last())
 	}
 	m.complete(Result{Version: v, Size: int64(m.rec.Size), unsent: err != nil && conditional && p.Untouched()}, err)
 	if !starting { // Otherwise the caller of start releases the turn.
-		m.s.turns.release(m.rec.Name)
+		m.s.queues.release(m.rec.Name)
 	}
 }
 
 // end completes the mutation with the given result, without running a state machine.
 func (m *mutation) end(r Result, err error) {
 	m.mu.Lock()
-	m.over = true
-	if m.late != nil {
-		m.late.Stop()
+	m.finished = true
+	if m.queueTimer != nil {
+		m.queueTimer.Stop()
 	}
 	m.mu.Unlock()
 	m.complete(r, err)
@@ -307,5 +307,5 @@ func (m *mutation) complete(r Result, err error) {
 	if m.future.payload != nil { // The payload was admitted.
 		m.payload.Detach(m.s.client.peer.Admit)
 	}
-	m.future.complete(r, about(m.verb, m.rec.Name, err))
+	m.future.complete(r, annotate(m.verb, m.rec.Name, err))
 }

@@ -25,10 +25,10 @@ type Object struct {
 	found quorum.Found
 	// snapshot is nil if the bytes came with the version query.
 	snapshot *paging.Snapshot
-	// listed caches the span of the object's log that a reader listed most recently.
-	listed atomic.Pointer[paging.Listed]
-	ctx    context.Context
-	end    context.CancelCauseFunc
+	// lastListed caches the span of the object's log that a reader listed most recently.
+	lastListed atomic.Pointer[paging.Listed]
+	ctx        context.Context
+	end        context.CancelCauseFunc
 }
 
 var (
@@ -56,7 +56,7 @@ func (s *Session) Open(ctx context.Context, n foci.Name, o OpenOptions) (*Object
 	})
 	if err != nil {
 		obj.end(nil)
-		return nil, about("open", n, err)
+		return nil, annotate("open", n, err)
 	}
 	return obj, nil
 }
@@ -132,12 +132,12 @@ func (o *Object) closed() error {
 func (o *Object) reader(off, length int64) *content {
 	off = min(max(off, 0), o.info.Size) // off is out of range only if the object is closed.
 	length = min(length, o.info.Size-off)
-	c := &content{s: o.s, name: o.info.Name, found: o.found, listed: &o.listed}
+	c := &content{s: o.s, name: o.info.Name, found: o.found, lastListed: &o.lastListed}
 	if o.snapshot == nil {
-		c.ctx, c.err = o.ctx, c.beginSmall(off, length)
+		c.ctx, c.err = o.ctx, c.beginInline(off, length)
 		return c
 	}
-	c.ctx, c.end = context.WithCancel(o.ctx)
-	c.beginPages(o.snapshot, off, length, o.listed.Load())
+	c.ctx, c.cancel = context.WithCancel(o.ctx)
+	c.beginPages(o.snapshot, off, length, o.lastListed.Load())
 	return c
 }

@@ -22,24 +22,24 @@ import (
 // process that stored the parts must not call Abort unless it is certain that the other process has
 // not completed them and never will. Abort would delete the object's content.
 type Upload struct {
-	s    *Session
-	name foci.Name
-	ctx  context.Context // ctx is canceled by Abort.
-	end  context.CancelCauseFunc
-	turn chan struct{} // held by Complete and Abort
+	s         *Session
+	name      foci.Name
+	ctx       context.Context // ctx is canceled by Abort.
+	end       context.CancelCauseFunc
+	finishing chan struct{} // held by Complete and Abort
 
-	mu    sync.Mutex
-	parts map[int]Part      // parts holds the latest part for each number. mu guards this field and the next four.
-	spare []record.Manifest // chunks of parts that failed or were replaced
-	open  int               // parts that are being stored
-	idle  chan struct{}     // idle is closed when open drops to 0. It is nil if nobody waits.
-	full  bool              // the upload is complete and takes no more parts
+	mu        sync.Mutex
+	parts     map[int]Part      // parts holds the latest part for each number. mu guards this field and the next four.
+	discarded []record.Manifest // chunks of parts that failed or were replaced
+	storing   int               // parts that are being stored
+	idle      chan struct{}     // idle is closed when open drops to 0. It is nil if nobody waits.
+	completed bool              // the upload is complete and takes no more parts
 
 	// The turn field, a semaphore, guards the fields below.
-	head *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
-	when paxos.Condition   // when is the condition of the last Complete.
-	done *Result           // done is the result of a successful Complete, or nil.
-	rest []record.Manifest // rest lists the unused chunks that remain to be freed after Complete.
+	head      *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
+	condition paxos.Condition   // condition is the condition of the last Complete.
+	result    *Result           // result is the result of a successful Complete, or nil.
+	unfreed   []record.Manifest // unfreed lists the unused chunks that remain to be freed after Complete.
 }
 
 // Part is a stored part of an [Upload]. Its text form lets another process complete
@@ -56,7 +56,7 @@ func (s *Session) Upload(n foci.Name) (*Upload, error) {
 	if err := n.Validate(); err != nil {
 		return nil, err
 	}
-	u := &Upload{s: s, name: n, parts: map[int]Part{}, turn: make(chan struct{}, 1)}
+	u := &Upload{s: s, name: n, parts: map[int]Part{}, finishing: make(chan struct{}, 1)}
 	u.ctx, u.end = context.WithCancelCause(context.Background())
 	return u, nil
 }
@@ -80,12 +80,12 @@ func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) 
 	}
 	p := Part{Number: number, object: foci.ObjectID(u.name)}
 	err := u.store(ctx, &p, r, size)
-	if late := u.ended(p, err); late {
+	if late := u.partFinished(p, err); late {
 		_ = u.s.free(context.WithoutCancel(ctx), u.name, []record.Manifest{p.manifest}) // best effort
 		err = cmp.Or(err, errComplete)
 	}
 	if err != nil {
-		return Part{}, about(fmt.Sprintf("put part %d of", number), u.name, err)
+		return Part{}, annotate(fmt.Sprintf("put part %d of", number), u.name, err)
 	}
 	return p, nil
 }
@@ -104,16 +104,16 @@ func (u *Upload) store(ctx context.Context, p *Part, r io.Reader, size int64) er
 			p.manifest, p.Size = w.manifest, int64(w.manifest.Size)
 		}
 	}()
-	defer w.giveUp()
+	defer w.cancelChunks()
 	if at := rereadable(r, size); at != nil {
-		return w.allFrom(at, size)
+		return w.storeAllFrom(at, size)
 	}
 	r = streamOf(r, size)
 	first, more, err := w.first(r, size)
 	if err != nil {
 		return err
 	}
-	return w.all(first, more, r, size)
+	return w.storeAll(first, more, r, size)
 }
 
 func (u *Upload) begin() error {
@@ -122,36 +122,36 @@ func (u *Upload) begin() error {
 	switch {
 	case u.ctx.Err() != nil:
 		return context.Cause(u.ctx)
-	case u.full:
+	case u.completed:
 		return errComplete
 	}
-	u.open++
+	u.storing++
 	return nil
 }
 
 var errComplete = foci.Errorf(foci.Closed, "the upload is complete")
 
-// ended records that the attempt to store a part has finished. It reports whether the upload had
+// partFinished records that the attempt to store a part has finished. It reports whether the upload had
 // already been completed, in which case the part is not in the object.
-func (u *Upload) ended(p Part, err error) (late bool) {
+func (u *Upload) partFinished(p Part, err error) (late bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	old, replaced := u.parts[p.Number]
 	switch {
-	case u.full:
+	case u.completed:
 	case err != nil:
-		u.spare = append(u.spare, p.manifest)
+		u.discarded = append(u.discarded, p.manifest)
 	case replaced:
-		u.spare = append(u.spare, old.manifest)
+		u.discarded = append(u.discarded, old.manifest)
 		fallthrough
 	default:
 		u.parts[p.Number] = p
 	}
-	if u.open--; u.open == 0 && u.idle != nil {
+	if u.storing--; u.storing == 0 && u.idle != nil {
 		close(u.idle)
 		u.idle = nil
 	}
-	return u.full
+	return u.completed
 }
 
 // Complete makes parts, in the given order, the content of the object. It is atomic and has the
@@ -170,41 +170,41 @@ func (u *Upload) ended(p Part, err error) (late bool) {
 // On success, Complete frees the parts that u stored but the object does not use. If some nodes are
 // unreachable, a later call frees the rest.
 func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Result, error) {
-	if err := u.take(ctx); err != nil {
-		return Result{}, about("complete", u.name, err)
+	if err := u.acquire(ctx); err != nil {
+		return Result{}, annotate("complete", u.name, err)
 	}
-	defer func() { <-u.turn }()
+	defer func() { <-u.finishing }()
 	switch {
-	case u.done != nil:
-		u.freeRest(ctx)
-		return *u.done, nil
+	case u.result != nil:
+		u.freeUnused(ctx)
+		return *u.result, nil
 	case u.ctx.Err() != nil:
-		return Result{}, about("complete", u.name, context.Cause(u.ctx))
+		return Result{}, annotate("complete", u.name, context.Cause(u.ctx))
 	}
 	repeat := u.head != nil
 	rec, err := u.record(ctx, parts, o)
 	if err != nil {
-		return Result{}, about("complete", u.name, err)
+		return Result{}, annotate("complete", u.name, err)
 	}
 	if !repeat {
-		u.when = o.condition()
+		u.condition = o.condition()
 	}
-	res, err := u.s.commit(ctx, *rec, u.when, Meta(rec.Meta))
+	res, err := u.s.commit(ctx, *rec, u.condition, Meta(rec.Meta))
 	switch kind := foci.KindOf(err); {
 	case err == nil:
 		head, _ := record.DecodeHead(rec.Payload) // nil when there is no chunk
 		res.Chunks = head.Chunks()
-		u.head, u.done, u.rest = rec, &res, u.unused(head)
-		u.freeRest(ctx)
+		u.head, u.result, u.unfreed = rec, &res, u.unused(head)
+		u.freeUnused(ctx)
 	case repeat && kind != foci.OutcomeUnknown:
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect; this attempt failed: " + err.Error(), Err: foci.Cause(err), Fix: "call Complete again"}
 	case kind == foci.OutcomeUnknown:
-		if u.when == (paxos.Condition{}) { // A conditional write instead checks its condition and picks a new version on each attempt.
+		if u.condition == (paxos.Condition{}) { // A conditional write instead checks its condition and picks a new version on each attempt.
 			rec.Version = res.Version
 		}
 		u.head = rec
 	}
-	return res, about("complete", u.name, err)
+	return res, annotate("complete", u.name, err)
 }
 
 // record returns the transaction that completes the upload. If a transaction was already sent,
@@ -272,24 +272,24 @@ func (u *Upload) unused(head record.Head) []record.Manifest {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.full = true
+	u.completed = true
 	return slices.DeleteFunc(u.stored(), func(m record.Manifest) bool { return used[m.Upload] })
 }
 
 // stored returns the chunks of all parts, including failed and replaced parts. The caller holds mu.
 func (u *Upload) stored() []record.Manifest {
-	all := slices.Clone(u.spare)
+	all := slices.Clone(u.discarded)
 	for _, p := range u.parts {
 		all = append(all, p.manifest)
 	}
 	return all
 }
 
-// freeRest frees the unused chunks of a complete upload. The upload has succeeded
+// freeUnused frees the unused chunks of a complete upload. The upload has succeeded
 // whether they are freed or not.
-func (u *Upload) freeRest(ctx context.Context) {
-	if u.s.free(ctx, u.name, u.rest) == nil {
-		u.rest = nil
+func (u *Upload) freeUnused(ctx context.Context) {
+	if u.s.free(ctx, u.name, u.unfreed) == nil {
+		u.unfreed = nil
 	}
 }
 
@@ -300,19 +300,19 @@ func (u *Upload) freeRest(ctx context.Context) {
 // Abort knows only about calls of Complete on u. Do not call it if another process may have
 // completed the parts or may still do so, because the object would lose its content.
 func (u *Upload) Abort(ctx context.Context, parts ...Part) error {
-	if err := u.take(ctx); err != nil {
-		return about("abort", u.name, err)
+	if err := u.acquire(ctx); err != nil {
+		return annotate("abort", u.name, err)
 	}
-	defer func() { <-u.turn }()
+	defer func() { <-u.finishing }()
 	if u.head != nil {
-		return about("abort", u.name, foci.Errorf(foci.Invalid, "the upload is or may be complete, so its parts belong to the object"))
+		return annotate("abort", u.name, foci.Errorf(foci.Invalid, "the upload is or may be complete, so its parts belong to the object"))
 	}
 	if err := u.check(parts); err != nil {
-		return about("abort", u.name, err)
+		return annotate("abort", u.name, err)
 	}
 	u.end(errAborted)
 	if err := u.wait(ctx); err != nil {
-		return about("abort", u.name, err)
+		return annotate("abort", u.name, err)
 	}
 	u.mu.Lock()
 	all := u.stored()
@@ -320,7 +320,7 @@ func (u *Upload) Abort(ctx context.Context, parts ...Part) error {
 	for i := range parts {
 		all = append(all, parts[i].manifest)
 	}
-	return about("abort", u.name, u.s.free(ctx, u.name, all))
+	return annotate("abort", u.name, u.s.free(ctx, u.name, all))
 }
 
 var errAborted = foci.Errorf(foci.Closed, "the upload was aborted")
@@ -329,7 +329,7 @@ var errAborted = foci.Errorf(foci.Closed, "the upload was aborted")
 func (u *Upload) wait(ctx context.Context) error {
 	u.mu.Lock()
 	idle := u.idle
-	if idle == nil && u.open > 0 {
+	if idle == nil && u.storing > 0 {
 		idle = make(chan struct{})
 		u.idle = idle
 	}
@@ -345,15 +345,15 @@ func (u *Upload) wait(ctx context.Context) error {
 	}
 }
 
-// take acquires u.turn, so that only one call of Complete or Abort runs at a time.
-func (u *Upload) take(ctx context.Context) error {
+// acquire acquires u.turn, so that only one call of Complete or Abort runs at a time.
+func (u *Upload) acquire(ctx context.Context) error {
 	select {
-	case u.turn <- struct{}{}:
+	case u.finishing <- struct{}{}:
 		return nil
 	default:
 	}
 	select {
-	case u.turn <- struct{}{}:
+	case u.finishing <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return canceled(context.Cause(ctx))

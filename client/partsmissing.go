@@ -47,7 +47,7 @@ func (u *Upload) findPart(ctx context.Context, p *Part) error {
 	}
 	m := quorum.NewPresence(cfg, id, p.manifest.Version)
 	s.run(ctx, m, s.op(id, wire.ChunkScope(bucket, p.manifest.Upload, 0), bucket, foci.Reg, cfg.Deadline))
-	if err = givenUp(ctx, m.Result()); err == nil {
+	if err = orCanceled(ctx, m.Result()); err == nil {
 		return nil
 	}
 	e := &foci.Error{Kind: foci.KindOf(err), Msg: fmt.Sprintf("the object is unchanged, because part %d was not found", p.Number), Err: err}

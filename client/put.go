@@ -73,7 +73,7 @@ func Meta(b []byte) func() ([]byte, error) { return func() ([]byte, error) { ret
 //   - Busy if too many operations are pending.
 //   - Denied if the client may not write to the bucket.
 func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions) (Result, error) {
-	return s.write(ctx, &change{op: record.OpPut, name: n, from: r, size: size, meta: o.Meta, when: o.condition()})
+	return s.write(ctx, &change{op: record.OpPut, name: n, content: r, size: size, meta: o.Meta, condition: o.condition()})
 }
 
 // Append adds the bytes of r to the end of an object, and creates the object if necessary. An
@@ -83,7 +83,7 @@ func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64,
 // Append reads r and fails as [Session.Put] does. After OutcomeUnknown the append may have been
 // applied, so calling Append again may add the bytes twice.
 func (s *Session) Append(ctx context.Context, n foci.Name, r io.Reader, size int64) (Result, error) {
-	return s.write(ctx, &change{op: record.OpAppend, name: n, from: r, size: size})
+	return s.write(ctx, &change{op: record.OpAppend, name: n, content: r, size: size})
 }
 
 // Remove removes an object and returns the version of its tombstone. Removing an object that does
@@ -113,7 +113,7 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 		return foci.Version{}, err
 	}
 	if v.IsZero() {
-		return foci.Version{}, about("void", n, foci.Errorf(foci.Invalid, "no version was specified"))
+		return foci.Version{}, annotate("void", n, foci.Errorf(foci.Invalid, "no version was specified"))
 	}
 	m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
 	m.begin(ctx, foci.MaxPayload) // The restored content is held in memory.
@@ -130,12 +130,12 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 // goroutines with no lock held, so it may be slow and may call the client. At most 64 callbacks run
 // at a time.
 func (s *Session) PutAsync(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions, done func(Result, error)) *Future[Result] {
-	return s.writeAsync(ctx, &change{op: record.OpPut, name: n, from: r, size: size, meta: o.Meta, when: o.condition()}, done)
+	return s.writeAsync(ctx, &change{op: record.OpPut, name: n, content: r, size: size, meta: o.Meta, condition: o.condition()}, done)
 }
 
 // AppendAsync is the asynchronous form of [Session.Append]. It works like [Session.PutAsync].
 func (s *Session) AppendAsync(ctx context.Context, n foci.Name, r io.Reader, size int64, done func(Result, error)) *Future[Result] {
-	return s.writeAsync(ctx, &change{op: record.OpAppend, name: n, from: r, size: size}, done)
+	return s.writeAsync(ctx, &change{op: record.OpAppend, name: n, content: r, size: size}, done)
 }
 
 // RemoveAsync is the asynchronous form of [Session.Remove]. It works like [Session.PutAsync].
@@ -145,12 +145,12 @@ func (s *Session) RemoveAsync(ctx context.Context, n foci.Name, done func(Result
 
 // change is one write as the caller requests it.
 type change struct {
-	op   record.Op
-	name foci.Name
-	from io.Reader              // nil: no content
-	size int64                  // size is the content length, or -1 if unknown.
-	meta func() ([]byte, error) // called when the content was read; nil: no metadata
-	when paxos.Condition
+	op        record.Op
+	name      foci.Name
+	content   io.Reader              // nil: no content
+	size      int64                  // size is the content length, or -1 if unknown.
+	meta      func() ([]byte, error) // called when the content was read; nil: no metadata
+	condition paxos.Condition
 }
 
 // write performs a write and waits for its result.
@@ -164,9 +164,9 @@ func (s *Session) write(ctx context.Context, c *change) (Result, error) {
 	rec := c.transaction()
 	from, err := c.read(&rec)
 	if err != nil {
-		return Result{}, about(c.op.String(), c.name, err)
+		return Result{}, annotate(c.op.String(), c.name, err)
 	}
-	return s.begin(ctx, c.op.String(), rec, c.when, from, nil).await(ctx)
+	return s.begin(ctx, c.op.String(), rec, c.condition, from, nil).await(ctx)
 }
 
 // writeAsync starts a write without waiting for its result.
@@ -178,13 +178,13 @@ func (s *Session) writeAsync(ctx context.Context, c *change, done func(Result, e
 	}
 	if !c.large() {
 		f.follow(ctx)
-		s.small(ctx, c, f)
+		s.startSmall(ctx, c, f)
 		return f
 	}
 	select {
 	case s.client.uploads <- struct{}{}:
 	default:
-		f.complete(Result{}, about(c.op.String(), c.name, &foci.Error{Kind: foci.Busy, Msg: "too many large uploads are in progress", Fix: "try again when an upload has finished"}))
+		f.complete(Result{}, annotate(c.op.String(), c.name, &foci.Error{Kind: foci.Busy, Msg: "too many large uploads are in progress", Fix: "try again when an upload has finished"}))
 		return f
 	}
 	ctx, end := context.WithCancelCause(ctx)
@@ -206,17 +206,17 @@ func (c *change) check() error {
 	if c.size > foci.MaxChunks*foci.MaxPayload {
 		return foci.Errorf(foci.TooLarge, "the content has %d bytes, the limit is %d", c.size, foci.MaxChunks*foci.MaxPayload)
 	}
-	if c.when.Absent && !c.when.Version.IsZero() {
+	if c.condition.Absent && !c.condition.Version.IsZero() {
 		return foci.Errorf(foci.Invalid, "conflicting conditions: the object cannot both be absent and have a version")
 	}
-	if err := checkFence(&c.when.Fence); err != nil {
-		return about(c.op.String(), c.name, err)
+	if err := checkFence(&c.condition.Fence); err != nil {
+		return annotate(c.op.String(), c.name, err)
 	}
 	return c.name.Validate()
 }
 
 // large reports whether the change may need more than one record.
-func (c *change) large() bool { return c.from != nil && (c.size < 0 || c.size > foci.MaxPayload) }
+func (c *change) large() bool { return c.content != nil && (c.size < 0 || c.size > foci.MaxPayload) }
 
 // transaction returns the record for the write, without its content and metadata.
 func (c *change) transaction() record.Record {
@@ -242,45 +242,45 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	return bytes.Clone(b), nil
 }
 
-// rereadFrom is the smallest payload size, in bytes, at which content is re-read for each attempt
+// minRereadSize is the smallest payload size, in bytes, at which content is re-read for each attempt
 // instead of being buffered.
-const rereadFrom = 16 << 10
+const minRereadSize = 16 << 10
 
-// small starts a write whose content fits into one record, and completes f when the write has
+// startSmall starts a write whose content fits into one record, and completes f when the write has
 // finished.
-func (s *Session) small(ctx context.Context, c *change, f *Future[Result]) {
+func (s *Session) startSmall(ctx context.Context, c *change, f *Future[Result]) {
 	rec := c.transaction()
 	from, err := c.read(&rec)
 	if err != nil {
-		f.complete(Result{}, about(c.op.String(), c.name, err))
+		f.complete(Result{}, annotate(c.op.String(), c.name, err))
 		return
 	}
-	s.begin(ctx, c.op.String(), rec, c.when, from, f)
+	s.begin(ctx, c.op.String(), rec, c.condition, from, f)
 }
 
 // read completes the record with content and metadata. Content that can be re-read is
 // not buffered: each attempt reads it.
 func (c *change) read(rec *record.Record) (from source, err error) {
 	rec.Size = uint64(c.size)
-	if c.size >= rereadFrom && c.when == (paxos.Condition{}) {
-		if from.again = rereadable(c.from, c.size); from.again == nil {
+	if c.size >= minRereadSize && c.condition == (paxos.Condition{}) {
+		if from.rereader = rereadable(c.content, c.size); from.rereader == nil {
 			from.memory = buffer.Tight(int(c.size))
 			rec.Payload = from.memory.B
 		}
-	} else if c.from != nil {
+	} else if c.content != nil {
 		rec.Payload = make([]byte, c.size)
 	}
 	switch {
-	case c.from == nil:
+	case c.content == nil:
 	case from.memory != nil:
-		_, from.sums, err = frame.ReadSummed(c.from, rec.Payload, 0)
-	case from.again == nil:
-		_, err = io.ReadFull(c.from, rec.Payload)
+		_, from.sums, err = frame.ReadSummed(c.content, rec.Payload, 0)
+	case from.rereader == nil:
+		_, err = io.ReadFull(c.content, rec.Payload)
 	case c.meta != nil:
 		// The hash covers the metadata first, but the metadata is known only after the content is
 		// read.
-		_, err = io.CopyN(io.Discard, c.from, c.size)
-		c.from = io.NewSectionReader(from.again, 0, c.size)
+		_, err = io.CopyN(io.Discard, c.content, c.size)
+		c.content = io.NewSectionReader(from.rereader, 0, c.size)
 	}
 	if err != nil {
 		return source{}, shortRead(err, c.size)
@@ -288,9 +288,9 @@ func (c *change) read(rec *record.Record) (from source, err error) {
 	if rec.Meta, err = metadata(c.meta); err != nil {
 		return source{}, err
 	}
-	if from.again == nil {
+	if from.rereader == nil {
 		rec.Seal()
-	} else if err := sealFrom(rec, c.from, c.size); err != nil {
+	} else if err := sealFrom(rec, c.content, c.size); err != nil {
 		return source{}, shortRead(err, c.size)
 	}
 	return from, nil
@@ -306,10 +306,10 @@ func sealFrom(rec *record.Record, r io.Reader, size int64) error {
 // large performs a write that may need several records, and waits for its result.
 func (s *Session) large(ctx context.Context, c *change) (Result, error) {
 	if ctx.Err() != nil {
-		return Result{}, about(c.op.String(), c.name, canceled(context.Cause(ctx)))
+		return Result{}, annotate(c.op.String(), c.name, canceled(context.Cause(ctx)))
 	}
 	res, err := s.chunked(ctx, c)
-	return res, about(c.op.String(), c.name, err)
+	return res, annotate(c.op.String(), c.name, err)
 }
 
 // rereadable returns the next size bytes of r as an [io.ReaderAt], or nil if r cannot be re-read. It
@@ -356,10 +356,10 @@ func shortRead(err error, size int64) error {
 
 // commit adds the metadata to a record, writes the record and waits for the result. It is the last
 // step of an upload or update, and leaves it to the caller to name the operation in errors.
-func (s *Session) commit(ctx context.Context, rec record.Record, when paxos.Condition, meta func() ([]byte, error)) (_ Result, err error) {
+func (s *Session) commit(ctx context.Context, rec record.Record, condition paxos.Condition, meta func() ([]byte, error)) (_ Result, err error) {
 	if rec.Meta, err = metadata(meta); err != nil {
 		return Result{}, err
 	}
 	rec.Seal()
-	return s.begin(ctx, "", rec, when, source{}, nil).await(ctx)
+	return s.begin(ctx, "", rec, condition, source{}, nil).await(ctx)
 }

@@ -37,20 +37,20 @@ const recoveryTimeout = 10 * time.Second
 //
 // RecoverLayout fails with Denied while the current keepers work. If it fails with OutcomeUnknown,
 // check the layout history before you retry.
-func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool, why string) (*Recovery, error) {
-	q := &status.ChangeRequest{Recover: &status.Recover{Chosen: !from.IsZero()}, Why: why}
+func (c *Client) RecoverLayout(ctx context.Context, source foci.NodeID, dryRun bool, reason string) (*Recovery, error) {
+	q := &status.ChangeRequest{Recover: &status.Recover{Chosen: !source.IsZero()}, Why: reason}
 	var done *status.Change
 	ask := func(n foci.NodeID) (err error) {
 		done, err = c.peer.ChangeLayout(ctx, n, q, true)
 		return err
 	}
 	var err error
-	if from.IsZero() {
+	if source.IsZero() {
 		err = c.anyNode(ask)
 	} else {
-		err = ask(from)
+		err = ask(source)
 	}
-	if err == nil && !plan && done.Recovery != nil {
+	if err == nil && !dryRun && done.Recovery != nil {
 		// Do not fail over: if this node's response is lost, another node would start a second,
 		// conflicting recovery.
 		done, err = c.peer.ChangeLayout(ctx, done.Recovery.From, q, false)
@@ -67,7 +67,7 @@ func (c *Client) RecoverLayout(ctx context.Context, from foci.NodeID, plan bool,
 	if done.Recovery == nil {
 		return nil, foci.Errorf(foci.Protocol, "the node does not support keeper recovery: upgrade it")
 	}
-	if !plan { // Without this wait, the client's next requests would use the old layout.
+	if !dryRun { // Without this wait, the client's next requests would use the old layout.
 		if err := c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+recoveryTimeout); err != nil {
 			return nil, foci.Errorf(foci.OutcomeUnknown, "the keepers were recovered, but this client has not received the new layout: %w", err)
 		}

@@ -14,7 +14,7 @@ import (
 func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, error) {
 	head, err := o.head(ctx)
 	if err != nil {
-		return Result{}, about("put", o.info.Name, err)
+		return Result{}, annotate("put", o.info.Name, err)
 	}
 	if head == nil {
 		r := o.Range(0, -1)
@@ -22,7 +22,7 @@ func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, er
 		return o.s.Put(ctx, o.info.Name, r, o.info.Size, options)
 	}
 	res, err := o.s.commitHead(ctx, record.Record{Entry: record.Entry{Op: record.OpPut}, Name: o.info.Name}, head, options.condition(), options.Meta)
-	return res, about("put", o.info.Name, err)
+	return res, annotate("put", o.info.Name, err)
 }
 
 // head returns the list of the content's chunks, or nil unless the content is a single chunked

@@ -68,7 +68,7 @@ func (c *Client) Routes() []Route {
 		k.ToldBy, k.Via = nameIn(snap, r.From), nameIn(snap, c.peer.Paths().Relay(r.Node))
 		for _, text := range r.Addrs {
 			if a, err := route.ParseAddress(text); err == nil {
-				k.Addrs = append(k.Addrs, RouteAddr{Addr: text, Table: a.Table, Used: k.keeps(a.Table)})
+				k.Addrs = append(k.Addrs, RouteAddr{Addr: text, Table: a.Table, Used: k.hasUsablePath(a.Table)})
 			}
 		}
 		out = append(out, k)
@@ -76,9 +76,9 @@ func (c *Client) Routes() []Route {
 	return out
 }
 
-// keeps reports whether the path to the node over route table t is healthy or has recently
+// hasUsablePath reports whether the path to the node over route table t is healthy or has recently
 // recovered.
-func (r *Route) keeps(t foci.Table) bool {
+func (r *Route) hasUsablePath(t foci.Table) bool {
 	for i := range r.Tables {
 		if s := &r.Tables[i]; s.Table == t {
 			return s.State == "healthy" || s.State == "returning"
@@ -109,13 +109,13 @@ const measureTime = time.Second
 func (c *Client) Measure(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, measureTime)
 	defer cancel()
-	again := time.NewTicker(measureTime / 20)
-	defer again.Stop()
+	poll := time.NewTicker(measureTime / 20)
+	defer poll.Stop()
 	for !c.measured() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-again.C:
+		case <-poll.C:
 		}
 	}
 }

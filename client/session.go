@@ -63,7 +63,7 @@ type SessionOptions struct {
 type Session struct {
 	client *Client
 	opts   SessionOptions
-	turns  *turns
+	queues *writeQueues
 
 	// fixedTimeout reports whether the caller has set the timeout explicitly. Progress does not extend
 	// such a timeout.
@@ -72,7 +72,7 @@ type Session struct {
 
 // Session starts a session.
 func (c *Client) Session(o SessionOptions) *Session {
-	return (&Session{client: c, opts: c.defaults, turns: newTurns(), fixedTimeout: c.fixedTimeout}).With(o)
+	return (&Session{client: c, opts: c.defaults, queues: newWriteQueues(), fixedTimeout: c.fixedTimeout}).With(o)
 }
 
 // With returns a view of the session with different options, for example for a single call. Zero
@@ -115,13 +115,13 @@ func (s *Session) Options() SessionOptions { return s.opts }
 func (s *Session) Client() *Client { return s.client }
 
 // canceled returns the error for an operation that the caller canceled before anything was sent.
-func canceled(why error) error {
-	return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", why)
+func canceled(cause error) error {
+	return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", cause)
 }
 
-// endless is the deadline value for an operation that has no deadline. It is small enough that adding
+// noDeadline is the deadline value for an operation that has no deadline. It is small enough that adding
 // a duration does not overflow.
-const endless = math.MaxInt64 / 4
+const noDeadline = math.MaxInt64 / 4
 
 // deadline returns the deadline for an operation that starts now.
 func (s *Session) deadline(ctx context.Context) time.Duration {
@@ -130,14 +130,14 @@ func (s *Session) deadline(ctx context.Context) time.Duration {
 
 // deadlineAfter returns the end of a timeout that begins now, or the deadline of ctx if that
 // is earlier. A negative timeout never ends.
-func (s *Session) deadlineAfter(ctx context.Context, left time.Duration) time.Duration {
-	if left < 0 {
-		left = endless
+func (s *Session) deadlineAfter(ctx context.Context, timeout time.Duration) time.Duration {
+	if timeout < 0 {
+		timeout = noDeadline
 	}
 	if at, ok := ctx.Deadline(); ok {
-		left = min(left, time.Until(at))
+		timeout = min(timeout, time.Until(at))
 	}
-	return s.client.peer.Now() + max(left, 0)
+	return s.client.peer.Now() + max(timeout, 0)
 }
 
 // op returns an operation that uses the session's settings.
@@ -152,9 +152,9 @@ func (s *Session) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	s.client.peer.RunAndWait(ctx, m, op)
 }
 
-// givenUp converts a NoQuorum error to Canceled, with the cause of ctx, if ctx was canceled. It
+// orCanceled converts a NoQuorum error to Canceled, with the cause of ctx, if ctx was canceled. It
 // returns other errors unchanged, and also keeps NoQuorum if the deadline of ctx has passed.
-func givenUp(ctx context.Context, err error) error {
+func orCanceled(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() == context.Canceled && foci.KindOf(err) == foci.NoQuorum {
 		return canceled(context.Cause(ctx))
 	}
@@ -167,11 +167,11 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 	if ctx.Err() != nil {
 		return quorum.Config{}, canceled(context.Cause(ctx))
 	}
-	return s.configBy(n, id, level, s.deadline(ctx))
+	return s.configWithDeadline(n, id, level, s.deadline(ctx))
 }
 
-// configBy is like config, but takes an explicit deadline.
-func (s *Session) configBy(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
+// configWithDeadline is like config, but takes an explicit deadline.
+func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
 	if s.opts.Ask == AskAll {
 		cfg.Hedge = 0
@@ -179,18 +179,18 @@ func (s *Session) configBy(n foci.Name, id foci.ID, level foci.Level, deadline t
 	return cfg, err
 }
 
-// about annotates err with the operation and the object's name. If op is "", about returns err
+// annotate annotates err with the operation and the object's name. If op is "", about returns err
 // unchanged, and the enclosing operation annotates it.
-func about(op string, n foci.Name, err error) error {
+func annotate(op string, n foci.Name, err error) error {
 	if err == nil || op == "" {
 		return err
 	}
 	return &foci.Error{Kind: foci.KindOf(err), Op: op, Where: n.String(), Msg: err.Error(), Err: foci.Cause(err)}
 }
 
-// tooFew returns the error for an operation to which too few groups responded. If a replica refused
-// with Denied, tooFew returns that refusal, because the other replicas would refuse too.
-func tooFew(got, need int, what string, groups foci.Replicas) error {
+// noQuorumError returns the error for an operation to which too few groups responded. If a replica refused
+// with Denied, noQuorumError returns that refusal, because the other replicas would refuse too.
+func noQuorumError(got, need int, what string, groups foci.Replicas) error {
 	if at := slices.IndexFunc(groups, func(r foci.Replica) bool { return r.Err != nil && foci.KindOf(r.Err) == foci.Denied }); at >= 0 {
 		return groups[at].Err
 	}

@@ -14,15 +14,15 @@ import (
 
 // snapshot is the state of an object that an update read or wrote.
 type snapshot struct {
-	info    Info
-	content []byte          // nil: there is no such object
-	is      paxos.Condition // is holds the compare-and-set condition that stays true until the object changes.
-	at      time.Duration   // at is a lower bound for the time at which the snapshot was current.
+	info      Info
+	content   []byte          // nil: there is no such object
+	unchanged paxos.Condition // unchanged holds the compare-and-set condition that stays true until the object changes.
+	validAt   time.Duration   // validAt is a lower bound for the time at which the snapshot was current.
 }
 
 // snapshot reads an object, which may be missing.
 func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) {
-	now := &snapshot{info: Info{Name: n}, is: paxos.Condition{Absent: true}, at: s.client.peer.Now()}
+	now := &snapshot{info: Info{Name: n}, unchanged: paxos.Condition{Absent: true}, validAt: s.client.peer.Now()}
 	r := new(Reader)
 	err := s.get(ctx, r, n, GetOptions{}, nil)
 	if foci.KindOf(err) == foci.NotFound {
@@ -33,11 +33,11 @@ func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) 
 	}
 	defer r.Close()
 	if r.Size > foci.MaxPayload {
-		return nil, tooLong(r.Size)
+		return nil, updateTooLarge(r.Size)
 	}
-	now.info, now.is = r.Info, paxos.Condition{Version: r.Version}
+	now.info, now.unchanged = r.Info, paxos.Condition{Version: r.Version}
 	if r.Appends > 0 {
-		now.is, err = r.unchanged()
+		now.unchanged, err = r.unchanged()
 	}
 	b := bytes.NewBuffer(make([]byte, 0, r.Size))
 	if err == nil {
@@ -101,7 +101,7 @@ func (s *snapshots) take(n foci.Name, now time.Duration) *snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.drop(n)
-	if last == nil || now-last.at > maxAge {
+	if last == nil || now-last.validAt > maxAge {
 		return nil
 	}
 	last.content = bytes.Clone(last.content) // a slow replica may still be sent these bytes

@@ -207,7 +207,7 @@ func (c *Client) Nodes(ctx context.Context) ([]NodeStatus, error) {
 	for i, p := range askAll[NodeReport](ctx, c, snap, status.AskNode) {
 		all[i] = nodeStatus(snap, &snap.Nodes[i], &p)
 	}
-	c.lost(ctx, all)
+	c.addLossReasons(ctx, all)
 	return all, ctx.Err()
 }
 
@@ -287,13 +287,13 @@ func (c *Client) Comparisons(ctx context.Context, start bool) ([]ProcessStatus[[
 }
 
 // tasks requests every node's reports on a background task, and returns them in layout order.
-func tasks[T any](ctx context.Context, c *Client, what string, start bool) ([]ProcessStatus[[]T], error) {
+func tasks[T any](ctx context.Context, c *Client, topic string, start bool) ([]ProcessStatus[[]T], error) {
 	if start {
-		what = wire.Do + what
+		topic = wire.Do + topic
 	}
 	snap := c.layout.Load()
 	all := make([]ProcessStatus[[]T], len(snap.Nodes))
-	for i, p := range askAll[[]T](ctx, c, snap, what) {
+	for i, p := range askAll[[]T](ctx, c, snap, topic) {
 		all[i] = p
 	}
 	return all, ctx.Err()
@@ -301,15 +301,15 @@ func tasks[T any](ctx context.Context, c *Client, what string, start bool) ([]Pr
 
 // processes returns the report of this client and then those of the nodes, in the
 // order of the layout.
-func processes[T any](ctx context.Context, c *Client, what string, own any) ([]ProcessStatus[T], error) {
+func processes[T any](ctx context.Context, c *Client, topic string, local any) ([]ProcessStatus[T], error) {
 	snap := c.layout.Load()
 	all := make([]ProcessStatus[T], 1+len(snap.Nodes))
-	is, err := recode[T](own)
+	is, err := recode[T](local)
 	if err != nil {
 		return nil, err
 	}
 	all[0] = ProcessStatus[T]{Name: "this client", Self: true, Is: is}
-	for i, p := range askAll[T](ctx, c, snap, what) {
+	for i, p := range askAll[T](ctx, c, snap, topic) {
 		all[1+i] = p
 	}
 	return all, ctx.Err()
@@ -317,8 +317,8 @@ func processes[T any](ctx context.Context, c *Client, what string, own any) ([]P
 
 // recode converts an internal report of this process to the matching public type. It encodes and
 // decodes the same JSON that nodes send.
-func recode[T any](own any) (*T, error) {
-	b, err := json.Marshal(own)
+func recode[T any](local any) (*T, error) {
+	b, err := json.Marshal(local)
 	if err != nil {
 		return nil, err
 	}
@@ -327,15 +327,15 @@ func recode[T any](own any) (*T, error) {
 }
 
 // askAll calls ask for all nodes of the layout.
-func askAll[T any](ctx context.Context, c *Client, snap *layout.Snapshot, what string) iter.Seq2[int, ProcessStatus[T]] {
-	return ask[T](ctx, c, snap, snap.Nodes, what)
+func askAll[T any](ctx context.Context, c *Client, snap *layout.Snapshot, topic string) iter.Seq2[int, ProcessStatus[T]] {
+	return ask[T](ctx, c, snap, snap.Nodes, topic)
 }
 
 // ask asks nodes in parallel. It yields each response, with the node's index, when it arrives.
-func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []layout.Node, what string) iter.Seq2[int, ProcessStatus[T]] {
+func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []layout.Node, topic string) iter.Seq2[int, ProcessStatus[T]] {
 	return func(yield func(int, ProcessStatus[T]) bool) {
-		ctx, enough := context.WithCancel(ctx)
-		defer enough()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
 		type answer struct {
 			node int
 			ProcessStatus[T]
@@ -345,8 +345,8 @@ func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []l
 			n := &nodes[i]
 			go func() {
 				p := ProcessStatus[T]{ID: n.ID, Name: n.Name, Is: new(T)}
-				if err := c.peer.Ask(ctx, n.ID, what, p.Is); err != nil {
-					p.Error, p.Is = named(snap, err.Error()), nil
+				if err := c.peer.Ask(ctx, n.ID, topic, p.Is); err != nil {
+					p.Error, p.Is = withNodeNames(snap, err.Error()), nil
 				}
 				answers <- answer{i, p}
 			}()
@@ -359,8 +359,8 @@ func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []l
 	}
 }
 
-// named replaces the node IDs in an error text with the nodes' names in the layout.
-func named(snap *layout.Snapshot, text string) string {
+// withNodeNames replaces the node IDs in an error text with the nodes' names in the layout.
+func withNodeNames(snap *layout.Snapshot, text string) string {
 	for i := range snap.Nodes {
 		name, id := "node "+snap.Nodes[i].Name, snap.Nodes[i].ID.Short()
 		text = strings.NewReplacer("node "+id, name, name+" ("+id+")", name).Replace(text)

@@ -32,7 +32,7 @@ func (m *mutation) extendOnProgress(cfg *quorum.Config, proposes bool) peer.Prog
 	if proposes {
 		cfg.Level = paxos.Level(cfg.Level)
 	}
-	return m.s.extendOnProgress(cfg, int64(m.rec.Length), m.limit)
+	return m.s.extendOnProgress(cfg, int64(m.rec.Length), m.ctxDeadline)
 }
 
 // transfers tracks the large writes that have run at the front of a key's write queue. When such a
@@ -42,7 +42,7 @@ type transfers struct {
 	succeeded time.Duration // succeeded is when the last large write was acknowledged, or 0 if none was.
 }
 
-func (t *turns) transferBegan(n foci.Name) {
+func (t *writeQueues) transferBegan(n foci.Name) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.transfers == nil {
@@ -51,7 +51,7 @@ func (t *turns) transferBegan(n foci.Name) {
 	t.transfers[n] = transfers{running: true, succeeded: t.transfers[n].succeeded}
 }
 
-func (t *turns) transferEnded(n foci.Name, now time.Duration, ok bool) {
+func (t *writeQueues) transferEnded(n foci.Name, now time.Duration, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !ok {
@@ -60,7 +60,7 @@ func (t *turns) transferEnded(n foci.Name, now time.Duration, ok bool) {
 	t.transfers[n] = transfers{succeeded: now}
 }
 
-func (t *turns) transfersOf(n foci.Name) transfers {
+func (t *writeQueues) transfersOf(n foci.Name) transfers {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.transfers[n]
@@ -69,7 +69,7 @@ func (t *turns) transfersOf(n foci.Name) transfers {
 // extraWait returns how much longer a caller whose timeout has expired may wait in a key's write
 // queue. The result is positive only if the caller is queued behind large writes that have not failed.
 func (s *Session) extraWait(n foci.Name) time.Duration {
-	switch ahead := s.turns.transfersOf(n); {
+	switch ahead := s.queues.transfersOf(n); {
 	case s.fixedTimeout:
 		return 0
 	case ahead.running: // The running write is limited by its own timeout.
@@ -79,32 +79,32 @@ func (s *Session) extraWait(n foci.Name) time.Duration {
 	}
 }
 
-// turnDeadline returns the deadline of a mutation that is waiting in its key's queue or has just
+// queueDeadline returns the deadline of a mutation that is waiting in its key's queue or has just
 // reached the front. The second result reports whether a large write to the key is in progress. If
 // that write succeeds, the deadline is extended.
-func (m *mutation) turnDeadline() (deadline time.Duration, behind bool) {
+func (m *mutation) queueDeadline() (deadline time.Duration, behindTransfer bool) {
 	if m.s.fixedTimeout {
 		return m.deadline, false
 	}
-	ahead := m.s.turns.transfersOf(m.rec.Name)
-	return max(m.deadline, min(m.limit, ahead.succeeded+m.s.opts.Timeout)), ahead.running
+	ahead := m.s.queues.transfersOf(m.rec.Name)
+	return max(m.deadline, min(m.ctxDeadline, ahead.succeeded+m.s.opts.Timeout)), ahead.running
 }
 
-// overdue is called when a queued mutation's timer fires. It fails the mutation, unless the mutation
+// onQueueTimeout is called when a queued mutation's timer fires. It fails the mutation, unless the mutation
 // is queued behind large writes that have not failed.
-func (m *mutation) overdue() {
-	deadline, behind := m.turnDeadline()
+func (m *mutation) onQueueTimeout() {
+	deadline, behindTransfer := m.queueDeadline()
 	now := m.s.client.peer.Now()
-	if behind { // The running write is limited by its own timeout.
-		deadline = min(m.limit, now+m.s.opts.Timeout)
+	if behindTransfer { // The running write is limited by its own timeout.
+		deadline = min(m.ctxDeadline, now+m.s.opts.Timeout)
 	}
 	if now >= deadline {
-		m.withdraw(errNoTurn)
+		m.withdraw(errQueueTimeout)
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.over && m.running == nil && !m.starting {
-		m.late.Reset(deadline - now)
+	if !m.finished && m.running == nil && !m.starting {
+		m.queueTimer.Reset(deadline - now)
 	}
 }

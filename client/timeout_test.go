@@ -44,27 +44,27 @@ func TestOnlyTheDefaultTimeoutIsExtended(t *testing.T) {
 // starts over when a long write ahead of it succeeds, and not when one fails.
 func TestTurnDeadlineFollowsTransfers(t *testing.T) {
 	s := (&Client{defaults: new(Config).defaults()}).Session(SessionOptions{})
-	m := &mutation{s: s, deadline: defaultTimeout, limit: 5 * time.Minute}
+	m := &mutation{s: s, deadline: defaultTimeout, ctxDeadline: 5 * time.Minute}
 	check := func(want time.Duration, wantBehind bool) {
 		t.Helper()
-		if got, behind := m.turnDeadline(); got != want || behind != wantBehind {
+		if got, behind := m.queueDeadline(); got != want || behind != wantBehind {
 			t.Errorf("deadline %v, behind a transfer %v; want %v, %v", got, behind, want, wantBehind)
 		}
 	}
-	s.turns.transferBegan(m.rec.Name)
+	s.queues.transferBegan(m.rec.Name)
 	check(defaultTimeout, true)
-	s.turns.transferEnded(m.rec.Name, time.Minute, true)
+	s.queues.transferEnded(m.rec.Name, time.Minute, true)
 	check(time.Minute+defaultTimeout, false)
-	s.turns.transferEnded(m.rec.Name, 2*time.Minute, false)
+	s.queues.transferEnded(m.rec.Name, 2*time.Minute, false)
 	check(time.Minute+defaultTimeout, false)
-	s.turns.transferEnded(m.rec.Name, time.Hour, true)
-	check(m.limit, false)
+	s.queues.transferEnded(m.rec.Name, time.Hour, true)
+	check(m.ctxDeadline, false)
 	m.s = s.With(SessionOptions{Timeout: defaultTimeout})
 	check(defaultTimeout, false)
 }
 
 // TransferRuns reports whether a long write holds the turn of a key, for tests of package client_test.
-func (s *Session) TransferRuns(n foci.Name) bool { return s.turns.transfersOf(n).running }
+func (s *Session) TransferRuns(n foci.Name) bool { return s.queues.transfersOf(n).running }
 
 // TestProposalNeedsProgressAtAQuorum: a compare-and-set waits for a quorum at the level One, too.
 // So progress at the second replica must restart its timeout.

@@ -42,7 +42,7 @@ type UpdateOptions struct {
 // and does not retry, if the new content may have been written or may still be. This happens when
 // too few replicas respond, or when other sessions make many changes in quick succession.
 func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, change func(old []byte, info *Info) ([]byte, error)) (Result, error) {
-	u := update{s: s, name: n, fence: o.Fence.toInternal(), asked: s.client.peer.Now()}
+	u := update{s: s, name: n, fence: o.Fence.toInternal(), calledAt: s.client.peer.Now()}
 	if err := n.Validate(); err != nil {
 		return Result{}, err
 	}
@@ -51,19 +51,19 @@ func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, chan
 		err = s.awaitKey(ctx, n)
 	}
 	if err != nil {
-		return Result{}, about("update", n, err)
+		return Result{}, annotate("update", n, err)
 	}
-	defer s.turns.release(n)
+	defer s.queues.release(n)
 	return u.run(ctx, change)
 }
 
 // update is one call of [Session.Update]. Other writes of the session to the same key wait until it
 // ends.
 type update struct {
-	s     *Session
-	name  foci.Name
-	fence record.Fence
-	asked time.Duration // asked is when the caller started the update.
+	s        *Session
+	name     foci.Name
+	fence    record.Fence
+	calledAt time.Duration // calledAt is when the caller started the update.
 }
 
 func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, error)) (Result, error) {
@@ -72,24 +72,24 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 	for old := last.take(u.name, u.s.client.peer.Now()); ; old = nil {
 		if old == nil {
 			if old, err = u.read(ctx); err != nil {
-				return Result{}, about("update", u.name, err)
+				return Result{}, annotate("update", u.name, err)
 			}
 		}
 		next := snapshot{info: old.info}
 		next.info.Meta = inherited(old.info.Meta)
 		next.content, err = change(old.content, &next.info)
-		if err != nil && old.at < u.asked {
+		if err != nil && old.validAt < u.calledAt {
 			continue // The cached snapshot predates this call and may be stale.
 		}
 		if err != nil {
 			return Result{}, err
 		}
-		r, err := u.write(ctx, &next, old.is)
+		r, err := u.write(ctx, &next, old.unchanged)
 		if err == nil {
 			last.keep(&next)
 		}
 		if found := (foci.Found{}); !errors.As(err, &found) {
-			return r, about("update", u.name, err)
+			return r, annotate("update", u.name, err)
 		}
 	}
 }
@@ -108,30 +108,30 @@ func (u *update) read(ctx context.Context) (*snapshot, error) {
 
 // write stores the content of the given snapshot if the condition holds, and fills in the
 // snapshot's remaining fields.
-func (u *update) write(ctx context.Context, next *snapshot, is paxos.Condition) (Result, error) {
+func (u *update) write(ctx context.Context, next *snapshot, condition paxos.Condition) (Result, error) {
 	size := len(next.content)
 	if size > foci.MaxPayload {
-		return Result{}, tooLong(int64(size))
+		return Result{}, updateTooLarge(int64(size))
 	}
 	next.content, next.info.Meta = append([]byte{}, next.content...), bytes.Clone(next.info.Meta) // The caller's callback may keep the slices that it returned.
-	next.at = u.s.client.peer.Now()
-	is.Fence = u.fence
-	own := *u.s
-	own.turns = newTurns() // This update already holds the key's turn.
+	next.validAt = u.s.client.peer.Now()
+	condition.Fence = u.fence
+	unqueued := *u.s
+	unqueued.queues = newWriteQueues() // This update already holds the key's turn.
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(size)}, Name: u.name, Payload: next.content}
 	long := u.s.extends(int64(size))
 	if long {
-		u.s.turns.transferBegan(u.name)
+		u.s.queues.transferBegan(u.name)
 	}
-	r, err := own.commit(ctx, rec, is, Meta(next.info.Meta))
+	r, err := unqueued.commit(ctx, rec, condition, Meta(next.info.Meta))
 	if long {
-		u.s.turns.transferEnded(u.name, u.s.client.peer.Now(), err == nil)
+		u.s.queues.transferEnded(u.name, u.s.client.peer.Now(), err == nil)
 	}
 	next.info = Info{Name: u.name, Version: r.Version, Base: r.Version, Size: int64(size), Meta: next.info.Meta}
-	next.is = paxos.Condition{Version: r.Version}
+	next.unchanged = paxos.Condition{Version: r.Version}
 	return r, err
 }
 
-func tooLong(size int64) error {
+func updateTooLarge(size int64) error {
 	return foci.Errorf(foci.TooLarge, "the content has %d bytes, the limit for an update is %d", size, foci.MaxPayload)
 }

@@ -31,27 +31,27 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	defer u.giveUp()
+	defer u.cancelChunks()
 	rec := c.transaction()
-	if at := rereadable(c.from, c.size); at != nil {
-		err = u.allFrom(at, c.size)
+	if at := rereadable(c.content, c.size); at != nil {
+		err = u.storeAllFrom(at, c.size)
 	} else {
 		var first source
-		var more bool
-		from := streamOf(c.from, c.size)
-		first, more, err = u.first(from, c.size)
-		if err == nil && !more {
+		var hasMore bool
+		from := streamOf(c.content, c.size)
+		first, hasMore, err = u.first(from, c.size)
+		if err == nil && !hasMore {
 			rec.Payload, rec.Size = first.memory.B, uint64(len(first.memory.B))
-			return s.commit(ctx, rec, c.when, c.meta)
+			return s.commit(ctx, rec, c.condition, c.meta)
 		}
 		if err == nil {
-			err = u.all(first, more, from, c.size)
+			err = u.storeAll(first, hasMore, from, c.size)
 		}
 	}
 	if err != nil {
 		return Result{}, err
 	}
-	res, err := s.commitHead(ctx, rec, record.Head{u.manifest}, c.when, c.meta)
+	res, err := s.commitHead(ctx, rec, record.Head{u.manifest}, c.condition, c.meta)
 	if res.unsent { // Otherwise garbage collection frees the chunks only days later.
 		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
 	}
@@ -59,16 +59,16 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 }
 
 // commitHead stores the head record, which references the chunks.
-func (s *Session) commitHead(ctx context.Context, rec record.Record, head record.Head, when paxos.Condition, meta func() ([]byte, error)) (Result, error) {
+func (s *Session) commitHead(ctx context.Context, rec record.Record, head record.Head, condition paxos.Condition, meta func() ([]byte, error)) (Result, error) {
 	rec.Payload, rec.Manifest, rec.Size = head.Append(nil), true, head.Size()
-	res, err := s.commit(ctx, rec, when, meta)
+	res, err := s.commit(ctx, rec, condition, meta)
 	res.Chunks = head.Chunks()
 	return res, err
 }
 
 // chunkWriter begins to write chunks under a new upload id.
 func (s *Session) chunkWriter(ctx context.Context, n foci.Name) (*chunkWriter, error) {
-	u := &chunkWriter{Session: s, ctx: ctx, name: n, open: map[uint32]func(){}, read: map[uint32]*peer.Payload{}, slots: make(chan struct{}, chunkWindow), failed: make(chan error, 1)}
+	u := &chunkWriter{Session: s, ctx: ctx, name: n, inFlight: map[uint32]func(){}, rereadPayloads: map[uint32]*peer.Payload{}, slots: make(chan struct{}, chunkWindow), failed: make(chan error, 1)}
 	for range chunkWindow {
 		u.slots <- struct{}{}
 	}
@@ -80,23 +80,23 @@ func (s *Session) chunkWriter(ctx context.Context, n foci.Name) (*chunkWriter, e
 // chunkWriter stores content as chunks, a few at a time.
 type chunkWriter struct {
 	*Session
-	ctx      context.Context
-	name     foci.Name
-	manifest record.Manifest
-	since    time.Duration // since is when the upload last joined the client's chunk queue, which determines its position.
-	slots    chan struct{} // slots is a semaphore that limits the chunks in flight.
-	failed   chan error    // the first error
-	over     byte          // over is the byte that was read ahead to detect a second chunk.
-	peeked   bool          // peeked reports whether the read-ahead byte belongs at the start of the next chunk.
+	ctx        context.Context
+	name       foci.Name
+	manifest   record.Manifest
+	queuedAt   time.Duration // queuedAt is when the upload last joined the client's chunk queue, which determines its position.
+	slots      chan struct{} // slots is a semaphore that limits the chunks in flight.
+	failed     chan error    // the first error
+	peekedByte byte          // peekedByte is the byte that was read ahead to detect a second chunk.
+	peeked     bool          // peeked reports whether the read-ahead byte belongs at the start of the next chunk.
 
-	mu   sync.Mutex
-	open map[uint32]func()        // open has the cancel function of each chunk in flight.
-	read map[uint32]*peer.Payload // read has the payloads that are read from the source as they are sent.
+	mu             sync.Mutex
+	inFlight       map[uint32]func()        // inFlight has the cancel function of each chunk in flight.
+	rereadPayloads map[uint32]*peer.Payload // rereadPayloads has the payloads that are read from the source as they are sent.
 }
 
 // first reads the first chunk and reports whether more content follows. Content of unknown size is
 // mostly short, so its buffer grows as needed.
-func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, more bool, err error) {
+func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, hasMore bool, err error) {
 	if size >= 0 {
 		return u.next(r, size)
 	}
@@ -110,7 +110,7 @@ func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, more bool, e
 	if len(b) <= foci.MaxPayload {
 		return source{memory: buffer.Of(b)}, false, nil
 	}
-	u.over = b[foci.MaxPayload]
+	u.peekedByte = b[foci.MaxPayload]
 	u.peeked = true
 	return source{memory: buffer.Of(b[:foci.MaxPayload])}, true, nil
 }
@@ -127,15 +127,15 @@ func (u *chunkWriter) stamp() error {
 	u.run(u.ctx, m, u.op(id, wire.ObjectScope(u.name), u.name.Bucket, foci.Reg, cfg.Deadline))
 	u.manifest.Version, err = m.Result()
 	u.client.layout.Load().MarkUpload(u.name.Bucket, &u.manifest.Upload)
-	if err = givenUp(u.ctx, err); err != nil {
+	if err = orCanceled(u.ctx, err); err != nil {
 		return foci.Errorf(foci.KindOf(err), "cannot choose a version for the chunks, nothing was stored: %w", err)
 	}
 	return nil
 }
 
-// all stores all chunks, at most chunkWindow at a time, and waits until they have finished. The
+// storeAll stores all chunks, at most chunkWindow at a time, and waits until they have finished. The
 // more argument reports whether further content follows the first chunk.
-func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) error {
+func (u *chunkWriter) storeAll(chunk source, hasMore bool, r io.Reader, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
 	}
@@ -147,11 +147,11 @@ func (u *chunkWriter) all(chunk source, more bool, r io.Reader, size int64) erro
 		if err := u.store(index, chunk); err != nil {
 			return err
 		}
-		if !more {
+		if !hasMore {
 			break
 		}
 		var err error
-		if chunk, more, err = u.next(r, size); err != nil {
+		if chunk, hasMore, err = u.next(r, size); err != nil {
 			return err
 		}
 	}
@@ -173,9 +173,9 @@ func (u *chunkWriter) wait() error {
 	}
 }
 
-// allFrom stores all chunks without buffering them. Each attempt reads its chunk from the source
+// storeAllFrom stores all chunks without buffering them. Each attempt reads its chunk from the source
 // again.
-func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
+func (u *chunkWriter) storeAllFrom(at io.ReaderAt, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
 	}
@@ -185,26 +185,26 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 		}
 		from := int64(u.manifest.Size)
 		n := min(foci.MaxPayload, size-from)
-		turn, err := u.awaitTurn(index, n)
+		permit, err := u.awaitPermit(index, n)
 		if err != nil {
 			return err
 		}
 		rec := u.chunk(index, n)
 		if err := sealFrom(&rec, io.NewSectionReader(at, from, n), n); err != nil {
-			turn.end(false)
+			permit.release(false)
 			return shortRead(err, size)
 		}
 		payload := peer.RereadPayload(io.NewSectionReader(at, from, n), n, func() {
 			u.mu.Lock()
-			delete(u.read, index)
+			delete(u.rereadPayloads, index)
 			u.mu.Unlock()
 			u.slots <- struct{}{}
 		})
 		u.mu.Lock()
-		u.read[index] = payload
+		u.rereadPayloads[index] = payload
 		u.mu.Unlock()
 		u.manifest.Size += uint64(n)
-		if err := u.send(index, rec, payload, turn); err != nil {
+		if err := u.send(index, rec, payload, permit); err != nil {
 			return err
 		}
 	}
@@ -213,7 +213,7 @@ func (u *chunkWriter) allFrom(at io.ReaderAt, size int64) error {
 
 // next reads the next chunk into a free buffer, and reports whether more content may follow. At the
 // end of the content, the chunk is empty.
-func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, more bool, err error) {
+func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, hasMore bool, err error) {
 	want := int64(foci.MaxPayload)
 	if size >= 0 {
 		want = min(want, size-int64(u.manifest.Size))
@@ -224,12 +224,12 @@ func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, more bool, er
 	chunk.memory = buffer.Tight(int(want))
 	b, k := chunk.memory.B, 0
 	if u.peeked {
-		b[0], k, u.peeked = u.over, 1, false
+		b[0], k, u.peeked = u.peekedByte, 1, false
 	}
 	k, chunk.sums, err = frame.ReadSummed(r, b, k)
 	switch {
 	case err == nil:
-		more = size < 0 || int64(u.manifest.Size)+int64(k) < size
+		hasMore = size < 0 || int64(u.manifest.Size)+int64(k) < size
 	case size < 0 && (err == io.EOF || err == io.ErrUnexpectedEOF): // see [stream]
 	default:
 		return source{}, false, shortRead(err, size)
@@ -238,7 +238,7 @@ func (u *chunkWriter) next(r io.Reader, size int64) (chunk source, more bool, er
 		u.slots <- struct{}{}
 	}
 	chunk.memory.B = b[:k]
-	return chunk, more, nil
+	return chunk, hasMore, nil
 }
 
 // slot waits for a free slot or the first failure.
@@ -260,7 +260,7 @@ func (u *chunkWriter) slot() error {
 
 // store sends one chunk. The chunk's buffer is reused once no attempt is reading from it.
 func (u *chunkWriter) store(index uint32, chunk source) error {
-	turn, err := u.awaitTurn(index, int64(len(chunk.memory.B)))
+	permit, err := u.awaitPermit(index, int64(len(chunk.memory.B)))
 	if err != nil {
 		chunk.memory.Free()
 		return err
@@ -273,7 +273,7 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 		u.slots <- struct{}{}
 	})
 	payload.Summed(rec.Payload, chunk.sums)
-	return u.send(index, rec, payload, turn)
+	return u.send(index, rec, payload, permit)
 }
 
 // chunk returns a chunk's record, without its content.
@@ -285,31 +285,31 @@ func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 	}
 }
 
-// send runs a chunk's transaction, which takes ownership of the payload and of the chunkTurn.
-func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload, turn *chunkTurn) error {
+// send runs a chunk's transaction, which takes ownership of the payload and of the chunkPermit.
+func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload, permit *chunkPermit) error {
 	defer payload.Release()
 	cfg, err := u.config(u.ctx, u.name, rec.ID, u.opts.Ack)
 	if err != nil {
-		turn.end(false)
+		permit.release(false)
 		return err
 	}
-	cfg.Deadline = turn.deadline
+	cfg.Deadline = permit.deadline
 	timeout := u.extendOnProgress(&cfg, int64(rec.Size), u.deadlineAfter(u.ctx, Off))
 	w := quorum.NewChunk(cfg, rec)
 	u.mu.Lock()
-	u.open[index] = func() {}
+	u.inFlight[index] = func() {}
 	u.mu.Unlock()
 	op := u.op(rec.ID, wire.ChunkScope(u.name.Bucket, u.manifest.Upload, index), u.name.Bucket, foci.Bulk, cfg.Deadline)
 	op.Payload, op.Trace, op.Timeout = payload, traceOf(u.ctx), timeout
 	op.Done = func() {
 		u.mu.Lock()
-		delete(u.open, index)
+		delete(u.inFlight, index)
 		u.mu.Unlock()
 		_, err := w.Result()
-		turn.end(err == nil)
+		permit.release(err == nil)
 		if err != nil {
 			select {
-			case u.failed <- noHead(index, err):
+			case u.failed <- chunkError(index, err):
 			default:
 			}
 		}
@@ -317,17 +317,17 @@ func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payloa
 	giveUp := u.client.peer.Run(w, op)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if _, open := u.open[index]; open {
-		u.open[index] = giveUp
+	if _, open := u.inFlight[index]; open {
+		u.inFlight[index] = giveUp
 	}
 	return nil
 }
 
-// giveUp cancels the chunks that are being stored, which are useless without the head record that
+// cancelChunks cancels the chunks that are being stored, which are useless without the head record that
 // lists them, and stops reading the content.
-func (u *chunkWriter) giveUp() {
+func (u *chunkWriter) cancelChunks() {
 	u.mu.Lock()
-	open, read := slices.Collect(maps.Values(u.open)), slices.Collect(maps.Values(u.read))
+	open, read := slices.Collect(maps.Values(u.inFlight)), slices.Collect(maps.Values(u.rereadPayloads))
 	u.mu.Unlock()
 	for _, f := range open {
 		f()
@@ -337,9 +337,9 @@ func (u *chunkWriter) giveUp() {
 	}
 }
 
-// noHead converts a chunk's error to the upload's error. A chunk without a head record is
+// chunkError converts a chunk's error to the upload's error. A chunk without a head record is
 // invisible, so the upload has certainly failed even if the chunk's outcome is unknown.
-func noHead(index uint32, err error) error {
+func chunkError(index uint32, err error) error {
 	e := &foci.Error{Kind: foci.KindOf(err), Err: err}
 	e.Msg = fmt.Sprintf("chunk %d was not stored, the object is unchanged", index)
 	if e.Kind == foci.OutcomeUnknown {

@@ -32,17 +32,17 @@ func (h *Held) Done() <-chan struct{} { return h.session.Done() }
 // PreconditionFailed and does not affect the new holder. After any other error, the session retries
 // the release in the background until the session ends.
 func (h *Held) Unlock(ctx context.Context) error {
-	there := false
+	wasHeld := false
 	_, _, err := h.session.update(ctx, h.name, func(l *lockstate.Lock, repeated bool) (bool, error) {
 		dropped := l.Release(h.id)
-		there = dropped || repeated
+		wasHeld = dropped || repeated
 		return dropped, nil
 	})
 	switch {
 	case err != nil:
 		h.session.abandon(h.name, h.id)
 		return err
-	case !there:
+	case !wasHeld:
 		return &foci.Error{Kind: foci.PreconditionFailed, Op: "unlock", Where: h.name.String(), Msg: "the lock was not held: other clients considered the session expired, or the lock was already unlocked"}
 	}
 	return nil
@@ -63,11 +63,11 @@ type request struct {
 const minCheckInterval = time.Second
 
 func checkInterval(ahead []lockstate.Entry) time.Duration {
-	least := int64(lockstate.MaxTTL / time.Millisecond)
+	shortestTTL := int64(lockstate.MaxTTL / time.Millisecond)
 	for i := range ahead {
-		least = min(least, ahead[i].TTL)
+		shortestTTL = min(shortestTTL, ahead[i].TTL)
 	}
-	return max(time.Duration(least)*time.Millisecond/4, minCheckInterval)
+	return max(time.Duration(shortestTTL)*time.Millisecond/4, minCheckInterval)
 }
 
 // acquire waits until the lock is acquired, the session ends, or ctx ends.
@@ -120,7 +120,7 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 		if !l.Waits(e.ID) {
 			return foci.Errorf(foci.Unreachable, "other clients considered this session expired, so it lost its place in the lock's queue")
 		}
-		seen, err = h.next(ctx, l, lookout, seen)
+		seen, err = h.awaitChange(ctx, l, lookout, seen)
 		for err == nil {
 			if l, v, err = h.session.read(ctx, h.name); foci.KindOf(err) != foci.NoQuorum || ctx.Err() != nil {
 				break
@@ -134,9 +134,9 @@ func (h *Held) wait(ctx context.Context, e lockstate.Entry, q request) error {
 	return err
 }
 
-// next waits until the lock may have changed since the given version. Meanwhile it checks the
+// awaitChange waits until the lock may have changed since the given version. Meanwhile it checks the
 // sessions ahead in the queue and removes those that have expired.
-func (h *Held) next(ctx context.Context, l *lockstate.Lock, lookout *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
+func (h *Held) awaitChange(ctx context.Context, l *lockstate.Lock, lookout *lockstate.Lookout, seen foci.Version) (foci.Version, error) {
 	ahead := l.Ahead(h.id)
 	for {
 		soon, cancel := context.WithTimeout(ctx, checkInterval(ahead))
@@ -145,7 +145,7 @@ func (h *Held) next(ctx context.Context, l *lockstate.Lock, lookout *lockstate.L
 		if err == nil || ctx.Err() != nil || foci.KindOf(err) != foci.Canceled {
 			return v, err
 		}
-		ended, err := h.session.look(ctx, lookout, ahead)
+		ended, err := h.session.checkSessions(ctx, lookout, ahead)
 		if err != nil {
 			continue // Without a quorum, the sessions' state is unknown, and no session can be renewed either.
 		}

@@ -27,29 +27,29 @@ func (s *Session) read(ctx context.Context, n foci.Name) (*lockstate.Lock, foci.
 	if err = errors.Join(err, r.Close()); err != nil {
 		return nil, foci.Version{}, err
 	}
-	s.note(n, text, r.Version)
+	s.cacheState(n, text, r.Version)
 	l, err := lockstate.Decode(text)
 	return l, r.Version, err
 }
 
 const maxLock = 4 << 20
 
-// note caches the content and version of a lock's object.
-func (s *Session) note(n foci.Name, text []byte, v foci.Version) {
+// cacheState caches the content and version of a lock's object.
+func (s *Session) cacheState(n foci.Name, text []byte, v foci.Version) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.known) >= maxKnown {
-		clear(s.known)
+	if len(s.cache) >= maxCachedLocks {
+		clear(s.cache)
 	}
-	s.known[n] = known{text, v}
+	s.cache[n] = cachedLock{text, v}
 }
 
-// last takes a lock's state from the cache. On a cache miss it reads the object, and the fresh
+// cachedState takes a lock's state from the cache. On a cache miss it reads the object, and the fresh
 // result is true.
-func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v foci.Version, fresh bool, err error) {
+func (s *Session) cachedState(ctx context.Context, n foci.Name) (l *lockstate.Lock, v foci.Version, fresh bool, err error) {
 	s.mu.Lock()
-	k := s.known[n]
-	delete(s.known, n)
+	k := s.cache[n]
+	delete(s.cache, n)
 	s.mu.Unlock()
 	if k.text == nil {
 		l, v, err = s.read(ctx, n)
@@ -63,23 +63,23 @@ func (s *Session) last(ctx context.Context, n foci.Name) (l *lockstate.Lock, v f
 // lock. After a conflict, the callback is called again with the lock's new state, and its second
 // argument reports whether an earlier attempt may have taken effect.
 func (s *Session) update(ctx context.Context, n foci.Name, change func(l *lockstate.Lock, repeated bool) (bool, error)) (*lockstate.Lock, foci.Version, error) {
-	l, v, fresh, err := s.last(ctx, n)
+	l, v, fresh, err := s.cachedState(ctx, n)
 	repeated := false
 	for attempt := 0; err == nil; attempt++ {
 		if v.IsZero() {
 			l, v, err = s.create(ctx, n)
 		}
 		if err == nil {
-			changed, no := change(l, repeated)
-			if changed && no == nil {
+			changed, changeErr := change(l, repeated)
+			if changed && changeErr == nil {
 				text := l.Encode()
 				var stored foci.Version
 				if stored, err = s.write(ctx, n, text, l.Token, v); err == nil {
-					s.note(n, text, stored)
+					s.cacheState(n, text, stored)
 					return l, stored, nil
 				}
 			} else if fresh {
-				return l, v, no
+				return l, v, changeErr
 			}
 		}
 		repeated = repeated || foci.KindOf(err) == foci.OutcomeUnknown
@@ -117,8 +117,8 @@ func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foc
 // object must not exist. The write is fenced with token+1. Fences outlive a removal, so a removed
 // lock does not restart at the first token. The fence also makes the object strict; see
 // [client.Strict].
-func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uint64, was foci.Version) (foci.Version, error) {
-	o := client.PutOptions{IfAbsent: was.IsZero(), IfVersion: was, Fence: client.Fence{Lock: n.String(), Token: token + 1}}
+func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uint64, expected foci.Version) (foci.Version, error) {
+	o := client.PutOptions{IfAbsent: expected.IsZero(), IfVersion: expected, Fence: client.Fence{Lock: n.String(), Token: token + 1}}
 	r, err := s.store.Put(ctx, n, bytes.NewReader(text), int64(len(text)), o)
 	return r.Version, err
 }
@@ -128,11 +128,11 @@ const maxBackoffAttempt = 8
 
 // pause waits before a retry, with randomized exponential backoff. Attempt 0 does not wait.
 func pause(ctx context.Context, attempt int) error {
-	most := time.Duration(0)
+	maxDelay := time.Duration(0)
 	if attempt > 0 {
-		most = time.Millisecond << min(attempt, maxBackoffAttempt)
+		maxDelay = time.Millisecond << min(attempt, maxBackoffAttempt)
 	}
-	timer := time.NewTimer(rand.N(most + 1))
+	timer := time.NewTimer(rand.N(maxDelay + 1))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

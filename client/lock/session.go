@@ -27,17 +27,17 @@ type Session struct {
 
 	mu    sync.Mutex // guards the fields below
 	lease lockstate.Lease
-	known map[foci.Name]known
+	cache map[foci.Name]cachedLock
 }
 
-// known is a lock's object as the session last saw it.
-type known struct {
+// cachedLock is a lock's object as the session last saw it.
+type cachedLock struct {
 	text    []byte
 	version foci.Version
 }
 
-// maxKnown limits the number of locks whose state a session caches.
-const maxKnown = 256
+// maxCachedLocks limits the number of locks whose state a session caches.
+const maxCachedLocks = 256
 
 // NewSession starts a session for locks in a bucket. If the process stops, its locks pass to other
 // processes after ttl, which must be between one second and one hour. The session is renewed four
@@ -49,7 +49,7 @@ func NewSession(ctx context.Context, store *client.Session, bucket string, ttl t
 	if err := lockstate.CheckTTL(ttl); err != nil {
 		return nil, err
 	}
-	s := &Session{store: store, bucket: bucket, id: rand.Text(), began: time.Now(), idle: make(chan struct{}), known: map[foci.Name]known{}}
+	s := &Session{store: store, bucket: bucket, id: rand.Text(), began: time.Now(), idle: make(chan struct{}), cache: map[foci.Name]cachedLock{}}
 	sent := s.now()
 	if err := s.renew(ctx); err != nil {
 		return nil, err
@@ -115,12 +115,12 @@ func (s *Session) renew(ctx context.Context) error {
 // run renews the session until it ends.
 func (s *Session) run() {
 	defer close(s.idle)
-	failed := time.Duration(0)
+	retryDelay := time.Duration(0)
 	for s.Err() == nil {
 		s.mu.Lock()
 		due, end := s.lease.Due(), s.lease.End()
 		s.mu.Unlock()
-		timer := time.NewTimer(max(min(due, end)-s.now(), failed))
+		timer := time.NewTimer(max(min(due, end)-s.now(), retryDelay))
 		select {
 		case <-timer.C:
 		case <-s.ended.Done():
@@ -131,8 +131,8 @@ func (s *Session) run() {
 		ctx, cancel := context.WithTimeout(s.ended, end-sent)
 		err := s.renew(ctx)
 		cancel()
-		if failed = 0; err != nil {
-			failed = min(s.lease.TTL/20, end-s.now())
+		if retryDelay = 0; err != nil {
+			retryDelay = min(s.lease.TTL/20, end-s.now())
 			continue
 		}
 		s.mu.Lock()
@@ -143,13 +143,13 @@ func (s *Session) run() {
 	}
 }
 
-// look reads the sessions of the given entries, and reports for each session whether it has
+// checkSessions reads the sessions of the given entries, and reports for each session whether it has
 // expired.
-func (s *Session) look(ctx context.Context, lookout *lockstate.Lookout, of []lockstate.Entry) (map[string]bool, error) {
-	lookout.Keep(of)
+func (s *Session) checkSessions(ctx context.Context, lookout *lockstate.Lookout, entries []lockstate.Entry) (map[string]bool, error) {
+	lookout.Keep(entries)
 	ended := map[string]bool{}
-	for i := range of {
-		e := &of[i]
+	for i := range entries {
+		e := &entries[i]
 		if _, seen := ended[e.Session]; seen || e.Session == s.id {
 			continue
 		}

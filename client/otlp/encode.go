@@ -59,17 +59,17 @@ type (
 
 // Constants that the OTLP protocol defines.
 const (
-	kindServer = 2
-	kindClient = 3
-	failed     = 2
+	kindServer  = 2
+	kindClient  = 3
+	statusError = 2
 )
 
 func text(key, v string) attribute { return attribute{key, value{v}} }
 
 func nanos(t time.Time) string { return strconv.FormatInt(t.UnixNano(), 10) }
 
-// of builds the OTLP message for a call: its span and the spans of the processes that took part.
-func of(c *Call, steps []client.TraceStep) export {
+// exportOf builds the OTLP message for a call: its span and the spans of the processes that took part.
+func exportOf(c *Call, steps []client.TraceStep) export {
 	trace, own := hex.EncodeToString(c.Parent.Trace[:]), c.span("")
 	root := span{
 		TraceID: trace, SpanID: own, Parent: hex.EncodeToString(c.Parent.Span[:]), Name: c.Name, Kind: kindServer,
@@ -79,7 +79,7 @@ func of(c *Call, steps []client.TraceStep) export {
 		root.Kind = kindClient
 	}
 	if c.Failed {
-		root.Status = &outcome{failed}
+		root.Status = &outcome{statusError}
 	}
 	all := export{[]resourceSpans{spansOf(c.By, root)}}
 	at := map[string]*span{}
@@ -95,18 +95,18 @@ func of(c *Call, steps []client.TraceStep) export {
 		one.Events = append(one.Events, event{nanos(s.At), s.What})
 	}
 	for _, name := range order {
-		by := name
+		process := name
 		if name == "client" { // Client.Trace uses this name for the local process.
-			by = c.By
+			process = c.By
 		}
-		all.ResourceSpans = append(all.ResourceSpans, spansOf(by, *at[name]))
+		all.ResourceSpans = append(all.ResourceSpans, spansOf(process, *at[name]))
 	}
 	return all
 }
 
-func spansOf(by string, s span) resourceSpans {
+func spansOf(process string, s span) resourceSpans {
 	return resourceSpans{
-		Resource:   resource{[]attribute{text("service.name", "foci"), text("service.instance.id", by)}},
+		Resource:   resource{[]attribute{text("service.name", "foci"), text("service.instance.id", process)}},
 		ScopeSpans: []scopeSpans{{scope{"foci"}, []span{s}}},
 	}
 }

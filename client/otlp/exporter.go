@@ -140,7 +140,7 @@ func (e *Exporter) send(ctx context.Context, c *Call) error {
 // Post synchronously sends one call and its recorded steps to the collector at endpoint, a URL
 // without the /v1/traces suffix.
 func Post(ctx context.Context, endpoint string, c *Call, steps []client.TraceStep) error {
-	body, err := json.Marshal(of(c, steps[:min(len(steps), maxSteps)]))
+	body, err := json.Marshal(exportOf(c, steps[:min(len(steps), maxSteps)]))
 	if err != nil {
 		return err
 	}
@@ -149,16 +149,16 @@ func Post(ctx context.Context, endpoint string, c *Call, steps []client.TraceSte
 		return err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	if _, err := io.CopyN(io.Discard, answer.Body, 64<<10); err != nil && err != io.EOF {
+	defer response.Body.Close()
+	if _, err := io.CopyN(io.Discard, response.Body, 64<<10); err != nil && err != io.EOF {
 		return err
 	}
-	if answer.StatusCode/100 != 2 {
-		return foci.Errorf(foci.Unreachable, "the collector returned %s", answer.Status)
+	if response.StatusCode/100 != 2 {
+		return foci.Errorf(foci.Unreachable, "the collector returned %s", response.Status)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func TestCollectorGetsTheCallersTrace(t *testing.T) {
 		t.Fatalf("%d spans: %+v", len(all), all)
 	}
 	root, n2 := all[0].ScopeSpans[0].Spans[0], all[2].ScopeSpans[0].Spans[0]
-	if root.TraceID != "4bf92f3577b34da6a3ce929d0e0e4736" || root.Parent != "00f067aa0ba902b7" || root.Name != "S3 PutObject" || root.End != "101000000000" || root.Status.Code != failed {
+	if root.TraceID != "4bf92f3577b34da6a3ce929d0e0e4736" || root.Parent != "00f067aa0ba902b7" || root.Name != "S3 PutObject" || root.End != "101000000000" || root.Status.Code != statusError {
 		t.Errorf("the call is %+v", root)
 	}
 	if n2.Parent != root.SpanID || n2.TraceID != root.TraceID || len(n2.Events) != 2 || n2.SpanID == root.SpanID || all[2].Resource.Attributes[1].Value.Text != "n2" {

@@ -34,11 +34,11 @@ func (s *saver) write(ctx context.Context, r *record.Record) error {
 func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) error {
 	for at := s.file.Chunks(m.Upload); at < m.Chunks(); {
 		got := make([]*record.Record, min(chunkWindow, m.Chunks()-at))
-		eg, within := errgroup.WithContext(ctx)
+		eg, groupCtx := errgroup.WithContext(ctx)
 		for i := range got {
 			eg.Go(func() error {
-				return s.retry(within, func() string { return fmt.Sprintf("chunk %d of %v", at+i, n) }, func(int) (err error) {
-					got[i], err = s.chunk(within, n, m, at+i)
+				return s.retry(groupCtx, func() string { return fmt.Sprintf("chunk %d of %v", at+i, n) }, func(int) (err error) {
+					got[i], err = s.chunk(groupCtx, n, m, at+i)
 					return err
 				})
 			})

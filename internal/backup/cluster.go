@@ -24,19 +24,19 @@ const (
 
 // cluster sends the requests of a backup or restore, with retries.
 type cluster struct {
-	peer     *peer.Peer
-	patience time.Duration
-	extends  bool // progress restarts the timeout of a record with a large payload
+	peer          *peer.Peer
+	patience      time.Duration
+	extendTimeout bool // progress restarts the timeout of a record with a large payload
 }
 
-func of(c *client.Client, o *Options) *cluster {
-	return &cluster{peer: peerclient.Peer(c), patience: o.Patience, extends: o.defaultPatience}
+func newCluster(c *client.Client, o *Options) *cluster {
+	return &cluster{peer: peerclient.Peer(c), patience: o.Patience, extendTimeout: o.defaultPatience}
 }
 
 // retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience. f
 // receives the number of earlier attempts. The what function returns a description of the object
 // for error messages.
-func (c *cluster) retry(ctx context.Context, what func() string, f func(attempt int) error) error {
+func (c *cluster) retry(ctx context.Context, describe func() string, f func(attempt int) error) error {
 	began := time.Now()
 	for n, pause := 0, firstPause; ; n, pause = n+1, min(2*pause, longestPause) {
 		err := f(n)
@@ -46,10 +46,10 @@ func (c *cluster) retry(ctx context.Context, what func() string, f func(attempt 
 		case ctx.Err() != nil:
 			return orCanceled(ctx, err)
 		case !retryable(err):
-			return &foci.Error{Kind: foci.KindOf(err), Where: what(), Msg: "it failed", Err: err}
+			return &foci.Error{Kind: foci.KindOf(err), Where: describe(), Msg: "it failed", Err: err}
 		case time.Since(began) > c.patience:
 			return &foci.Error{
-				Kind: foci.KindOf(err), Where: what(), Err: err, Msg: "it failed for " + c.patience.String(),
+				Kind: foci.KindOf(err), Where: describe(), Err: err, Msg: "it failed for " + c.patience.String(),
 				Fix: "run foci nodes to see which nodes are down, then run the command again: it resumes where it stopped",
 			}
 		}
@@ -100,7 +100,7 @@ func ask[A any, PA interface {
 	*A
 	codec.Message
 }](ctx context.Context, r *reader, q codec.Message) (PA, []byte, error) {
-	m, body, err := r.peer.Call(ctx, q, foci.Recovery, r.peer.Now()+r.within)
+	m, body, err := r.peer.Call(ctx, q, foci.Recovery, r.peer.Now()+r.timeout)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	mostLoading = 24 << 20 // most bytes in flight per file
-	loadingCost = 32 << 10 // minimum charge per record, which bounds the records in flight
+	maxBytesInFlight = 24 << 20 // most bytes in flight per file
+	minRecordCost    = 32 << 10 // minimum charge per record, which bounds the records in flight
 
 	// noDeadline is a time far in the future, yet small enough that adding a duration does not overflow.
 	noDeadline = math.MaxInt64 / 4
@@ -29,12 +29,12 @@ type loader struct {
 	*cluster
 	ctx     context.Context
 	end     context.CancelCauseFunc // cancels the load with the first error
-	room    *semaphore.Weighted
+	budget  *semaphore.Weighted
 	storing sync.WaitGroup
 }
 
 func newLoader(ctx context.Context, c *cluster) *loader {
-	l := &loader{cluster: c, room: semaphore.NewWeighted(mostLoading)}
+	l := &loader{cluster: c, budget: semaphore.NewWeighted(maxBytesInFlight)}
 	l.ctx, l.end = context.WithCancelCause(ctx)
 	return l
 }
@@ -45,15 +45,15 @@ func (l *loader) store(r *record.Record) error {
 	if r.Manifest {
 		l.storing.Wait()
 	}
-	cost := max(int64(r.Length), loadingCost)
-	if l.room.Acquire(l.ctx, cost) != nil {
+	cost := max(int64(r.Length), minRecordCost)
+	if l.budget.Acquire(l.ctx, cost) != nil {
 		return context.Cause(l.ctx)
 	}
 	// The slowest group may still be reading the payload after a quorum has acknowledged it.
-	payload := peer.NewPayload(func() { l.room.Release(cost) })
+	payload := peer.NewPayload(func() { l.budget.Release(cost) })
 	l.storing.Go(func() {
 		defer payload.Release()
-		if err := l.retry(l.ctx, func() string { return r.Name.String() }, func(int) error { return l.one(r, payload) }); err != nil {
+		if err := l.retry(l.ctx, func() string { return r.Name.String() }, func(int) error { return l.writeRecord(r, payload) }); err != nil {
 			if foci.KindOf(err) == foci.BelowWatermark {
 				err = &foci.Error{Kind: foci.BelowWatermark, Where: r.Name.String(), Msg: "the cluster has reclaimed space since the restore began", Err: err, Fix: "create a new cluster and restore again"}
 			}
@@ -71,9 +71,9 @@ func (l *loader) wait() error {
 	return err
 }
 
-// one sends a record to all groups of its bucket and waits for a quorum. The record keeps its
+// writeRecord sends a record to all groups of its bucket and waits for a quorum. The record keeps its
 // original version, so storing it twice is harmless.
-func (l *loader) one(r *record.Record, payload *peer.Payload) error {
+func (l *loader) writeRecord(r *record.Record, payload *peer.Payload) error {
 	cfg, err := l.peer.Config(r.Name.Bucket, r.ID, foci.Quorum, l.peer.Now()+requestTimeout)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (l *loader) one(r *record.Record, payload *peer.Payload) error {
 // write makes progress or is queued behind writes that make progress. It returns the timeout for
 // the operation.
 func (c *cluster) extendOnProgress(cfg *quorum.Config, length uint32) peer.ProgressTimeout {
-	if !c.extends || length <= operation.LongPayload {
+	if !c.extendTimeout || length <= operation.LongPayload {
 		return peer.ProgressTimeout{}
 	}
 	t := peer.ProgressTimeout{Length: requestTimeout, Ends: cfg.Deadline, Need: cfg.Level.Need(len(cfg.Plan.Groups))}

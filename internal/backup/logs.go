@@ -11,9 +11,9 @@ import (
 
 // log holds the records that one owner has of an object.
 type log struct {
-	id      foci.ID
-	records []record.Record
-	whole   bool // the log is complete, and no other queried owner has more
+	id       foci.ID
+	records  []record.Record
+	complete bool // the log is complete, and no other queried owner has more
 }
 
 // logs reads the logs of the first few of the given ids, at least one. The ids must be ascending.
@@ -44,7 +44,7 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 	all := make([]log, len(m.Logs))
 	for i := range m.Logs {
 		l := &m.Logs[i]
-		all[i] = log{id: ids[i], whole: !l.More}
+		all[i] = log{id: ids[i], complete: !l.More}
 		for k := range l.Entries {
 			e := &l.Entries[k]
 			if int(e.Length) > len(body) {
@@ -80,7 +80,7 @@ func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 		}
 		for i := range m.Logs {
 			entries := outlineOf(&m.Logs[i])
-			all[i].whole = all[i].whole && !m.Logs[i].More && all[i].has(entries)
+			all[i].complete = all[i].complete && !m.Logs[i].More && all[i].has(entries)
 		}
 		all = all[len(m.Logs):]
 	}

@@ -10,20 +10,20 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// mostLost is how many times an object is listed again after a listed record has disappeared.
-const mostLost = 8
+// maxRelistings is how many times an object is listed again after a listed record has disappeared.
+const maxRelistings = 8
 
 // outline is a page of an object's log, merged from several owners, without payloads.
 type outline struct {
 	name    foci.Name
-	entries []listed // in version order
+	entries []outlineEntry // in version order
 	more    bool
 }
 
-// listed is a record and the groups that have it.
-type listed struct {
+// outlineEntry is a record and the groups that have it.
+type outlineEntry struct {
 	record.Entry
-	in []foci.Group
+	groups []foci.Group
 }
 
 // object writes an object's records one by one, starting at the given version. It handles objects
@@ -67,7 +67,7 @@ func (p *pass) String() string { return "object " + p.id.Short() }
 
 // list lists the next part of the log, up to the end of the pass.
 func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
-	o, err := s.settled(ctx, p.id, p.from)
+	o, err := s.stableOutline(ctx, p.id, p.from)
 	if err == nil && p.newest.IsZero() && len(o.entries) > 0 {
 		var now record.ReplicaState
 		now, err = s.current(ctx, p.id, o.name)
@@ -76,11 +76,11 @@ func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
 			// A delayed append may have arrived in this part after the part was listed. Later parts
 			// may hold records that were written after that append, so list this part again.
 			p.listings++
-			o, err = s.settled(ctx, p.id, p.from)
+			o, err = s.stableOutline(ctx, p.id, p.from)
 		}
 	}
 	p.listings++
-	o.end(p.newest, false)
+	o.truncateAfter(p.newest, false)
 	return o, err
 }
 
@@ -101,7 +101,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		}
 		switch {
 		case foci.KindOf(err) == foci.NotFound && err != nil:
-			if lost++; lost > mostLost {
+			if lost++; lost > maxRelistings {
 				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version cannot be read", Err: err, Fix: "check foci scrub, or delete the version with foci rm --version"}
 			}
 			select { // the object may be in the middle of being removed
@@ -136,12 +136,12 @@ func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now recor
 	return now, nil
 }
 
-// settled reads a consistent page of an object's log. The owners are queried one after another,
+// stableOutline reads a consistent page of an object's log. The owners are queried one after another,
 // so an owner can have a write but lack an earlier one. If the responses differ, settled
 // queries all owners again, until nothing new appears below the newest record of the first
 // round. Later records are left out.
-func (s *saver) settled(ctx context.Context, id foci.ID, from foci.Version) (outline, error) {
-	for before := (outline{}); ; {
+func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version) (outline, error) {
+	for previous := (outline{}); ; {
 		o := s.owners(id.Prefix())
 		logs := make([]*wire.FetchReply, len(o.all))
 		for i := range o.all {
@@ -155,37 +155,37 @@ func (s *saver) settled(ctx context.Context, id foci.ID, from foci.Version) (out
 			}
 			logs[i] = &m.Logs[0]
 		}
-		u := unite(&o, logs)
-		if n := len(before.entries); n > 0 {
-			u.end(before.entries[n-1].Version, before.more)
+		u := mergeLogs(&o, logs)
+		if n := len(previous.entries); n > 0 {
+			u.truncateAfter(previous.entries[n-1].Version, previous.more)
 		}
-		if u.alike(len(logs)) || u.within(&before) {
+		if u.unanimous(len(logs)) || u.subsetOf(&previous) {
 			return u, nil
 		}
-		before = u
+		previous = u
 	}
 }
 
-// end removes the entries after the given version. The more argument says whether the log continues
+// truncateAfter removes the entries after the given version. The more argument says whether the log continues
 // after that version.
-func (o *outline) end(last foci.Version, more bool) {
+func (o *outline) truncateAfter(last foci.Version, continues bool) {
 	n := len(o.entries)
 	if n == 0 || o.more && o.entries[n-1].Version.Less(last) {
 		return
 	}
-	o.entries = slices.DeleteFunc(o.entries, func(e listed) bool { return last.Less(e.Version) })
-	o.more = more
+	o.entries = slices.DeleteFunc(o.entries, func(e outlineEntry) bool { return last.Less(e.Version) })
+	o.more = continues
 }
 
-// alike reports whether every owner has every entry.
-func (o *outline) alike(owners int) bool {
-	return !slices.ContainsFunc(o.entries, func(e listed) bool { return len(e.in) != owners })
+// unanimous reports whether every owner has every entry.
+func (o *outline) unanimous(owners int) bool {
+	return !slices.ContainsFunc(o.entries, func(e outlineEntry) bool { return len(e.groups) != owners })
 }
 
-// within reports whether an earlier outline contains every entry of o. The earlier outline may have
+// subsetOf reports whether an earlier outline contains every entry of o. The earlier outline may have
 // more entries, because old versions get dropped.
-func (o *outline) within(before *outline) bool {
-	rest := before.entries
+func (o *outline) subsetOf(previous *outline) bool {
+	rest := previous.entries
 	for i := range o.entries {
 		e := &o.entries[i].Entry
 		for len(rest) > 0 && rest[0].Version.Less(e.Version) {
@@ -198,8 +198,8 @@ func (o *outline) within(before *outline) bool {
 	return true
 }
 
-// unite merges the logs of several owners, up to the end of the shortest page.
-func unite(o *owners, logs []*wire.FetchReply) (u outline) {
+// mergeLogs merges the logs of several owners, up to the end of the shortest page.
+func mergeLogs(o *owners, logs []*wire.FetchReply) (u outline) {
 	var upTo foci.Version
 	for i, l := range logs {
 		entries := outlineOf(l)
@@ -209,18 +209,18 @@ func unite(o *owners, logs []*wire.FetchReply) (u outline) {
 		u.name = l.Name
 		for k := range entries {
 			e := &entries[k].Entry
-			at, found := slices.BinarySearchFunc(u.entries, e.Version, func(a listed, v foci.Version) int { return a.Version.Compare(v) })
+			at, found := slices.BinarySearchFunc(u.entries, e.Version, func(a outlineEntry, v foci.Version) int { return a.Version.Compare(v) })
 			if !found {
-				u.entries = slices.Insert(u.entries, at, listed{Entry: *e})
+				u.entries = slices.Insert(u.entries, at, outlineEntry{Entry: *e})
 			}
-			u.entries[at].in = append(u.entries[at].in, o.all[i].Group)
+			u.entries[at].groups = append(u.entries[at].groups, o.all[i].Group)
 		}
 		if last := entries[len(entries)-1].Version; l.More && (!u.more || last.Less(upTo)) {
 			u.more, upTo = true, last
 		}
 	}
 	if u.more {
-		u.entries = slices.DeleteFunc(u.entries, func(e listed) bool { return upTo.Less(e.Version) })
+		u.entries = slices.DeleteFunc(u.entries, func(e outlineEntry) bool { return upTo.Less(e.Version) })
 	}
 	return u
 }
@@ -232,7 +232,7 @@ func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.
 		e := &o.entries[at]
 		var got []record.Record
 		err := s.retry(ctx, func() string { return o.name.String() }, func(attempt int) (err error) {
-			got, err = s.inRow(ctx, id, o, at, attempt)
+			got, err = s.readConsecutive(ctx, id, o, at, attempt)
 			return err
 		})
 		if err != nil {
@@ -251,14 +251,14 @@ func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.
 	return next, nil
 }
 
-// inRow reads consecutive records of an outline, starting at the given index, from one group. It
+// readConsecutive reads consecutive records of an outline, starting at the given index, from one group. It
 // returns as many as fit in one response.
-func (s *saver) inRow(ctx context.Context, id foci.ID, o *outline, at, attempt int) ([]record.Record, error) {
+func (s *saver) readConsecutive(ctx context.Context, id foci.ID, o *outline, at, attempt int) ([]record.Record, error) {
 	rest := o.entries[at:]
-	in := rest[0].in
-	in = slices.Concat(in[attempt%len(in):], in[:attempt%len(in)])
+	groups := rest[0].groups
+	groups = slices.Concat(groups[attempt%len(groups):], groups[:attempt%len(groups)])
 	f := wire.Fetch{ID: id, From: rest[0].Version, To: rest[min(len(rest), 64)-1].Version, Limit: 64, MaxBytes: foci.MaxPayload}
-	m, body, err := s.fetch(ctx, o.name.Bucket, wire.ObjectScope(o.name), f, in)
+	m, body, err := s.fetch(ctx, o.name.Bucket, wire.ObjectScope(o.name), f, groups)
 	if err != nil {
 		return nil, err
 	}

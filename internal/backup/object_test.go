@@ -21,7 +21,7 @@ func logOf(more bool, versions ...int) *wire.FetchReply {
 func (o *outline) String() string {
 	s := ""
 	for _, e := range o.entries {
-		s += fmt.Sprintf("%d%v ", e.Version.Time, e.in)
+		s += fmt.Sprintf("%d%v ", e.Version.Time, e.groups)
 	}
 	return fmt.Sprintf("%smore=%v", s, o.more)
 }
@@ -63,15 +63,15 @@ func TestOutline(t *testing.T) {
 			"1[1 2] 5[1] more=false", "1[1 2] 4[1 2] more=true", true,
 		},
 	} {
-		one, two := unite(&o, c.first[:]), unite(&o, c.second[:])
-		if one.String() != c.one || one.alike(2) {
+		one, two := mergeLogs(&o, c.first[:]), mergeLogs(&o, c.second[:])
+		if one.String() != c.one || one.unanimous(2) {
 			t.Errorf("first %v, want %s", &one, c.one)
 		}
-		two.end(one.entries[len(one.entries)-1].Version, one.more)
+		two.truncateAfter(one.entries[len(one.entries)-1].Version, one.more)
 		if two.String() != c.two {
 			t.Errorf("after %v: %v, want %s", &one, &two, c.two)
 		}
-		if got := two.alike(2) || two.within(&one); got != c.settled {
+		if got := two.unanimous(2) || two.subsetOf(&one); got != c.settled {
 			t.Errorf("%v after %v: settled %v", &two, &one, got)
 		}
 	}

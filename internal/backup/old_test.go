@@ -90,7 +90,7 @@ func TestRestoreGoesOnMuchLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := Options{}.defaults()
-	r := &restoring{cluster: of(to, &o), Options: o, dir: dir, m: m}
+	r := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: m}
 	if err := r.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
 		t.Fatal(err)
 	}

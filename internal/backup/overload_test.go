@@ -36,7 +36,7 @@ func TestOnlyTheDefaultPatienceIsExtended(t *testing.T) {
 		if tc.extended {
 			want, deadline = peer.ProgressTimeout{Length: requestTimeout, Ends: time.Minute, Need: 2}, noDeadline
 		}
-		if got := of(cl, &o).extendOnProgress(&cfg, tc.length); got != want || cfg.Deadline != deadline {
+		if got := newCluster(cl, &o).extendOnProgress(&cfg, tc.length); got != want || cfg.Deadline != deadline {
 			t.Errorf("%s: timeout %+v and deadline %v, want %+v and %v", what, got, cfg.Deadline, want, deadline)
 		}
 	}
@@ -57,7 +57,7 @@ func TestOverloadedRestoreSendsEachRecordOnce(t *testing.T) {
 		})
 	})
 	o, content := Options{}.defaults(), random(foci.MaxPayload, 1)
-	l := newLoader(t.Context(), of(cl, &o))
+	l := newLoader(t.Context(), newCluster(cl, &o))
 	var stores sync.WaitGroup
 	for i := range 72 {
 		r := record.Record{Name: key("%d", i), Payload: content}
@@ -66,7 +66,7 @@ func TestOverloadedRestoreSendsEachRecordOnce(t *testing.T) {
 		stores.Go(func() {
 			payload := peer.NewPayload(func() {})
 			defer payload.Release()
-			if err := l.one(&r, payload); err != nil {
+			if err := l.writeRecord(&r, payload); err != nil {
 				t.Error(err)
 			}
 		})

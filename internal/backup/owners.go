@@ -15,24 +15,24 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-var everything = ring.TokenRange{First: 0, Last: math.MaxUint64}
+var fullRing = ring.TokenRange{First: 0, Last: math.MaxUint64}
 
 // reader reads ids and logs from their owners. It is not safe for concurrent use.
 type reader struct {
 	*cluster
-	turn   int                // rotates the preferred groups, to spread the load of the readers
-	failed map[foci.Group]int // failures per group; groups that fail less are preferred
-	within time.Duration      // timeout of the current attempt
+	rotation int                // rotates the preferred groups, to spread the load of the readers
+	failed   map[foci.Group]int // failures per group; groups that fail less are preferred
+	timeout  time.Duration      // timeout of the current attempt
 }
 
-func (c *cluster) reader(turn int) *reader {
-	return &reader{cluster: c, turn: turn, failed: map[foci.Group]int{}, within: firstTimeout}
+func (c *cluster) reader(rotation int) *reader {
+	return &reader{cluster: c, rotation: rotation, failed: map[foci.Group]int{}, timeout: firstTimeout}
 }
 
 // read is like [cluster.retry] but doubles the request timeout with each attempt.
-func (r *reader) read(ctx context.Context, what func() string, f func() error) error {
-	return r.retry(ctx, what, func(attempt int) error {
-		r.within = min(firstTimeout<<min(attempt, 9), requestTimeout)
+func (r *reader) read(ctx context.Context, describe func() string, f func() error) error {
+	return r.retry(ctx, describe, func(attempt int) error {
+		r.timeout = min(firstTimeout<<min(attempt, 9), requestTimeout)
 		return f()
 	})
 }
@@ -50,21 +50,21 @@ type owners struct {
 func (r *reader) owners(first uint64) owners {
 	l := r.peer.Layout()
 	o := owners{epoch: l.Epoch, tokenRange: l.Ring.Alike(first)}
-	for _, g := range r.enough(l, first) {
+	for _, g := range r.chooseGroups(l, first) {
 		b, _ := l.Ring.OwnerAt(g, first)
 		o.all, o.sets = append(o.all, ring.Member{Group: g, Backend: b.Backend}), append(o.sets, l.SharedSets(g, g))
 	}
 	return o
 }
 
-// enough chooses n−q+1 groups from each set of groups that stores buckets, where n is the size of
+// chooseGroups chooses n−q+1 groups from each set of groups that stores buckets, where n is the size of
 // the set and q is its quorum. See the package comment.
-func (r *reader) enough(l *layout.Snapshot, prefix uint64) (chosen []foci.Group) {
+func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.Group) {
 	order := slices.Collect(l.Ring.Groups())
 	place := make(map[foci.Group]int, len(order))
 	id, _ := ring.TokenRange{First: prefix, Last: prefix}.IDs()
 	for i, g := range order {
-		place[g] = r.failed[g]*len(order) + (i+r.turn)%len(order)
+		place[g] = r.failed[g]*len(order) + (i+r.rotation)%len(order)
 		if l.Merging(g, prefix) || !r.peer.Reachable(g, id) {
 			place[g] += 1 << 30
 		}
@@ -104,20 +104,20 @@ func (o *owners) target(i int) wire.Target {
 
 // page holds consecutive IDs of a token range.
 type page struct {
-	ids  []foci.ID // ascending
-	more bool      // the same owners have more ids after upTo
-	last uint64    // last prefix that the page covers, if more is false
-	upTo foci.ID   // last ID that the page covers, if more is true
+	ids        []foci.ID // ascending
+	truncated  bool      // the same owners have more ids after lastID
+	lastPrefix uint64    // lastPrefix prefix that the page covers, if more is false
+	lastID     foci.ID   // last ID that the page covers, if more is true
 }
 
 // each calls f with ascending pages of all ids in a token range that have an acknowledged
 // record. If live is true, it skips deleted objects.
-func (r *reader) each(ctx context.Context, tokenRange ring.TokenRange, live bool, f func([]foci.ID) error) error {
-	var after foci.ID
+func (r *reader) each(ctx context.Context, tokenRange ring.TokenRange, liveOnly bool, f func([]foci.ID) error) error {
+	var startID foci.ID
 	for first := tokenRange.First; ; {
 		var p page
 		err := r.read(ctx, func() string { return "ids from " + hex(first) + " on" }, func() (err error) {
-			p, err = r.page(ctx, ring.TokenRange{First: first, Last: tokenRange.Last}, after, live)
+			p, err = r.page(ctx, ring.TokenRange{First: first, Last: tokenRange.Last}, startID, liveOnly)
 			return err
 		})
 		if err == nil && len(p.ids) > 0 {
@@ -126,44 +126,44 @@ func (r *reader) each(ctx context.Context, tokenRange ring.TokenRange, live bool
 		switch {
 		case err != nil:
 			return err
-		case p.more:
-			after, first = p.upTo, p.upTo.Prefix()
-		case p.last >= tokenRange.Last:
+		case p.truncated:
+			startID, first = p.lastID, p.lastID.Prefix()
+		case p.lastPrefix >= tokenRange.Last:
 			return nil
 		default:
-			first = p.last + 1
+			first = p.lastPrefix + 1
 		}
 	}
 }
 
 // add merges one owner's response into the page.
-func (p *page) add(m *wire.ObjectsReply, after foci.ID) error {
+func (p *page) add(m *wire.ObjectsReply, startID foci.ID) error {
 	for k := range m.Objects {
 		p.ids = append(p.ids, m.Objects[k].ID)
 	}
 	if !m.More {
 		return nil
 	}
-	if len(m.Objects) == 0 || bytes.Compare(m.Objects[len(m.Objects)-1].ID[:], after[:]) <= 0 {
+	if len(m.Objects) == 0 || bytes.Compare(m.Objects[len(m.Objects)-1].ID[:], startID[:]) <= 0 {
 		return foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
 	}
-	if last := m.Objects[len(m.Objects)-1].ID; !p.more || bytes.Compare(last[:], p.upTo[:]) < 0 {
-		p.more, p.upTo = true, last
+	if last := m.Objects[len(m.Objects)-1].ID; !p.truncated || bytes.Compare(last[:], p.lastID[:]) < 0 {
+		p.truncated, p.lastID = true, last
 	}
 	return nil
 }
 
 // page returns the first ids in a token range after the given id, merged from enough owners.
-func (r *reader) page(ctx context.Context, tokenRange ring.TokenRange, after foci.ID, live bool) (page, error) {
+func (r *reader) page(ctx context.Context, tokenRange ring.TokenRange, startID foci.ID, liveOnly bool) (page, error) {
 	o := r.owners(tokenRange.First)
 	tokenRange.Last = min(tokenRange.Last, o.tokenRange.Last)
-	p := page{last: tokenRange.Last}
+	p := page{lastPrefix: tokenRange.Last}
 	for i := range o.all {
 		for _, set := range o.sets[i] {
-			q := wire.Objects{Target: o.target(i), Compared: wire.Compared{TokenRanges: []ring.TokenRange{tokenRange}, Removed: !live}, Cells: []uint32{0}, After: after, Set: set}
+			q := wire.Objects{Target: o.target(i), Compared: wire.Compared{TokenRanges: []ring.TokenRange{tokenRange}, Removed: !liveOnly}, Cells: []uint32{0}, After: startID, Set: set}
 			m, _, err := ask[wire.ObjectsReply](ctx, r, &q)
 			if err == nil {
-				err = p.add(m, after)
+				err = p.add(m, startID)
 			}
 			r.observe(o.all[i].Group, err)
 			if err != nil {
@@ -173,8 +173,8 @@ func (r *reader) page(ctx context.Context, tokenRange ring.TokenRange, after foc
 	}
 	slices.SortFunc(p.ids, func(a, b foci.ID) int { return bytes.Compare(a[:], b[:]) })
 	p.ids = slices.Compact(p.ids)
-	if p.more {
-		n, _ := slices.BinarySearchFunc(p.ids, p.upTo, func(a, b foci.ID) int { return bytes.Compare(a[:], b[:]) })
+	if p.truncated {
+		n, _ := slices.BinarySearchFunc(p.ids, p.lastID, func(a, b foci.ID) int { return bytes.Compare(a[:], b[:]) })
 		p.ids = p.ids[:n+1]
 	}
 	return p, nil

@@ -29,7 +29,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 	if err != nil {
 		return Report{}, err
 	}
-	r := &restoring{cluster: of(c, &o), Options: o, dir: dir, m: m}
+	r := &restoring{cluster: newCluster(c, &o), Options: o, dir: dir, m: m}
 	if err := r.begin(ctx, c.Session(client.SessionOptions{Timeout: o.Patience})); err != nil {
 		return Report{}, err
 	}
@@ -48,7 +48,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 			return Report{}, err
 		}
 	}
-	if err := r.all(ctx); err != nil {
+	if err := r.loadAll(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
 	if err := r.finish(ctx); err != nil {
@@ -65,7 +65,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 // must not check that number again.
 func (r *restoring) finish(ctx context.Context) error {
 	if !r.done.Counted {
-		if err := r.count(ctx); err != nil {
+		if err := r.checkCount(ctx); err != nil {
 			return err
 		}
 		r.done.Counted = true
@@ -106,7 +106,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	default:
 		return nil
 	}
-	if err := r.empty(ctx); err != nil {
+	if err := r.requireEmpty(ctx); err != nil {
 		return err
 	}
 	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.m.Files)+7)/8), Began: time.Now(), s: s}
@@ -115,12 +115,12 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 
 var errFound = errors.New("there is an object")
 
-// empty returns an error if the cluster has any object. Deleted objects count, because their
+// requireEmpty returns an error if the cluster has any object. Deleted objects count, because their
 // tombstones would hide the restored versions.
-func (r *restoring) empty(ctx context.Context) error {
+func (r *restoring) requireEmpty(ctx context.Context) error {
 	var found foci.ID
 	read := r.reader(0)
-	err := read.each(ctx, everything, false, func(ids []foci.ID) error {
+	err := read.each(ctx, fullRing, false, func(ids []foci.ID) error {
 		for _, id := range ids {
 			if id != markerID {
 				found = id
@@ -142,8 +142,8 @@ func (r *restoring) empty(ctx context.Context) error {
 	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it has " + what, Fix: "restore into a newly founded cluster; a cluster with deleted objects is not empty"}
 }
 
-// all loads the files that are not loaded yet.
-func (r *restoring) all(ctx context.Context) error {
+// loadAll loads the files that are not loaded yet.
+func (r *restoring) loadAll(ctx context.Context) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(r.Parallel)
 	for i := range r.m.Files {
@@ -191,11 +191,11 @@ func (r *restoring) load(ctx context.Context, name string) error {
 	return errors.Join(err, l.wait())
 }
 
-// count checks that the cluster has at least as many live objects and chunks as the manifest
+// checkCount checks that the cluster has at least as many live objects and chunks as the manifest
 // lists.
-func (r *restoring) count(ctx context.Context) error {
+func (r *restoring) checkCount(ctx context.Context) error {
 	var n uint64
-	err := r.reader(0).each(ctx, everything, true, func(ids []foci.ID) error {
+	err := r.reader(0).each(ctx, fullRing, true, func(ids []foci.ID) error {
 		for _, id := range ids {
 			if id != markerID {
 				n++

@@ -19,9 +19,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// parts is the number of token ranges that are read independently, and so the minimum number of
+// numRanges is the number of token ranges that are read independently, and so the minimum number of
 // files in a backup.
-const parts = 16
+const numRanges = 16
 
 // lockName is the lock file that keeps two backups out of the same directory.
 const lockName = "LOCK"
@@ -42,13 +42,13 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 		return Report{}, foci.Errorf(foci.Busy, "%s is in use by another foci process, or cannot be written: %w", dir, err)
 	}
 	defer func() { _ = lock.Close() }()
-	b := &saving{cluster: of(c, &o), Options: o, dir: dir}
+	b := &saving{cluster: newCluster(c, &o), Options: o, dir: dir}
 	if err := b.resume(ctx); err != nil {
 		return Report{}, err
 	}
 	kept := len(b.files)
-	o.Progress.Total.Store(stored(ctx, c))
-	if err := b.all(ctx); err != nil {
+	o.Progress.Total.Store(estimateSize(ctx, c))
+	if err := b.saveMissing(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
 	l := b.peer.Layout()
@@ -119,19 +119,19 @@ func (b *saving) resume(ctx context.Context) error {
 	return err
 }
 
-// all reads the ranges for which there is no file.
-func (b *saving) all(ctx context.Context) error {
+// saveMissing reads the ranges for which there is no file.
+func (b *saving) saveMissing(ctx context.Context) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(b.Parallel)
 	have := slices.Clone(b.files)
-	const width = math.MaxUint64/parts + 1
-	for i := range uint64(parts) {
+	const width = math.MaxUint64/numRanges + 1
+	for i := range uint64(numRanges) {
 		for _, gap := range archive.Gaps(have, wire.TokenRange{First: i * width, Last: i*width + (width - 1)}) {
 			eg.Go(func() error {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
 				}
-				s := &saver{reader: b.reader(int(i)), of: b}
+				s := &saver{reader: b.reader(int(i)), backup: b}
 				return s.run(ctx, gap)
 			})
 		}
@@ -142,9 +142,9 @@ func (b *saving) all(ctx context.Context) error {
 // saver reads one range and writes its files, one after the other.
 type saver struct {
 	*reader
-	of   *saving
-	file *archive.Writer
-	last foci.ID // the last object that was written
+	backup *saving
+	file   *archive.Writer
+	last   foci.ID // the last object that was written
 }
 
 func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error) {
@@ -158,7 +158,7 @@ func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error)
 	}()
 	err = s.each(ctx, tokenRange, false, func(ids []foci.ID) error {
 		for len(ids) > 0 {
-			n, err := s.some(ctx, ids[:min(len(ids), 256)])
+			n, err := s.saveBatch(ctx, ids[:min(len(ids), 256)])
 			if err != nil {
 				return err
 			}
@@ -174,8 +174,8 @@ func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error)
 
 func (s *saver) begin(first uint64) (err error) {
 	l := s.peer.Layout()
-	s.file, err = archive.Create(s.of.fs, s.of.dir, archive.Header{
-		Backup: s.of.id, Cluster: l.Cluster, Node: l.Nodes[0].ID, Epoch: l.Epoch, Time: s.of.began.UnixNano(), First: first,
+	s.file, err = archive.Create(s.backup.fs, s.backup.dir, archive.Header{
+		Backup: s.backup.id, Cluster: l.Cluster, Node: l.Nodes[0].ID, Epoch: l.Epoch, Time: s.backup.began.UnixNano(), First: first,
 	})
 	return err
 }
@@ -186,14 +186,14 @@ func (s *saver) end(last uint64) error {
 	if err != nil {
 		return err
 	}
-	s.of.mu.Lock()
-	defer s.of.mu.Unlock()
-	s.of.files = append(s.of.files, f)
+	s.backup.mu.Lock()
+	defer s.backup.mu.Unlock()
+	s.backup.files = append(s.backup.files, f)
 	return nil
 }
 
-// some writes the objects of the first few ids, at least one, and returns how many ids it handled.
-func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
+// saveBatch writes the objects of the first few ids, at least one, and returns how many ids it handled.
+func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 	var all []log
 	err := s.read(ctx, func() string { return "objects from " + hex(ids[0].Prefix()) + " on" }, func() (err error) {
 		all, err = s.logs(ctx, ids)
@@ -203,7 +203,7 @@ func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
 		return 0, err
 	}
 	for i := range all {
-		if err := s.divide(all[i].id.Prefix()); err != nil {
+		if err := s.rotateFile(all[i].id.Prefix()); err != nil {
 			return 0, err
 		}
 		s.last = all[i].id
@@ -214,15 +214,15 @@ func (s *saver) some(ctx context.Context, ids []foci.ID) (int, error) {
 			return 0, err
 		}
 		if len(all[i].records) > 0 {
-			s.of.Progress.Objects.Add(1)
+			s.backup.Progress.Objects.Add(1)
 		}
 	}
 	return len(all), nil
 }
 
-// divide starts a new file at the given id prefix if the current file is large enough.
-func (s *saver) divide(next uint64) error {
-	if s.file.Size() < s.of.FileBytes || next == s.last.Prefix() {
+// rotateFile starts a new file at the given id prefix if the current file is large enough.
+func (s *saver) rotateFile(next uint64) error {
+	if s.file.Size() < s.backup.FileBytes || next == s.last.Prefix() {
 		return nil
 	}
 	if err := s.end(next - 1); err != nil {
@@ -233,7 +233,7 @@ func (s *saver) divide(next uint64) error {
 
 // log writes one object's log to the current file.
 func (s *saver) log(ctx context.Context, l *log) error {
-	if !l.whole {
+	if !l.complete {
 		return s.object(ctx, l.id, foci.Version{})
 	}
 	for i := range l.records {
@@ -250,24 +250,24 @@ func (s *saver) log(ctx context.Context, l *log) error {
 }
 
 func (s *saver) add(r *record.Record) error {
-	s.of.Progress.Bytes.Add(int64(r.Length))
+	s.backup.Progress.Bytes.Add(int64(r.Length))
 	return s.file.Add(r)
 }
 
-// stored estimates the size of a backup as the size of the largest group.
-func stored(ctx context.Context, c *client.Client) (most int64) {
+// estimateSize estimates the size of a backup as the size of the largest group.
+func estimateSize(ctx context.Context, c *client.Client) (largest int64) {
 	nodes, _ := c.Nodes(ctx) // unreachable nodes are left out of the estimate
-	by := map[foci.Group]int64{}
+	groupBytes := map[foci.Group]int64{}
 	for i := range nodes {
 		if nodes[i].Node == nil {
 			continue
 		}
 		for _, b := range nodes[i].Node.Backends {
-			by[b.Group] += int64(b.Bytes)
-			most = max(most, by[b.Group])
+			groupBytes[b.Group] += int64(b.Bytes)
+			largest = max(largest, groupBytes[b.Group])
 		}
 	}
-	return most
+	return largest
 }
 
 func report(m *archive.Manifest) Report {

@@ -109,7 +109,7 @@ func TestSaveAndRestore(t *testing.T) {
 			t.Errorf("%s may be read by others: %v, %v", f, info.Mode(), err)
 		}
 	}
-	if saved.Files <= parts || saved.Chunks < 5 || saved.Objects < 300 {
+	if saved.Files <= numRanges || saved.Chunks < 5 || saved.Objects < 300 {
 		t.Errorf("saved %+v", saved)
 	}
 	if _, err := Verify(t.Context(), dir, Options{}); err != nil {
@@ -149,7 +149,7 @@ func TestSaveGoesOn(t *testing.T) {
 		t.Errorf("over a whole backup: %v", err)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.foci"))
-	if err != nil || len(files) != parts {
+	if err != nil || len(files) != numRanges {
 		t.Fatal(files, err)
 	}
 	for _, f := range []string{filepath.Join(dir, archive.ManifestName), files[3]} {
@@ -165,7 +165,7 @@ func TestSaveGoesOn(t *testing.T) {
 		t.Errorf("without a manifest: %v", err)
 	}
 	r, err := Save(t.Context(), from, dir, Options{})
-	if err != nil || r.Kept != parts-2 || r.Files != parts {
+	if err != nil || r.Kept != numRanges-2 || r.Files != numRanges {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	_, to := start(t, 2, 2)
@@ -201,7 +201,7 @@ func TestSaveIsCutOff(t *testing.T) {
 		t.Errorf("on another cluster: %v", err)
 	}
 	r, err := Save(t.Context(), from, dir, Options{})
-	if err != nil || r.Kept < 5 || r.Kept == parts || r.Files != parts {
+	if err != nil || r.Kept < 5 || r.Kept == numRanges || r.Files != numRanges {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
@@ -263,7 +263,7 @@ func TestEnoughOwners(t *testing.T) {
 		o := Options{}.defaults()
 		for turn := range groups {
 			for first := uint64(0); ; {
-				got := of(c, &o).reader(turn).owners(first)
+				got := newCluster(c, &o).reader(turn).owners(first)
 				if len(got.all) != want {
 					t.Errorf("%d of %d groups from %x on, want %d", len(got.all), groups, first, want)
 				}
@@ -323,7 +323,7 @@ func TestRestoreGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := Options{}.defaults()
-	half := &restoring{cluster: of(to, &o), Options: o, dir: dir, m: m}
+	half := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: m}
 	if err := half.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
 		t.Fatal(err)
 	}

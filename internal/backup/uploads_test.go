@@ -50,11 +50,11 @@ func TestResumedRestoreKeepsNewParts(t *testing.T) {
 	// The first run is interrupted after it has loaded all files.
 	_, to := start(t, 1, 1)
 	s := to.Session(client.SessionOptions{})
-	first := &restoring{cluster: of(to, &o), Options: o, dir: dir, m: m}
+	first := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: m}
 	if err := first.begin(ctx, s); err != nil {
 		t.Fatal(err)
 	}
-	if err := first.all(ctx); err != nil {
+	if err := first.loadAll(ctx); err != nil {
 		t.Fatal(err)
 	}
 	fresh := openUpload(t, to, "fresh")

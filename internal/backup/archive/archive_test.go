@@ -71,7 +71,7 @@ func write(t testing.TB, fs vfs.FS, records []record.Record) File {
 			t.Fatal(err)
 		}
 	}
-	f, err := w.Finish(end)
+	f, err := w.Finish(lastPrefix)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,14 +231,14 @@ func TestFilesCoverTheRing(t *testing.T) {
 		files []File
 		ok    bool
 	}{
-		{[]File{file(0, end)}, true},
-		{[]File{file(8, end), file(0, 7)}, true},
+		{[]File{file(0, lastPrefix)}, true},
+		{[]File{file(8, lastPrefix), file(0, 7)}, true},
 		{nil, false},
 		{[]File{file(0, 7)}, false},
-		{[]File{file(1, end)}, false},
-		{[]File{file(0, 7), file(9, end)}, false},
-		{[]File{file(0, 7), file(7, end)}, false},
-		{[]File{file(0, end), file(0, end)}, false},
+		{[]File{file(1, lastPrefix)}, false},
+		{[]File{file(0, 7), file(9, lastPrefix)}, false},
+		{[]File{file(0, 7), file(7, lastPrefix)}, false},
+		{[]File{file(0, lastPrefix), file(0, lastPrefix)}, false},
 	} {
 		if err := (&Manifest{Files: c.files}).Write(vfs.NewCrashable(), "/"); (err == nil) != c.ok {
 			t.Errorf("%v: %v", c.files, err)
@@ -257,7 +257,7 @@ func TestGaps(t *testing.T) {
 		{wire.TokenRange{First: 2, Last: 6}, "[{5 6}]"},
 		{wire.TokenRange{First: 10, Last: 19}, "[{10 19}]"},
 		{wire.TokenRange{First: 22, Last: 25}, "[]"},
-		{wire.TokenRange{First: 30, Last: end}, fmt.Sprintf("[{30 %d}]", uint64(end))},
+		{wire.TokenRange{First: 30, Last: lastPrefix}, fmt.Sprintf("[{30 %d}]", uint64(lastPrefix))},
 	} {
 		if got := fmt.Sprint(Gaps(files, c.within)); got != c.want {
 			t.Errorf("%v: %s, want %s", c.within, got, c.want)
@@ -279,7 +279,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	full = true
-	if _, err := w.Finish(end); !errors.Is(err, foci.ReadOnly) || !errors.Is(err, syscall.ENOSPC) {
+	if _, err := w.Finish(lastPrefix); !errors.Is(err, foci.ReadOnly) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("%v", err)
 	}
 	full = false

@@ -20,7 +20,7 @@ func Clean(fs vfs.FS, dir string) ([]string, error) {
 		var first Point
 		if unfinished, ok := strings.CutSuffix(name, tmpSuffix); ok && first.UnmarshalText([]byte(unfinished)) == nil {
 			if err := fs.Remove(fs.PathJoin(dir, name)); err != nil {
-				return nil, failed(err)
+				return nil, diskError(err)
 			}
 		}
 		if _, _, ok := parseName(name); ok {

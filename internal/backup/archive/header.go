@@ -110,5 +110,5 @@ func parseName(name string) (first, last uint64, ok bool) {
 	return first, last, err == nil && n == 2 && first <= last && fileName(first, last) == name
 }
 
-// end is the last prefix of the ring.
-const end = math.MaxUint64
+// lastPrefix is the last prefix of the ring.
+const lastPrefix = math.MaxUint64

@@ -95,7 +95,7 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	if err == nil {
 		err = vfs.WriteFile(fsys, fsys.PathJoin(dir, ManifestName), b)
 	}
-	return failed(err)
+	return diskError(err)
 }
 
 // check verifies that the files cover the ring exactly once and match the totals.
@@ -111,7 +111,7 @@ func (m *Manifest) check() error {
 		if over || first != next {
 			return damaged("the range of file %s does not start where the previous file ends", f.Name)
 		}
-		next, over = last+1, last == end
+		next, over = last+1, last == lastPrefix
 		total.Add(&f.Counts)
 	}
 	if !over {

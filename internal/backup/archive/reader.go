@@ -34,7 +34,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	start, err := r.buf.Peek(frameStart + len(magic) + 4)
 	switch {
 	case err != nil:
-		return nil, cut(err)
+		return nil, readError(err)
 	case string(start[frameStart:][:len(magic)]) != magic:
 		return nil, foci.Errorf(foci.Corrupt, "it is not a backup file")
 	case binary.LittleEndian.Uint32(start[frameStart+len(magic):]) > format:
@@ -45,7 +45,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 		err = damaged("it does not begin with a header")
 	}
 	if err == nil {
-		err = whole(head, &r.Header)
+		err = decodeExact(head, &r.Header)
 	}
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (r *Reader) Next(reuse bool) (*record.Record, error) {
 	switch kind {
 	case frameRecord:
 		rec := new(record.Record)
-		if err := whole(head, rec); err != nil {
+		if err := decodeExact(head, rec); err != nil {
 			return nil, err
 		}
 		rec.Payload = payload
@@ -113,7 +113,7 @@ func (r *Reader) File() File {
 func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) {
 	var start [frameStart]byte
 	if _, err := io.ReadFull(r.buf, start[:]); err != nil {
-		return 0, nil, nil, cut(err)
+		return 0, nil, nil, readError(err)
 	}
 	h, p := binary.LittleEndian.Uint32(start[1:]), binary.LittleEndian.Uint32(start[5:])
 	if h > maxHead || p > foci.MaxPayload {
@@ -129,7 +129,7 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 	}
 	buf = buf[:n]
 	if _, err := io.ReadFull(r.buf, buf); err != nil {
-		return 0, nil, nil, cut(err)
+		return 0, nil, nil, readError(err)
 	}
 	r.size += int64(frameStart + n)
 	if p > 0 && start[0] != frameRecord {
@@ -142,8 +142,8 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 	return start[0], buf[:h:h], buf[h : h+p : h+p], nil
 }
 
-// whole decodes a message that must fill all of b.
-func whole(b []byte, m codec.Message) error {
+// decodeExact decodes a message that must fill all of b.
+func decodeExact(b []byte, m codec.Message) error {
 	r := codec.NewReader(b)
 	if m.Decode(r); r.Bad() || r.More() {
 		return damaged("a malformed %T of %d bytes", m, len(b))
@@ -151,11 +151,11 @@ func whole(b []byte, m codec.Message) error {
 	return nil
 }
 
-func cut(err error) error {
+func readError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return damaged("it ends too early")
 	}
-	return failed(err)
+	return diskError(err)
 }
 
 func damaged(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }
@@ -175,13 +175,13 @@ func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
 
 // Verify reads and verifies a whole file. Before each record, it calls the more function with the
 // number of bytes read since the previous call, and stops if that function returns an error.
-func Verify(fs vfs.FS, dir, name string, more func(bytes int64) error) (Header, File, error) {
+func Verify(fs vfs.FS, dir, name string, progress func(bytes int64) error) (Header, File, error) {
 	r, f, err := Open(fs, dir, name)
 	if err != nil {
 		return Header{}, File{}, err
 	}
 	for at := int64(0); err == nil; at = r.size {
-		if err = more(r.size - at); err == nil {
+		if err = progress(r.size - at); err == nil {
 			_, err = r.Next(true)
 		}
 	}

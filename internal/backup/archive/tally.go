@@ -35,8 +35,8 @@ type tally struct {
 	version foci.Version        // latest version read of the current object
 	state   record.ReplicaState // replica state of the current object so far
 
-	own   map[foci.UploadID]upload // uploads that the current object references or may reference
-	fresh map[foci.UploadID]upload // chunks since the last object record, which may belong to the next object
+	current    map[foci.UploadID]upload // uploads that the current object references or may reference
+	unassigned map[foci.UploadID]upload // chunks since the last object record, which may belong to the next object
 }
 
 // maxUploads bounds the memory that reading a file can take. No valid object has more uploads.
@@ -50,7 +50,7 @@ type upload struct {
 }
 
 func newTally(first uint64) *tally {
-	return &tally{first: first, own: map[foci.UploadID]upload{}, fresh: map[foci.UploadID]upload{}}
+	return &tally{first: first, current: map[foci.UploadID]upload{}, unassigned: map[foci.UploadID]upload{}}
 }
 
 // add counts a record that has already passed Record.Check.
@@ -63,15 +63,15 @@ func (t *tally) add(r *record.Record) error {
 			return foci.Errorf(foci.Corrupt, "object %v is out of order", r.Name)
 		}
 		t.finish()
-		t.own, t.fresh = t.fresh, t.own
-		clear(t.fresh)
+		t.current, t.unassigned = t.unassigned, t.current
+		clear(t.unassigned)
 		t.object, t.version = r.ID, foci.Version{}
 		t.counts.Objects++
 	}
-	for id, u := range t.fresh {
-		t.own[id] = u
+	for id, u := range t.unassigned {
+		t.current[id] = u
 	}
-	clear(t.fresh)
+	clear(t.unassigned)
 	if !t.version.Less(r.Version) {
 		return foci.Errorf(foci.Corrupt, "version %v of %v is out of order", r.Version, r.Name)
 	}
@@ -101,12 +101,12 @@ func (t *tally) chunk(r *record.Record) error {
 	if err := codec.Unmarshal(r.Meta, &m); err != nil {
 		return err
 	}
-	if len(t.own)+len(t.fresh) > maxUploads {
+	if len(t.current)+len(t.unassigned) > maxUploads {
 		return foci.Errorf(foci.TooLarge, "%v has over %d uploads", r.Name, maxUploads)
 	}
-	all := t.fresh
-	if _, ok := t.own[m.Upload]; ok {
-		all = t.own
+	all := t.unassigned
+	if _, ok := t.current[m.Upload]; ok {
+		all = t.current
 	}
 	u := all[m.Upload]
 	if m.Index != u.chunks || u.chunks > 0 && u.version != r.Version {
@@ -119,10 +119,12 @@ func (t *tally) chunk(r *record.Record) error {
 }
 
 // held returns the number of chunks counted for an upload.
-func (t *tally) held(id foci.UploadID) int { return int(max(t.own[id].chunks, t.fresh[id].chunks)) }
+func (t *tally) held(id foci.UploadID) int {
+	return int(max(t.current[id].chunks, t.unassigned[id].chunks))
+}
 
 func (t *tally) has(m *record.Manifest) bool {
-	u := t.own[m.Upload]
+	u := t.current[m.Upload]
 	return int(u.chunks) == m.Chunks() && u.size == m.Size && u.version == m.Version
 }
 

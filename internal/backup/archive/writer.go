@@ -45,13 +45,13 @@ func Create(fs vfs.FS, dir string, h Header) (*Writer, error) {
 	w.tmp = fs.PathJoin(dir, Point(h.First).String()+tmpSuffix)
 	var err error
 	if w.file, err = vfs.CreatePrivate(fs, w.tmp); err != nil {
-		return nil, failed(err)
+		return nil, diskError(err)
 	}
 	w.buf = bufio.NewWriterSize(io.MultiWriter(w.file, w.sum), 256<<10)
 	w.frame(frameHeader, nil, h.Append)
 	if w.err != nil {
 		w.Abandon()
-		return nil, failed(w.err)
+		return nil, diskError(w.err)
 	}
 	return w, nil
 }
@@ -77,7 +77,7 @@ func (w *Writer) Add(r *record.Record) error {
 		return err
 	}
 	w.frame(frameRecord, r.Payload, r.Append)
-	return failed(w.err)
+	return diskError(w.err)
 }
 
 // Chunks returns the number of chunks of an upload that were added for the current or the next
@@ -103,7 +103,7 @@ func (w *Writer) Finish(last uint64) (File, error) {
 	if w.err != nil {
 		err := w.err
 		w.Abandon()
-		return f, failed(err)
+		return f, diskError(err)
 	}
 	f.SHA256 = hex.EncodeToString(w.sum.Sum(nil))
 	err := w.file.Close()
@@ -113,7 +113,7 @@ func (w *Writer) Finish(last uint64) (File, error) {
 	if err == nil {
 		err = vfs.SyncDir(w.fs, w.dir)
 	}
-	return f, failed(err)
+	return f, diskError(err)
 }
 
 // Abandon removes the file.
@@ -127,8 +127,8 @@ func appendEnd(b []byte, last uint64, c *Counts) []byte {
 	return codec.AppendU64(codec.AppendU64(codec.AppendU64(b, c.Records), c.Chunks), c.Bytes)
 }
 
-// failed adds a suggested remedy to a disk error.
-func failed(err error) error {
+// diskError adds a suggested remedy to a disk error.
+func diskError(err error) error {
 	var known *foci.Error
 	switch {
 	case err == nil || errors.As(err, &known):

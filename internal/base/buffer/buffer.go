@@ -11,11 +11,11 @@ import (
 // to a record with the largest payload. Some leave room for a message head.
 var sizes = [...]int{1 << 10, 4 << 10, 8 << 10, 16 << 10, 64 << 10, 80 << 10, 272 << 10, 1 << 20, foci.MaxPayload + 64<<10}
 
-// firstLong is the index of the first size class that uses a free list instead of a sync.Pool.
-const firstLong = 4
+// firstLarge is the index of the first size class that uses a free list instead of a sync.Pool.
+const firstLarge = 4
 
 // pools holds the free buffers of the small size classes.
-var pools [firstLong]sync.Pool
+var pools [firstLarge]sync.Pool
 
 // Buffer is reusable memory. B is the part in use.
 type Buffer struct {
@@ -56,7 +56,7 @@ func New(n int) *Buffer {
 // limit accounts for the buffer by its length. If no large size class is close
 // enough, the buffer is not pooled.
 func Tight(n int) *Buffer {
-	if class, _ := slices.BinarySearch(sizes[:], n); class >= firstLong && class < len(sizes) && sizes[class] <= n+n/4 {
+	if class, _ := slices.BinarySearch(sizes[:], n); class >= firstLarge && class < len(sizes) && sizes[class] <= n+n/4 {
 		return New(n)
 	}
 	return Of(make([]byte, n))
@@ -67,8 +67,8 @@ func Of(b []byte) *Buffer { return &Buffer{B: b, class: -1} }
 
 // take returns a free buffer of the given size class, or nil if there is none.
 func take(class int) *Buffer {
-	if class >= firstLong {
-		return long.take(class)
+	if class >= firstLarge {
+		return largeBuffers.take(class)
 	}
 	v, _ := pools[class].Get().(*Buffer)
 	return v
@@ -82,8 +82,8 @@ func (v *Buffer) Free() {
 	v.freed(v.B[:cap(v.B)])
 	switch {
 	case v.class < 0:
-	case v.class >= firstLong:
-		long.give(v)
+	case v.class >= firstLarge:
+		largeBuffers.give(v)
 	default:
 		pools[v.class].Put(v)
 	}

@@ -36,16 +36,16 @@ func TestLongBuffersAreUsedAgain(t *testing.T) {
 		}
 		v.Free()
 		now = now.Add(trimEvery)
-		long.trim(now)
+		largeBuffers.trim(now)
 	}
 	now = now.Add(trimEvery / 2)
-	long.trim(now) // too early
-	if long.bytes != 1<<20 {
-		t.Errorf("%d bytes are free, want 1 MiB", long.bytes)
+	largeBuffers.trim(now) // too early
+	if largeBuffers.bytes != 1<<20 {
+		t.Errorf("%d bytes are free, want 1 MiB", largeBuffers.bytes)
 	}
-	long.trim(now.Add(trimEvery)) // not needed since the last one
-	if v = New(1 << 20); &v.B[0] == first || long.bytes != 0 {
-		t.Errorf("a buffer that was not needed is kept; %d bytes are free", long.bytes)
+	largeBuffers.trim(now.Add(trimEvery)) // not needed since the last one
+	if v = New(1 << 20); &v.B[0] == first || largeBuffers.bytes != 0 {
+		t.Errorf("a buffer that was not needed is kept; %d bytes are free", largeBuffers.bytes)
 	}
 }
 
@@ -60,8 +60,8 @@ func TestFreeBytesAreBounded(t *testing.T) {
 	for _, v := range all {
 		v.Free()
 	}
-	if long.bytes > MaxFree || long.bytes < MaxFree/2 {
-		t.Errorf("%d bytes are free, want about %d", long.bytes, MaxFree)
+	if largeBuffers.bytes > MaxFree || largeBuffers.bytes < MaxFree/2 {
+		t.Errorf("%d bytes are free, want about %d", largeBuffers.bytes, MaxFree)
 	}
 }
 

@@ -14,8 +14,8 @@ const (
 	trimEvery = 5 * time.Second
 )
 
-// long holds the free buffers of the large size classes.
-var long freeLists
+// largeBuffers holds the free buffers of the large size classes.
+var largeBuffers freeLists
 
 // freeLists holds one list of free buffers per size class. The most recently freed buffer is reused
 // first.
@@ -88,7 +88,7 @@ func (l *freeLists) drop() {
 
 // Trim releases large buffers that have been unused for several seconds to the
 // garbage collector. It is cheap; call it periodically.
-func Trim() { long.trim(time.Now()) }
+func Trim() { largeBuffers.trim(time.Now()) }
 
 // Drop releases all free large buffers to the garbage collector.
-func Drop() { long.drop() }
+func Drop() { largeBuffers.drop() }

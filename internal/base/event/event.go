@@ -95,11 +95,11 @@ func (r *Ring) add(e Event) {
 // Keep returns a handler that records events in r, and passes the lines that the filter f allows
 // on to the wrapped handler. A nil filter allows all lines.
 func (r *Ring) Keep(next slog.Handler, f *Filter) slog.Handler {
-	return &keeper{next: next, ring: r, filter: f}
+	return &recorder{next: next, ring: r, filter: f}
 }
 
-// keeper is the handler that Keep returns. It is immutable.
-type keeper struct {
+// recorder is the handler that Keep returns. It is immutable.
+type recorder struct {
 	next   slog.Handler
 	ring   *Ring
 	filter *Filter
@@ -109,24 +109,24 @@ type keeper struct {
 }
 
 // Enabled implements slog.Handler.
-func (k *keeper) Enabled(ctx context.Context, l slog.Level) bool {
+func (k *recorder) Enabled(ctx context.Context, l slog.Level) bool {
 	return k.events && l >= slog.LevelInfo || k.filter.passes(k.part, l) && k.next.Enabled(ctx, l)
 }
 
 // Handle implements slog.Handler.
-func (k *keeper) Handle(ctx context.Context, rec slog.Record) error {
+func (k *recorder) Handle(ctx context.Context, rec slog.Record) error {
 	if k.events && rec.Level >= slog.LevelInfo {
 		e := Event{At: rec.Time, Part: k.part, Level: rec.Level, What: short(rec.Message), About: map[string]string{}}
-		tell := func(a slog.Attr) bool {
+		addAttr := func(a slog.Attr) bool {
 			if len(e.About) < maxAbout {
 				e.About[a.Key] = short(a.Value.String())
 			}
 			return true
 		}
 		for _, a := range k.attrs {
-			tell(a)
+			addAttr(a)
 		}
-		rec.Attrs(tell)
+		rec.Attrs(addAttr)
 		k.ring.add(e)
 	}
 	if !k.filter.passes(k.part, rec.Level) || !k.next.Enabled(ctx, rec.Level) {
@@ -136,7 +136,7 @@ func (k *keeper) Handle(ctx context.Context, rec slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (k *keeper) WithAttrs(attrs []slog.Attr) slog.Handler {
+func (k *recorder) WithAttrs(attrs []slog.Attr) slog.Handler {
 	with := *k
 	with.next = k.next.WithAttrs(attrs)
 	with.attrs = append([]slog.Attr{}, k.attrs...)
@@ -152,7 +152,7 @@ func (k *keeper) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 // WithGroup implements slog.Handler.
-func (k *keeper) WithGroup(name string) slog.Handler {
+func (k *recorder) WithGroup(name string) slog.Handler {
 	with := *k
 	with.next = k.next.WithGroup(name)
 	return &with

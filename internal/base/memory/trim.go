@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	betweenLooks       = 5 * time.Second
-	betweenCollections = 20 * time.Second
+	sampleInterval     = 5 * time.Second
+	minCollectInterval = 20 * time.Second
 )
 
 // sample is the state of the heap, in bytes.
@@ -29,10 +29,10 @@ type sample struct {
 
 // trigger decides when to collect.
 type trigger struct {
-	last  sample
-	quiet int       // consecutive idle samples
-	after uint64    // bytes held after the last collection
-	rest  time.Time // earliest time of the next collection
+	last        sample
+	quiet       int       // consecutive idle samples
+	heldAfterGC uint64    // bytes held after the last collection
+	notBefore   time.Time // earliest time of the next collection
 }
 
 // due reports whether to collect: the last two samples showed little
@@ -45,12 +45,12 @@ func (m *trigger) due(now time.Time, s sample) bool {
 		return false
 	}
 	m.quiet++
-	return m.quiet >= 2 && s.held > m.after+m.after/4+8<<20 && !now.Before(m.rest)
+	return m.quiet >= 2 && s.held > m.heldAfterGC+m.heldAfterGC/4+8<<20 && !now.Before(m.notBefore)
 }
 
 // collected records the size of the heap after a collection.
 func (m *trigger) collected(now time.Time, held uint64) {
-	m.after, m.rest = held, now.Add(betweenCollections)
+	m.heldAfterGC, m.notBefore = held, now.Add(minCollectInterval)
 }
 
 func read() sample {
@@ -71,13 +71,13 @@ func read() sample {
 func Trim(ctx context.Context, log *slog.Logger) {
 	var m trigger
 	m.last = read()
-	look := time.NewTicker(betweenLooks)
-	defer look.Stop()
+	ticker := time.NewTicker(sampleInterval)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-look.C:
+		case now := <-ticker.C:
 			s := read()
 			if !m.due(now, s) {
 				continue

@@ -29,7 +29,7 @@ func TestWhenMemoryIsGivenBack(t *testing.T) {
 		now := time.Unix(1e9, 0)
 		allocated := uint64(0)
 		for i, l := range c.looks {
-			now = now.Add(betweenLooks)
+			now = now.Add(sampleInterval)
 			allocated += l.allocates * mib
 			due := m.due(now, sample{allocated, l.holds * mib})
 			if due != l.due {

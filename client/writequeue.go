@@ -12,23 +12,23 @@ import (
 // maxQueued limits how many of a session's writes may wait for an earlier write to the same key.
 const maxQueued = 16384
 
-// turns holds a write queue for each key, so that writes to the same key run one at a time. The
+// writeQueues holds a write queue for each key, so that writes to the same key run one at a time. The
 // running write is said to hold the key's turn. mu guards the other fields.
-type turns struct {
+type writeQueues struct {
 	mu        sync.Mutex
-	order     *txn.Order[foci.Name, turn]
+	order     *txn.Order[foci.Name, queuedWrite]
 	transfers map[foci.Name]transfers // transfers has an entry for each key whose current queue has included a large write.
 }
 
-// turn is an entry in a key's write queue: a mutation, or a caller of [Session.Update].
-type turn interface {
+// queuedWrite is an entry in a key's write queue: a mutation, or a caller of [Session.Update].
+type queuedWrite interface {
 	// start starts the write. It returns false if the write has already ended, so that the next
 	// write can start.
 	start() bool
 }
 
-func newTurns() *turns {
-	return &turns{order: txn.NewOrder[foci.Name, turn](maxQueued)}
+func newWriteQueues() *writeQueues {
+	return &writeQueues{order: txn.NewOrder[foci.Name, queuedWrite](maxQueued)}
 }
 
 // awaitKey waits until all earlier writes to a key have finished. The caller then holds the key's turn
@@ -37,16 +37,16 @@ func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 	if ctx.Err() != nil {
 		return canceled(context.Cause(ctx))
 	}
-	t, c := s.turns, make(caller)
+	t, c := s.queues, make(waiter)
 	t.mu.Lock()
 	now, err := t.order.Acquire(n, c)
 	t.mu.Unlock()
 	if now || err != nil {
 		return err
 	}
-	var late <-chan time.Time
+	var timeout <-chan time.Time
 	if s.opts.Timeout > 0 {
-		late = time.After(s.opts.Timeout)
+		timeout = time.After(s.opts.Timeout)
 	}
 	for err == nil {
 		select {
@@ -54,11 +54,11 @@ func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 			return nil
 		case <-ctx.Done():
 			err = canceled(context.Cause(ctx))
-		case <-late:
+		case <-timeout:
 			if more := s.extraWait(n); more > 0 {
-				late = time.After(more)
+				timeout = time.After(more)
 			} else {
-				err = errNoTurn
+				err = errQueueTimeout
 			}
 		}
 	}
@@ -71,11 +71,11 @@ func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 	return err
 }
 
-// caller represents a goroutine that waits in a key's write queue. The channel is closed when the
+// waiter represents a goroutine that waits in a key's write queue. The channel is closed when the
 // goroutine reaches the front.
-type caller chan struct{}
+type waiter chan struct{}
 
-func (c caller) start() bool {
+func (c waiter) start() bool {
 	close(c)
 	return true
 }
@@ -83,7 +83,7 @@ func (c caller) start() bool {
 // release finishes a key's current write and starts the next queued write. If that write ends
 // immediately, release continues in a loop instead of recursing, so that a long queue does not need a
 // deep stack.
-func (t *turns) release(n foci.Name) {
+func (t *writeQueues) release(n foci.Name) {
 	for {
 		t.mu.Lock()
 		next, ok := t.order.Release(n)
@@ -97,4 +97,4 @@ func (t *turns) release(n foci.Name) {
 	}
 }
 
-var errNoTurn = &foci.Error{Kind: foci.Busy, Msg: "timed out behind earlier writes to the same key; nothing was sent", Fix: "try again, or increase the timeout"}
+var errQueueTimeout = &foci.Error{Kind: foci.Busy, Msg: "timed out behind earlier writes to the same key; nothing was sent", Fix: "try again, or increase the timeout"}
