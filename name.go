@@ -58,14 +58,14 @@ func ValidateBucket(b string) error {
 		case !alnum && edge:
 			return Errorf(Invalid, "bucket %q: must begin and end with a letter or a digit", Clip(b))
 		case c == '.' && b[i-1] == '.':
-			return Errorf(Invalid, "bucket %q: two dots in a row", Clip(b))
+			return Errorf(Invalid, "bucket %q: must not contain two dots in a row", Clip(b))
 		}
 		if c != '.' && (c < '0' || c > '9') {
 			digitsAndDots = false
 		}
 	}
 	if digitsAndDots && strings.Count(b, ".") == 3 {
-		return Errorf(Invalid, "bucket %q: looks like an IPv4 address", Clip(b))
+		return Errorf(Invalid, "bucket %q: must not look like an IPv4 address", Clip(b))
 	}
 	return nil
 }

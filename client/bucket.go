@@ -59,7 +59,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	}
 	_, known := c.layout.Load().Buckets[name]
 	if !known { // For a known bucket, the node gives a more precise error.
-		if err := c.requireEmpty(ctx, name, false, "exists", "use another name"); err != nil {
+		if err := c.requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, bestE
 	case err != nil:
 		return err
 	case dryRun:
-		return records.refuseVersions("exists")
+		return records.refuseVersions("already exists")
 	}
 	return records.clearLeftovers(ctx, func() error { return c.changeBucket(ctx, q, &BucketOptions{DryRun: true}) })
 }
@@ -114,7 +114,7 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 		default:
 			const why = "was not created"
 			err := c.requireEmpty(ctx, name, true, why, "use another name, or try again a day after its objects were removed, when their tombstones have expired")
-			return cmp.Or(err, error(&foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: why + ": an object was written to it during the creation, or the creation was canceled", Fix: "try again"}))
+			return cmp.Or(err, error(&foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: why + ": an object was written to the bucket during the creation, or the creation was canceled", Fix: "try again"}))
 		}
 		until := c.peer.Now() + layoutAttemptTimeout
 		err := c.peer.AwaitLayout(ctx, l.Epoch+1, until)
@@ -149,14 +149,14 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if c.layout.Load().Buckets[name].Creating != nil {
 		return c.changeBucket(ctx, q, &o)
 	}
-	if err := c.requireEmpty(ctx, name, false, "is not removed", "remove its objects first"); err != nil {
+	if err := c.requireEmpty(ctx, name, false, "cannot be removed", "remove its objects first"); err != nil {
 		return err
 	}
 	records, err := c.readS3Records(ctx, name)
 	if err != nil {
 		return err
 	}
-	if err := records.refuseVersions("is not removed"); err != nil {
+	if err := records.refuseVersions("cannot be removed"); err != nil {
 		return err
 	}
 	if records.marker.IsZero() && !records.hasSettings() && !records.hasUploads() {
@@ -218,7 +218,7 @@ func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones 
 	if page.Next != "" {
 		keys = append(keys, "and others")
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: msg + ": it has " + strings.Join(keys, ", "), Fix: fix}
+	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: msg + ": the bucket contains " + strings.Join(keys, ", "), Fix: fix}
 }
 
 // changeBucket asks a node to change the layout, and waits until the client has the new layout.

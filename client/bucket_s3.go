@@ -102,11 +102,11 @@ func (r *s3Records) ensureMarker(ctx context.Context) error {
 }
 
 func (r *s3Records) errConcurrentChange() error {
-	return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "another client is changing its S3 settings", Fix: "try again"}
+	return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "another client is changing the bucket's S3 settings", Fix: "try again"}
 }
 
 func (r *s3Records) errAlreadyRemoved() error {
-	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "another client has just removed it"}
+	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "another client has just removed the bucket"}
 }
 
 // refuseVersions fails if the bucket has S3 versions. They are users' data, so only an
@@ -116,7 +116,7 @@ func (r *s3Records) refuseVersions(msg string) error {
 		return nil
 	}
 	return &foci.Error{
-		Kind: foci.Invalid, Where: "bucket " + r.bucket, Msg: msg + ": it has S3 versions or delete markers",
+		Kind: foci.Invalid, Where: "bucket " + r.bucket, Msg: msg + ": the bucket has S3 versions or delete markers",
 		Fix: "list them with aws s3api list-object-versions, and delete each by its version ID",
 	}
 }
@@ -178,7 +178,7 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 	case <-ctx.Done():
 		return &foci.Error{
 			Kind: foci.OutcomeUnknown, Where: "bucket " + r.bucket, Err: context.Cause(ctx),
-			Msg: "its S3 settings are removed, but gateways may still use them", Fix: "wait a second before you reuse the name",
+			Msg: "the bucket's S3 settings were removed, but gateways may still have them cached", Fix: "wait a second before you reuse the name",
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) erro
 	if err := check(); err != nil {
 		return err
 	}
-	if err := r.refuseVersions("exists"); err != nil {
+	if err := r.refuseVersions("already exists"); err != nil {
 		return err
 	}
 	// A gateway writes the marker before any setting, so read the marker after the settings.

@@ -81,7 +81,7 @@ type Client struct {
 // cluster's name differs from cfg.Cluster.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Remotes) == 0 {
-		return nil, foci.Errorf(foci.Invalid, "no remote: name a node as host:port, like 127.0.0.1:1025")
+		return nil, foci.Errorf(foci.Invalid, "no remote address was given: specify a node as host:port, like 127.0.0.1:1025")
 	}
 	credentials, err := credential(cfg)
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *Session) AppendIf(ctx context.Context, n foci.Name, r io.Reader, size i
 // with Invalid if c.IfAbsent is set.
 func (s *Session) RemoveIf(ctx context.Context, n foci.Name, c Condition) (foci.Version, error) {
 	if c.IfAbsent {
-		return foci.Version{}, annotate("remove", n, foci.Errorf(foci.Invalid, "a remove cannot have the condition that the object is absent"))
+		return foci.Version{}, annotate("remove", n, foci.Errorf(foci.Invalid, "the condition IfAbsent cannot be used with a remove"))
 	}
 	res, err := s.write(ctx, &change{op: record.OpRemove, name: n, condition: c.toInternal()})
 	return res.Version, err

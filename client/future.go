@@ -55,7 +55,7 @@ func (f *Future[T]) Wait(ctx context.Context) (T, error) {
 			var none T
 			return none, &foci.Error{
 				Kind: foci.OutcomeUnknown, Msg: "the wait ended, but the operation is still running: " + context.Cause(ctx).Error(),
-				Fix: "wait again, or cancel it", Err: foci.Cause(context.Cause(ctx)),
+				Fix: "call Wait again, or call Cancel to stop the operation", Err: foci.Cause(context.Cause(ctx)),
 			}
 		}
 	}

@@ -169,7 +169,7 @@ func (c *Client) addProgress(ctx context.Context, s *LayoutStatus, l *layout.Sna
 		r := MoveReport{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero()}
 		p := reports[l.Backend(m.To).Node]
 		if p.Is == nil {
-			r.Why = "its node does not answer: " + p.Error
+			r.Why = "the backend's node does not respond: " + p.Error
 		} else if j := slices.IndexFunc(p.Is.Moves, func(r MoveReport) bool { return r.Backend == m.To }); j >= 0 {
 			r = p.Is.Moves[j]
 		}

@@ -232,9 +232,9 @@ func metadata(meta func() ([]byte, error)) ([]byte, error) {
 	b, err := meta()
 	switch {
 	case err != nil && foci.KindOf(err) == foci.Internal:
-		return nil, foci.Errorf(foci.Invalid, "its metadata cannot be read, nothing was stored: %w", err)
+		return nil, foci.Errorf(foci.Invalid, "the object's metadata cannot be read, nothing was stored: %w", err)
 	case err != nil:
-		return nil, foci.Errorf(foci.KindOf(err), "its metadata cannot be read, nothing was stored: %w", err)
+		return nil, foci.Errorf(foci.KindOf(err), "the object's metadata cannot be read, nothing was stored: %w", err)
 	case len(b) > foci.MaxMetaLen:
 		return nil, foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit is %d: nothing was stored", len(b), foci.MaxMetaLen)
 	}
@@ -346,7 +346,7 @@ func rereadable(r io.Reader, size int64) io.ReaderAt {
 // shortRead returns the error for content that ends early or cannot be read.
 func shortRead(err error, size int64) error {
 	if size >= 0 && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)) {
-		return foci.Errorf(foci.Invalid, "the content ended before its %d bytes, nothing was stored", size)
+		return foci.Errorf(foci.Invalid, "the content ended before its declared size of %d bytes, nothing was stored", size)
 	}
 	if foci.KindOf(err) == foci.Canceled {
 		return foci.Errorf(foci.Canceled, "canceled before all content was read, nothing was stored: %w", err)

@@ -62,8 +62,8 @@ func NewSession(ctx context.Context, store *client.Session, bucket string, ttl t
 
 // errEnded is the error of a session that expired.
 var errEnded = &foci.Error{
-	Kind: foci.Unreachable, Msg: "the session has ended: it could not be renewed in time, and its locks may have other holders",
-	Fix: "begin a new session and acquire them again",
+	Kind: foci.Unreachable, Msg: "the session has ended because it could not be renewed in time; other clients may now hold its locks",
+	Fix: "start a new session and acquire the locks again",
 }
 
 var errClosed = foci.Errorf(foci.Closed, "the session was closed")

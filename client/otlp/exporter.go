@@ -117,7 +117,7 @@ func (e *Exporter) run(ctx context.Context) {
 		case c := <-e.calls:
 			err := e.send(ctx, &c)
 			if err != nil && !failing && ctx.Err() == nil {
-				e.log.Warn("traces cannot be sent", "to", e.url, "err", err)
+				e.log.Warn("cannot send traces to the collector", "to", e.url, "err", err)
 			}
 			if n := e.dropped.Swap(0); n > 0 {
 				e.log.Warn("traces were dropped because the export queue is full", "calls", n)

@@ -42,7 +42,7 @@ func ingest(ctx context.Context, s *client.Session, film string, size int64) (cl
 		list += clip + "\n"
 	}
 	if clips == 0 {
-		return 0, errors.New("it is empty")
+		return 0, errors.New("the file is empty")
 	}
 	return clips, upload(ctx, s, title+"/list.m3u", strings.NewReader(list), int64(len(list)))
 }

@@ -39,10 +39,10 @@ func run(ctx context.Context, args []string) error {
 		return errors.New("usage: video serve|ingest [flags] [film…]")
 	}
 	f := flag.NewFlagSet("video "+args[0], flag.ExitOnError)
-	remote := f.String("remote", "127.0.0.1:1025:2", "address of a node: its route table is used")
+	remote := f.String("remote", "127.0.0.1:1025:2", "address of a node, which also selects the route table")
 	credential := f.String("credential", os.Getenv("FOCI_CREDENTIAL"), "file with the client's credential")
-	listen := f.String("listen", ":8080", "where serve listens")
-	size := f.Int64("clip", 4<<20, "bytes of each clip that ingest cuts")
+	listen := f.String("listen", ":8080", "HTTP address on which serve listens")
+	size := f.Int64("clip", 4<<20, "clip size in bytes, for ingest")
 	if err := f.Parse(args[1:]); err != nil {
 		return err
 	}

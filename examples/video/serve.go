@@ -20,7 +20,7 @@ type viewers struct{ session *client.Session }
 
 func (v *viewers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		http.Error(w, "only GET and HEAD", http.StatusMethodNotAllowed)
+		http.Error(w, "only GET and HEAD are allowed", http.StatusMethodNotAllowed)
 		return
 	}
 	name := foci.Name{Bucket: bucket, Key: strings.TrimPrefix(r.URL.Path, "/")}
@@ -31,7 +31,7 @@ func (v *viewers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	case err != nil:
 		log.Print(err)
-		http.Error(w, "the store does not answer", http.StatusBadGateway)
+		http.Error(w, "the object store is unavailable", http.StatusBadGateway)
 		return
 	}
 	defer o.Close()

@@ -46,10 +46,10 @@ func (c *cluster) retry(ctx context.Context, describe func() string, f func(atte
 		case ctx.Err() != nil:
 			return orCanceled(ctx, err)
 		case !retryable(err):
-			return &foci.Error{Kind: foci.KindOf(err), Where: describe(), Msg: "it failed", Err: err}
+			return &foci.Error{Kind: foci.KindOf(err), Where: describe(), Msg: "the request failed", Err: err}
 		case time.Since(began) > c.patience:
 			return &foci.Error{
-				Kind: foci.KindOf(err), Where: describe(), Err: err, Msg: "it failed for " + c.patience.String(),
+				Kind: foci.KindOf(err), Where: describe(), Err: err, Msg: "the request kept failing for " + c.patience.String(),
 				Fix: "run foci nodes to see which nodes are down, then run the command again: it resumes where it stopped",
 			}
 		}
@@ -69,7 +69,7 @@ func orCanceled(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil {
 		return err
 	}
-	return foci.Errorf(foci.Canceled, "given up: %w", context.Cause(ctx))
+	return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 }
 
 // retryable reports whether a later attempt may succeed.
@@ -106,7 +106,7 @@ func ask[A any, PA interface {
 	}
 	a, ok := m.(PA)
 	if !ok {
-		return nil, nil, foci.Errorf(foci.Protocol, "unexpected %T", m)
+		return nil, nil, foci.Errorf(foci.Protocol, "the node sent a response of unexpected type %T", m)
 	}
 	return a, body, nil
 }

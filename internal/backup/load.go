@@ -55,7 +55,7 @@ func (l *loader) store(r *record.Record) error {
 		defer payload.Release()
 		if err := l.retry(l.ctx, func() string { return r.Name.String() }, func(int) error { return l.writeRecord(r, payload) }); err != nil {
 			if foci.KindOf(err) == foci.BelowWatermark {
-				err = &foci.Error{Kind: foci.BelowWatermark, Where: r.Name.String(), Msg: "the cluster has reclaimed space since the restore began", Err: err, Fix: "create a new cluster and restore again"}
+				err = &foci.Error{Kind: foci.BelowWatermark, Where: r.Name.String(), Msg: "the cluster refuses the backup's old versions, because garbage collection has run since the restore began", Err: err, Fix: "create a new cluster and restore again"}
 			}
 			l.end(err)
 		}

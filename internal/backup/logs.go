@@ -48,7 +48,7 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 		for k := range l.Entries {
 			e := &l.Entries[k]
 			if int(e.Length) > len(body) {
-				return nil, foci.Errorf(foci.Protocol, "only %d bytes of payload are left, want %d", len(body), e.Length)
+				return nil, foci.Errorf(foci.Protocol, "the response is truncated: %d bytes of payload are left, want %d", len(body), e.Length)
 			}
 			rec := record.Record{Entry: e.Entry, ID: ids[i], Name: l.Name, Meta: e.Meta, Payload: body[:e.Length:e.Length]}
 			body = body[e.Length:]

@@ -102,7 +102,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		switch {
 		case foci.KindOf(err) == foci.NotFound && err != nil:
 			if lost++; lost > maxRelistings {
-				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version cannot be read", Err: err, Fix: "check foci scrub, or delete the version with foci rm --version"}
+				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version of the object is listed but cannot be read from any replica", Err: err, Fix: "check foci scrub, or delete the version with foci rm --version"}
 			}
 			select { // the object may be in the middle of being removed
 			case <-ctx.Done():

@@ -116,7 +116,7 @@ func (r *reader) each(ctx context.Context, tokenRange ring.TokenRange, liveOnly 
 	var startID foci.ID
 	for first := tokenRange.First; ; {
 		var p page
-		err := r.read(ctx, func() string { return "ids from " + hex(first) + " on" }, func() (err error) {
+		err := r.read(ctx, func() string { return "object list starting at ID " + hex(first) }, func() (err error) {
 			p, err = r.page(ctx, ring.TokenRange{First: first, Last: tokenRange.Last}, startID, liveOnly)
 			return err
 		})

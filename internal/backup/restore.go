@@ -139,7 +139,7 @@ func (r *restoring) requireEmpty(ctx context.Context) error {
 			what = got.Logs[0].Name.String()
 		}
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it has " + what, Fix: "restore into a newly founded cluster; a cluster with deleted objects is not empty"}
+	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster; a cluster with deleted objects is not empty"}
 }
 
 // loadAll loads the files that are not loaded yet.
@@ -181,7 +181,7 @@ func (r *restoring) load(ctx context.Context, name string) error {
 			break
 		}
 		if next != nil { // the archive was intact when it was verified
-			err = &foci.Error{Kind: foci.KindOf(next), Where: r.fs.PathJoin(r.dir, name), Msg: "it cannot be read any more", Err: next}
+			err = &foci.Error{Kind: foci.KindOf(next), Where: r.fs.PathJoin(r.dir, name), Msg: "the file was verified but can no longer be read", Err: next}
 			break
 		}
 		if err = l.store(rec); err == nil {

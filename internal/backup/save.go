@@ -86,7 +86,7 @@ func (b *saving) resume(ctx context.Context) error {
 		return err
 	}
 	if _, err := archive.ReadManifest(b.fs, b.dir); foci.KindOf(err) != foci.NotFound {
-		return &foci.Error{Kind: foci.Invalid, Where: b.dir, Msg: "there is a backup already", Fix: "name a new directory"}
+		return &foci.Error{Kind: foci.Invalid, Where: b.dir, Msg: "the directory already contains a backup", Fix: "specify a new directory"}
 	}
 	b.began = time.Now()
 	l := b.peer.Layout()
@@ -101,9 +101,9 @@ func (b *saving) resume(ctx context.Context) error {
 			}
 			continue
 		case err != nil:
-			return &foci.Error{Kind: foci.KindOf(err), Where: b.fs.PathJoin(b.dir, name), Msg: "the file of an interrupted backup cannot be used", Err: err, Fix: "name a new directory"}
+			return &foci.Error{Kind: foci.KindOf(err), Where: b.fs.PathJoin(b.dir, name), Msg: "the file of an interrupted backup cannot be used", Err: err, Fix: "specify a new directory"}
 		case h.Cluster != l.Cluster || l.Node(h.Node) == nil || len(b.files) > 0 && h.Backup != b.id:
-			return &foci.Error{Kind: foci.Invalid, Where: b.fs.PathJoin(b.dir, name), Msg: "the file belongs to another backup", Fix: "name a new directory"}
+			return &foci.Error{Kind: foci.Invalid, Where: b.fs.PathJoin(b.dir, name), Msg: "the file belongs to another backup", Fix: "specify a new directory"}
 		}
 		if at := time.Unix(0, h.Time); at.Before(b.began) {
 			b.began = at
@@ -195,7 +195,7 @@ func (s *saver) end(last uint64) error {
 // saveBatch writes the objects of the first few ids, at least one, and returns how many ids it handled.
 func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 	var all []log
-	err := s.read(ctx, func() string { return "objects from " + hex(ids[0].Prefix()) + " on" }, func() (err error) {
+	err := s.read(ctx, func() string { return "objects starting at ID " + hex(ids[0].Prefix()) }, func() (err error) {
 		all, err = s.logs(ctx, ids)
 		return err
 	})

@@ -67,7 +67,7 @@ func verifyFile(ctx context.Context, m *archive.Manifest, i int, dir string, o *
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		err = foci.Errorf(foci.Corrupt, "it is missing")
+		err = foci.Errorf(foci.Corrupt, "the file is missing")
 	}
 	return &foci.Error{Kind: foci.Corrupt, Where: o.fs.PathJoin(dir, want.Name), Msg: "the backup is damaged", Err: err, Fix: "use another copy of this file"}
 }

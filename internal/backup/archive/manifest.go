@@ -155,11 +155,11 @@ func parseManifest(b []byte) (*Manifest, error) {
 		return nil, damaged("%w", err)
 	}
 	if m.Format > format {
-		return nil, foci.Errorf(foci.Invalid, "it was written by a later version of foci: use that version")
+		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()
 	if err != nil || !sameJSON(again, b) {
-		return nil, damaged("its checksum does not match")
+		return nil, damaged("the manifest's checksum does not match its content")
 	}
 	return m, m.check()
 }

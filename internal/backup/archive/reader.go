@@ -36,13 +36,13 @@ func NewReader(from io.Reader) (*Reader, error) {
 	case err != nil:
 		return nil, readError(err)
 	case string(start[frameStart:][:len(magic)]) != magic:
-		return nil, foci.Errorf(foci.Corrupt, "it is not a backup file")
+		return nil, foci.Errorf(foci.Corrupt, "the file is not a Foci backup file")
 	case binary.LittleEndian.Uint32(start[frameStart+len(magic):]) > format:
-		return nil, &foci.Error{Kind: foci.Invalid, Msg: "it was written by a later version of foci", Fix: "use that version of foci"}
+		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the file was written by a later version of foci", Fix: "use that version of foci"}
 	}
 	kind, head, _, err := r.frame(true)
 	if err == nil && kind != frameHeader {
-		err = damaged("it does not begin with a header")
+		err = damaged("the file does not begin with a header")
 	}
 	if err == nil {
 		err = decodeExact(head, &r.Header)
@@ -78,24 +78,24 @@ func (r *Reader) Next(reuse bool) (*record.Record, error) {
 	case frameEnd:
 		return nil, r.finish(head)
 	}
-	return nil, damaged("a frame of kind %d", kind)
+	return nil, damaged("the file has a frame of unexpected kind %d", kind)
 }
 
 // finish reads the end marker and checks that no data follows it.
 func (r *Reader) finish(head []byte) error {
 	r.tally.finish()
 	if len(head) != 8*6 {
-		return damaged("the end mark has %d bytes", len(head))
+		return damaged("the file's end marker has the wrong length, %d bytes", len(head))
 	}
 	r.last = binary.LittleEndian.Uint64(head)
 	if string(appendEnd(nil, r.last, &r.tally.counts)) != string(head) {
-		return damaged("the record count in the end mark does not match the file")
+		return damaged("the record count in the end marker does not match the file")
 	}
 	if r.last < r.Header.First || r.tally.object.Prefix() > r.last {
-		return damaged("it has objects beyond its range")
+		return damaged("the file has objects outside its token range")
 	}
 	if _, err := r.buf.ReadByte(); !errors.Is(err, io.EOF) {
-		return damaged("bytes follow the end mark")
+		return damaged("the file has extra bytes after its end marker")
 	}
 	return io.EOF
 }
@@ -117,7 +117,7 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 	}
 	h, p := binary.LittleEndian.Uint32(start[1:]), binary.LittleEndian.Uint32(start[5:])
 	if h > maxHead || p > foci.MaxPayload {
-		return 0, nil, nil, damaged("a frame of %d and %d bytes", h, p)
+		return 0, nil, nil, damaged("a frame is too long: its head has %d bytes and its payload has %d", h, p)
 	}
 	n := int(h + p + 4)
 	buf := r.body
@@ -133,11 +133,11 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 	}
 	r.size += int64(frameStart + n)
 	if p > 0 && start[0] != frameRecord {
-		return 0, nil, nil, damaged("a frame of kind %d with content", start[0])
+		return 0, nil, nil, damaged("a frame of kind %d has a payload, but only record frames may have one", start[0])
 	}
 	sum := crc32.Update(crc32.Checksum(start[:], castagnoli), castagnoli, buf[:n-4])
 	if sum != binary.LittleEndian.Uint32(buf[n-4:]) {
-		return 0, nil, nil, damaged("a checksum does not match, before byte %d", r.size)
+		return 0, nil, nil, damaged("the frame that ends at byte %d does not match its checksum", r.size)
 	}
 	return start[0], buf[:h:h], buf[h : h+p : h+p], nil
 }
@@ -146,14 +146,14 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 func decodeExact(b []byte, m codec.Message) error {
 	r := codec.NewReader(b)
 	if m.Decode(r); r.Bad() || r.More() {
-		return damaged("a malformed %T of %d bytes", m, len(b))
+		return damaged("the file has a malformed %T of %d bytes", m, len(b))
 	}
 	return nil
 }
 
 func readError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return damaged("it ends too early")
+		return damaged("the file is truncated")
 	}
 	return diskError(err)
 }
@@ -190,7 +190,7 @@ func Verify(fs vfs.FS, dir, name string, progress func(bytes int64) error) (Head
 	}
 	file := r.File()
 	if file.Name != name {
-		return r.Header, file, errors.Join(damaged("it was renamed: it is %s", file.Name), f.Close())
+		return r.Header, file, errors.Join(damaged("the file was renamed: its original name is %s", file.Name), f.Close())
 	}
 	return r.Header, file, f.Close()
 }

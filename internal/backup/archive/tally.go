@@ -82,7 +82,7 @@ func (t *tally) add(r *record.Record) error {
 		}
 		for i := range head {
 			if !t.has(&head[i]) {
-				return foci.Errorf(foci.Corrupt, "version %v of %v lacks chunks", r.Version, r.Name)
+				return foci.Errorf(foci.Corrupt, "version %v of %v references chunks that are missing from the file", r.Version, r.Name)
 			}
 		}
 	}

@@ -136,5 +136,5 @@ func diskError(err error) error {
 	case vfs.IsFull(err):
 		return &foci.Error{Kind: foci.ReadOnly, Msg: "the disk is full", Err: err, Fix: "free disk space and run the command again: it resumes where it stopped"}
 	}
-	return &foci.Error{Kind: foci.Internal, Msg: "the disk failed", Err: err, Fix: "run the command again: it resumes where it stopped"}
+	return &foci.Error{Kind: foci.Internal, Msg: "a disk operation failed", Err: err, Fix: "run the command again: it resumes where it stopped"}
 }

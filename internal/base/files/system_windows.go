@@ -77,18 +77,18 @@ func Exposed(f fs.File, name string) (*Exposure, error) {
 	}
 	descriptor, err := windows.GetSecurityInfo(windows.Handle(file.Fd()), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
-		return nil, fmt.Errorf("reading its permissions: %w", err)
+		return nil, fmt.Errorf("reading the file's permissions: %w", err)
 	}
 	acl, _, err := descriptor.DACL()
 	if err != nil || acl == nil { // a file without an access control list is open to everyone
-		return &Exposure{Detail: "it has no access control list", Fix: "move it to your user profile on an NTFS drive"}, nil
+		return &Exposure{Detail: "the file has no access control list", Fix: "move the file to your user profile on an NTFS drive"}, nil
 	}
 	const content = windows.FILE_READ_DATA | windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA |
 		windows.GENERIC_READ | windows.GENERIC_WRITE | windows.GENERIC_ALL
 	for i := range uint32(acl.AceCount) {
 		var entry *windows.ACCESS_ALLOWED_ACE
 		if err := windows.GetAce(acl, i, &entry); err != nil {
-			return nil, fmt.Errorf("reading its permissions: %w", err)
+			return nil, fmt.Errorf("reading the file's permissions: %w", err)
 		}
 		if entry.Header.AceType != windows.ACCESS_ALLOWED_ACE_TYPE || entry.Mask&content == 0 {
 			continue
