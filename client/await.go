@@ -15,7 +15,7 @@ const (
 	awaitRetryDelay = time.Second           // awaitRetryDelay is the delay before a failed wait is retried.
 )
 
-// Await waits until an object has a transaction that is newer than the given version, and returns
+// Await waits until an object has a transaction that is newer than the known version, and returns
 // the version of that transaction. The replicas hold the request until the object changes, so Await
 // does not poll. Every acknowledged change ends the wait. While replicas are down or data is being
 // rebalanced, Await may take up to 20 seconds to notice the change.
@@ -66,7 +66,7 @@ func (s *Session) Await(ctx context.Context, n foci.Name, known foci.Version) (f
 
 // awaitReadable waits until a read returns version v or a later one, and returns that version. A replica may
 // report v before the other replicas have it. If the write never reaches those replicas, repair
-// eventually delivers it. reached returns the zero version when ctx ends.
+// eventually delivers it. awaitReadable returns the zero version when ctx ends.
 func (s *Session) awaitReadable(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
 	for delay := time.Millisecond; ctx.Err() == nil; delay = min(2*delay, awaitRetryDelay) {
 		found, err := s.find(ctx, n, readNoContent, nil)

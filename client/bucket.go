@@ -79,8 +79,8 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 // noWaitReadTimeout limits how long CreateBucket with NoWait waits to read the bucket's S3 records.
 const noWaitReadTimeout = 2 * time.Second
 
-// prepareName makes sure that a new bucket inherits nothing from an earlier one. If quick is set,
-// it skips the check when the default groups do not respond, so that a removed bucket can be
+// prepareName makes sure that a new bucket inherits nothing from an earlier one. If bestEffort is
+// set, it skips the check when the default groups do not respond, so that a removed bucket can be
 // recreated with NoWait even during an outage.
 func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, bestEffort, dryRun bool) error {
 	readCtx := ctx
@@ -200,7 +200,7 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 }
 
 // requireEmpty returns nil if the bucket is empty, and otherwise an error that names some of its
-// keys. If the removed argument is true, tombstones count as keys.
+// keys. If countTombstones is true, the tombstones of removed objects count as keys.
 func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones bool, msg, fix string) error {
 	const shown = 3
 	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: countTombstones})

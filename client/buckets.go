@@ -40,8 +40,8 @@ func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 	}
 }
 
-// bucketNames returns one page of the bucket names that sort after the given name. The next result
-// is the name at which the following page resumes, or "" on the last page. The names come from a
+// bucketNames returns one page of the bucket names that sort after startAfter. The next result is
+// the name at which the following page resumes, or "" on the last page. The names come from a
 // quorum of the default groups and from the layout, which lists all buckets on other groups.
 func (s *Session) bucketNames(ctx context.Context, l *layout.Snapshot, startAfter string) (names []string, next string, err error) {
 	deadline := s.deadline(ctx)
@@ -73,8 +73,8 @@ type groupNames struct {
 }
 
 // askBuckets requests bucket names from all default groups and waits until as many groups have
-// responded as the session's read level requires. If the stale result is not zero, the caller must
-// get the layout of that epoch and retry.
+// responded as the session's read level requires. If newEpoch is not zero, a node has a newer
+// layout, and the caller must get the layout of that epoch and retry.
 func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, startAfter string, deadline time.Duration) (names []string, next string, newEpoch foci.Epoch, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// chunksInFlight is how many chunks a client stores at a time for each set of replicas. The chunks
-	// fill one and a half send windows, so the window does not run empty while the next chunk is being
-	// hashed.
+	// chunksInFlight is how many chunks a client stores at a time for each set of replicas. Together
+	// the chunks are one and a half times the size of the send window (the limit on unacknowledged
+	// bytes), so the network stays busy while the next chunk is being hashed.
 	chunksInFlight = txn.DefaultWindow / foci.MaxPayload * 3 / 2
 
 	// chunksPerRound is how many chunks an upload stores before it moves to the back of the client's
@@ -29,8 +29,9 @@ type chunkQueue struct {
 	line txn.Line // guarded by mu
 }
 
-// step calls the event callback under the lock and wakes the chunks that the callback returns. The
-// result is the time at which the queue's next timer tick is due.
+// step applies an event to the queue under the lock. The event function returns the chunks that may
+// be sent next, and step wakes their goroutines. The result is the time at which the queue's next
+// timer tick is due.
 func (l *chunkQueue) step(event func(*txn.Line) []*txn.Place) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,14 +41,14 @@ func (l *chunkQueue) step(event func(*txn.Line) []*txn.Place) time.Duration {
 	return l.line.Due()
 }
 
-// chunkPermit is the permission to send one chunk.
+// chunkPermit allows its holder to send one chunk.
 type chunkPermit struct {
 	client   *Client
 	place    txn.Place
 	deadline time.Duration // deadline is the deadline of the chunk's transaction.
 }
 
-// release releases the permission, so that a waiting chunk can be sent. The stored argument reports
+// release gives up the permit, so that a waiting chunk can be sent. The stored argument reports
 // whether this chunk was stored.
 func (t *chunkPermit) release(stored bool) {
 	t.client.chunkQueue.step(func(l *txn.Line) []*txn.Place { return l.Leave(t.client.peer.Now(), &t.place, stored) })
@@ -58,8 +59,8 @@ var errChunkQueueTimeout = &foci.Error{
 	Fix: "run fewer uploads at a time, or increase the timeout",
 }
 
-// awaitPermit waits until a chunk of size bytes may be sent. The wait counts against a timeout that
-// the caller has set, but not against the default one.
+// awaitPermit waits until a chunk of size bytes may be sent. If the caller has set a timeout, the
+// wait counts against that timeout. The default timeout starts only after the wait.
 func (u *chunkWriter) awaitPermit(index uint32, size int64) (*chunkPermit, error) {
 	c, ready := u.client, make(chan struct{})
 	// Waiting counts against an explicit timeout, so uploads with such a timeout move to the back of

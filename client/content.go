@@ -33,12 +33,12 @@ type content struct {
 	// lastListed lets the readers of an Object share the span of the object's log that was listed last.
 	// It may be nil.
 	lastListed *atomic.Pointer[paging.Listed]
-	// buffers holds the pooled buffer that the pages or small field refers to. It is nil if that buffer
-	// is not pooled.
+	// buffers holds the pooled buffer that the pages or inlineData field refers to. It is nil if that
+	// buffer is not pooled.
 	buffers *peer.Bodies
 
 	// prefetched holds the next parts in order. The part that is currently being read is kept
-	// separately, in the now field.
+	// separately, in the current field.
 	prefetched []pendingPart
 	current    part
 	err        error
@@ -53,8 +53,8 @@ const readAheadWindow = 2
 
 // begin prepares to read length bytes from offset, and returns the object's metadata. Unless the
 // content came with the version query, begin lists the object's log first, so a changed or
-// destroyed object is noticed before any byte is returned. The argument inline owns the buffers of
-// the content that came with the version query.
+// destroyed object is noticed before any byte is returned. The content reader takes over the
+// caller's reference on inline, which holds the bytes that came with the version query.
 func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length int64) (meta []byte, err error) {
 	f := &c.found
 	c.buffers = inline
@@ -141,8 +141,8 @@ func (c *content) await() error {
 	}
 }
 
-// plan carries out the steps of the [paging.Reader] until enough parts are queued. Fetching a page
-// of the log blocks, so plan does that only when the queue is empty.
+// plan asks the [paging.Reader] what to fetch next, and starts those fetches until the read-ahead
+// queue is full. Fetching a page of the log blocks, so plan does that only when the queue is empty.
 func (c *content) plan() error {
 	for len(c.prefetched) < c.s.client.readAhead {
 		step, err := c.pages.Next()

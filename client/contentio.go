@@ -13,7 +13,8 @@ type part struct {
 	err     error
 }
 
-// pendingPart is a part that is being fetched. Calling forget detaches the fetch from the context.
+// pendingPart is a part that is being fetched. Call detach once the part has arrived, to remove the
+// context's cancellation hook.
 type pendingPart struct {
 	part   chan part
 	detach func() bool

@@ -74,8 +74,8 @@ func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, s
 }
 
 // fetch sends a request for a page of an object's log. It fails with Gone if no group has a record
-// in the requested range. If the own argument is not nil, it holds the buffer of the returned body,
-// and the caller must release it unless fetch fails.
+// in the requested range. If bodies is not nil, the returned body is in a pooled buffer, and the
+// caller must release bodies unless fetch fails.
 func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, bodies *peer.Bodies) (*wire.FetchReply, []byte, error) {
 	m, op, err := s.newFetch(ctx, n, q, wire.ObjectScope(n), bodies)
 	if err != nil {

@@ -83,8 +83,9 @@ func (o *GetOptions) finder() finder {
 	return readMaxInline
 }
 
-// get prepares r to read an object. If the found argument is nil, get resolves the object first.
-// Otherwise the caller must already hold a reference on r.inline for the content in that argument.
+// get prepares r to read an object. If found is nil, get runs the version query first. Otherwise
+// found is the result of the caller's query, and the caller must hold a reference on r.inline,
+// which keeps the content of that result valid.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
 	return s.pin(ctx, n, o.Version, found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
@@ -105,9 +106,9 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 
 // pin resolves an object and calls the begin callback to start reading it. It repeats both steps if
 // the callback fails with Gone, because the version was destroyed meanwhile, or with
-// [paging.ErrChanged]. The argument named first is the object if it is already resolved, and
-// otherwise nil. The inline argument holds the content that the callback receives, and the callback
-// must release it once per call.
+// [paging.ErrChanged]. If resolved is not nil, the first attempt uses it instead of running a
+// version query. Each call of begin receives one reference on inline, which holds the content that
+// came with the query. The callback must release that reference.
 func (s *Session) pin(ctx context.Context, n foci.Name, version foci.Version, resolved *quorum.Found, newQuery finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
@@ -261,7 +262,7 @@ func (s *Session) queryResult(ctx context.Context, n foci.Name, m *quorum.Read) 
 
 // asOf returns the state of an object right after the transaction with the given version. It reads
 // the log from a quorum, because any one group may lack that transaction or a void that deleted it.
-// asOf updates *since as [Session.log] does.
+// asOf raises *horizon to the version below which the log may have been garbage-collected.
 func (s *Session) asOf(ctx context.Context, n foci.Name, current quorum.Found, version foci.Version, horizon *foci.Version) (quorum.Found, error) {
 	past := quorum.Found{Holders: current.Holders, Past: true}
 	resolved := &current.ReplicaState

@@ -81,7 +81,7 @@ func (g *asyncGet) start() {
 	cancelQuery := g.s.client.peer.Run(m, op)
 	g.cancelQuery.Store(&cancelQuery)
 	if g.ctx.Err() != nil {
-		cancelQuery() // cancel may have run before giveUp was stored.
+		cancelQuery() // cancel may have run before cancelQuery was stored.
 	}
 }
 

@@ -119,8 +119,8 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 	return err
 }
 
-// log yields the entries of an object's log, oldest first, merged from a quorum. It raises *since
-// to the version below which entries may be missing.
+// log yields the entries of an object's log, oldest first, merged from a quorum. It raises *horizon
+// to the version below which entries may be missing because of garbage collection.
 func (s *Session) log(ctx context.Context, n foci.Name, horizon *foci.Version) iter.Seq2[quorum.SurveyedEntry, error] {
 	return func(yield func(quorum.SurveyedEntry, error) bool) {
 		var pages quorum.Pager

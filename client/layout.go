@@ -98,7 +98,7 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	return out, nil
 }
 
-// anyNode calls the ask callback for one node after another, reachable nodes first, until a node
+// anyNode runs the call function for one node after another, reachable nodes first, until a node
 // responds.
 func (c *Client) anyNode(call func(foci.NodeID) error) error {
 	var reachable, unreachable []foci.NodeID

@@ -204,7 +204,7 @@ func itemOf(i *listing.Item) Item {
 	}
 }
 
-// read finds the state of keys on which the groups do not agree.
+// read runs a version query for each key that the groups have listed with different states.
 func (l *lister) read(keys []string) error {
 	const concurrency = 16
 	inline := make([]record.ReplicaState, len(keys))
@@ -250,8 +250,8 @@ func (l *lister) page(q *wire.List) error {
 }
 
 // ask requests the next keys from all backends of a quorum of groups, nearest groups first. It adds
-// groups when some fail or are slow. If the stale result is not zero, the caller must get the
-// layout of that epoch and retry.
+// groups when some fail or are slow. If newEpoch is not zero, the layout has changed, and the
+// caller must get the layout of that epoch and retry.
 func (l *lister) ask(q *wire.List, deadline time.Duration) (newEpoch foci.Epoch, err error) {
 	cfg, err := l.s.configWithDeadline(foci.Name{Bucket: l.bucket}, foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix}), l.s.opts.Read, deadline)
 	if err != nil {
@@ -363,7 +363,7 @@ func (r *round) take(a *groupPages) {
 	}
 }
 
-// markSlow remembers groups that failed or were late.
+// markSlow records groups that failed or were slow, so that later pages ask them last.
 func (l *lister) markSlow(groups ...foci.Group) {
 	for _, g := range groups {
 		if !slices.Contains(l.slowGroups, g) {

@@ -28,7 +28,7 @@ type mutation struct {
 	payload     peer.Payload  // held until the callback has returned
 	verb        string        // verb names the operation in error messages.
 	deadline    time.Duration // deadline is computed from the session's timeout and the context's deadline.
-	ctxDeadline time.Duration // ctxDeadline is the context's deadline. Progress extends deadline up to limit.
+	ctxDeadline time.Duration // ctxDeadline is the context's deadline. Progress extends deadline, but never past ctxDeadline.
 	calledAt    time.Duration // calledAt is when the caller started the write.
 	trace       foci.TraceID
 	transfer    bool         // transfer reports whether the mutation runs under a progress timeout.
@@ -37,7 +37,7 @@ type mutation struct {
 	syncFuture  Future[Result] // syncFuture is the future of a blocking call; see await.
 
 	mu         sync.Mutex    // guards the fields below
-	queueTimer *time.Timer   // set while the mutation waits for its turn
+	queueTimer *time.Timer   // set while the mutation waits behind earlier writes to its key
 	starting   bool          // Run has not returned yet
 	finished   bool          // the mutation has ended
 	canceled   error         // why the mutation was canceled, or nil if it was not
@@ -131,7 +131,8 @@ func (m *mutation) queue() {
 	}
 }
 
-// withdraw ends the mutation if it still waits for its turn, and reports whether it did.
+// withdraw fails the mutation if it is still in its key's queue, and reports whether the mutation
+// was there.
 func (m *mutation) withdraw(cause error) bool {
 	o := m.s.queues
 	o.mu.Lock()
@@ -160,8 +161,8 @@ func (m *mutation) cancel(cause error) {
 	}
 }
 
-// start runs the mutation when its turn has come. It returns false if the mutation has
-// already ended, so that the caller starts the next one.
+// start runs the mutation, which has reached the front of its key's queue. It returns false if the
+// mutation has already ended, so that the caller starts the next one.
 func (m *mutation) start() bool {
 	m.mu.Lock()
 	m.starting = true
@@ -192,7 +193,7 @@ func (m *mutation) start() bool {
 	m.mu.Lock()
 	m.starting = false
 	over := m.finished
-	if !over && m.running == nil { // Otherwise the mutation has ended, or settle has started a new run.
+	if !over && m.running == nil { // Otherwise the mutation has ended, or resolveOutbid has started a new run.
 		m.running = running
 	}
 	cause = m.canceled
@@ -287,7 +288,7 @@ func (m *mutation) Ended() {
 		m.s.client.casCache.store(m.rec.ID, p.Last())
 	}
 	m.complete(Result{Version: v, Size: int64(m.rec.Size), unsent: err != nil && conditional && p.Untouched()}, err)
-	if !starting { // Otherwise the caller of start releases the turn.
+	if !starting { // Otherwise the caller of start advances the key's queue.
 		m.s.queues.release(m.rec.Name)
 	}
 }

@@ -26,16 +26,16 @@ type Upload struct {
 	name      foci.Name
 	ctx       context.Context // ctx is canceled by Abort.
 	end       context.CancelCauseFunc
-	finishing chan struct{} // held by Complete and Abort
+	finishing chan struct{} // finishing is a semaphore that Complete and Abort hold.
 
 	mu        sync.Mutex
 	parts     map[int]Part      // parts holds the latest part for each number. mu guards this field and the next four.
 	discarded []record.Manifest // chunks of parts that failed or were replaced
 	storing   int               // parts that are being stored
-	idle      chan struct{}     // idle is closed when open drops to 0. It is nil if nobody waits.
+	idle      chan struct{}     // idle is closed when storing drops to 0. It is nil if nobody waits.
 	completed bool              // the upload is complete and takes no more parts
 
-	// The turn field, a semaphore, guards the fields below.
+	// The finishing semaphore guards the fields below.
 	head      *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
 	condition paxos.Condition   // condition is the condition of the last Complete.
 	result    *Result           // result is the result of a successful Complete, or nil.
@@ -199,7 +199,7 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 	case repeat && kind != foci.OutcomeUnknown:
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect; this attempt failed: " + err.Error(), Err: foci.Cause(err), Fix: "call Complete again"}
 	case kind == foci.OutcomeUnknown:
-		if u.condition == (paxos.Condition{}) { // A conditional write instead checks its condition and picks a new version on each attempt.
+		if u.condition == (paxos.Condition{}) { // Only an unconditional write repeats its version. A conditional write picks a new version on each attempt.
 			rec.Version = res.Version
 		}
 		u.head = rec
@@ -345,7 +345,7 @@ func (u *Upload) wait(ctx context.Context) error {
 	}
 }
 
-// acquire acquires u.turn, so that only one call of Complete or Abort runs at a time.
+// acquire takes u.finishing, so that only one call of Complete or Abort runs at a time.
 func (u *Upload) acquire(ctx context.Context) error {
 	select {
 	case u.finishing <- struct{}{}:

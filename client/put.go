@@ -277,8 +277,8 @@ func (c *change) read(rec *record.Record) (from source, err error) {
 	case from.rereader == nil:
 		_, err = io.ReadFull(c.content, rec.Payload)
 	case c.meta != nil:
-		// The hash covers the metadata first, but the metadata is known only after the content is
-		// read.
+		// The record's hash starts with the metadata, but the metadata callback must run after the
+		// content was read. So read the content once here, and again for the hash.
 		_, err = io.CopyN(io.Discard, c.content, c.size)
 		c.content = io.NewSectionReader(from.rereader, 0, c.size)
 	}

@@ -31,9 +31,9 @@ type Recovery struct {
 const recoveryTimeout = 10 * time.Second
 
 // RecoverLayout appoints new keepers after a majority of the keepers is permanently lost. The new
-// keepers start with the layout of the given node. If that node ID is zero, any node's layout is
-// used, and all nodes that respond must agree on it. If the plan argument is true, RecoverLayout
-// only reports what it would do. The why argument is recorded in the layout history.
+// keepers start with the layout of the node source. If source is zero, any node's layout is used,
+// and all nodes that respond must agree on it. If dryRun is true, RecoverLayout only reports what
+// it would do. The reason is recorded in the layout history.
 //
 // RecoverLayout fails with Denied while the current keepers work. If it fails with OutcomeUnknown,
 // check the layout history before you retry.

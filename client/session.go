@@ -179,7 +179,7 @@ func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, 
 	return cfg, err
 }
 
-// annotate annotates err with the operation and the object's name. If op is "", about returns err
+// annotate adds the operation and the object's name to err. If op is "", annotate returns err
 // unchanged, and the enclosing operation annotates it.
 func annotate(op string, n foci.Name, err error) error {
 	if err == nil || op == "" {

@@ -47,8 +47,9 @@ func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) 
 	return now, err
 }
 
-// unchanged returns the condition that content with appends has not changed, which a version alone
-// cannot express. It must be called before the first read from r.
+// unchanged returns a compare-and-set condition that holds while the object stays as r found it. An
+// object with appends needs this condition, because no single version identifies its content. It
+// must be called before the first read from r.
 func (r *Reader) unchanged() (paxos.Condition, error) {
 	var base *record.Entry
 	var meta []byte

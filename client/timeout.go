@@ -80,7 +80,7 @@ func (s *Session) extraWait(n foci.Name) time.Duration {
 }
 
 // queueDeadline returns the deadline of a mutation that is waiting in its key's queue or has just
-// reached the front. The second result reports whether a large write to the key is in progress. If
+// reached the front. behindTransfer reports whether a large write to the key is in progress. If
 // that write succeeds, the deadline is extended.
 func (m *mutation) queueDeadline() (deadline time.Duration, behindTransfer bool) {
 	if m.s.fixedTimeout {

@@ -117,7 +117,7 @@ func (u *update) write(ctx context.Context, next *snapshot, condition paxos.Cond
 	next.validAt = u.s.client.peer.Now()
 	condition.Fence = u.fence
 	unqueued := *u.s
-	unqueued.queues = newWriteQueues() // This update already holds the key's turn.
+	unqueued.queues = newWriteQueues() // This update is already at the front of the key's queue, and must not wait for itself.
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(size)}, Name: u.name, Payload: next.content}
 	long := u.s.extends(int64(size))
 	if long {

@@ -83,7 +83,7 @@ type chunkWriter struct {
 	ctx        context.Context
 	name       foci.Name
 	manifest   record.Manifest
-	queuedAt   time.Duration // queuedAt is when the upload last joined the client's chunk queue, which determines its position.
+	queuedAt   time.Duration // queuedAt is when the upload last joined the client's chunk queue, and determines the position of its chunks in that queue.
 	slots      chan struct{} // slots is a semaphore that limits the chunks in flight.
 	failed     chan error    // the first error
 	peekedByte byte          // peekedByte is the byte that was read ahead to detect a second chunk.
@@ -116,7 +116,8 @@ func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, hasMore bool
 }
 
 // stamp picks the chunks' version from the replicas' clocks, because replicas refuse timestamps
-// ahead of their own. It also marks the upload ID with the current layout.
+// ahead of their own. It also marks the upload ID with the current layout; see MarkUpload in
+// package layout.
 func (u *chunkWriter) stamp() error {
 	id := foci.ObjectID(u.name)
 	cfg, err := u.config(u.ctx, u.name, id, u.opts.Ack)
@@ -133,8 +134,8 @@ func (u *chunkWriter) stamp() error {
 	return nil
 }
 
-// storeAll stores all chunks, at most chunkWindow at a time, and waits until they have finished. The
-// more argument reports whether further content follows the first chunk.
+// storeAll stores all chunks, at most chunkWindow at a time, and waits until they have finished.
+// hasMore reports whether further content follows the first chunk.
 func (u *chunkWriter) storeAll(chunk source, hasMore bool, r io.Reader, size int64) error {
 	if err := u.stamp(); err != nil {
 		return err
@@ -285,7 +286,7 @@ func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 	}
 }
 
-// send runs a chunk's transaction, which takes ownership of the payload and of the chunkPermit.
+// send runs a chunk's transaction, which takes ownership of the payload and of the permit.
 func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload, permit *chunkPermit) error {
 	defer payload.Release()
 	cfg, err := u.config(u.ctx, u.name, rec.ID, u.opts.Ack)

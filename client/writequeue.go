@@ -12,8 +12,8 @@ import (
 // maxQueued limits how many of a session's writes may wait for an earlier write to the same key.
 const maxQueued = 16384
 
-// writeQueues holds a write queue for each key, so that writes to the same key run one at a time. The
-// running write is said to hold the key's turn. mu guards the other fields.
+// writeQueues holds a write queue for each key, so that writes to the same key run one at a time.
+// The write at the front of a queue is the one that is running. mu guards the other fields.
 type writeQueues struct {
 	mu        sync.Mutex
 	order     *txn.Order[foci.Name, queuedWrite]
@@ -31,8 +31,8 @@ func newWriteQueues() *writeQueues {
 	return &writeQueues{order: txn.NewOrder[foci.Name, queuedWrite](maxQueued)}
 }
 
-// awaitKey waits until all earlier writes to a key have finished. The caller then holds the key's turn
-// and must release it.
+// awaitKey waits until all earlier writes to a key have finished. The caller is then at the front
+// of the key's queue, and must call [writeQueues.release] when it has finished.
 func (s *Session) awaitKey(ctx context.Context, n foci.Name) error {
 	if ctx.Err() != nil {
 		return canceled(context.Cause(ctx))

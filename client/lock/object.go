@@ -113,10 +113,10 @@ func (s *Session) create(ctx context.Context, n foci.Name) (*lockstate.Lock, foc
 	return l, v, err
 }
 
-// write stores a lock if its object still has the given version. If that version is zero, the
-// object must not exist. The write is fenced with token+1. Fences outlive a removal, so a removed
-// lock does not restart at the first token. The fence also makes the object strict; see
-// [client.Strict].
+// write stores a lock if its object still has the expected version. If that version is zero, the
+// object must not exist. The write is fenced with token+1. An object remembers its fence even after
+// it is removed, so a lock that is removed and created again continues its token sequence. The
+// fence also makes the object strict; see [client.Strict].
 func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uint64, expected foci.Version) (foci.Version, error) {
 	o := client.PutOptions{IfAbsent: expected.IsZero(), IfVersion: expected, Fence: client.Fence{Lock: n.String(), Token: token + 1}}
 	r, err := s.store.Put(ctx, n, bytes.NewReader(text), int64(len(text)), o)

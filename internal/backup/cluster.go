@@ -34,8 +34,7 @@ func newCluster(c *client.Client, o *Options) *cluster {
 }
 
 // retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience. f
-// receives the number of earlier attempts. The what function returns a description of the object
-// for error messages.
+// receives the number of earlier attempts. describe names the object for error messages.
 func (c *cluster) retry(ctx context.Context, describe func() string, f func(attempt int) error) error {
 	began := time.Now()
 	for n, pause := 0, firstPause; ; n, pause = n+1, min(2*pause, longestPause) {
@@ -95,7 +94,7 @@ func (c *cluster) run(ctx context.Context, m quorum.Machine, op peer.Op) {
 	<-done
 }
 
-// ask sends a request to one backend and waits up to r.within for the response.
+// ask sends a request to one backend and waits up to r.timeout for the response.
 func ask[A any, PA interface {
 	*A
 	codec.Message

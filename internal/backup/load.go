@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxBytesInFlight = 24 << 20 // most bytes in flight per file
+	maxBytesInFlight = 24 << 20 // limit per file
 	minRecordCost    = 32 << 10 // minimum charge per record, which bounds the records in flight
 
 	// noDeadline is a time far in the future, yet small enough that adding a duration does not overflow.

@@ -16,7 +16,7 @@ type log struct {
 	complete bool // the log is complete, and no other queried owner has more
 }
 
-// logs reads the logs of the first few of the given ids, at least one. The ids must be ascending.
+// logs reads the logs of a prefix of ids, and returns at least one log. The ids must be ascending.
 // The log of a chunk is empty.
 func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	o := r.owners(ids[0].Prefix())

@@ -50,8 +50,8 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 	}
 }
 
-// pass is one reading of an object's log. The pass ends at the record that was the newest when the
-// pass started, because an object may be written faster than it is read.
+// pass is the state of one scan through an object's log. The pass ends at the record that was the
+// newest when the pass started, because an object may be written faster than it is read.
 type pass struct {
 	id   foci.ID
 	name foci.Name
@@ -137,9 +137,9 @@ func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now recor
 }
 
 // stableOutline reads a consistent page of an object's log. The owners are queried one after another,
-// so an owner can have a write but lack an earlier one. If the responses differ, settled
-// queries all owners again, until nothing new appears below the newest record of the first
-// round. Later records are left out.
+// so an owner can have a write but lack an earlier one. If the responses differ, stableOutline
+// queries all owners again, until nothing new appears below the newest record of the first round.
+// Later records are left out.
 func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version) (outline, error) {
 	for previous := (outline{}); ; {
 		o := s.owners(id.Prefix())
@@ -166,8 +166,8 @@ func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version
 	}
 }
 
-// truncateAfter removes the entries after the given version. The more argument says whether the log continues
-// after that version.
+// truncateAfter removes the entries after the given version. continues says whether the log has
+// more entries after that version.
 func (o *outline) truncateAfter(last foci.Version, continues bool) {
 	n := len(o.entries)
 	if n == 0 || o.more && o.entries[n-1].Version.Less(last) {
@@ -182,8 +182,8 @@ func (o *outline) unanimous(owners int) bool {
 	return !slices.ContainsFunc(o.entries, func(e outlineEntry) bool { return len(e.groups) != owners })
 }
 
-// subsetOf reports whether an earlier outline contains every entry of o. The earlier outline may have
-// more entries, because old versions get dropped.
+// subsetOf reports whether previous contains every entry of o. The previous outline may have more
+// entries, because old versions get dropped.
 func (o *outline) subsetOf(previous *outline) bool {
 	rest := previous.entries
 	for i := range o.entries {

@@ -91,7 +91,7 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 	return chosen
 }
 
-// observe notes the result of a request to a group.
+// observe counts a failed request to a group, so that later requests prefer other groups.
 func (r *reader) observe(g foci.Group, err error) {
 	if err != nil {
 		r.failed[g]++
@@ -106,12 +106,12 @@ func (o *owners) target(i int) wire.Target {
 type page struct {
 	ids        []foci.ID // ascending
 	truncated  bool      // the same owners have more ids after lastID
-	lastPrefix uint64    // lastPrefix prefix that the page covers, if more is false
-	lastID     foci.ID   // last ID that the page covers, if more is true
+	lastPrefix uint64    // last prefix that the page covers, if truncated is false
+	lastID     foci.ID   // last ID that the page covers, if truncated is true
 }
 
 // each calls f with ascending pages of all ids in a token range that have an acknowledged
-// record. If live is true, it skips deleted objects.
+// record. If liveOnly is true, it skips deleted objects.
 func (r *reader) each(ctx context.Context, tokenRange ring.TokenRange, liveOnly bool, f func([]foci.ID) error) error {
 	var startID foci.ID
 	for first := tokenRange.First; ; {
@@ -153,7 +153,7 @@ func (p *page) add(m *wire.ObjectsReply, startID foci.ID) error {
 	return nil
 }
 
-// page returns the first ids in a token range after the given id, merged from enough owners.
+// page returns the first ids in a token range after startID, merged from enough owners.
 func (r *reader) page(ctx context.Context, tokenRange ring.TokenRange, startID foci.ID, liveOnly bool) (page, error) {
 	o := r.owners(tokenRange.First)
 	tokenRange.Last = min(tokenRange.Last, o.tokenRange.Last)

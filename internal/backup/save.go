@@ -192,7 +192,7 @@ func (s *saver) end(last uint64) error {
 	return nil
 }
 
-// saveBatch writes the objects of the first few ids, at least one, and returns how many ids it handled.
+// saveBatch saves a prefix of ids and returns the length of that prefix, which is at least 1.
 func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 	var all []log
 	err := s.read(ctx, func() string { return "objects starting at ID " + hex(ids[0].Prefix()) }, func() (err error) {

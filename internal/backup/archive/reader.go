@@ -173,8 +173,8 @@ func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
 	return r, f, nil
 }
 
-// Verify reads and verifies a whole file. Before each record, it calls the more function with the
-// number of bytes read since the previous call, and stops if that function returns an error.
+// Verify reads and verifies a whole file. Before each record, it calls progress with the number of
+// bytes read since the previous call, and stops if progress returns an error.
 func Verify(fs vfs.FS, dir, name string, progress func(bytes int64) error) (Header, File, error) {
 	r, f, err := Open(fs, dir, name)
 	if err != nil {

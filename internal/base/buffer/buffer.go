@@ -52,9 +52,9 @@ func New(n int) *Buffer {
 	return Of(make([]byte, n))
 }
 
-// Tight is like [New], but uses at most 25% more than n bytes. Use it when a
-// limit accounts for the buffer by its length. If no large size class is close
-// enough, the buffer is not pooled.
+// Tight is like [New], but uses at most 25% more than n bytes. Use Tight if a memory limit counts
+// only the buffer's length, so that the real usage stays close to the limit. If no large size class
+// is close enough, the buffer is not pooled.
 func Tight(n int) *Buffer {
 	if class, _ := slices.BinarySearch(sizes[:], n); class >= firstLarge && class < len(sizes) && sizes[class] <= n+n/4 {
 		return New(n)

@@ -30,7 +30,7 @@ type freeLists struct {
 
 type freeList struct {
 	free []*Buffer
-	idle int // minimum length of free since the last trim, which is the number of unused buffers
+	idle int // number of buffers that no caller has taken since the last trim
 }
 
 func (l *freeLists) take(class int) *Buffer {

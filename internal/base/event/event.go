@@ -3,7 +3,7 @@
 //
 // A log line is an event if its logger comes from [Of] with one of the event
 // parts and its level is info or above. The package starts no goroutines.
-// Ring.mu is taken alone.
+// No other lock is taken while Ring.mu is held.
 package event
 
 import (

@@ -1,7 +1,7 @@
 // Package latency provides duration histograms that are cheap enough for the
 // hot path. An observation costs two atomic additions and no allocation.
 //
-// The package starts no goroutines. Keyed.mu is taken alone.
+// The package starts no goroutines. No other lock is taken while Keyed.mu is held.
 package latency
 
 import (
