@@ -116,7 +116,7 @@ func TestParsePlanNamesTheLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"cluster = \"c\"\n\nclutser = 1\n":                   `line 3: unknown key "clutser"`,
 		"cluster = \"c\"\n[[node]]\nadr = []\n":              `line 3: unknown key "node.adr"`,
-		"cluster = \"c\"\n[[node]]\naddr = [\"a:1:2\"]\n":    "table is missing",
+		"cluster = \"c\"\n[[node]]\naddr = [\"a:1:2\"]\n":    "route table number is missing",
 		"cluster = \"c\"\n[[node]\n":                         "line 2",
 		"cluster = \"c\"\ndefault_groups = [-1]\n":           "nodes file",
 		"cluster = \"" + strings.Repeat("x", MaxSize) + "\"": "want at most",
