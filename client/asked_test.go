@@ -18,6 +18,7 @@ import (
 // TestNodeClientAnswers: a node client tells of itself what a data node does, the
 // steps of its traces too.
 func TestNodeClientAnswers(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	m, addr := joinTo(t, c)
 	defer m.Close()

@@ -11,6 +11,7 @@ import (
 
 // TestAwait: each change of an object is told soon, while a node is down.
 func TestAwait(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, other := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})
 	told := make(chan foci.Version)

@@ -13,6 +13,7 @@ import (
 
 // The S3 records of a bucket need no right beyond those that the layout change and the listing need.
 func TestBucketRemovalNeedsOnlyAdminAndRead(t *testing.T) {
+	t.Parallel()
 	c := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
 	admin := c.dialWith(client.Config{Credential: credential(t, "photos=r,admin")})
 	user := c.dialWith(client.Config{Credential: credential(t, "*=rw")})

@@ -22,6 +22,7 @@ import (
 // each put that was acknowledged is read, by its writer and by the client that created the
 // bucket. No put fails.
 func TestBucketIsCreatedDuringPuts(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	admin, writer := c.dialWith(client.Config{}), c.dialWith(client.Config{})
 	made := 0
@@ -84,6 +85,7 @@ func putsTo(t *testing.T, cl *client.Client, bucket string) (written func() []fo
 
 // TestBucketOnOneGroup stores all kinds of objects in a bucket on one group, and lists buckets.
 func TestBucketOnOneGroup(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{})
 	s := cl.Session(client.SessionOptions{})
@@ -176,6 +178,7 @@ func TestBucketsAreCompared(t *testing.T) {
 // TestBucketsMove: a new backend takes over a part of its group's objects, whatever groups their
 // buckets are on, and none of others.
 func TestBucketsMove(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{})

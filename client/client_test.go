@@ -56,6 +56,7 @@ func random(n int, seed uint64) []byte {
 }
 
 func TestPutGetAppendRemove(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	put(t, s, "a", []byte("hello"))
 	if got := get(t, s, "a", client.GetOptions{}); string(got) != "hello" {
@@ -95,6 +96,7 @@ func TestPutGetAppendRemove(t *testing.T) {
 }
 
 func TestVersions(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	first := put(t, s, "v", []byte("one"))
 	put(t, s, "v", []byte("two"))
@@ -142,6 +144,7 @@ func TestLargeObject(t *testing.T) {
 }
 
 func TestManyAppends(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	want := map[string]bool{}
 	var mu sync.Mutex
@@ -173,6 +176,7 @@ func TestManyAppends(t *testing.T) {
 }
 
 func TestListing(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 6, 3).dial(client.SessionOptions{})
 	for i := range 60 {
 		put(t, s, fmt.Sprintf("d%d/f%02d", i%3, i), nil)
@@ -203,6 +207,7 @@ func TestListing(t *testing.T) {
 
 // TestNodeDown is the first promise of replicas: one of three may be gone.
 func TestNodeDown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	big := random(9<<20, 3)
@@ -226,6 +231,7 @@ func TestNodeDown(t *testing.T) {
 }
 
 func TestGivenUp(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	put(t, s, "x", []byte("1"))

@@ -115,6 +115,7 @@ func lies(n foci.Name, at time.Time) map[string]wire.Store {
 // TestLiesAboutTime: records with forged times are refused by every replica,
 // and the key goes on to work.
 func TestLiesAboutTime(t *testing.T) {
+	t.Parallel()
 	for who, key := range map[string]bool{"proved": true, "unproved": false} {
 		t.Run(who, func(t *testing.T) {
 			c := newTimed(t, key)
@@ -159,6 +160,7 @@ func works(t *testing.T, s *client.Session, n foci.Name, content string) {
 // ahead is read, repaired, overwritten and removed when they are right again,
 // also by replicas that have missed it: the others are their evidence.
 func TestKeysAheadOfTheClocks(t *testing.T) {
+	t.Parallel()
 	c := newTimed(t, true)
 	const ahead = 48 * time.Hour
 	c.setAll(ahead)
@@ -188,6 +190,7 @@ func TestKeysAheadOfTheClocks(t *testing.T) {
 // TestUploadByAFastClock: the chunks of a client whose clock is ahead get their
 // version by the replicas' clocks, which would refuse its own.
 func TestUploadByAFastClock(t *testing.T) {
+	t.Parallel()
 	c := newTimed(t, false)
 	c.setAll(-10 * time.Minute)
 	s := c.session()
@@ -207,6 +210,7 @@ func TestUploadByAFastClock(t *testing.T) {
 // TestAWrongClockStopsItsNodeAlone: with one of three nodes 70 s ahead a cluster
 // goes on, and that node says why it does not vote.
 func TestAWrongClockStopsItsNodeAlone(t *testing.T) {
+	t.Parallel()
 	c := newTimed(t, true)
 	s := c.session()
 	put(t, s, "key", []byte("before"))

@@ -26,6 +26,7 @@ func putIf(t *testing.T, s *client.Session, key, text string, o client.PutOption
 // TestConditions: a put with a condition is made if that is met, whatever changes of other
 // kinds came before.
 func TestConditions(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	refused := func(what string, o client.PutOptions) {
 		t.Helper()
@@ -83,6 +84,7 @@ func TestConditions(t *testing.T) {
 // TestConditionsOfOthers: appends and removals have conditions as puts have, and the errors say
 // which version is there. After an append under a condition the object is of one version again.
 func TestConditionsOfOthers(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	add := func(text string, c client.Condition) (foci.Version, error) {
 		r, err := s.AppendIf(t.Context(), name("k"), strings.NewReader(text), int64(len(text)), c)
@@ -142,6 +144,7 @@ func TestConditionsOfOthers(t *testing.T) {
 // TestConditionsOfUploads: an upload in parts that was refused may be completed under another
 // condition. Completing it again is no second write.
 func TestConditionsOfUploads(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	old := put(t, s, "k", []byte("old"))
 	u := beginUpload(t, s, "k")
@@ -167,6 +170,7 @@ func TestConditionsOfUploads(t *testing.T) {
 // TestRefusedChunksAreFreed: the condition of a large object is judged at its head, and the chunks
 // of one that fails take no space.
 func TestRefusedChunksAreFreed(t *testing.T) {
+	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
 		cfg.HistoryAge, cfg.HistoryVersions, cfg.SegmentBytes = time.Millisecond, 1, 1<<20
 	})

@@ -169,6 +169,7 @@ func farFrom(t *testing.T, cfg *node.Config, i int, rtt time.Duration) {
 // for them, before anybody has told that: a client that is given the new ones
 // uses these.
 func TestNodesThatHaveMoved(t *testing.T) {
+	t.Parallel()
 	move := false
 	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
 		if !move {

@@ -170,6 +170,7 @@ func (r *rot) flip(i, from int, keys ...string) {
 // TestBitRot flips bits where they lie: what is damaged on one node is got from
 // the others; what is damaged everywhere is an error and never wrong bytes.
 func TestBitRot(t *testing.T) {
+	t.Parallel()
 	r := newRot(t)
 	// Every object has two good copies at any time.
 	third := len(r.keys) / 3
@@ -206,6 +207,7 @@ func TestBitRot(t *testing.T) {
 // TestOneGoodCopyIsEnough damages two of three copies, on each pair of nodes: the third
 // node serves, also when the two others are the quorum that has voted.
 func TestOneGoodCopyIsEnough(t *testing.T) {
+	t.Parallel()
 	keys := []string{"o25", "o20", "o29"}
 	for good := range 3 { // each object has one replica that is asked first
 		r := newRot(t)
@@ -255,6 +257,7 @@ func readAll(obj *client.Reader) ([]byte, error) {
 // TestNewerLayout: nodes that come back with a newer layout tell a client that
 // works by the old one, which goes on by the new one; each change is made once.
 func TestNewerLayout(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	put(t, s, "k", []byte("one"))
@@ -304,6 +307,7 @@ func TestNewerLayout(t *testing.T) {
 // TestCloseEndsAll: whatever is under way when a client is closed ends, once,
 // and what is begun later is refused.
 func TestCloseEndsAll(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{})
 	s := cl.Session(client.SessionOptions{})
@@ -363,6 +367,7 @@ func TestCloseEndsAll(t *testing.T) {
 // TestOldVersionThatAGroupHoldsInPart: a group that missed the put, and has the
 // append above it, does not keep the others from serving what they were.
 func TestOldVersionThatAGroupHoldsInPart(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: 10 * time.Second})
 	one := random(100<<10, 1) // too much to linger for a node that is away

@@ -11,6 +11,7 @@ import (
 // TestFences: a token is refused after a greater one of its lock, also when the object was put
 // without a fence, or removed, meanwhile.
 func TestFences(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	put := func(lock string, token uint64) error {

@@ -46,6 +46,7 @@ func forwardedBy(t testing.TB, c *client.Client) (out []int64) {
 // TestForwarded: a client whose table only one of three nodes is in works with
 // all of them, small objects and large ones, and sees how all of them are.
 func TestForwarded(t *testing.T) {
+	t.Parallel()
 	c := newClusterIn(t, [][]foci.Table{{0, 1}, {0}, {0}}, 3, nil)
 	cl := c.dialWith(client.Config{Remotes: c.remotesIn(1)})
 	// All must acknowledge: so the node that relays has a link to each of them when
@@ -173,6 +174,7 @@ func TestNoBridge(t *testing.T) {
 // TestStayWithOneNode: a client that stays with the node that it was given
 // works with all of them through it.
 func TestStayWithOneNode(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{Remotes: c.Addrs[1:2], Stay: true})
 	// All must acknowledge: so the node that relays has a link to each of them when

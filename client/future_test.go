@@ -81,6 +81,7 @@ func TestFuturesUnderResets(t *testing.T) {
 // TestCallbacksMayCallTheClient: a callback may make blocking calls, any number
 // at the same time, and may close the client.
 func TestCallbacksMayCallTheClient(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{})
 	s := cl.Session(client.SessionOptions{})
@@ -119,6 +120,7 @@ func TestCallbacksMayCallTheClient(t *testing.T) {
 
 // TestWait: the end of a wait ends nothing but the wait.
 func TestWait(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
 	put(t, s, "k", []byte("x"))
@@ -156,6 +158,7 @@ func pending(t *testing.T, s *client.Session) int {
 // TestCancelOfFutures: Cancel ends what waits for its turn and what has begun;
 // ctx does the same.
 func TestCancelOfFutures(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
 	put(t, s, "k", []byte("x"))
@@ -229,6 +232,7 @@ func TestManyPending(t *testing.T) {
 // TestLargeFutures: content of many chunks is read on a goroutine of its own,
 // and cancelling leaves the object as it was.
 func TestLargeFutures(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	big := string(random(2*chunk+5, 3))

@@ -13,6 +13,7 @@ import (
 // TestOldOwnerNeverReturns: buckets have one group, and one of its two nodes burns. The other cannot
 // take over from it, until an administrator gives up what was there: the rest stays.
 func TestOldOwnerNeverReturns(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2, 1)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})

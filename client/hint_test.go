@@ -34,6 +34,7 @@ func hintsOf(t *testing.T, conn *client.Client) (hints int, objects []uint64) {
 // it missed is brought to it when it is back, without a reader, even when those
 // who remember it were restarted meanwhile.
 func TestMissedWritesAreBrought(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
@@ -81,6 +82,7 @@ func TestMissedWritesAreBrought(t *testing.T) {
 // TestReplacedWhileAway: a group that has missed the newest version of objects is sent that alone. Nothing is
 // compared, however long their history is.
 func TestReplacedWhileAway(t *testing.T) {
+	t.Parallel()
 	const missed = 20
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})

@@ -66,6 +66,7 @@ func liar(t *testing.T, answer func(in *mesh.Incoming)) *client.Session {
 // TestHostileListing: pages that are not what was asked for end a listing; they
 // neither lead it in a circle nor stop the process.
 func TestHostileListing(t *testing.T) {
+	t.Parallel()
 	for name, page := range map[string]wire.ListReply{
 		"shorter than the prefix": {Epoch: 1, Keys: []wire.Listed{{Key: "p"}}},
 		"without the prefix":      {Epoch: 1, Keys: []wire.Listed{{Key: "zzzzzz"}}},

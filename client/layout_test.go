@@ -15,6 +15,7 @@ import (
 // TestTwoOperators: changes that operators make at once are made one after the other. Those
 // of one group are refused while objects of it move.
 func TestTwoOperators(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	all := fill(t, c.dial(client.SessionOptions{Timeout: 20 * time.Second}), 100)
 	operators := []*client.Client{c.dialWith(client.Config{}), c.dialWith(client.Config{})}
@@ -48,6 +49,7 @@ func TestTwoOperators(t *testing.T) {
 // TestRefill: a node whose disk was replaced starts, and does not vote with the new one before
 // an administrator has it filled.
 func TestRefill(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})

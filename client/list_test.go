@@ -107,6 +107,7 @@ func listed(keys map[string]bool, o client.ListOptions) []string {
 // TestListingModel compares listings with a model: few letters, so that keys
 // share prefixes, and the last ones that there are.
 func TestListingModel(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 6, 3).dial(client.SessionOptions{})
 	letters := []string{"a", "b", "/", "//", "é", "\x7f", "\u07ff", "\uffff", "\U0010ffff"}
 	text := rapid.Custom(func(t *rapid.T) string {
@@ -158,6 +159,7 @@ func TestListingModel(t *testing.T) {
 
 // TestLastKeys are the keys behind which a delimited listing must go on.
 func TestLastKeys(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	for room := range 9 {
 		dir := strings.Repeat("d", 1024-room-1) + "/"
@@ -192,6 +194,7 @@ func TestLastKeys(t *testing.T) {
 // TestDelimiterWithinCharacter: a delimiter may end within a character, and the longest
 // key may have the rest of it.
 func TestDelimiterWithinCharacter(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	for _, last := range []string{"é", "€", "\U0010ffff"} {
 		for cut := 1; cut < len(last); cut++ {
@@ -216,6 +219,7 @@ func TestDelimiterWithinCharacter(t *testing.T) {
 // TestListAfterWithinPrefix: a common prefix below After is an item if a key above After
 // begins with it.
 func TestListAfterWithinPrefix(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	for _, k := range []string{"a/1", "a/2", "b"} {
 		put(t, s, k, nil)

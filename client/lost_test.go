@@ -53,6 +53,7 @@ func TestEmptiedDirectory(t *testing.T) {
 // TestOlderCopy: a directory that was put back from an older copy does not vote, once
 // another node knows that its log was longer; nor does it after the next start.
 func TestOlderCopy(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})
@@ -82,6 +83,7 @@ func TestOlderCopy(t *testing.T) {
 // TestNewClusterWithoutOneNode: two of three new nodes serve, although nobody knows
 // whether the third is new.
 func TestNewClusterWithoutOneNode(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	for i := range c.Nodes {
 		c.stop(i)

@@ -210,6 +210,7 @@ func (m *model) history() {
 
 // TestObjectModel compares objects made of random parts with a model.
 func TestObjectModel(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	pool := random(3*chunk, 11)
 	objects := 0

@@ -314,6 +314,7 @@ func TestOpenNeverMixes(t *testing.T) {
 // TestClosedObject: no read of a closed object succeeds, nor one of a range that was
 // opened before.
 func TestClosedObject(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	for _, size := range []int{0, 5, 9 << 20} {
 		put(t, s, "k", random(size, 1))

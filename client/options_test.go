@@ -17,6 +17,7 @@ import (
 
 // TestOptionsCanBeSetBack: what With has changed, With can undo.
 func TestOptionsCanBeSetBack(t *testing.T) {
+	t.Parallel()
 	conn := newCluster(t, 1, 1).dialWith(client.Config{Timeout: 7 * time.Second, Stall: time.Second, Resends: client.Off})
 	first := conn.Session(client.SessionOptions{})
 	want := client.SessionOptions{
@@ -81,6 +82,7 @@ func (s *summed) meta() ([]byte, error) {
 // TestMetaAfterTheBody: metadata is asked for once, when all content was read,
 // by each of the paths on which content travels.
 func TestMetaAfterTheBody(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	for _, size := range []int{0, 5, 100 << 10, 4 << 20, 9<<20 + 1} {
 		content := random(size, 3)
@@ -118,6 +120,7 @@ func TestMetaAfterTheBody(t *testing.T) {
 
 // TestMetaThatFails stores nothing.
 func TestMetaThatFails(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	wrong := errors.New("wrong checksum")
 	for _, size := range []int{3, 100 << 10, 5 << 20} {

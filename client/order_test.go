@@ -21,6 +21,7 @@ func appendTo(ctx context.Context, s *client.Session, key, text string) (client.
 // TestOrderOfOneSession: many goroutines append to one key through one session.
 // Each one's lines are there once, in its order.
 func TestOrderOfOneSession(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	const writers, each = 8, 25
 	var wg sync.WaitGroup
@@ -143,6 +144,7 @@ func TestCanceled(t *testing.T) {
 
 // TestManyPuts has a thousand puts under way at the same time.
 func TestManyPuts(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	const puts = 1000
 	var wg sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 
 // TestPartOfAnotherObject is refused, also when it is empty or came as text.
 func TestPartOfAnotherObject(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	u := beginUpload(t, s, "k")
 	mine := putPart(t, u, 1, []byte("mine"))
@@ -43,6 +44,7 @@ func TestPartOfAnotherObject(t *testing.T) {
 
 // TestChangedPart: a part that the caller made or changed is refused.
 func TestChangedPart(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	u := beginUpload(t, s, "k")
 	p := putPart(t, u, 1, []byte("content"))

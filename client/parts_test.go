@@ -98,6 +98,7 @@ func TestUploadInParts(t *testing.T) {
 // TestUploadManyParts: a head of many manifests is longer than what comes with
 // the first page of a log.
 func TestUploadManyParts(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	u := beginUpload(t, s, "k")
 	one := putPart(t, u, 1, []byte("0123456789"))
@@ -129,6 +130,7 @@ func must[T any](v T, err error) T {
 // TestUploadOfChosenParts: parts of another process are known by their text, and
 // what is not named is not in the object.
 func TestUploadOfChosenParts(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	u := beginUpload(t, s, "k")
 	var chosen []client.Part
@@ -175,6 +177,7 @@ func TestUploadOfChosenParts(t *testing.T) {
 
 // TestUploadAbort ends a part that is being stored and frees all that are.
 func TestUploadAbort(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	put(t, s, "k", []byte("before"))
 	u := beginUpload(t, s, "k")
@@ -271,6 +274,7 @@ func (c *chunks) count() (full, freed int) {
 // TestUploadFrees: each chunk that no head names is followed by an empty one,
 // and no chunk that one names is.
 func TestUploadFrees(t *testing.T) {
+	t.Parallel()
 	stored := &chunks{t: t}
 	stored.count()
 	s := storing(t, &stored.mu, stored.take)
@@ -298,6 +302,7 @@ func TestUploadFrees(t *testing.T) {
 
 // TestLatePartIsFreed: a part that is stored when the upload is complete fails.
 func TestLatePartIsFreed(t *testing.T) {
+	t.Parallel()
 	stored := &chunks{t: t}
 	stored.count()
 	s := storing(t, &stored.mu, stored.take)

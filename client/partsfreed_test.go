@@ -93,6 +93,7 @@ func TestCompleteFreesTheRest(t *testing.T) {
 // TestAbortGivenUp: an Abort whose context has ended fails, and another one frees the
 // parts.
 func TestAbortGivenUp(t *testing.T) {
+	t.Parallel()
 	stored := &chunks{t: t}
 	stored.count()
 	u := beginUpload(t, storing(t, &stored.mu, stored.take), "k")

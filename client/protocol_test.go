@@ -15,6 +15,7 @@ import (
 // TestNoCommonProtocol: a client of another version hears at once what each side
 // speaks; it does not wait, and does not call the nodes unreachable.
 func TestNoCommonProtocol(t *testing.T) {
+	t.Parallel()
 	m, err := mesh.New(mesh.Config{
 		Cluster: "test", Node: foci.NodeID{1}, Incarnation: 1, Role: foci.RoleData, Protocols: wire.Protocols{Min: 8, Max: 9},
 		Listen: []mesh.Listener{{Addr: "127.0.0.1:0"}}, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { in.Reply(nil, nil) }),

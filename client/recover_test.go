@@ -18,6 +18,7 @@ import (
 // layout of an epoch that other nodes know. The nodes that notice stop, until an administrator has
 // chosen.
 func TestTwoLayoutsOfOneEpoch(t *testing.T) {
+	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{
 		Dir: t.TempDir(), Tables: testcluster.Nodes(2), Groups: 2,
 		Change: func(i int, cfg *node.Config) {
@@ -74,6 +75,7 @@ func TestTwoLayoutsOfOneEpoch(t *testing.T) {
 
 // TestNobodyHasTheLayout: all nodes have lost the newest layout, and their backends have worked by it.
 func TestNobodyHasTheLayout(t *testing.T) {
+	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(2), Groups: 2})
 	if err != nil {
 		t.Fatal(err)

@@ -72,6 +72,7 @@ func (f *fence) carry(from, to net.Conn) {
 // TestRecoveryWithoutAnAnswer: the node that has replaced the lost keepers cannot say so any more.
 // Another node must not replace them, too: there would be two layouts.
 func TestRecoveryWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
 	var open atomic.Bool
 	var first atomic.Pointer[node.Node]
 	recovered := func() bool {
@@ -124,6 +125,7 @@ func TestRecoveryWithoutAnAnswer(t *testing.T) {
 
 // TestRecoveriesAtOnce: a node is asked by several administrators at the same time.
 func TestRecoveriesAtOnce(t *testing.T) {
+	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 2})
 	if err != nil {
 		t.Fatal(err)
@@ -155,6 +157,7 @@ func TestRecoveriesAtOnce(t *testing.T) {
 // TestOtherLayoutIsGone: nodes have stopped because of another layout, and the node that had it is
 // gone. The keepers work, and an administrator can have the nodes go on all the same.
 func TestOtherLayoutIsGone(t *testing.T) {
+	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{
 		Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 3,
 		Change: func(i int, cfg *node.Config) {

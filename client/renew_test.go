@@ -21,6 +21,7 @@ import (
 // renewed in its file while it is connected, even when it is so only for a
 // moment; the name and the rights stay.
 func TestCredentialIsRenewed(t *testing.T) {
+	t.Parallel()
 	key := auth.Key{1}
 	c := newClusterWith(t, 2, 2, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) })
 	ca, err := key.Authority()
@@ -74,6 +75,7 @@ func TestCredentialIsRenewed(t *testing.T) {
 // TestRightsOfACertificate: a node holds a client to the rights in its
 // certificate.
 func TestRightsOfACertificate(t *testing.T) {
+	t.Parallel()
 	key := auth.Key{1}
 	c := newClusterWith(t, 1, 1, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) })
 	ca, err := key.Authority()
@@ -106,6 +108,7 @@ func TestRightsOfACertificate(t *testing.T) {
 // TestRotationReachesOpenChannels: a client that opens no channel hears from a
 // watch that the nodes believe another key too, and follows.
 func TestRotationReachesOpenChannels(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	old, fresh := auth.Key{1}, auth.Key{2}
 	keys := filepath.Join(dir, "cluster.key")

@@ -56,6 +56,7 @@ func TestReplicasAreCompared(t *testing.T) {
 // TestAskedComparisonWaitsForHints asks for a comparison while a node that was away is brought
 // what it missed: who asked is told how the replicas compare after that.
 func TestAskedComparisonWaitsForHints(t *testing.T) {
+	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
@@ -193,6 +194,7 @@ func liveSums(t *testing.T, conn *client.Client) map[string]bool {
 // TestBadRecordsAreReplaced: one byte of a record rots on one node. A scrub finds it, and
 // the record is replaced by that of another group.
 func TestBadRecordsAreReplaced(t *testing.T) {
+	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery, cfg.ScrubRate = -1, 1<<40 })
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})

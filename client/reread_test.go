@@ -116,6 +116,7 @@ func (b *broken) ReadAt(p []byte, _ int64) (int, error) {
 // TestContentThatChanges: content that is not the same when it is read again is
 // stored nowhere, and the error says so; so with content that cannot be.
 func TestContentThatChanges(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{Timeout: 10 * time.Second})
 	for _, size := range []int64{100 << 10, 9 << 20} {
 		once := &broken{}
@@ -135,6 +136,7 @@ func TestContentThatChanges(t *testing.T) {
 // TestContentIsNotReadLater: when a put has returned its content is the
 // caller's again, although a replica has not been sent all of it.
 func TestContentIsNotReadLater(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	b := make([]byte, 9<<20)
 	for i := range 5 {

@@ -109,6 +109,7 @@ func TestRightsOfClients(t *testing.T) {
 // TestReaderOfDifferingReplicas: a client that may only read gets the newest
 // content although a single group has it, and all groups have it then.
 func TestReaderOfDifferingReplicas(t *testing.T) {
+	t.Parallel()
 	c := newTimed(t, true)
 	n := foci.Name{Bucket: "photos", Key: "key"}
 	if _, err := c.session().Put(t.Context(), n, strings.NewReader("old"), 3, client.PutOptions{}); err != nil {

@@ -60,6 +60,7 @@ func joinTo(t *testing.T, c *cluster) (m *client.Client, addr string) {
 // TestClientOfMemberThatStoresNothing: a client that keeps to its remotes works through a member
 // that stores nothing, which relays its requests.
 func TestClientOfMemberThatStoresNothing(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	m, addr := joinTo(t, c)
 	defer m.Close()
@@ -88,6 +89,7 @@ func TestClientOfMemberThatStoresNothing(t *testing.T) {
 // TestJoin: a node client is in everyone's table, everyone dials it back, it
 // stores nothing, and it is gone when it leaves.
 func TestJoin(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	m, addr := joinTo(t, c)
 	defer m.Close()
@@ -119,6 +121,7 @@ func TestJoin(t *testing.T) {
 }
 
 func TestJoinRefuses(t *testing.T) {
+	t.Parallel()
 	for _, m := range []client.Member{
 		{Config: client.Config{Remotes: []string{"127.0.0.1:1:2"}}},
 		{Addresses: []client.Address{{Addr: "nonsense"}}},
@@ -202,6 +205,7 @@ func TestTransportClientsAreNobodysBusiness(t *testing.T) {
 // TestClientHearsOfChanges: a member that joins later is known to a client that
 // was there before, within a moment.
 func TestClientHearsOfChanges(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	settled(t, c)
 	cl := c.dialWith(client.Config{})
@@ -230,6 +234,7 @@ func TestClientHearsOfChanges(t *testing.T) {
 
 // TestStay: such a client has links to the nodes it was given and to no other.
 func TestStay(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	settled(t, c)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

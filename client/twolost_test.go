@@ -14,6 +14,7 @@ import (
 // something never existed. Once an administrator accepts that, the cluster serves what the
 // third disk has.
 func TestTwoOfThreeDisksAreLost(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 20 * time.Second}), "key", []byte("content"))

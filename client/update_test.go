@@ -36,6 +36,7 @@ func updated(t *testing.T, s *client.Session, key string, change func([]byte, *c
 
 // TestUpdate: a change gets what is there, whichever client has written it and how; what it returns is there afterwards.
 func TestUpdate(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, other := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})
 	want := func(text string) {
@@ -84,6 +85,7 @@ func TestUpdate(t *testing.T) {
 
 // TestUpdatesThatFail write nothing.
 func TestUpdatesThatFail(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, other := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})
 	updated(t, s, "k", add("old"))
@@ -129,6 +131,7 @@ func TestUpdatesThatFail(t *testing.T) {
 // TestUpdatesTakeTurns: callers of one session do not disturb each other, whatever else changes the key there: each
 // change is called once.
 func TestUpdatesTakeTurns(t *testing.T) {
+	t.Parallel()
 	const callers, times = 16, 5
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	calls := 0

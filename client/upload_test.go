@@ -19,6 +19,7 @@ const chunk = foci.MaxPayload
 
 // TestSizes is the sizes at which a content is cut differently.
 func TestSizes(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	all := random(2*chunk+1, 7)
 	for _, c := range []struct{ size, chunks int }{
@@ -44,6 +45,7 @@ var errBroken = errors.New("the cable is cut")
 
 // TestBrokenContent is content that is not what was said: nothing is stored.
 func TestBrokenContent(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	before := put(t, s, "kept", []byte("old"))
 	big := random(3*chunk, 9)
@@ -92,6 +94,7 @@ func TestBrokenContent(t *testing.T) {
 
 // TestRefusedArguments is what breaks a rule: Invalid or TooLarge, at once.
 func TestRefusedArguments(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	put(t, s, "x", []byte("12345"))
 	bad := func(n foci.Name) error {
@@ -209,6 +212,7 @@ func same(t *testing.T, r io.Reader, want []byte) {
 // TestUploadGivenUp cancels an upload half way: nothing is stored, and nothing
 // is left running.
 func TestUploadGivenUp(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	put(t, s, "kept", []byte("old"))
 	cause := fmt.Errorf("enough of it")

@@ -62,6 +62,7 @@ func told(t *testing.T, s *client.Session, key string, names map[foci.Version]st
 // TestVoid: a put goes with its appends, and what was before it becomes current; an
 // older version goes alone.
 func TestVoid(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	p1 := put(t, s, "k", []byte("one")).Version
 	p2 := put(t, s, "k", []byte("two")).Version
@@ -116,6 +117,7 @@ func TestVoid(t *testing.T) {
 
 // TestVoidOfAppends: the last one takes itself away, one in the middle its version alone.
 func TestVoidOfAppends(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	_, err := s.Put(t.Context(), name("k"), strings.NewReader("a"), 1, client.PutOptions{Meta: client.Meta([]byte("meta"))})
 	if err != nil {
@@ -151,6 +153,7 @@ func TestVoidOfAppends(t *testing.T) {
 
 // TestVoidOfLargeContent: a head is stored again, and its chunks are those of before.
 func TestVoidOfLargeContent(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	content := random(9<<20+5, 3)
 	p1 := put(t, s, "k", content).Version
@@ -177,6 +180,7 @@ func TestVoidOfLargeContent(t *testing.T) {
 
 // TestMetadataOfWhatIsRestored: it is that of the put, however the object is read.
 func TestMetadataOfWhatIsRestored(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	for key, size := range map[string]int{"small": 1, "long": 1 << 20} {
 		_, err := s.Put(t.Context(), name(key), bytes.NewReader(random(size, 1)), int64(size), client.PutOptions{Meta: client.Meta([]byte("meta"))})
@@ -227,6 +231,7 @@ func TestReclaimedIsAskedOnce(t *testing.T) {
 
 // TestVoidIsInItsTurn: a void follows the puts of its session.
 func TestVoidIsInItsTurn(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	p1 := put(t, s, "k", []byte("one")).Version
 	f := s.PutAsync(t.Context(), name("k"), strings.NewReader("two"), 3, client.PutOptions{}, nil)
@@ -242,6 +247,7 @@ func TestVoidIsInItsTurn(t *testing.T) {
 
 // TestVoidWithAGroupDown: no read finds the version, whichever groups it asks.
 func TestVoidWithAGroupDown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	p1 := put(t, s, "k", []byte("one")).Version
@@ -258,6 +264,7 @@ func TestVoidWithAGroupDown(t *testing.T) {
 // TestVoidAsHistoryIsRead: of a history of two pages, the second one has a void that was
 // not there when the reading began.
 func TestVoidAsHistoryIsRead(t *testing.T) {
+	t.Parallel()
 	cl := newCluster(t, 1, 1).dialWith(client.Config{})
 	s := cl.Session(client.SessionOptions{})
 	p1 := put(t, s, "k", []byte("one")).Version
@@ -292,6 +299,7 @@ func TestVoidAsHistoryIsRead(t *testing.T) {
 // TestVoidOfOldContent: what takes the place of old content has the time of that. So the
 // version is below the history that is kept at once, and still is void, not reclaimed.
 func TestVoidOfOldContent(t *testing.T) {
+	t.Parallel()
 	s := newClusterWith(t, 3, 3, func(_ int, c *node.Config) { c.HistoryAge = -1 }).dial(client.SessionOptions{})
 	v := put(t, s, "k", []byte("one")).Version
 	by := voided(t, s, "k", v)
