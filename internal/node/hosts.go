@@ -43,8 +43,8 @@ func (h repairHost) Lost(id foci.BackendID) error { return h.n.backends.lost(id)
 
 func (h repairHost) OnDisk(id foci.BackendID, f func()) error { return h.n.backends.onDisk(id, f) }
 
-func (h repairHost) Copy(id foci.ID, v foci.Version, eachServed foci.Group, timeout time.Duration, done func(*record.Record, error)) {
-	h.n.peer.Load().Copy(id, v, eachServed, timeout, done)
+func (h repairHost) Copy(id foci.ID, v foci.Version, own foci.Group, timeout time.Duration, done func(*record.Record, error)) {
+	h.n.peer.Load().Copy(id, v, own, timeout, done)
 }
 
 func (h repairHost) Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error)) {

@@ -154,7 +154,7 @@ func (n *Node) Close() error {
 			errs = append(errs, k.Close())
 		}
 		n.replicas.awaiting.Close()
-		n.evidence.close() // investigate never ran if the start failed
+		n.evidence.close() // evidenceFinder.run never ran if the start failed
 		if n.beacon != nil {
 			errs = append(errs, n.beacon.Close())
 		}

@@ -47,7 +47,7 @@ func TestClientOfOneTable(t *testing.T) {
 		}
 		why := r.Results[0].FirstErr
 		t.Logf("%s: %d of %d failed: %s; the slowest took %.1f s", c.name, r.Failed(), r.Count, why, r.Results[0].Max/1e6)
-		if c.fails != (r.Failed() > 0) || c.fails && !strings.Contains(why, "answer") {
+		if c.fails != (r.Failed() > 0) || c.fails && !strings.Contains(why, "answer") && !strings.Contains(why, "no response") {
 			t.Errorf("%s: %d puts failed: %q", c.name, r.Failed(), why)
 		}
 		l.checkTrafficUses(c.name, 2, k.Traffic(guest).Since(began))

@@ -92,8 +92,8 @@ func (r *Ring) add(e Event) {
 	r.last = append(r.last, e)
 }
 
-// Keep returns a handler that records events in r, and passes the lines that the filter f allows
-// on to the wrapped handler. A nil filter allows all lines.
+// Keep returns a handler that records events in r. The handler also forwards a line to next if
+// the filter f allows that line. A nil filter allows all lines.
 func (r *Ring) Keep(next slog.Handler, f *Filter) slog.Handler {
 	return &recorder{next: next, ring: r, filter: f}
 }

@@ -68,14 +68,14 @@ func (l *Load) Run(ctx context.Context) []Result {
 	var next, failed atomic.Int64 // failed counts failures since the last success
 	perWorker := make([][]tally, l.Concurrency)
 	began := time.Now()
-	over := func() bool {
-		return ctx.Err() != nil || l.Time > 0 && time.Since(began) > l.Time || failed.Load() >= maxConsecutiveFailures*int64(l.Concurrency)
+	over := func(i int64) bool { // the first operation runs however short the time is
+		return ctx.Err() != nil || i > 0 && l.Time > 0 && time.Since(began) > l.Time || failed.Load() >= maxConsecutiveFailures*int64(l.Concurrency)
 	}
 	var workers sync.WaitGroup
 	for w := range l.Concurrency {
 		perWorker[w] = newTallies(len(l.Ops))
 		workers.Go(func() {
-			for i := next.Add(1) - 1; i < l.Count && !over(); i = next.Add(1) - 1 {
+			for i := next.Add(1) - 1; i < l.Count && !over(i); i = next.Add(1) - 1 {
 				kind := rand.IntN(len(l.Ops))
 				if perWorker[w][kind].measure(ctx, l.Ops[kind], i) {
 					failed.Store(0)

@@ -126,7 +126,7 @@ func (r *Reader) Next() (Step, error) {
 // enterSpan moves on to the next span if its records are known. Otherwise it prepares
 // the request that lists them.
 func (r *Reader) enterSpan() bool {
-	s := &r.snapshot.spans[r.nextSpan] // r.left > 0, so there is another span
+	s := &r.snapshot.spans[r.nextSpan] // r.remaining > 0, so there is another span
 	known := s.listed
 	if known == nil && r.listed != nil && r.listed.span == r.nextSpan {
 		known = r.listed

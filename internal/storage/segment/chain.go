@@ -19,7 +19,7 @@ type Chain struct {
 	links        []link
 	list         list // the correct content of the manifest
 	written      bool // both copies of the manifest on disk match list
-	syncedEnd    Pos  // the length note; zero: there is none
+	syncedEnd    Pos  // the recorded position up to which the log is fsynced, or zero if none was recorded
 	syncedEndErr error
 }
 

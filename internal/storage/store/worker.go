@@ -41,7 +41,7 @@ func (c *committer) apply(batch *commitBatch) bool {
 func (c *committer) finish(batch *commitBatch, err error) {
 	c.applier.settle(batch, err)
 	c.pending.remove(batch)
-	entered := batch.applyDone // copied because the batch may be reused once it is sent to c.back
+	entered := batch.applyDone // copied because the batch may be reused once it is sent to c.returned
 	c.returned <- batch        // this send never blocks
 	close(entered)
 }

@@ -73,9 +73,9 @@ func (p *pull) fetchPromises() {
 }
 
 // writePromiseNote persists a promise note.
-func (n *node) writePromiseNote(writePromiseNote promise.Update) {
-	if !writePromiseNote.IsZero() {
-		n.write(&pending{note: writePromiseNote})
+func (n *node) writePromiseNote(note promise.Update) {
+	if !note.IsZero() {
+		n.write(&pending{note: note})
 	}
 }
 
