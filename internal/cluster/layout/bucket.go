@@ -10,6 +10,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -35,6 +37,12 @@ type Bucket struct {
 	// Creating is set while new groups or a new retention are pending. The bucket
 	// can be neither read nor written during that time.
 	Creating *Creating `json:"creating,omitempty"`
+
+	// Versioning says whether writes keep the versions that they replace.
+	Versioning record.Versioning `json:"versioning,omitempty"`
+	// Migrating is set while the versions that release 4d0204f6 stored outside the objects' logs are
+	// being imported.
+	Migrating bool `json:"migrating,omitempty"`
 }
 
 // Retention is how much history of each object of a bucket is kept.
@@ -173,6 +181,12 @@ func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 		return c.Epoch - 1, false
 	}
 	return l.Epoch, true
+}
+
+// PlanFor returns the plan for an operation on a bucket.
+func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quorum.Plan {
+	b := l.Buckets[bucket]
+	return quorum.Plan{Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating}
 }
 
 // AsOf returns the layout's epoch.

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	core "github.com/foci-store/foci/internal/core/operation"
-	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -157,7 +156,7 @@ func (r *Runner) replan(o *core.Operation, deadline time.Duration, s *layout.Sna
 		groups = r.cfg.Layouts.Nearest(s, run.Bucket, run.ID)
 	}
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
-		return r.machine.Replan(out, now, o, quorum.Plan{Epoch: s.Epoch, Groups: groups})
+		return r.machine.Replan(out, now, o, s.PlanFor(run.Bucket, s.Epoch, groups))
 	})
 }
 

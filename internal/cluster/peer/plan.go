@@ -27,7 +27,7 @@ func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time
 	groups, hedge := p.nearest(l, bucket, id, affinity)
 	epoch, _ := l.PlannedBy(bucket)
 	return quorum.Config{
-		Plan: quorum.Plan{Epoch: epoch, Groups: groups}, Level: level, Deadline: deadline, Hedge: hedge,
+		Plan: l.PlanFor(bucket, epoch, groups), Level: level, Deadline: deadline, Hedge: hedge,
 		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names,
 	}, nil
 }

@@ -68,7 +68,7 @@ func Apply(v record.ReplicaState, e *record.Entry, newer iter.Seq[record.Entry])
 // Fits fails with TooLarge if e would exceed the number of appends that a replica can hold.
 // Writers stop well before this limit: see [record.MaxCount].
 func Fits(v *record.ReplicaState, e *record.Entry) error {
-	content := !e.Version.Less(v.Base) && !e.Op.IsBase() && e.Op != record.OpVoid
+	content := !e.Version.Less(v.Base) && !e.Op.IsBase() && !e.Op.IsAnnotation()
 	if content && v.Count-baseCount(v) >= record.MaxCount-1 { // leave room for a base that may arrive later
 		return foci.Errorf(foci.TooLarge, "the object has %d transactions since its last put: replace it with a put", v.Count)
 	}

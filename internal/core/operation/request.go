@@ -81,7 +81,7 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 		l.long = m.Inline > maxShortBody
 	case *wire.Fetch:
 		l.long = m.MaxBytes > maxShortBody
-	case *wire.List:
+	case *wire.List, *wire.VersionSet:
 		l.long = true
 	case *wire.Hint:
 		l.hint = !m.Now

@@ -22,7 +22,7 @@ type Object struct {
 // includes reports whether a record between the base and the newest record counts
 // in the replica state. Any other base in that range arrived after the object was resolved.
 func (o *Object) includes(e *record.Entry) bool {
-	if e.Op == record.OpVoid {
+	if e.Op.IsAnnotation() {
 		return !o.Past
 	}
 	return !e.Op.IsBase() || e.Version == o.ReplicaState.Base

@@ -43,7 +43,7 @@ func (l *Listed) add(o *Object, state *record.ReplicaState, entries []wire.Fetch
 			continue
 		}
 		state.Include(e)
-		if e.Size > 0 && e.Op != record.OpVoid && !e.Op.IsTombstone() {
+		if e.Size > 0 && !e.Op.IsAnnotation() && !e.Op.IsTombstone() {
 			l.records = append(l.records, *e)
 		}
 	}

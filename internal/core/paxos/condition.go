@@ -16,6 +16,11 @@ type Condition struct {
 	// A version cannot identify content with appends, because the older of two concurrent appends
 	// may arrive later.
 	Version foci.Version
+	// Revision requires that the object is versioned and that its base has this revision; see
+	// [record.RevisionOf]. Unlike the other conditions, Revision can identify a delete marker.
+	Revision foci.Version
+	// NoVersion requires that the object has neither content nor a delete marker.
+	NoVersion bool
 	// Fence requires that the object has not seen a greater token for the same lock. Fence can be
 	// combined with any other condition.
 	Fence record.Fence
@@ -26,6 +31,10 @@ func (c *Condition) holds(u *union) bool {
 	switch {
 	case !u.admits(&c.Fence):
 		return false
+	case !c.Revision.IsZero():
+		return u.replicaState.BaseOp.IsVersioned() && u.state().Newest == c.Revision
+	case c.NoVersion:
+		return !u.replicaState.Exists() && u.replicaState.BaseOp != record.OpMarker
 	case c.Absent:
 		return !u.replicaState.Exists()
 	case c.Is != nil:

@@ -15,6 +15,7 @@ import (
 func (p *Proposer) decide(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
+	p.resumes = false
 	for _, v := range p.sent {
 		switch p.union.outcomeOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
 		case applied:
@@ -31,8 +32,12 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 			return p.End() // no confirmation is needed: a lost lock stays lost regardless of the content
 		}
 		return p.confirm(now)
-	case c.Record.Op == 0:
+	case c.Record.Op == 0 && c.Edit.Kind != Convert:
 		return p.confirm(now)
+	case p.isVersioned():
+		return p.changeVersioned(now)
+	case c.Edit.Kind != Write:
+		return p.fail(foci.Errorf(foci.Invalid, "the bucket does not keep versions"))
 	case c.Record.Op == record.OpAppend:
 		return p.fold(now, p.change.Record.Entry, p.apply)
 	}
@@ -96,7 +101,9 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 	switch {
 	case err == nil && changes:
 		p.version = p.ballot
-		return p.End()
+		return p.release(now)
+	case err == nil && p.resumes:
+		return p.propose(now)
 	case err == nil: // the decided result is confirmed
 		return p.End()
 	case w.Outbid():

@@ -91,6 +91,9 @@ func (p *Proposer) lost() Last {
 // immediately after the caller's last change.
 func (p *Proposer) follows(u *union) bool {
 	c := &p.change.Record
+	if p.cfg.Plan.Versioning != record.VersioningOff || u.replicaState.BaseOp.IsVersioned() {
+		return false // a version ID must carry the time of its own write
+	}
 	return (u.replicaState.BaseOp.IsStrict() || mutant.On(mutant.FollowsPlain)) && p.change.Last.Promises[0].Epoch == p.cfg.Plan.Epoch &&
 		p.cfg.Clock()-p.change.Last.Ballot.Time <= int64(maxAge) && c.Op != record.OpAppend && !c.Manifest
 }

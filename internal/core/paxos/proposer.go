@@ -17,6 +17,8 @@ type Change struct {
 	// reads. ID and Name must always be set.
 	Record record.Record
 	If     Condition
+	// Edit applies only to a versioned object.
+	Edit Edit
 	// Tried is the version under which this change was already sent as a plain write and
 	// refused as outbid, or zero.
 	Tried foci.Version
@@ -46,6 +48,13 @@ type Proposer struct {
 	last      Last
 	following bool                            // the next record is stored without a prepare phase
 	known     map[foci.Group]record.Watermark // watermarks reported with earlier promises
+
+	// versioning and migrating are the bucket's state in the epoch of the current promises.
+	versioning record.Versioning
+	migrating  bool
+	headers    map[foci.Version]record.VersionHeader // the headers of the versioned records in sent
+	resumes    bool                                  // the change is tried again once the current content is confirmed
+	needsCopy  bool
 
 	union   *union
 	version foci.Version // the version that Result returns
@@ -78,6 +87,9 @@ func New(cfg quorum.Config, c Change) *Proposer {
 	}
 	if expected.Time <= cfg.Clock()+int64(foci.MaxClockAhead) { // a version further ahead may not exist, and no ballot could exceed it
 		p.seen = expected
+	}
+	if p.seen.Less(c.Edit.Above) {
+		p.seen = c.Edit.Above
 	}
 	if !c.Tried.IsZero() {
 		p.sent, p.seen = []foci.Version{c.Tried}, c.Tried
@@ -258,11 +270,16 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 	if err != nil {
 		return p.fail(err)
 	}
+	p.versioning, p.migrating = p.cfg.Plan.Versioning, p.cfg.Plan.Migrating
 	settled := u.settled(promises, p.known)
 	for i := range promises {
 		p.known[promises[i].Group] = promises[i].ReplicaState.Watermark
 	}
 	switch {
+	case u.truncated && p.mustConvert(u) && p.limit < wire.MaxFetchEntries:
+		p.limit = wire.MaxFetchEntries
+		return p.prepare(now)
+	case u.truncated && p.mustConvert(u) && u.agreed: // the caller will store a copy of the content
 	case u.truncated && (!u.agreed || p.change.Record.Op == record.OpAppend):
 		if p.limit == wire.MaxFetchEntries {
 			return p.fail(foci.Errorf(foci.TooLarge, "the object has over %d appends: replace it with a put", wire.MaxFetchEntries))

@@ -16,11 +16,12 @@ import (
 func (p *Proposer) fold(now time.Duration, appended record.Entry, onFetched func(time.Duration, []record.Record, []byte) quorum.Out) quorum.Out {
 	var parts []record.Entry
 	for _, e := range p.union.entries {
-		if e.Op != record.OpVoid && !e.Op.IsTombstone() {
+		if !e.Op.IsAnnotation() && !e.Op.IsTombstone() {
 			parts = append(parts, e)
 		}
 	}
 	if err := object.Joinable(append(parts[:len(parts):len(parts)], appended)); err != nil {
+		p.needsCopy = p.mustConvert(p.union)
 		return p.fail(err)
 	}
 	if len(parts) == 0 {
@@ -53,13 +54,15 @@ func (p *Proposer) keep(now time.Duration, recs []record.Record, meta []byte) qu
 // apply stores the changed object. recs is the existing content that the change keeps.
 func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) quorum.Out {
 	l, c := p.union.next(mutant.On(mutant.AppendsUnnamed)), &p.change.Record
-	switch c.Op {
-	case record.OpPut:
+	switch {
+	case p.change.Edit.Kind == Describe:
+		meta = c.Meta
+	case c.Op == record.OpPut:
 		recs, meta = []record.Record{*c}, c.Meta
-	case record.OpAppend:
+	case c.Op == record.OpAppend:
 		recs = append(recs, *c)
 	}
-	if p.change.If.isNone() && isBlind(c.Op) {
+	if p.change.If.isNone() && isBlind(c.Op) && !p.isVersioned() { // a version that is overwritten must still be stored
 		l.Blind = p.ballot
 	}
 	l.Fences = l.Fences.With(p.change.If.Fence)
@@ -74,6 +77,9 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, recs []record.Record, meta []byte, changes bool) quorum.Out {
 	c := &p.change.Record
 	rec := record.Record{Entry: record.Entry{Op: l.Op(tombstone, c.Name), Version: p.ballot}, ID: c.ID, Name: c.Name, Meta: l.Append(nil)}
+	if p.isVersioned() {
+		p.versionedRecord(&rec, l, meta, changes)
+	}
 	maxMeta := foci.MaxMetaLen - len(rec.Meta)
 	rec.Meta = append(rec.Meta, meta...)
 	if len(meta) > maxMeta {

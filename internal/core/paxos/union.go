@@ -18,9 +18,10 @@ type union struct {
 	holders      map[foci.Version][]foci.Group
 	meta         []byte // meta is the base's metadata, which holds its lineage.
 	lineage      record.Lineage
-	agreed       bool         // all replicas have the same state, and enough of them did not merely inherit it in a range transfer
-	watermark    foci.Version // the highest watermark: records up to it may have been destroyed
-	fenced       foci.Version // the newest base that has fencing tokens
+	header       record.VersionHeader // zero unless the base is versioned
+	agreed       bool                 // all replicas have the same state, and enough of them did not merely inherit it in a range transfer
+	watermark    foci.Version         // the highest watermark: records up to it may have been destroyed
+	fenced       foci.Version         // the newest base that has fencing tokens
 	fences       record.Fences
 	nearest      record.Fences // nearest holds a single replica's fencing tokens. Only mutation tests use it.
 }
@@ -51,11 +52,22 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 		}
 	}
 	u.agreed = u.agreed && (sure == len(promises) || sure >= cfg.Holders() || mutant.On(mutant.InheritedCounts))
+	only := newestVersioned(promises)
+	if !only.IsZero() {
+		u.agreed = u.agreed && base == only && promises[0].ReplicaState.Count == 1
+		base, u.truncated = only, false
+	}
+	u.collect(promises, base, !only.IsZero())
+	return u, u.count(&promises[0].ReplicaState, base)
+}
+
+// collect gathers the entries from the base up, or only the base if baseOnly is set.
+func (u *union) collect(promises []quorum.Promise, base foci.Version, baseOnly bool) {
 	for i := range promises {
 		p := &promises[i]
 		for k := range p.Entries {
 			e := &p.Entries[k]
-			if e.Version.Less(base) {
+			if e.Version.Less(base) || baseOnly && e.Version != base {
 				continue
 			}
 			if u.holders[e.Version] == nil {
@@ -68,7 +80,6 @@ func join(promises []quorum.Promise, cfg *quorum.Config) (u *union, err error) {
 		}
 	}
 	slices.SortFunc(u.entries, func(a, b record.Entry) int { return a.Version.Compare(b.Version) })
-	return u, u.count(&promises[0].ReplicaState, base)
 }
 
 // count computes the union's replica state, and decodes the lineage of its base.
@@ -91,6 +102,9 @@ func (u *union) count(first *record.ReplicaState, base foci.Version) (err error)
 	}
 	if b != nil && b.Op.IsBallot() {
 		u.lineage, err = record.LineageOf(u.meta)
+	}
+	if b != nil && b.Op.IsVersioned() && err == nil {
+		u.header, err = record.VersionHeaderOf(u.meta)
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func (g *Gather) take(m *wire.FetchReply, body []byte) error {
 	had := len(g.recs)
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		if e.Op == record.OpVoid {
+		if e.Op.IsAnnotation() {
 			continue
 		}
 		if len(g.recs) == len(g.parts) || e.Version != g.parts[len(g.recs)].Version || e.Bytes < e.Length {

@@ -70,6 +70,9 @@ type Machine interface {
 type Plan struct {
 	Epoch  foci.Epoch
 	Groups []foci.Group // Groups are the bucket's groups, nearest first.
+
+	Versioning record.Versioning // Versioning is the bucket's versioning state in this epoch.
+	Migrating  bool              // Migrating reports that versions of release 4d0204f6 are still being imported.
 }
 
 // Ask moves the given groups to the front of the plan.
@@ -99,6 +102,8 @@ type Config struct {
 	// LeastAwaited is a minimum content size in bytes. A read that has its quorum waits for a slow
 	// group to send the content only if the content is at least this large. The default is 16 KiB.
 	LeastAwaited uint64
+
+	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
 
 	Name func(foci.NodeID) string // Name returns a node's name in the layout, for errors. It may be nil.
 }

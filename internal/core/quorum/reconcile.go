@@ -132,7 +132,7 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 		}
 		r.count(&e)
 		r.effort.Compared++
-		if e.Version.Less(r.base) && !e.Op.Voids() {
+		if e.Version.Less(r.base) && !e.Op.Voids() && (!e.Op.IsReplicatedHistory() || mutant.On(mutant.VersionsUndelivered)) {
 			continue
 		}
 		if err := r.copyTo(o, &e, holders); err != nil {
@@ -202,6 +202,9 @@ func (r *reconcile) count(e *record.Entry) {
 // failed, a restore record below it would become content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	t := &transfer{entry: *e, held: r.holders(holders) >= o.cfg.heldBy(e.Op)}
+	if e.Version.Less(r.base) && (e.Op.IsVersioned() || e.Op.IsFact()) {
+		t.held = true // the record goes only to replicas that have the base, so it cannot become current
+	}
 	for i := range r.responders {
 		v := &r.responders[i]
 		if slices.Contains(holders, i) || e.Version.Less(r.base) && !v.current {

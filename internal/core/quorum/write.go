@@ -144,6 +144,15 @@ func (w *Write) Result() (foci.Version, error) { return w.rec.Version, w.err }
 // and stores the record again if necessary.
 func (w *Write) Outbid() bool { return w.outbid != 0 && w.err != nil }
 
+// Lagging reports whether the write failed and a replica refused the record because it lacks the
+// object's base. Only facts and imported versions depend on the base; see package versionset.
+func (w *Write) Lagging() bool {
+	return w.err != nil && slices.ContainsFunc(w.failed, func(r foci.Replica) bool {
+		k := foci.KindOf(r.Err)
+		return k == foci.PreconditionFailed || k == foci.BelowWatermark
+	})
+}
+
 // Version returns the transaction's version, or zero if it has not been chosen yet.
 func (w *Write) Version() foci.Version { return w.rec.Version }
 
@@ -207,6 +216,7 @@ func (w *Write) beginStore() {
 	for i, g := range w.cfg.Plan.Groups {
 		s := &stores[i]
 		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair, w.repair, w.rec
+		s.Shared = w.cfg.Shared
 		w.ask(g, s)
 	}
 }

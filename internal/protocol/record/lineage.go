@@ -137,7 +137,7 @@ func (c *Record) checkLineage() error {
 	}
 	l, err := LineageOf(c.Meta)
 	switch {
-	case err != nil, len(l.Fences) > 0 != c.Op.IsFenced():
+	case err != nil, !c.Op.HoldsVersion() && len(l.Fences) > 0 != (c.Op.IsFenced() && c.Op != OpEmpty):
 		return foci.Errorf(foci.Invalid, "record %v of %v: a %v has invalid compare-and-set metadata (%d bytes)", c.Version, c.Name, c.Op, len(c.Meta))
 	case c.Op.IsTombstone() && (c.Length != 0 || c.Manifest):
 		return foci.Errorf(foci.Invalid, "record %v of %v: a %v must not have a payload", c.Version, c.Name, c.Op)

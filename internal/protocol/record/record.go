@@ -59,10 +59,7 @@ func (c *Record) Check() error {
 	case c.Hash != ContentHash(c.Op, c.Manifest, c.Meta, c.Payload):
 		return foci.Errorf(foci.Corrupt, "record %v of %v: content hash does not match", c.Version, c.Name)
 	}
-	if err := c.checkVoid(); err != nil {
-		return err
-	}
-	if err := c.checkLineage(); err != nil {
+	if err := cmp.Or(c.checkVoid(), c.checkLineage(), c.checkVersionHeader(), c.checkFact()); err != nil {
 		return err
 	}
 	return c.Name.Validate()

@@ -55,7 +55,7 @@ type ReplicaState struct {
 // changes only Sum, which lets replicas detect that one of them lacks the void.
 func (v *ReplicaState) Include(e *Entry) {
 	v.Sum = v.Sum.Add(e.Sum())
-	if e.Op != OpVoid {
+	if !e.Op.IsAnnotation() {
 		v.Count++
 		v.Size += e.Size
 	}

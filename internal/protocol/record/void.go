@@ -36,8 +36,8 @@ func VoidOf(meta []byte) (w Void, err error) {
 	return w, err
 }
 
-// Standing returns the prefix of meta that holds the [Void] or [Lineage] of a record with operation
-// op.
+// Standing returns the prefix of meta that Foci itself interprets for a record with operation op:
+// its [Void], its [Lineage] and [VersionHeader], or its fact.
 func Standing(op Op, meta []byte) []byte { return meta[:len(meta)-len(ContentMeta(op, meta))] }
 
 // ContentMeta returns the part of meta that describes the content, for a record with operation op.
@@ -45,6 +45,10 @@ func ContentMeta(op Op, meta []byte) []byte {
 	switch {
 	case op.Voids():
 		return meta[min(len(meta), VoidSize):]
+	case op.IsFact():
+		return nil
+	case op.IsVersioned():
+		return meta[min(len(meta), lineageSize(meta)+VersionHeaderSize):]
 	case op.IsBallot():
 		return meta[min(len(meta), lineageSize(meta)):]
 	}

@@ -24,6 +24,11 @@ type Store struct {
 	// them. A replica accepts such a record even if it has promised a newer ballot; see package
 	// promise.
 	Held bool
+	// Shared marks a head that may refer to an upload of another key, as a copy does.
+	Shared bool
+	// OldSender reports that the sender's release does not know versioned records. Decode sets
+	// it if the message lacks the Shared field.
+	OldSender bool
 
 	// Evidence is the replica's own evidence for the record's time. It is not
 	// encoded.
@@ -43,7 +48,7 @@ type Store struct {
 func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
-	return codec.AppendBool(s.Record.Append(b), s.Held)
+	return codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
 }
 
 // Decode reads the encoding that Append writes.
@@ -54,6 +59,8 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.Watermark.Decode(r)
 	s.Record.Decode(r)
 	s.Held = r.More() && r.Bool()
+	s.OldSender = !r.More()
+	s.Shared = r.More() && r.Bool()
 	s.Checked, s.Inherited = false, false
 }
 

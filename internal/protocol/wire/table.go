@@ -35,6 +35,8 @@ var (
 
 	MethodPrepare = define[Prepare, PrepareReply](31, "prepare", data, ByRights, relayed, slow)
 
+	MethodVersionSet = define[VersionSet, VersionSetReply](33, "versions", data, ByRights, relayed, slow)
+
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
 	MethodSums        = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)

@@ -1,0 +1,18 @@
+package mutant
+
+// These mutants break rules of versioned objects, and are caught by the simulator.
+const (
+	// UnconfirmedKept builds on a record that only a minority holds, and so makes it a version.
+	UnconfirmedKept Name = "unconfirmed-kept"
+	// UnversionedAccepted lets a replica of a versioned bucket accept unversioned records.
+	UnversionedAccepted Name = "unversioned-accepted"
+	// UndecidedDropped drops an older record that has no Keep fact on this replica.
+	UndecidedDropped Name = "undecided-dropped"
+	// ErasurePurged drops an erasure although another replica may still hold the version.
+	ErasurePurged Name = "erasure-purged"
+	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether
+	// that version is becoming current.
+	DeleteUnsettled Name = "delete-unsettled"
+	// VersionsUndelivered makes a repair skip noncurrent versions and facts.
+	VersionsUndelivered Name = "versions-undelivered"
+)

@@ -1,0 +1,132 @@
+package paxos
+
+import (
+	"encoding/json"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Edit says what a change does to the versions of a versioned object. The zero value is an
+// ordinary put, remove or append.
+type Edit struct {
+	Kind EditKind
+	// ID, Written and Null identify the version that Reinstate makes current.
+	ID, Written foci.Version
+	Null        bool
+	// NullID, if not zero, makes Describe record that the object has this null version.
+	NullID foci.Version
+	// Above is a version that the change's ballot must exceed.
+	Above foci.Version
+}
+
+// EditKind is the kind of an [Edit]. Every kind except Write and Convert needs a condition that
+// identifies the current version.
+type EditKind uint8
+
+// The kinds of edits.
+const (
+	// Write applies Change.Record. A put or remove adds a version, and an append changes the
+	// current version.
+	Write EditKind = iota
+	// Extend replaces the content of the current version with Change.Record, a put. It appends to
+	// content that is too large for one record.
+	Extend
+	// Describe replaces the metadata of the current version with that of Change.Record, a put
+	// without content.
+	Describe
+	// Reinstate makes an existing version current. Change.Record is a put with that version's content
+	// and metadata, or a remove if the version is a delete marker.
+	Reinstate
+	// Clear records that all versions are erased. Change.Record is a remove.
+	Clear
+	// Convert turns unversioned content into a version, and changes nothing else. If Change.Record
+	// is a put, it must hold a copy of the content that the condition identifies; see
+	// [Proposer.NeedsCopy].
+	Convert
+)
+
+// successor returns the operation and header of the record that applies the change.
+func (p *Proposer) successor() (record.Op, record.VersionHeader) {
+	c, prev, u := &p.change, &p.union.header, p.union
+	h := record.VersionHeader{PrevID: prev.ID, Erased: prev.Replaces, NullID: prev.NullID, Older: prev.Older || p.migrating}
+	if u.replicaState.BaseOp.IsVersioned() {
+		h.Prev = u.replicaState.Base
+	}
+	op := record.OpVersion
+	if c.Record.Op == record.OpRemove {
+		op = record.OpMarker
+	}
+	switch e := &c.Edit; {
+	case e.Kind == Clear:
+		h.NullID, h.Older = foci.Version{}, p.migrating
+		if !p.migrating { // versions with lower IDs may still be imported
+			h.Erased = record.Erasure{ID: h.Prev, AndOlder: true}
+		}
+		op = record.OpEmpty
+	case e.Kind == Reinstate:
+		h.ID, h.Written, h.Null = e.ID, e.Written, e.Null
+		if e.Null {
+			h.NullID = e.ID
+		}
+	case e.Kind == Describe:
+		h.ID, h.Written, h.Null, op = prev.ID, prev.Written, prev.Null, u.replicaState.BaseOp
+		if !e.NullID.IsZero() {
+			h.NullID = e.NullID
+		}
+	case e.Kind == Extend, c.Record.Op == record.OpAppend && u.replicaState.Exists():
+		h.ID, h.Written, h.Null = prev.ID, p.ballot, prev.Null
+	default:
+		return p.newVersion(op, h)
+	}
+	return op, h
+}
+
+// newVersion completes the header of a put or remove that adds a version.
+func (p *Proposer) newVersion(op record.Op, h record.VersionHeader) (record.Op, record.VersionHeader) {
+	h.ID, h.Written = p.ballot, p.ballot
+	if p.versioning == record.VersioningEnabled {
+		h.Older = h.Older || !h.PrevID.IsZero()
+		return op, h
+	}
+	h.Older = h.Older || !h.PrevID.IsZero() && h.PrevID != h.NullID
+	if !h.NullID.IsZero() {
+		h.Replaces = record.Erasure{ID: h.NullID, AndOlder: !h.Older}
+	}
+	h.Null, h.NullID = true, p.ballot
+	if op == record.OpMarker && p.versioning == record.VersioningOff && !h.Older {
+		// The bucket was versioned before it was removed and created again. It has no delete markers.
+		return record.OpEmpty, record.VersionHeader{Prev: h.Prev, PrevID: h.PrevID, Erased: h.Erased, Replaces: h.Replaces}
+	}
+	return op, h
+}
+
+// confirmation returns the operation and header of a record that stores the current content again.
+// Unversioned content becomes the null version. meta is the content's metadata.
+func (p *Proposer) confirmation(meta []byte) (record.Op, record.VersionHeader) {
+	u := p.union
+	switch {
+	case u.replicaState.BaseOp.IsVersioned():
+		return u.replicaState.BaseOp, u.header
+	case !u.replicaState.Exists():
+		return record.OpEmpty, record.VersionHeader{Older: p.migrating}
+	}
+	written := u.state().Newest
+	if id := gatewayID(meta); p.migrating && !id.IsZero() && id.Less(p.ballot) {
+		return record.OpVersion, record.VersionHeader{ID: id, Written: written, Older: true}
+	}
+	return record.OpVersion, record.VersionHeader{ID: written, Written: written, Null: true, NullID: written, Older: p.migrating}
+}
+
+// gatewayID returns the version ID that the S3 gateway of release 4d0204f6 stored in an object's
+// metadata, or zero.
+func gatewayID(meta []byte) foci.Version {
+	var fields struct {
+		Version string `json:"version"`
+	}
+	if json.Unmarshal(meta, &fields) != nil {
+		return foci.Version{}
+	}
+	id, _ := foci.ParseVersion(fields.Version) // zero if the field is missing or malformed
+	return id
+}

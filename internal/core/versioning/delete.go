@@ -1,0 +1,186 @@
+package versioning
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Selector names one version of an object.
+type Selector struct {
+	ID   foci.Version
+	Null bool // Null selects the null version, whatever its ID.
+}
+
+// in returns the ID that s selects, given the current version. The result may be zero.
+func (s Selector) in(c *Current) foci.Version {
+	if s.Null {
+		return c.Header.NullID
+	}
+	return s.ID
+}
+
+// searchLimit is the number of rows in a scan that looks for a single live version.
+const searchLimit = 64
+
+// NewDelete returns a machine that deletes one version for good. If that version is current, the
+// newest remaining version becomes current. The result is the deleted version.
+//
+// The machine first stores an erasure on a quorum, and then settles the object: while the current
+// version is erased, it replaces that version by compare-and-set. A concurrent deleter may be
+// about to make the erased version current. But each deleter stores its own erasure before it reads
+// the others, so at least one of the two sees both erasures.
+//
+// The machine fails with NotFound if there is no such version. It settles the object even then, so
+// repeating a deletion whose outcome was unknown completes that deletion.
+func NewDelete(cfg quorum.Config, n foci.Name, s Selector) *Machine[Version] {
+	m := newMachine[Version](cfg, n)
+	notFound := func(time.Duration, Current) quorum.Out {
+		m.changed = false
+		return m.fail(errNoVersion)
+	}
+	m.start = func(now time.Duration) quorum.Out {
+		return m.versioned(now, foci.Version{}, func(now time.Duration, c Current) quorum.Out {
+			return m.find(now, &c, s.in(&c), func(now time.Duration, v *Version) quorum.Out {
+				if v == nil {
+					return m.settle(now, notFound)
+				}
+				return m.erase(now, &c, v.ID, func(now time.Duration) quorum.Out {
+					if v.ID != c.ID && mutant.On(mutant.DeleteUnsettled) {
+						return m.finish(now, *v)
+					}
+					return m.settle(now, func(now time.Duration, _ Current) quorum.Out { return m.finish(now, *v) })
+				})
+			})
+		})
+	}
+	return m
+}
+
+var errNoVersion = foci.Errorf(foci.NotFound, "the object has no such version")
+
+// NewSettle returns a machine that completes the unfinished deletions of an object: it replaces an
+// erased current version, and erases a null version that was replaced. It also lets replicas drop
+// the earlier records of the current version. The result is the current version.
+func NewSettle(cfg quorum.Config, n foci.Name) *Machine[Current] {
+	m := newMachine[Current](cfg, n)
+	m.start = func(now time.Duration) quorum.Out {
+		return m.settle(now, func(now time.Duration, c Current) quorum.Out {
+			done := func(now time.Duration) quorum.Out { return m.finish(now, c) }
+			return m.eraseReplaced(now, &c, func(now time.Duration) quorum.Out {
+				if c.ID.IsZero() {
+					return done(now)
+				}
+				return m.store(now, record.Keep{ID: c.ID, At: c.State.Base}.Record(m.id, n), done)
+			})
+		})
+	}
+	return m
+}
+
+// find looks up a version that is not erased, and passes nil to next if there is none. The current
+// version is found even if its deletion has begun.
+func (o *operation) find(now time.Duration, c *Current, id foci.Version, next stepWith[*Version]) quorum.Out {
+	switch {
+	case id.IsZero() || !c.State.BaseOp.IsVersioned() || id != c.ID && c.Hides(id):
+		return next(now, nil)
+	case id == c.ID:
+		return next(now, &c.Version)
+	}
+	return o.settledScan(now, Range{Only: id}, func(now time.Duration, page Page) quorum.Out { return next(now, page.Live()) })
+}
+
+// erase stores the erasure of a version. If no older version is left, the erasure covers all older
+// IDs, so that replicas can drop their erasures.
+func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next step) quorum.Out {
+	store := func(now time.Duration, andOlder bool) quorum.Out {
+		o.changed = true
+		return o.store(now, record.Erasure{ID: id, AndOlder: andOlder}.Record(o.id, o.name), next)
+	}
+	switch {
+	case o.cfg.Plan.Migrating, !c.ID.IsZero() && c.ID.Less(id):
+		return store(now, false)
+	case id == c.ID && !c.Header.Older:
+		return store(now, true)
+	}
+	return o.settledScan(now, Range{Before: id, Limit: searchLimit}, func(now time.Duration, page Page) quorum.Out {
+		return store(now, page.Live() == nil && page.Next.IsZero())
+	})
+}
+
+// settle replaces the current version as long as it is erased, and passes the result to next.
+func (o *operation) settle(now time.Duration, next stepWith[Current]) quorum.Out {
+	again := func(now time.Duration) quorum.Out { return o.settle(now, next) }
+	return o.current(now, func(now time.Duration, c Current) quorum.Out {
+		if c.ID.IsZero() {
+			return next(now, c)
+		}
+		return o.settledScan(now, Range{Only: c.ID}, func(now time.Duration, page Page) quorum.Out {
+			if !page.IsErased(c.ID) {
+				return next(now, c)
+			}
+			return o.eraseReplaced(now, &c, func(now time.Duration) quorum.Out {
+				return o.newest(now, c.ID, true, func(now time.Duration, v *Version) quorum.Out { return o.replace(now, &c, v, again) })
+			})
+		})
+	})
+}
+
+// eraseReplaced erases the null version that the current version replaced, if there is one.
+func (o *operation) eraseReplaced(now time.Duration, c *Current, next step) quorum.Out {
+	if c.Header.Replaces.ID.IsZero() {
+		return next(now)
+	}
+	return o.store(now, c.Header.Replaces.Record(o.id, o.name), next)
+}
+
+// newest finds the newest version below an ID that is not erased. If there is none and wrap is
+// set, newest searches all IDs, because an imported version may have a higher ID than the current one.
+func (o *operation) newest(now time.Duration, before foci.Version, wrap bool, next stepWith[*Version]) quorum.Out {
+	return o.newestIn(now, Range{Before: before, Limit: 2}, func(now time.Duration, v *Version) quorum.Out {
+		if v == nil && wrap {
+			return o.newest(now, foci.Version{}, false, next)
+		}
+		return next(now, v)
+	})
+}
+
+func (o *operation) newestIn(now time.Duration, r Range, next stepWith[*Version]) quorum.Out {
+	return o.settledScan(now, r, func(now time.Duration, page Page) quorum.Out {
+		if v := page.Live(); v != nil || page.Next.IsZero() {
+			return next(now, v)
+		}
+		return o.newestIn(now, Range{Before: page.Next, Limit: min(8*r.Limit, 1<<10)}, next)
+	})
+}
+
+// replace makes version v current in place of c, or leaves the object empty if v is nil. It
+// continues with again whether or not the change takes effect.
+func (o *operation) replace(now time.Duration, c *Current, v *Version, again step) quorum.Out {
+	change := paxos.Change{If: paxos.Condition{Revision: c.Revision}, Edit: paxos.Edit{Kind: paxos.Clear, Above: c.State.Base}}
+	if v == nil {
+		change.Record.Op = record.OpRemove
+		return o.propose(now, change, again, again)
+	}
+	return o.content(now, v, func(now time.Duration, rec record.Record) quorum.Out {
+		change.Record = plain(rec)
+		change.Edit.Kind, change.Edit.ID, change.Edit.Written, change.Edit.Null = paxos.Reinstate, v.ID, v.Header.Written, v.Header.Null
+		return o.propose(now, change, again, again)
+	}, again)
+}
+
+// plain returns a put with the content and metadata of a versioned record, or a remove for a delete
+// marker.
+func plain(rec record.Record) record.Record {
+	rec.Meta, rec.Version = record.ContentMeta(rec.Op, rec.Meta), foci.Version{}
+	if rec.Op.IsTombstone() {
+		rec.Op = record.OpRemove
+	} else {
+		rec.Op = record.OpPut
+	}
+	return rec
+}

@@ -1,0 +1,16 @@
+// Package versioning implements the client's side of reading, deleting and importing the versions
+// of an object. Package paxos adds versions, package versionset is the replica's side, and
+// docs/internals/versions.md explains the whole protocol.
+//
+// Each constructor returns a [Machine]. The caller does the following, in order:
+//
+//  1. Drive the Machine like any [quorum.Machine], until Out.Done is set.
+//  2. Call [Machine.Result].
+//  3. If a change failed and [Machine.NeedsCopy] reports true, convert the object as
+//     [paxos.Proposer.NeedsCopy] describes, and start again.
+//
+// To list the versions of an object, run [NewCurrent] first and then [NewScan] for each page. Skip
+// the versions for which [Current.Hides] reports true.
+//
+// The package does no I/O and has no goroutines, locks or clock.
+package versioning

@@ -1,0 +1,67 @@
+package versioning
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Import is a version that the S3 gateway of release 4d0204f6 stored outside the object's log.
+type Import struct {
+	Record  record.Record // a put with the content and metadata, or a remove for a delete marker
+	ID      foci.Version
+	Written foci.Version
+	Null    bool
+}
+
+// NewImport returns a machine that adds a version with a given ID to an object. The bucket must be
+// migrating. Import the versions of an object newest first: if the object has no current version,
+// the imported one becomes current.
+//
+// Importing is idempotent. The result reports whether the object now uses the given record. It is
+// false if the object has or had a version with that ID, or has another null version.
+func NewImport(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
+	m := newMachine[bool](cfg, n)
+	skipped := func(now time.Duration) quorum.Out { return m.finish(now, m.changed) }
+	imported := func(now time.Duration) quorum.Out { return m.finish(now, true) }
+	m.start = func(now time.Duration) quorum.Out {
+		return m.versioned(now, v.ID, func(now time.Duration, c Current) quorum.Out {
+			if c.ID == v.ID || v.Null && !c.Header.NullID.IsZero() && c.Header.NullID != v.ID {
+				return skipped(now)
+			}
+			return m.scan(now, Range{Only: v.ID}, func(now time.Duration, page Page) quorum.Out {
+				switch live := page.Live(); {
+				case page.IsErased(v.ID):
+					return skipped(now)
+				case !m.cfg.Plan.Migrating:
+					return m.fail(foci.Errorf(foci.Invalid, "the bucket's versions are not being migrated"))
+				case live != nil && !live.Missing: // an interrupted import may have left the fact on a minority
+					return m.store(now, record.Keep{ID: v.ID, At: live.Entry.Version}.Record(m.id, n), skipped)
+				}
+				return m.add(now, &c, &v, imported, m.start)
+			})
+		})
+	}
+	return m
+}
+
+// add stores a version that the object does not have.
+func (o *operation) add(now time.Duration, c *Current, v *Import, next, again step) quorum.Out {
+	edit := paxos.Edit{Above: v.ID}
+	switch {
+	case c.ID.IsZero():
+		edit.Kind, edit.ID, edit.Written, edit.Null = paxos.Reinstate, v.ID, v.Written, v.Null
+		return o.propose(now, paxos.Change{Record: v.Record, If: paxos.Condition{NoVersion: true}, Edit: edit}, next, again)
+	case !v.ID.Less(c.State.Base), !c.Header.Older, v.Null && c.Header.NullID.IsZero():
+		// The current version must lie above the imported one, and its header must account for it.
+		if v.Null {
+			edit.NullID = v.ID
+		}
+		described := func(now time.Duration) quorum.Out { return o.restart(now, again) }
+		return o.describeCurrent(now, c, c.Meta, edit, described, again)
+	}
+	return o.storeOlder(now, v.Record, v.ID, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, next)
+}
