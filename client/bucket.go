@@ -26,6 +26,11 @@ type Bucket struct {
 	// objects. It is set only for buckets that were removed or never explicitly created. If it is
 	// empty, the bucket exists.
 	Unknown string `json:"unknown,omitempty"`
+
+	Versioning Versioning `json:"versioning,omitempty"`
+	Quota      *Quota     `json:"quota,omitempty"` // Quota is nil if the bucket has no limits.
+	// Migrating reports that versions which release 4d0204f6 stored are still being imported.
+	Migrating bool `json:"migrating,omitempty"`
 }
 
 // Retention is how much history is kept of each object of a bucket.
@@ -224,7 +229,7 @@ func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones 
 // changeBucket asks a node to change the layout, and waits until the client has the new layout.
 func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions) error {
 	var done *status.Change
-	err := c.anyNode(func(n foci.NodeID) (err error) {
+	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
 		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Bucket: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
 		return err
 	})
@@ -250,6 +255,7 @@ func wasCreated(l *layout.Snapshot, name string) bool {
 func bucketOf(l *layout.Snapshot, name string) Bucket {
 	known := l.Buckets[name]
 	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil}
+	b.addSettings(&known)
 	r := known.Retention
 	if b.Creating {
 		b.Groups, r = slices.Clone(known.Creating.Groups), known.Creating.Retention

@@ -73,6 +73,11 @@ func (r *s3Records) hasSettings() bool {
 	return slices.ContainsFunc(r.settings[:], func(v foci.Version) bool { return !v.IsZero() })
 }
 
+// hasLegacyVersioning reports whether a gateway of release 4d0204f6 has kept versions of the bucket.
+func (r *s3Records) hasLegacyVersioning() bool {
+	return r.hasVersions || !r.settings[slices.Index(reserved.Settings[:], reserved.Versioning)].IsZero()
+}
+
 func (r *s3Records) hasUploads() bool { return len(r.uploads) > 0 }
 
 // confirm fails if the marker changed while the snapshot was taken. The snapshot may then hold

@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 )
@@ -75,7 +74,7 @@ type MoveReport struct {
 func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	var s status.Layout
 	var parsed *layout.Layout
-	err := c.anyNode(func(n foci.NodeID) error {
+	err := c.peer.AnyNode(func(n foci.NodeID) error {
 		s = status.Layout{}
 		err := c.peer.Ask(ctx, n, status.AskLayout, &s)
 		if err == nil {
@@ -96,29 +95,6 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	}
 	c.addProgress(ctx, out, snap)
 	return out, nil
-}
-
-// anyNode runs the call function for one node after another, reachable nodes first, until a node
-// responds.
-func (c *Client) anyNode(call func(foci.NodeID) error) error {
-	var reachable, unreachable []foci.NodeID
-	for _, n := range c.layout.Load().Nodes {
-		if l := c.peer.Paths().Link(n.ID); l != nil && l.Up() {
-			reachable = append(reachable, n.ID)
-		} else {
-			unreachable = append(unreachable, n.ID)
-		}
-	}
-	var first error
-	for _, n := range append(reachable, unreachable...) {
-		err := call(n)
-		k := foci.KindOf(err)
-		if err == nil || peer.Answered(err) && k != foci.NotReady || k != foci.Unreachable && !k.NotApplied() {
-			return err
-		}
-		first = cmp.Or(first, err)
-	}
-	return first
 }
 
 func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
@@ -256,7 +232,7 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 		return err
 	}
 	if n := c.requiredNode(ch); n.IsZero() {
-		err = c.anyNode(ask)
+		err = c.peer.AnyNode(ask)
 	} else {
 		err = ask(n)
 	}

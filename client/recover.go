@@ -46,7 +46,7 @@ func (c *Client) RecoverLayout(ctx context.Context, source foci.NodeID, dryRun b
 	}
 	var err error
 	if source.IsZero() {
-		err = c.anyNode(ask)
+		err = c.peer.AnyNode(ask)
 	} else {
 		err = ask(source)
 	}

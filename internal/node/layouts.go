@@ -39,6 +39,9 @@ type layoutService struct {
 	keeper     atomic.Pointer[keeper.Keeper] // nil until the node starts serving
 	recovering atomic.Bool                   // true during a keeper recovery
 	adopting   atomic.Uint64                 // epoch that the backends have adopted or are adopting
+
+	turn       chan struct{} // capacity 1; see takeTurn
+	gateFailed gateFailure   // guarded by turn
 }
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
@@ -47,6 +50,7 @@ func (ls *layoutService) startKeeper() {
 	if ls.cfg.KeepersNow {
 		idle = 0
 	}
+	ls.turn = make(chan struct{}, 1)
 	ls.keeper.Store(keeper.Start(keeper.Config{
 		FS: ls.home.FS(), Dir: ls.cfg.Dir, Node: ls.self, Log: event.Of(ls.log, event.Keeper), Idle: idle,
 		Host: keeperHost{ls},
@@ -106,6 +110,10 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		in.Fail(foci.Errorf(foci.Invalid, "cannot parse the layout change request: %w", err))
 		return
 	}
+	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
+		in.Fail(err)
+		return
+	}
 	done, err := ls.applyRequest(&q, !m.Plan)
 	var reply []byte
 	if err == nil {
@@ -125,6 +133,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	defer cancel()
 	if q.Recover != nil {
 		return ls.recoverKeepers(ctx, q, commit)
+	}
+	if q.SetBucket != nil {
+		return ls.setBucket(ctx, q, commit)
 	}
 	begun := false
 	if commit && !q.Refill.IsZero() {

@@ -18,8 +18,8 @@ import (
 // MaxCreating is the maximum number of buckets being created at once.
 const MaxCreating = 64
 
-// Bucket is a bucket that an administrator created explicitly. Any other bucket
-// is created implicitly by its first object and uses the default groups.
+// Bucket is a bucket that an administrator created explicitly, or that has versioning or a quota. Any
+// other bucket uses the default groups.
 //
 // Groups and retention never change while a bucket holds objects: they take
 // effect only after enough owners have confirmed that the bucket is empty. To
@@ -42,7 +42,8 @@ type Bucket struct {
 	Versioning record.Versioning `json:"versioning,omitempty"`
 	// Migrating is set while the versions that release 4d0204f6 stored outside the objects' logs are
 	// being imported.
-	Migrating bool `json:"migrating,omitempty"`
+	Migrating bool  `json:"migrating,omitempty"`
+	Quota     Quota `json:"quota,omitzero"`
 }
 
 // Retention is how much history of each object of a bucket is kept.
@@ -134,10 +135,15 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 
 // RemoveBucket removes a bucket from the list of created buckets, or cancels
 // its creation. The caller has checked that the bucket is empty. An object
-// written in the meantime is kept, and the bucket then stays listed.
+// written in the meantime is kept, and the bucket then stays listed. The bucket
+// loses its versioning state and its quota.
 func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	next := l.next()
 	b, known := next.Buckets[name]
+	if b.Versioning != record.VersioningOff {
+		next.recordSwitch([]TokenRange{{}}) // as for any change of the versioning state
+	}
+	b.clearSettings()
 	switch {
 	case b.Creating != nil:
 		return l.DecideBucket(name, false)
@@ -250,6 +256,9 @@ func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
 			if err == nil && (c.Epoch == 0 || c.Epoch > l.Epoch || c.Epoch <= b.Since) {
 				err = foci.Errorf(foci.Invalid, "bucket %s: being created since epoch %d, but the layout has epoch %d", name, c.Epoch, l.Epoch)
 			}
+		}
+		if err == nil {
+			err = l.checkSettings(name, &b)
 		}
 		if err == nil && b.Since > l.Epoch {
 			err = foci.Errorf(foci.Invalid, "bucket %s: created at epoch %d, but the layout has epoch %d", name, b.Since, l.Epoch)

@@ -50,7 +50,7 @@ func Parse(b []byte) (*Layout, error) {
 		Cluster: f.Cluster, Epoch: f.Epoch, DefaultGroups: f.DefaultGroups,
 		Nodes: make([]Node, len(f.Nodes)), Backends: make([]Backend, len(f.Backends)), Buckets: f.Buckets,
 		Keepers: f.Keepers, Moves: f.Moves, Since: f.Since, Recent: f.Recent,
-		Lineage: f.Lineage, Ended: f.Ended, History: f.History,
+		Lineage: f.Lineage, Ended: f.Ended, History: f.History, ObjectModel: f.ObjectModel,
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -80,6 +80,8 @@ type file struct {
 	Lineage       foci.Birth  `json:"lineage"`
 	Ended         endedList   `json:"ended"`
 	History       eventList   `json:"history"`
+
+	ObjectModel bool `json:"needs_release_with_object_model"`
 }
 
 type fileNode struct {

@@ -1,6 +1,9 @@
 package layout
 
-import "github.com/foci-store/foci"
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
 
 type fileBucket struct {
 	Groups    groupList     `json:"groups"`
@@ -8,6 +11,10 @@ type fileBucket struct {
 	Since     foci.Epoch    `json:"since"`
 	Removed   bool          `json:"removed"`
 	Creating  *fileCreating `json:"creating"`
+
+	Versioning record.Versioning `json:"versioning"`
+	Migrating  bool              `json:"migrating"`
+	Quota      Quota             `json:"quota"`
 }
 
 type fileCreating struct {
@@ -17,7 +24,7 @@ type fileCreating struct {
 }
 
 func (f *fileBucket) bucket() Bucket {
-	b := Bucket{Groups: f.Groups, Retention: f.Retention, Since: f.Since, Removed: f.Removed}
+	b := Bucket{Groups: f.Groups, Retention: f.Retention, Since: f.Since, Removed: f.Removed, Versioning: f.Versioning, Migrating: f.Migrating, Quota: f.Quota}
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention}
 	}

@@ -34,6 +34,10 @@ type Layout struct {
 	Lineage foci.Birth `json:"lineage,omitzero"`
 	Ended   []Ended    `json:"ended,omitempty"`
 	History []Event    `json:"history,omitempty"` // the latest changes, oldest first
+
+	// ObjectModel reports that all nodes support versioned records and shared chunks. It is never
+	// cleared. Release 4d0204f6 rejects the field, and prints its JSON name as the cause.
+	ObjectModel bool `json:"needs_release_with_object_model,omitempty"`
 }
 
 // Node is a server process.

@@ -56,11 +56,13 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 }
 
 // Sum returns a checksum of the encoded layout. Two layouts with the same epoch
-// must have the same checksum.
+// must have the same checksum. The checksum covers the [Layout.Reduced] form, so that
+// old clients compute the same value. A change to the omitted fields still alters the
+// checksum, through its history event.
 func (s *Snapshot) Sum() uint64 { return s.sum() }
 
 func (l *Layout) sum() uint64 {
-	b, err := l.Marshal()
+	b, err := l.Reduced().Marshal()
 	if err != nil {
 		return 0 // unknown
 	}

@@ -46,6 +46,10 @@ type ChangeRequest struct {
 	Refill     foci.BackendID `json:"refill,omitzero"`
 	AcceptLoss bool           `json:"accept_loss,omitempty"` // accept losing data that no other group holds
 
+	// SetBucket is not a part of Bucket, because an older node would ignore the unknown field and
+	// create the bucket.
+	SetBucket *layout.BucketChange `json:"set_bucket,omitempty"`
+
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
 	Recover *Recover       `json:"recover,omitempty"` // may be combined only with Why
 	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history

@@ -7,8 +7,18 @@ import "strconv"
 // build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
-	MaxProtocol = 2
+	MaxProtocol = 3
 )
+
+// ProtocolObjectModel is the first protocol version with versioned records, shared chunks and the
+// layout fields that go with them.
+const ProtocolObjectModel = 3
+
+// PredatesObjectModel reports whether a peer that uses the given protocol version cannot decode
+// versioned records. Version 0 stands for a request from this process.
+func PredatesObjectModel(protocol uint16) bool {
+	return protocol != 0 && protocol < ProtocolObjectModel
+}
 
 // Protocols is a range of protocol versions, both ends included.
 type Protocols struct {

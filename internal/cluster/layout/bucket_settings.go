@@ -1,0 +1,134 @@
+package layout
+
+import (
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// Quota limits the size of a bucket. A zero field means no limit.
+type Quota struct {
+	Bytes   int64 `json:"bytes,omitempty"`
+	Objects int64 `json:"objects,omitempty"`
+}
+
+// BucketChange changes the settings of a bucket. Fields with the zero value change nothing.
+// Applying a change twice has the same effect as applying it once.
+type BucketChange struct {
+	Name       string            `json:"name"`
+	Versioning record.Versioning `json:"versioning,omitempty"`
+	// QuotaBytes and QuotaObjects each replace one limit. A pointer to 0 removes the limit.
+	QuotaBytes   *int64 `json:"quota_bytes,omitempty"`
+	QuotaObjects *int64 `json:"quota_objects,omitempty"`
+
+	// Legacy reports that release 4d0204f6 has kept versions of the bucket outside the objects' logs.
+	// If this change gives the bucket its first versioning state, it also sets [Bucket.Migrating].
+	Legacy bool `json:"legacy,omitempty"`
+	// IfOff applies Versioning only if the bucket has no versioning state yet. A migration uses IfOff
+	// so that it cannot undo a user's concurrent change.
+	IfOff bool `json:"if_off,omitempty"`
+	// Migrating sets or clears [Bucket.Migrating].
+	Migrating *bool `json:"migrating,omitempty"`
+}
+
+// SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
+// list is added, on the groups that it already uses. SetBucket also sets [Layout.ObjectModel], so the
+// caller must have checked that all nodes support the object model.
+//
+// If the versioning state or Migrating changes, every request with an older epoch becomes stale.
+func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
+	next := l.next()
+	old, known := next.Buckets[c.Name]
+	where := "bucket " + foci.Clip(c.Name)
+	switch {
+	case rights.IsReserved(c.Name):
+		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
+	case old.Creating != nil:
+		return nil, refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
+	case !known && len(next.Buckets) >= MaxBuckets-1: // Reduced needs one entry
+		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(len(next.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
+	case !known:
+		old.Groups = append(old.Groups, next.DefaultGroups...)
+	}
+	b := c.apply(old)
+	if b.Versioning != old.Versioning || b.Migrating != old.Migrating {
+		next.recordSwitch([]TokenRange{{}}) // the whole ring
+	}
+	next.ObjectModel = true
+	next.setBucket(c.Name, b)
+	return next.validated()
+}
+
+func (c *BucketChange) apply(b Bucket) Bucket {
+	b.Removed = false
+	if first := b.Versioning == record.VersioningOff; c.Versioning != record.VersioningOff && (first || !c.IfOff) {
+		b.Versioning = c.Versioning
+		b.Migrating = b.Migrating || first && c.Legacy
+	}
+	if c.Migrating != nil {
+		b.Migrating = *c.Migrating
+	}
+	if c.QuotaBytes != nil {
+		b.Quota.Bytes = *c.QuotaBytes
+	}
+	if c.QuotaObjects != nil {
+		b.Quota.Objects = *c.QuotaObjects
+	}
+	return b
+}
+
+// hasSettings reports whether the bucket uses a field that needs [Layout.ObjectModel].
+func (b *Bucket) hasSettings() bool {
+	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{}
+}
+
+func (b *Bucket) clearSettings() {
+	b.Versioning, b.Migrating, b.Quota = record.VersioningOff, false, Quota{}
+}
+
+// checkSettings validates the versioning state and the quota of a bucket.
+func (l *Layout) checkSettings(name string, b *Bucket) error {
+	var problem string
+	switch {
+	case !b.hasSettings():
+		return nil
+	case b.Versioning > record.VersioningSuspended:
+		problem = "unknown " + b.Versioning.String()
+	case b.Quota.Bytes < 0 || b.Quota.Objects < 0:
+		problem = "a quota cannot be negative"
+	case b.Migrating && b.Versioning == record.VersioningOff:
+		problem = "a bucket without versioning has no versions to migrate"
+	case b.Removed || b.Creating != nil:
+		problem = "a bucket that is removed or being created cannot have versioning or a quota"
+	case !l.ObjectModel:
+		problem = "versioning and quotas need the object model, which the layout has not enabled"
+	default:
+		return nil
+	}
+	return foci.Errorf(foci.Invalid, "bucket %s: %s", name, problem)
+}
+
+// Fenced reports whether every token range has so many owners that have adopted a layout that the
+// other owners among the groups cannot form a majority. The adopted function reports whether a node
+// has adopted that layout.
+func (s *Snapshot) Fenced(groups []foci.Group, adopted func(foci.NodeID) bool) bool {
+	fencedAt := func(prefix uint64) bool {
+		behind := 0
+		for _, g := range groups {
+			if o, ok := s.Ring.OwnerAt(g, prefix); ok && !adopted(o.Node) {
+				behind++
+			}
+		}
+		return 2*behind <= len(groups)
+	}
+	for i := range s.Backends { // owners change only at ring points
+		for _, p := range s.Backends[i].Points {
+			if !fencedAt(uint64(p)) {
+				return false
+			}
+		}
+	}
+	return true
+}

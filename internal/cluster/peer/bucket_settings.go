@@ -1,0 +1,205 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+const (
+	setBucketTimeout = time.Minute // limit for SetBucket if the context has no earlier deadline
+	minPollPause     = 5 * time.Millisecond
+	maxPollPause     = 500 * time.Millisecond
+	maxAsked         = 32 // concurrent status requests
+	maxNamed         = 8  // nodes listed in one error message
+)
+
+// AnyNode runs the call function for one node after another, reachable nodes first, until a node
+// responds.
+func (p *Peer) AnyNode(call func(foci.NodeID) error) error {
+	var reachable, unreachable []foci.NodeID
+	for _, n := range p.Layout().Nodes {
+		if l := p.Paths().Link(n.ID); l != nil && l.Up() {
+			reachable = append(reachable, n.ID)
+		} else {
+			unreachable = append(unreachable, n.ID)
+		}
+	}
+	var first error
+	for _, n := range append(reachable, unreachable...) {
+		err := call(n)
+		k := foci.KindOf(err)
+		if err == nil || Answered(err) && k != foci.NotReady || k != foci.Unreachable && !k.NotApplied() {
+			return err
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
+}
+
+// SetBucket changes the settings of a bucket in the layout, and enables the object model if
+// necessary. It retries while the keepers are busy with other changes. It returns when this process has
+// the new layout and no majority of any object's owners accepts a write under an older layout.
+func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string) error {
+	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
+	defer cancel()
+	if l := p.Layout(); !l.ObjectModel { // an old node would not understand the request
+		if err := p.CheckObjectModel(ctx, l); err != nil {
+			return err
+		}
+	}
+	var done *status.Change
+	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+		err := p.AnyNode(func(n foci.NodeID) (err error) {
+			done, err = p.ChangeLayout(ctx, n, &status.ChangeRequest{SetBucket: c, Why: why}, false)
+			return err
+		})
+		if err == nil {
+			break
+		}
+		// The change is idempotent, so an unknown outcome is also a reason to retry.
+		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
+			return err
+		}
+	}
+	if err := p.AwaitLayout(ctx, done.Epoch, p.Now()+setBucketTimeout); err != nil {
+		return errNotInEffect(c.Name, "this client has not received the new layout", err)
+	}
+	return p.AwaitOwners(ctx, c.Name, done.Epoch)
+}
+
+// AwaitOwners waits until no majority of the owners of any object of a bucket has a layout older than
+// the given epoch. This process must already have that epoch.
+func (p *Peer) AwaitOwners(ctx context.Context, bucket string, epoch foci.Epoch) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var polls sync.WaitGroup
+	defer polls.Wait()
+	defer cancel()
+	l := p.Layout()
+	groups := l.GroupsOf(bucket)
+	behind := make(map[foci.NodeID]bool)
+	adopted := make(chan foci.NodeID, len(l.Nodes))
+	for i := range l.Backends {
+		if b := &l.Backends[i]; slices.Contains(groups, b.Group) && !behind[b.Node] {
+			behind[b.Node] = true
+			polls.Go(func() {
+				if p.pollEpoch(ctx, b.Node, epoch) {
+					adopted <- b.Node
+				}
+			})
+		}
+	}
+	for !l.Fenced(groups, func(n foci.NodeID) bool { return !behind[n] }) {
+		select {
+		case n := <-adopted:
+			delete(behind, n)
+		case <-ctx.Done():
+			var names []string
+			for n := range behind {
+				names = append(names, l.NodeName(n))
+			}
+			return errNotInEffect(bucket, "these nodes have not confirmed the new layout: "+nameList(names), context.Cause(ctx))
+		}
+	}
+	return nil
+}
+
+func errNotInEffect(bucket, why string, cause error) error {
+	return &foci.Error{
+		Kind: foci.OutcomeUnknown, Where: "bucket " + bucket, Err: cause,
+		Msg: "the settings were changed, but may not apply to all writes yet: " + why,
+		Fix: "run foci nodes to see which nodes are down, then repeat the change",
+	}
+}
+
+// pollEpoch waits until a node reports at least the given epoch. It returns false if ctx ends first.
+func (p *Peer) pollEpoch(ctx context.Context, node foci.NodeID, epoch foci.Epoch) bool {
+	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+		if s, err := p.reportOf(ctx, node); err == nil && s.Epoch >= epoch {
+			return true
+		}
+		if !sleep(ctx, pause) {
+			return false
+		}
+	}
+}
+
+// releaseReport holds the fields of [status.Node] that this file needs.
+type releaseReport struct {
+	Epoch     foci.Epoch     `json:"epoch"`
+	Protocols wire.Protocols `json:"protocols"`
+}
+
+func (p *Peer) reportOf(ctx context.Context, node foci.NodeID) (s releaseReport, err error) {
+	if node == p.cfg.Mesh.Node {
+		return releaseReport{Epoch: p.cfg.Layout.Epoch(), Protocols: wire.Spoken()}, nil
+	}
+	err = p.Ask(ctx, node, status.AskNode, &s)
+	return s, err
+}
+
+// CheckObjectModel asks every node of l whether it supports versioned records and shared chunks. It
+// fails with Invalid if a node runs an older release, and with Unreachable if a node does not respond.
+// The error names these nodes.
+func (p *Peer) CheckObjectModel(ctx context.Context, l *layout.Snapshot) error {
+	reports, errs := make([]releaseReport, len(l.Nodes)), make([]error, len(l.Nodes))
+	var eg errgroup.Group
+	eg.SetLimit(maxAsked)
+	for i := range l.Nodes {
+		eg.Go(func() error {
+			reports[i], errs[i] = p.reportOf(ctx, l.Nodes[i].ID)
+			return nil
+		})
+	}
+	_ = eg.Wait() // The goroutines return no errors.
+	var old, silent []string
+	for i := range l.Nodes {
+		switch {
+		case errs[i] != nil:
+			silent = append(silent, l.Nodes[i].Name)
+		case reports[i].Protocols.Max < wire.ProtocolObjectModel:
+			old = append(old, l.Nodes[i].Name)
+		}
+	}
+	const need = "versioning, quotas and shared copies need the support of every node, but "
+	switch {
+	case len(old) > 0:
+		return &foci.Error{Kind: foci.Invalid, Msg: need + "these nodes run an older release: " + nameList(old), Fix: "upgrade these nodes"}
+	case len(silent) > 0:
+		return &foci.Error{
+			Kind: foci.Unreachable, Msg: need + "these nodes did not report their release: " + nameList(silent), Err: cmp.Or(errs...),
+			Fix: "start these nodes or remove them from the layout; only the first use of these features needs all nodes",
+		}
+	}
+	return nil
+}
+
+// nameList formats the first few names in sorted order.
+func nameList(names []string) string {
+	slices.Sort(names)
+	if len(names) > maxNamed {
+		return strings.Join(names[:maxNamed], ", ") + " and others"
+	}
+	return strings.Join(names, ", ")
+}
+
+// sleep pauses for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// gateRetry is how long requireObjectModel repeats its last error without asking the nodes again.
+const gateRetry = 5 * time.Second
+
+// gateFailure is a failed attempt to enable the object model.
+type gateFailure struct {
+	err error
+	at  time.Time
+}
+
+var errGateOpen = errors.New("the layout has already enabled the object model")
+
+// requireObjectModel returns nil if the layout allows versioned records and shared chunks. Otherwise it
+// tries to change the layout, which blocks and succeeds only if every node reports support. The error
+// names the nodes that are too old or do not respond.
+func (ls *layoutService) requireObjectModel(ctx context.Context) error {
+	if l := ls.layout.Load(); l != nil && l.ObjectModel {
+		return nil
+	}
+	if ls.keeper.Load() == nil {
+		return errStarting
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	leave, err := ls.takeTurn(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	_, err = ls.changeLayout(ctx, true, "all nodes support versions and shared copies", func(l *layout.Snapshot) (*layout.Layout, error) {
+		if l.ObjectModel {
+			return nil, errGateOpen
+		}
+		if f := ls.gateFailed; f.err != nil && time.Since(f.at) < gateRetry {
+			return nil, f.err
+		}
+		if err := ls.peer.Load().CheckObjectModel(ctx, l); err != nil {
+			ls.gateFailed = gateFailure{err, time.Now()}
+			return nil, err
+		}
+		return l.EnableObjectModel()
+	})
+	if errors.Is(err, errGateOpen) {
+		return nil
+	}
+	return err
+}
+
+// setBucket serves a request to change the settings of a bucket.
+func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	leave, err := ls.takeTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		next, err := l.SetBucket(q.SetBucket)
+		if err == nil && !l.ObjectModel {
+			err = ls.peer.Load().CheckObjectModel(ctx, l)
+		}
+		return next, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return describeChange(next), nil
+}
+
+// takeTurn queues the layout changes that ordinary requests cause. Concurrent proposals would all have
+// the same base epoch, so all but one would fail.
+func (ls *layoutService) takeTurn(ctx context.Context) (leave func(), err error) {
+	select {
+	case ls.turn <- struct{}{}:
+		return func() { <-ls.turn }, nil
+	case <-ctx.Done():
+		return nil, foci.Errorf(foci.Busy, "this node is busy with other layout changes; try again")
+	}
+}
+
+// checkOldRequest refuses to remove a versioned bucket for a client of release 4d0204f6, which cannot
+// check whether the bucket still has versions.
+func (ls *layoutService) checkOldRequest(q *status.ChangeRequest) error {
+	l := ls.layout.Load()
+	if l != nil && q.Bucket != nil && q.Bucket.Remove && l.Buckets[q.Bucket.Name].Versioning != record.VersioningOff {
+		return versionset.ErrOldClient
+	}
+	return nil
+}
