@@ -45,6 +45,7 @@ var (
 	MethodPull        = define[Pull, Pulled](25, "pull", recovery, Members, relayed, slow)
 	MethodUploads     = define[Uploads, Verdicts](28, "uploads", recovery, Members, relayed, slow)
 	MethodRemoved     = define[Removed, Verdicts](29, "removed", recovery, Members, relayed, slow)
+	MethodReferenced  = define[Referenced, ReferencedReply](40, "referenced", recovery, Members, relayed, slow)
 
 	MethodKeep   = define[Keep, Empty](26, "keep", state, Members)
 	MethodChange = define[Change, Empty](27, "change", state, Admins, relayed, slow)

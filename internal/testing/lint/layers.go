@@ -27,6 +27,7 @@ var layers = []layer{
 	{"internal/core/operation", 6},
 	{"internal/core/paxos", 6},
 	{"internal/core/versioning", 7},
+	{"internal/core/claims", 7},
 	{"internal/core", 5},
 
 	{"internal/storage/vfs", 7},

@@ -1,0 +1,36 @@
+// Package claims decides when the chunks of an upload may be freed, although the heads of several
+// objects may reference them. ADR 0084 explains the design.
+//
+// An upload may have a reference [Record], a small object that changes only by compare-and-set. It
+// lists the objects that claim the upload. A missing record stands for one claim by the origin, the
+// object whose name is in the chunks. A record without claims is dead, and stays dead.
+//
+// To store a head for which [NeedsAdmission] is true, a replica does the following, in order:
+//
+//  1. Call [Flights.Begin].
+//  2. Run [NewAdmit] for each upload of the head. Refuse the head if one of them fails.
+//  3. Store the head, and wait until it is visible or has failed.
+//  4. Call [Flights.End].
+//
+// To respond to a [wire.Referenced] request, a replica does the following, in order:
+//
+//  1. Refuse unless it has the request's epoch and the object's token range is not moving.
+//  2. Refuse if [Flights.Has] reports the object and the upload.
+//  3. Report the object's base, and then whether a kept record references the upload.
+//
+// A collector runs [NewRelease] to remove one claim, and frees the chunks if the result is [Dead].
+//
+// Invariants:
+//
+//  1. A claim is removed only if it was closing, without interruption, from before the first
+//     replica was asked until the removal.
+//  2. An admission that begins after a claim was closed makes the claim active again. An admission
+//     that began earlier is in flight or has stored its head, and the replica reports either.
+//  3. A claim is removed only after every replica has the newest base that any replica reported.
+//     A repair, which needs no admission, can then only add a released head to the history.
+//
+// The machines send requests about both the record and the object, so they need the rights of a
+// member and must run without a scope. Their plan is that of the upload's bucket.
+//
+// The package has no goroutines, locks or clock.
+package claims

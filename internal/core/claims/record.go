@@ -1,0 +1,96 @@
+package claims
+
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+const (
+	// MaxClaims is the number of claims at which an upload cannot be shared with another object.
+	MaxClaims = 1000
+
+	// maxStored limits a record. The room above MaxClaims is for heads that cannot fall back to copying
+	// the content, such as confirmations and restored heads.
+	maxStored = 2 * MaxClaims
+
+	recordFormat = 1
+	claimSize    = len(foci.ID{}) + 8 + 8
+)
+
+// Upload identifies the chunks of one manifest.
+type Upload struct {
+	Bucket string
+	ID     foci.UploadID
+}
+
+// RecordName returns the name of the upload's reference record.
+func (u Upload) RecordName() foci.Name {
+	return foci.Name{Bucket: rights.ReferencesOf(u.Bucket), Key: hex.EncodeToString(u.ID[:])}
+}
+
+// Claim says that an object may reference an upload.
+type Claim struct {
+	// Object is the object's ID. The zero ID stands for the upload's origin, which a replica that
+	// admits a copy does not know.
+	Object foci.ID
+	// Closing is zero while the claim is active. A collector sets it to a random number before it asks
+	// the object's replicas.
+	Closing uint64
+	// HeldSince, if not zero, is the time in Unix nanoseconds at which an unfinished upload to the
+	// object included these chunks. The head is still to come.
+	HeldSince int64
+}
+
+// Record is the content of a reference record. The claims are sorted by object.
+type Record struct{ Claims []Claim }
+
+// implied returns the record that a missing record stands for.
+func implied() Record { return Record{Claims: []Claim{{}}} }
+
+// IsDead reports whether the upload's chunks may be freed.
+func (r *Record) IsDead() bool { return len(r.Claims) == 0 }
+
+func (r *Record) find(object foci.ID) (int, bool) {
+	return slices.BinarySearchFunc(r.Claims, object, func(c Claim, id foci.ID) int { return bytes.Compare(c.Object[:], id[:]) })
+}
+
+// Append appends the binary encoding to b.
+func (r *Record) Append(b []byte) []byte {
+	b = codec.AppendU32(append(b, recordFormat), uint32(len(r.Claims)))
+	for i := range r.Claims {
+		c := &r.Claims[i]
+		b = codec.AppendU64(codec.AppendU64(append(b, c.Object[:]...), c.Closing), uint64(c.HeldSince))
+	}
+	return b
+}
+
+// ParseRecord decodes a reference record. It fails with Corrupt.
+func ParseRecord(b []byte) (Record, error) {
+	var d decoder
+	if err := codec.Unmarshal(b, &d); err != nil || len(b) != 5+len(d.Claims)*claimSize {
+		return Record{}, foci.Errorf(foci.Corrupt, "the reference record of %d bytes is malformed or has an unknown format", len(b))
+	}
+	return d.Record, nil
+}
+
+type decoder struct{ Record }
+
+func (d *decoder) Decode(r *codec.Reader) {
+	if r.U8() != recordFormat {
+		r.Fail()
+	}
+	d.Claims = make([]Claim, r.Count(maxStored, claimSize))
+	for i := range d.Claims {
+		c := &d.Claims[i]
+		r.Fixed(c.Object[:])
+		c.Closing, c.HeldSince = r.U64(), r.I64()
+		if i > 0 && bytes.Compare(d.Claims[i-1].Object[:], c.Object[:]) >= 0 {
+			r.Fail()
+		}
+	}
+}

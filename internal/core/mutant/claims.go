@@ -1,0 +1,17 @@
+package mutant
+
+// These mutants break rules of shared chunks; see package claims.
+const (
+	// HeadUnadmitted stores a head without consulting the reference records of its uploads.
+	HeadUnadmitted Name = "head-unadmitted"
+	// FlightUnnoticed reports an upload as unreferenced while a head that references it is in flight.
+	FlightUnnoticed Name = "flight-unnoticed"
+	// QuorumAsked removes a claim after asking only a quorum of the groups.
+	QuorumAsked Name = "quorum-asked"
+	// DeadClaimed lets a dead reference record accept a claim.
+	DeadClaimed Name = "dead-claimed"
+	// ClosingAdmits admits a head without making its closing claim active again.
+	ClosingAdmits Name = "closing-admits"
+	// BasesUncompared removes a claim although some replica lacks the base that replaced the head.
+	BasesUncompared Name = "bases-uncompared"
+)
