@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // Layout describes the placement of objects in a cluster. It is immutable: a
@@ -95,10 +96,27 @@ func (p *Point) UnmarshalText(t []byte) error {
 // GroupsOf returns the groups of a bucket in their configured order. The caller
 // must not modify the slice.
 func (l *Layout) GroupsOf(bucket string) []foci.Group {
-	if b, ok := l.Buckets[bucket]; ok {
+	if b, ok := l.Buckets[l.placedLike(bucket)]; ok {
 		return b.Groups
 	}
 	return l.DefaultGroups
+}
+
+// placedLike returns the bucket whose groups a bucket uses. Reference records are stored on the groups
+// of the chunks that they describe.
+func (l *Layout) placedLike(bucket string) string {
+	if !rights.IsReferences(bucket) {
+		return bucket
+	}
+	if name, ok := rights.ReferencedBucket(bucket); ok {
+		return name
+	}
+	for name := range l.Buckets {
+		if rights.ReferencesOf(name) == bucket {
+			return name
+		}
+	}
+	return bucket
 }
 
 // Clone returns a deep copy from which to build the next layout.

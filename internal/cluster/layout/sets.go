@@ -47,7 +47,7 @@ func setNumber(groups []foci.Group) uint32 {
 
 // SetOf returns the number of a bucket's group set, or 0 for the default
 // groups.
-func (s *Snapshot) SetOf(bucket string) uint32 { return s.sets.byBucket[bucket] }
+func (s *Snapshot) SetOf(bucket string) uint32 { return s.sets.byBucket[s.placedLike(bucket)] }
 
 // Sets returns the numbers of all non-default sets. The caller must not modify
 // the slice.
