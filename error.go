@@ -72,6 +72,11 @@ func (k Kind) Error() string { return k.String() }
 // MarshalText encodes the kind as its name.
 func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
+// ErrQuotaExceeded is the cause of an error if a replica refused a write because of the bucket's
+// quota. Test for it with [errors.Is]. The error's kind is TooLarge if all replicas refused the write.
+// If the replicas disagreed or some did not respond, the kind may be OutcomeUnknown or NoQuorum.
+var ErrQuotaExceeded = errors.New("the bucket's quota is exceeded")
+
 // Error is the error type of Foci. It carries a [Kind], the failed operation and a remedy.
 type Error struct {
 	Kind       Kind

@@ -18,6 +18,7 @@ type Error struct {
 	Text       string
 	From       foci.NodeID // the node that failed, if a relay forwards the error; zero means the sender failed
 	Overload   Overload    // Overload is set with Busy. It is omitted from the encoding when zero.
+	OverQuota  bool        // OverQuota marks a refusal because of a bucket's quota. It is omitted from the encoding when false.
 }
 
 // Overload says which kind of overload made a node refuse a request. Zero means that the
@@ -37,8 +38,11 @@ func (e *Error) Append(b []byte) []byte {
 	b = codec.AppendU32(b, uint32(min(e.RetryAfter/time.Millisecond, 1<<31)))
 	b = codec.AppendString(b, e.Text[:min(len(e.Text), MaxErrorText)])
 	b = append(b, e.From[:]...)
-	if e.Overload != 0 {
+	if e.Overload != 0 || e.OverQuota {
 		b = append(b, byte(e.Overload))
+	}
+	if e.OverQuota {
+		b = codec.AppendBool(b, true)
 	}
 	return b
 }
@@ -56,4 +60,5 @@ func (e *Error) Decode(r *codec.Reader) {
 	if e.Overload = 0; r.More() {
 		e.Overload = Overload(r.U8())
 	}
+	e.OverQuota = r.More() && r.Bool()
 }

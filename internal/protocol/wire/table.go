@@ -37,6 +37,8 @@ var (
 
 	MethodVersionSet = define[VersionSet, VersionSetReply](33, "versions", data, ByRights, relayed, slow)
 
+	MethodUsage = define[Usage, UsageReply](40, "usage", data, Anyone, relayed, slow)
+
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
 	MethodSums        = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)

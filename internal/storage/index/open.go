@@ -84,7 +84,7 @@ func Remove(fs vfs.FS, dir string) error { return fs.RemoveAll(fs.PathJoin(dir, 
 const format = pebble.FormatColumnarBlocks
 
 // rowFormat is the version of the row format. An index with a different version is rebuilt.
-const rowFormat = 4
+const rowFormat = 5
 
 // Open opens a backend's index, or creates an empty index if no usable one exists. It waits while
 // the disk is full.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Rows are changes of the index that are committed together.
@@ -13,6 +14,9 @@ type Rows struct {
 	x       *Index
 	memory  []byte // backing storage for keys and rows
 	changes []change
+
+	usage    []usageChange          // changes of the buckets' counters, which Commit turns into rows
+	usageRow [record.UsageSize]byte // buffer for reading a row of counters
 }
 
 // change is one set or deleted row. key, row and end are offsets into Rows.memory.
@@ -38,6 +42,7 @@ func (x *Index) NewRows() *Rows {
 func (r *Rows) Close() error {
 	if cap(r.memory) <= maxRetainedBytes {
 		r.x, r.memory, r.changes = nil, r.memory[:0], r.changes[:0]
+		r.usage = r.usage[:0]
 		spareRows.Put(r)
 	}
 	return nil
@@ -45,7 +50,12 @@ func (r *Rows) Close() error {
 
 // Commit makes the rows visible. It waits while the in-memory tables are full, which also happens
 // when the disk is full. It fails with [ErrGone] if the index has failed.
-func (r *Rows) Commit() error { return r.x.commit(r) }
+func (r *Rows) Commit() error {
+	if err := r.writeUsage(); err != nil {
+		return err
+	}
+	return r.x.commit(r)
+}
 
 // set adds a row. b is r.memory with the key and the value appended, and valueOffset is the offset
 // in b at which the value starts.

@@ -49,6 +49,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 	rows, before := batch.rows, &o.sum
 	for i := range p.stale {
 		at := &p.stale[i]
+		countDropped(rows, r.Name.Bucket, &at.Entry)
 		batch.totals.Records--
 		batch.totals.Bytes -= uint64(at.Entry.Length)
 		if !at.Entry.Version.Less(before.ReplicaState.Base) {
@@ -61,6 +62,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 			return err
 		}
 	}
+	countErased(rows, r.Name.Bucket, before)
 	batch.totals.Objects--
 	if r.Op != record.OpChunk {
 		if err := rows.DeleteName(r.Name); err != nil {

@@ -126,6 +126,7 @@ func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, targ
 	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--
 	t.Bytes -= uint64(r.Length)
+	countDropped(rows, r.Name.Bucket, &target.Entry)
 	target.dropped = true
 	o.entries = append(o.entries, target)
 	if o.first.Entry.Version == r.Version {

@@ -246,6 +246,7 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated
 	if p.changes != nil {
 		*p.changes = p.change(*p.changes, &r.ID, before, &updated)
 	}
+	countAdded(rows, r, before, &updated)
 	o.sum = updated
 	o.entries = append(o.entries, at)
 	return setListed(rows, r, &updated)

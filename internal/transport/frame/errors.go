@@ -45,6 +45,9 @@ func DecodeError(peer foci.NodeID, head []byte) error {
 		where = "node " + e.Node.Short()
 	}
 	e.err = &foci.Error{Kind: w.Kind, Where: where, Msg: w.Text, RetryAfter: w.RetryAfter}
+	if w.OverQuota {
+		e.err.Err = foci.Cause(foci.ErrQuotaExceeded)
+	}
 	return e
 }
 
@@ -60,7 +63,7 @@ func (o overloaded) Unwrap() error { return o.error }
 
 // EncodeError converts err to its wire form.
 func EncodeError(err error) wire.Error {
-	w := wire.Error{Kind: foci.KindOf(err), Text: err.Error()}
+	w := wire.Error{Kind: foci.KindOf(err), Text: err.Error(), OverQuota: errors.Is(err, foci.ErrQuotaExceeded)}
 	var e *foci.Error
 	if errors.As(err, &e) {
 		w.RetryAfter = e.RetryAfter.Round(time.Millisecond)

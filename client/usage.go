@@ -1,0 +1,120 @@
+package client
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/bucketusage"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Usage describes the contents of a bucket. Sizes are those of one replica. A copy counts with its
+// full size even if it shares its chunks with another object.
+type Usage struct {
+	Objects      int64 `json:"objects"`       // current objects
+	Bytes        int64 `json:"bytes"`         // size of the current objects
+	Versions     int64 `json:"versions"`      // noncurrent versions and delete markers
+	VersionBytes int64 `json:"version_bytes"` // size of the noncurrent versions
+	// UploadBytes is the size of the chunks that no record lists: those of unfinished uploads, and those
+	// that wait for garbage collection after compaction has dropped their object. It is a lower bound.
+	UploadBytes int64 `json:"upload_bytes"`
+	// ChunkBytes is the size of all stored chunks, whether they belong to objects, versions or uploads
+	// or wait for garbage collection.
+	ChunkBytes int64 `json:"chunk_bytes"`
+	// Estimated reports that the numbers are extrapolated from a part of the backends, because every
+	// group has a backend that is down or is receiving a token range.
+	Estimated bool `json:"estimated,omitempty"`
+}
+
+// TotalBytes returns the bytes that count towards the bucket's quota.
+func (u Usage) TotalBytes() int64 { return u.Bytes + u.VersionBytes + u.UploadBytes }
+
+// TotalObjects returns the objects that count towards the bucket's quota.
+func (u Usage) TotalObjects() int64 { return u.Objects + u.Versions }
+
+// Usage returns the usage of a bucket. It reads counters, so its cost does not depend on the number of
+// objects. The counters come from one group, and lack the writes that this group has not received yet.
+// The client needs the right to read or to write the bucket.
+//
+// Kinds of errors: Invalid, Denied, NoQuorum, Canceled.
+func (s *Session) Usage(ctx context.Context, bucket string) (Usage, error) {
+	if err := foci.ValidateBucket(bucket); err != nil {
+		return Usage{}, err
+	}
+	round, err := s.collectUsage(ctx, []string{bucket})
+	if err != nil {
+		return Usage{}, err
+	}
+	return usageIn(ctx, round, bucket)
+}
+
+// Usages returns the usage of all buckets on which the client has a right, in one round of requests.
+// It omits empty buckets and the cluster's reserved buckets. See [Session.Usage].
+func (s *Session) Usages(ctx context.Context) (map[string]Usage, error) {
+	round, err := s.collectUsage(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	// A bucket whose backends are all down must not look empty. The empty name stands for the buckets
+	// on the default groups.
+	names := slices.AppendSeq(append(round.Names(), ""), maps.Keys(s.client.layout.Load().Buckets))
+	all := map[string]Usage{}
+	for _, name := range names {
+		u, err := usageIn(ctx, round, name)
+		if err != nil {
+			return nil, err
+		}
+		if u != (Usage{Estimated: u.Estimated}) {
+			all[name] = u
+		}
+	}
+	return all, nil
+}
+
+// usageTimeout limits how long a backend that does not respond delays an estimate.
+const usageTimeout = 3 * time.Second
+
+// collectUsage asks the backends for their counters, and repeats that if a node has a newer layout.
+func (s *Session) collectUsage(ctx context.Context, buckets []string) (*bucketusage.Round, error) {
+	p, deadline := s.client.peer, s.deadline(ctx)
+	call := func(ctx context.Context, q *wire.Usage) (codec.Message, error) {
+		until := p.Now() + usageTimeout
+		if deadline > 0 {
+			until = min(until, deadline)
+		}
+		m, _, err := p.Call(ctx, q, foci.Reg, until)
+		return m, err
+	}
+	for {
+		l := s.client.layout.Load()
+		round := bucketusage.Collect(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: call})
+		epoch := peer.StaleEpoch(round.Err())
+		if epoch <= l.Epoch {
+			return round, nil
+		}
+		if err := p.AwaitLayout(ctx, epoch, deadline); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func usageIn(ctx context.Context, round *bucketusage.Round, bucket string) (Usage, error) {
+	sum, err := round.Of(bucket)
+	if err != nil {
+		err = orCanceled(ctx, err)
+		where := "of all buckets"
+		if bucket != "" {
+			where = "of bucket " + bucket
+		}
+		return Usage{}, &foci.Error{Kind: foci.KindOf(err), Op: "usage", Where: where, Msg: err.Error(), Err: foci.Cause(err)}
+	}
+	return Usage{
+		Objects: sum.Objects, Bytes: sum.Bytes, Versions: sum.Versions, VersionBytes: sum.VersionBytes,
+		UploadBytes: sum.UploadBytes(), ChunkBytes: sum.ChunkBytes, Estimated: !sum.Exact,
+	}, nil
+}

@@ -1,0 +1,207 @@
+// Package bucketusage adds up the counters that backends keep for each bucket.
+//
+// Every group of a bucket holds a complete replica, so the usage of a bucket is the sum over the
+// backends of one group. A group is exact if all of its backends have responded and none of its token
+// ranges is moving. If no group is exact, the result is extrapolated from the backends that hold
+// complete token ranges, which works because object IDs are hashes.
+//
+// [Collect] starts one goroutine for each backend, and cancels them before it returns.
+package bucketusage
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Request describes one round of requests.
+type Request struct {
+	Layout  *layout.Snapshot
+	Buckets []string   // at most [wire.MaxBuckets] names; empty selects all buckets
+	Group   foci.Group // if not 0, only this group is asked
+	// Call sends a request to a backend. It must return when its context ends, and must have a timeout.
+	Call func(context.Context, *wire.Usage) (codec.Message, error)
+}
+
+// Sum is the usage of one bucket.
+type Sum struct {
+	record.Usage
+	Exact bool // the sum comes from an exact group
+}
+
+// Round holds the responses to one round of requests.
+type Round struct {
+	layout  *layout.Snapshot
+	replies map[foci.BackendID]map[string]record.Usage
+	groups  map[foci.Group]*groupSum
+	err     error // the most useful error of a backend
+}
+
+// groupSum is the sum over the backends of one group that have responded so far.
+type groupSum struct {
+	buckets map[string]record.Usage
+	missing int     // backends that the sum lacks
+	moving  bool    // a token range of the group is moving
+	covered float64 // fraction of the ring that the sum covers
+}
+
+func (g *groupSum) exact() bool { return g != nil && g.missing == 0 && !g.moving }
+
+type response struct {
+	backend *layout.Backend
+	buckets map[string]record.Usage
+	err     error
+}
+
+// Collect asks the backends for their counters. It returns as soon as each bucket has an exact group,
+// or else when all requests have ended.
+func Collect(ctx context.Context, q Request) *Round {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	l, sets := q.Layout, q.groupSets()
+	r := &Round{layout: l, replies: map[foci.BackendID]map[string]record.Usage{}, groups: map[foci.Group]*groupSum{}}
+	responses, open := make(chan response, len(l.Backends)), 0
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		if q.Group != 0 && b.Group != q.Group || !slices.ContainsFunc(sets, func(s []foci.Group) bool { return slices.Contains(s, b.Group) }) {
+			continue
+		}
+		if r.groups[b.Group] == nil {
+			r.groups[b.Group] = &groupSum{buckets: map[string]record.Usage{}}
+		}
+		r.groups[b.Group].missing++
+		if l.MoveTo(b.ID) != nil { // the target of a move has an unknown part of its ranges
+			r.groups[b.Group].moving = true
+			continue
+		}
+		open++
+		go func() {
+			buckets, err := q.ask(ctx, b)
+			responses <- response{b, buckets, err}
+		}()
+	}
+	for ; open > 0 && !r.exact(sets); open-- {
+		r.add(<-responses)
+	}
+	return r
+}
+
+// groupSets returns the distinct sets of groups that store the requested buckets.
+func (q *Request) groupSets() (sets [][]foci.Group) {
+	add := func(groups []foci.Group) {
+		if !slices.ContainsFunc(sets, func(s []foci.Group) bool { return slices.Equal(s, groups) }) {
+			sets = append(sets, groups)
+		}
+	}
+	for _, name := range q.Buckets {
+		add(q.Layout.GroupsOf(name))
+	}
+	if len(q.Buckets) == 0 {
+		add(q.Layout.DefaultGroups)
+		for name := range q.Layout.Buckets {
+			add(q.Layout.GroupsOf(name))
+		}
+	}
+	return sets
+}
+
+// ask reads all pages of one backend's counters.
+func (q *Request) ask(ctx context.Context, b *layout.Backend) (map[string]record.Usage, error) {
+	buckets := map[string]record.Usage{}
+	for after := ""; ; {
+		m, err := q.Call(ctx, &wire.Usage{Target: wire.Target{Epoch: q.Layout.Epoch, Group: b.Group, Backend: b.ID}, Buckets: q.Buckets, After: after})
+		if err != nil {
+			return nil, err
+		}
+		reply, ok := m.(*wire.UsageReply)
+		if !ok || reply.Next != "" && reply.Next <= after {
+			return nil, foci.Errorf(foci.Protocol, "backend %s returned an invalid page of usage counters", b.ID.Short())
+		}
+		for _, u := range reply.Buckets {
+			buckets[u.Bucket] = u.Usage
+		}
+		if after = reply.Next; after == "" {
+			return buckets, nil
+		}
+	}
+}
+
+func (r *Round) add(a response) {
+	if a.err != nil {
+		if k := foci.KindOf(a.err); r.err == nil || k == foci.StaleLayout || k == foci.Denied {
+			r.err = a.err
+		}
+		return
+	}
+	g := r.groups[a.backend.Group]
+	r.replies[a.backend.ID] = a.buckets
+	g.missing--
+	g.covered++
+	for _, left := range r.layout.Left(a.backend) {
+		g.covered -= (float64(left.Last-left.First) + 1) / math.MaxUint64
+	}
+	for name, u := range a.buckets {
+		g.buckets[name] = g.buckets[name].Plus(u)
+	}
+}
+
+// exact reports whether each set has an exact group.
+func (r *Round) exact(sets [][]foci.Group) bool {
+	return !slices.ContainsFunc(sets, func(set []foci.Group) bool {
+		return !slices.ContainsFunc(set, func(g foci.Group) bool { return r.groups[g].exact() })
+	})
+}
+
+// Err returns the error of a backend that failed, or nil. It prefers StaleLayout and Denied.
+func (r *Round) Err() error { return r.err }
+
+// minCovered is the smallest fraction of the ring from which a sum is extrapolated.
+const minCovered = 1e-6
+
+// Of returns the usage of a requested bucket. It fails with Denied, or with NoQuorum if no backend of
+// the bucket has responded.
+func (r *Round) Of(bucket string) (Sum, error) {
+	var best *groupSum
+	for _, group := range r.layout.GroupsOf(bucket) {
+		switch g := r.groups[group]; {
+		case g.exact():
+			return Sum{g.buckets[bucket], true}, nil
+		case g != nil && g.covered >= minCovered && (best == nil || g.covered > best.covered):
+			best = g
+		}
+	}
+	switch {
+	case best != nil:
+		return Sum{Usage: best.buckets[bucket].Scaled(1 / best.covered)}, nil
+	case foci.KindOf(r.err) == foci.Denied:
+		return Sum{}, r.err
+	}
+	return Sum{}, &foci.Error{
+		Kind: foci.NoQuorum, Msg: "no backend reported its counters", Fix: "run foci nodes to see which nodes are down or not upgraded",
+		Err: cmp.Or(r.err, error(foci.Errorf(foci.Busy, "all backends are receiving token ranges"))),
+	}
+}
+
+// Part returns one backend's counters of a bucket, or false if the backend has not responded.
+func (r *Round) Part(b foci.BackendID, bucket string) (record.Usage, bool) {
+	buckets, ok := r.replies[b]
+	return buckets[bucket], ok
+}
+
+// Names returns the sorted names of the buckets for which some backend has reported counters.
+func (r *Round) Names() (names []string) {
+	for _, g := range r.groups {
+		for name := range g.buckets {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
