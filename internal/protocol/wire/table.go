@@ -37,7 +37,7 @@ var (
 
 	MethodVersionSet = define[VersionSet, VersionSetReply](33, "versions", data, ByRights, relayed, slow)
 
-	MethodUsage = define[Usage, UsageReply](40, "usage", data, Anyone, relayed, slow)
+	MethodUsage = define[Usage, UsageReply](47, "usage", data, Anyone, relayed, slow)
 
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
