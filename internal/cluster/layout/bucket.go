@@ -202,6 +202,9 @@ func (s *Snapshot) AsOf() foci.Epoch { return s.Epoch }
 // must not modify the map.
 func (s *Snapshot) Retentions() map[string]compaction.Retention { return s.retentions }
 
+// VersioningOf returns the versioning state of a bucket.
+func (s *Snapshot) VersioningOf(bucket string) record.Versioning { return s.Buckets[bucket].Versioning }
+
 func (l *Layout) retentions() (all map[string]compaction.Retention) {
 	for name, b := range l.Buckets {
 		if b.Retention == nil {

@@ -66,10 +66,21 @@ func (k Key) Object(id *foci.ID, v *record.ReplicaState) Node {
 	b = append(b, v.Sum[:]...)
 	h := xxh3.Hash128Seed(b, uint64(k))
 	n := Node{Objects: 1, All: record.Sum{Lo: h.Lo, Hi: h.Hi}}
-	if v.Exists() || mutant.On(mutant.TombstonesInDigest) {
+	if v.Exists() || v.BaseOp == record.OpMarker || mutant.On(mutant.TombstonesInDigest) {
 		n.Live = n.All
 	}
 	return n
+}
+
+// WithVersions returns the state to pass to [Key.Object] for an object with a version set. set is the
+// digest of the version set, and hasVersions reports whether the set lists a version that is not
+// erased. Such an object counts as live even if it has no current content.
+func WithVersions(v record.ReplicaState, set record.Hash, hasVersions bool) record.ReplicaState {
+	v.Sum = v.Sum.Add(set)
+	if hasVersions && !v.Exists() {
+		v.BaseOp = record.OpMarker
+	}
+	return v
 }
 
 // Change is a transaction's effect on a tree: the object's new contribution minus its old one.

@@ -14,6 +14,7 @@ import (
 // The first byte of an index key says what kind of row it is.
 const (
 	rowHint    = 'h' // group, id: the group may be missing transactions of the object
+	rowSet     = 'k' // id prefix, inverted version ID: one row of the object's version set
 	rowMeta    = 'm' // backend-wide state
 	rowName    = 'n' // bucket, NUL, key: the object's listing entry
 	rowObject  = 'o' // id prefix: the rest of the id, and the summary
@@ -21,7 +22,7 @@ const (
 )
 
 // rowKinds are the kinds of rows, in the order of their keys.
-const rowKinds = "hmnov"
+const rowKinds = "hkmnov"
 
 // kindOf returns the index in rowKinds of the key's row kind.
 func kindOf(key []byte) int {

@@ -16,15 +16,18 @@ import (
 type Summary struct {
 	ReplicaState record.ReplicaState
 	Total        uint64 // transactions held, including history; if there are several, each has a version row
-	Sole         bool   // the content is one record, or the object's only record is a void
+	Sole         bool   // the content is one record, or the object's only record is a void or a fact
 	Set          uint32 // the bucket's set of groups at the last change; 0: the default set
 	Placed              // the single record, if Sole is set
+
+	Versions VersionSet // only in the object row
 }
 
 // Placed is a transaction and the location of its record in the log.
 type Placed struct {
 	Entry record.Entry
 	Loc   segment.Loc
+	About foci.Version // the ID of the version that the record holds or states a fact about; otherwise zero
 }
 
 // A state is the encoding that object rows and name rows share. Its first byte holds these
@@ -117,8 +120,12 @@ func (s *Summary) append(b []byte) []byte {
 	return s.appendSet(s.appendState(binary.AppendUvarint(b, s.Total)))
 }
 
-// appendSet appends s.Set to an object row, unless it is the default set.
+// appendSet appends s.Set to an object row, unless it is the default set. If the object has versions,
+// it appends both s.Set and s.Versions.
 func (s *Summary) appendSet(b []byte) []byte {
+	if s.HasVersions() {
+		return s.Versions.append(binary.LittleEndian.AppendUint32(b, s.Set), s.ReplicaState.Base)
+	}
 	if s.Set != 0 {
 		b = binary.LittleEndian.AppendUint32(b, s.Set)
 	}
@@ -147,6 +154,9 @@ func parseSummary(b []byte) (s Summary, err error) {
 	s.readState(r)
 	if r.More() {
 		s.Set = r.U32()
+	}
+	if r.More() {
+		s.Versions.read(r, s.ReplicaState.Base)
 	}
 	if r.Bad() {
 		err = badRow("object")
@@ -194,7 +204,11 @@ func appendPlaced(b []byte, p *Placed) []byte {
 		b = binary.AppendUvarint(b, uint64(e.Length))
 	}
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Head)), l.Segment)
-	return append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
+	b = append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
+	if hasAbout(e.Op) {
+		b = appendVersion(b, p.About)
+	}
+	return b
 }
 
 // readPlaced reads what appendPlaced wrote.
@@ -213,6 +227,9 @@ func readPlaced(r *codec.Reader) (p Placed) {
 	e.Length = uint32(length)
 	p.Loc = segment.Loc{Segment: number, Offset: uint32(offset), Head: uint32(head), Length: e.Length}
 	r.Fixed(e.Hash[:])
+	if hasAbout(e.Op) {
+		p.About = readVersion(r)
+	}
 	return p
 }
 

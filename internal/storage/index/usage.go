@@ -23,6 +23,7 @@ func (s *Summary) Usage() (u record.Usage) {
 	case state.Exists():
 		u.Objects, u.Bytes = 1, int64(state.Size)
 	}
+	u.Versions, u.VersionBytes = int64(s.Versions.Noncurrent), int64(s.Versions.NoncurrentBytes)
 	return u
 }
 

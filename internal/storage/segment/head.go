@@ -68,7 +68,8 @@ func (g *Header) parseHead(b []byte, offset uint32, withNames bool) (h Head, ok 
 	if len(b) < fixedSize || le.Uint32(b) != g.Salt {
 		return h, false
 	}
-	h.Synced, h.Offset, h.Kind, h.Op = le.Uint32(b[8:]), offset, Kind(b[12]&15), record.Op(b[12]>>4)
+	h.Synced, h.Offset = le.Uint32(b[8:]), offset
+	h.Kind, h.Op = parseKindByte(b[12])
 	s, ok := h.parseNumbers(b)
 	if !ok || !h.plausible() {
 		return h, false

@@ -37,6 +37,26 @@ const (
 	flagMore // lengths of metadata and extension follow; otherwise there is neither
 )
 
+// highObject is stored as the kind of an object record whose operation does not fit into four bits.
+// A program that does not know these operations rejects the kind, whereas it would ignore a flag.
+const highObject = 9
+
+// kindByte encodes a record's kind and operation.
+func kindByte(k Kind, op record.Op) byte {
+	if k == Object && op >= 16 {
+		return highObject | byte(op-16)<<4
+	}
+	return byte(k) | byte(op)<<4
+}
+
+// parseKindByte decodes the result of kindByte.
+func parseKindByte(b byte) (Kind, record.Op) {
+	if b&15 == highObject {
+		return Object, record.Op(16 + b>>4)
+	}
+	return Kind(b & 15), record.Op(b >> 4)
+}
+
 // shape is the lengths of the parts of a head.
 type shape struct {
 	fixed                  int // bytes before the id and the names
@@ -120,7 +140,7 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	b = le.AppendUint32(b, 0) // placeholder for the checksum, which is set below
 	b = le.AppendUint32(b, synced)
 	flags := r.flags()
-	b = append(b, uint8(r.Kind)|uint8(r.Op)<<4, flags, uint8(len(r.Name.Bucket)))
+	b = append(b, kindByte(r.Kind, r.Op), flags, uint8(len(r.Name.Bucket)))
 	b = binary.AppendUvarint(b, uint64(len(r.Name.Key)))
 	b = binary.AppendUvarint(b, uint64(len(r.Payload)))
 	b = binary.AppendUvarint(b, uint64(r.Epoch))

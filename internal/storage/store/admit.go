@@ -43,7 +43,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	at, found, err := c.plan.find(o, &r.ID, r.Version)
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)
-		if err == nil && !it.store.Held {
+		if err == nil && !it.store.Held && !isExempt(it.store, &o.sum.ReplicaState) {
 			err = c.promises.checkAcknowledgeable(r.ID, r.Op, r.Version)
 		}
 	}
@@ -59,23 +59,15 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.refuse(it, err)
 		return
 	}
-	after, err := c.plan.next(o, &r.ID, &r.Entry)
-	if err != nil {
-		c.refuse(it, err)
-		return
-	}
-	loc := c.log.Append(it.record())
-	if err := c.plan.add(batch.rows, o, r, after, placed{Placed: index.Placed{Entry: r.Entry, Loc: loc}, batch: batch}, &batch.totals); err != nil {
-		// Rows are built in memory, so only a bug can cause an error. The record is already in
-		// the batch and cannot be taken out.
-		panic(err)
-	}
-	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
+	c.appendItem(batch, o, it)
 }
 
 // validate returns an error if a new record must be rejected. replicaState is the current state of
 // the record's object.
 func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
+	if exempt, err := c.admitVersions(s, replicaState); exempt || err != nil {
+		return err
+	}
 	c.promises.addEvidence(s)
 	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.opts.Now())
 	if err == nil { // replay skips this check: compaction can move a base record after its appends in the log
@@ -113,11 +105,14 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		return
 	}
 	defer c.plan.close(&r.ID, o)
-	at, found := placed{Placed: index.Placed{Entry: r.Entry, Loc: it.from}}, true
+	at, found := placed{Placed: index.Place(r, it.from)}, true
 	var err error
 	// If the object has no pending records, compaction's view of the index is still current.
 	if !it.cached.known || len(o.entries) > 0 {
 		at, found, err = c.plan.find(o, &r.ID, r.Version)
+	}
+	if err == nil && found {
+		at.live, err = c.plan.isLive(o, &r.ID, &at.Placed)
 	}
 	if err != nil {
 		c.refuse(it, err)
@@ -132,7 +127,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		err = c.plan.remove(batch.rows, o, r, at, &batch.totals)
 	} else {
 		loc := c.log.Append(it.rec)
-		err = c.plan.move(batch.rows, o, r, at.Loc, placed{Placed: index.Placed{Entry: r.Entry, Loc: loc}, batch: batch})
+		err = c.plan.move(batch.rows, o, r, at.Loc, placed{Placed: index.Place(r, loc), batch: batch, live: at.live})
 	}
 	if err != nil {
 		panic(err) // as in admit

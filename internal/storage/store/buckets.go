@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Buckets provides the per-bucket settings of a layout that a backend needs.
@@ -19,6 +20,8 @@ type Buckets interface {
 	// retention never changes while the bucket has objects. The backend does not modify the
 	// map.
 	Retentions() map[string]compaction.Retention
+	// VersioningOf returns the versioning state of a bucket.
+	VersioningOf(bucket string) record.Versioning
 }
 
 // defaultBuckets is a Buckets in which every bucket has the default settings.
@@ -28,6 +31,7 @@ func (defaultBuckets) AsOf() foci.Epoch                            { return math
 func (defaultBuckets) SetOf(string) uint32                         { return 0 }
 func (defaultBuckets) Sets() []uint32                              { return nil }
 func (defaultBuckets) Retentions() map[string]compaction.Retention { return nil }
+func (defaultBuckets) VersioningOf(string) record.Versioning       { return record.VersioningOff }
 
 func (b *Backend) setOf(bucket string) uint32 { return b.opts.Buckets().SetOf(bucket) }
 

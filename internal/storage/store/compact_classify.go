@@ -16,7 +16,7 @@ const (
 	dead                        // no index row points to the record
 	copied                      // the record is current content or retained history
 	deferred                    // the record is expired history, but is copied because an older record of its object still exists
-	dropped                     // the record is history beyond the retention
+	dropped                     // the record is history beyond the retention, or the version set does not need it
 )
 
 // classifier determines the disposition of a segment's records, in id order.
@@ -42,7 +42,7 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 	}
 	s := &seen.sum
 	history := s.Total > 1 && r.Version.Less(s.ReplicaState.Base)
-	if history && r.ID != j.id {
+	if history && r.ID != j.id && !inVersionSet(r.Op) {
 		if err := j.loadHistory(&r.ID, r.Name.Bucket, s.ReplicaState.Base); err != nil {
 			return unknown, err
 		}
@@ -58,6 +58,11 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 		return dead, nil
 	case !history:
 		return copied, nil
+	case inVersionSet(r.Op):
+		if keep, err := j.policy.keepsVersioned(r, s, j.now); keep || err != nil {
+			return copied, err
+		}
+		return dropped, nil
 	case j.reach.Drops(&p.Entry):
 		return dropped, nil
 	case j.reach.Waits(&p.Entry):
@@ -84,16 +89,19 @@ func (j *classifier) loadHistory(id *foci.ID, bucket string, base foci.Version) 
 	cut := j.policy.retentionOf(bucket).Cut(j.now)
 	j.id, j.history = *id, j.history[:0]
 	all := true
+	var scan historyScan
 	err := j.ids.rows.Versions(id, foci.Version{}, func(p index.Placed) bool {
 		cut.Add(&p.Entry)
 		if all = len(j.history) < maxHistory; all {
 			j.history = append(j.history, p)
 		}
-		return p.Entry.Version.Less(base)
+		return p.Entry.Version.Less(base) && scan.continues(&p.Entry)
 	})
 	j.reach = cut.Reach()
 	add := func(p index.Placed) bool {
-		j.reach.Add(&p.Entry, p.Loc.Segment == j.segment)
+		if !inVersionSet(p.Entry.Op) { // appends never belong to such a record
+			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment)
+		}
 		return p.Entry.Version.Less(cut.Version())
 	}
 	if err == nil && !all {

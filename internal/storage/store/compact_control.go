@@ -268,6 +268,10 @@ func (r *replayer) forget(rec *segment.Record, loc segment.Loc) error {
 	if r.rows == nil {
 		r.rows = r.index.NewRows()
 	}
+	if at.live, err = r.plan.isLive(o, &rec.ID, &at.Placed); err != nil {
+		return err
+	}
+	r.addedTransactions = r.addedTransactions || at.live // the digest changes
 	r.pendingRecords++
 	return r.plan.remove(r.rows, o, &rec.Record, at, &r.meta.Totals)
 }

@@ -92,7 +92,8 @@ func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...dispo
 	}, nil)
 }
 
-// locatedHead is an object record that walkByID has found. It omits the record's metadata.
+// locatedHead is an object record that walkByID has found. It omits the record's metadata, except
+// for the part that the version set needs.
 type locatedHead struct {
 	record.Record
 	loc    segment.Loc
@@ -131,7 +132,10 @@ func (w *sweep) walkByID(fn func(*locatedHead) error, inLogOrder func(*segment.H
 			return nil
 		}
 		all = append(all, locatedHead{h.Record.Record, loc, w.record})
-		all[len(all)-1].Meta = nil // it would alias the walk's memory
+		last := &all[len(all)-1]
+		if last.Meta = nil; inVersionSet(h.Op) {
+			last.Meta = bytes.Clone(record.Standing(h.Op, h.Meta)) // h.Meta aliases the walk's memory
+		}
 		if len(all) < headsPerSort {
 			return nil
 		}

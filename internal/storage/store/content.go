@@ -219,7 +219,7 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 	if err == nil {
 		err = a.addVoidMeta(places)
 	}
-	if err == nil {
+	if oneVersion := f.From == f.To && f.From == places[0].Entry.Version && inVersionSet(places[0].Entry.Op); err == nil && !oneVersion {
 		rep.Since, err = b.history.droppedBelow(f)
 	}
 	if err == nil && c.size > 0 {

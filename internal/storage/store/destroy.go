@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -21,7 +22,17 @@ type Garbage struct {
 // onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
 // tombstone with fencing tokens is never destroyed. The log may still hold other records of the
 // object; see [originals].
+//
+// An object without versions may also have the erasures that still apply. Any other fact must be
+// dropped first, because an index rebuild could bring that fact back without its erasure.
 func onlyTombstone(s *index.Summary) bool {
+	if set := &s.Versions; s.ReplicaState.BaseOp == record.OpEmpty {
+		erasures := set.Erased
+		if !set.Floor.IsZero() {
+			erasures++
+		}
+		return s.Sole && set.Kept == 0 && s.Total == 1+erasures
+	}
 	return s.Total == 1 && s.ReplicaState.BaseOp.IsTombstone() && !s.ReplicaState.BaseOp.IsFenced()
 }
 

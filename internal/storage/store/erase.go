@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -16,7 +17,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 		return
 	}
 	defer c.plan.close(&r.ID, o)
-	if o.sum.ReplicaState != saw.ReplicaState || o.sum.Total > saw.Total { // a lower total only means that compaction dropped history
+	if o.sum.ReplicaState != saw.ReplicaState || o.sum.Versions != saw.Versions || o.sum.Total > saw.Total { // a lower total only means that compaction dropped history
 		c.reportDuplicate(it, nil)
 		return
 	}
@@ -35,13 +36,23 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	batch.items, batch.ids, batch.erases = append(batch.items, *it), append(batch.ids, r.ID), true
 }
 
-// collectAll collects every transaction of an object in p.stale.
+// collectAll collects every transaction of an object in p.stale, and its live records and set rows
+// in p.setChange.
 func (p *plan) collectAll(o *pendingObject, id *foci.ID) (err error) {
-	p.stale = p.stale[:0]
+	p.stale, p.setChange = p.stale[:0], setChange{}
 	for at := range p.transactionsFrom(o, id, foci.Version{}, &err) {
 		p.stale = append(p.stale, at)
 	}
-	return err
+	c, e := &p.setChange, setEditor{p: p, o: o, id: id, err: err}
+	for i := range p.stale {
+		if at := &p.stale[i]; !at.Entry.Version.Less(o.sum.ReplicaState.Base) || e.refersTo(at) {
+			c.lost = append(c.lost, at.Loc)
+		}
+	}
+	if o.sum.HasVersions() {
+		e.rowsUpTo(aboveAllVersions, func(v foci.Version, _ versionset.Row) { c.deleted = append(c.deleted, v) })
+	}
+	return e.err
 }
 
 // erase deletes all rows of an object. The caller must have called [plan.collectAll] first.
@@ -52,9 +63,6 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 		countDropped(rows, r.Name.Bucket, &at.Entry)
 		batch.totals.Records--
 		batch.totals.Bytes -= uint64(at.Entry.Length)
-		if !at.Entry.Version.Less(before.ReplicaState.Base) {
-			p.live.subtract(at.Loc)
-		}
 		if before.Total == 1 { // a single transaction has no version row
 			continue
 		}
@@ -63,6 +71,9 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 		}
 	}
 	countErased(rows, r.Name.Bucket, before)
+	if err := p.applySetChange(rows, &r.ID, foci.Version{}); err != nil {
+		return err
+	}
 	batch.totals.Objects--
 	if r.Op != record.OpChunk {
 		if err := rows.DeleteName(r.Name); err != nil {

@@ -2,33 +2,55 @@ package store
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// addFenced completes a Prepare response for an object whose base was not written by a
-// compare-and-set. It adds the newest record that has fencing tokens and is older than that base.
-// Such a record arrives only through a range transfer or a repair; see [promise.Fenced]. addFenced
-// therefore reads the history only for such a base, and that history is short.
+// addFenced completes a Prepare response with the records below the base that a proposer must see.
+// Such records arrive only through a range transfer or a repair; see [promise.Fenced].
+//
+//   - Below an unversioned base, it adds the newest versioned record, which the object row names.
+//   - Below a base that was not written by a compare-and-set, it adds the newest record that has
+//     fencing tokens. addFenced reads the history only for such a base, and that history is short.
 func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
 	base := &rep.ReplicaState
-	if base.BaseOp == 0 || base.BaseOp.IsBallot() {
+	if base.BaseOp == 0 || base.BaseOp.IsVersioned() {
 		return nil
 	}
-	var newest foci.Version
-	err := b.index.Versions(&id, foci.Version{}, func(p index.Placed) bool {
+	versioned, fenced, err := b.fencedBelow(&id, base)
+	for _, v := range [...]foci.Version{fenced, versioned} {
+		if err != nil || v.IsZero() {
+			continue
+		}
+		var log wire.FetchReply
+		if log, _, err = b.Fetch(&wire.Fetch{ID: id, From: v, To: v, Limit: 1}, nil); err == nil {
+			rep.AddFenced(log.Entries)
+		}
+	}
+	return err
+}
+
+// fencedBelow returns the newest versioned record below an unversioned base, and the newest record
+// with fencing tokens between the two. A result is zero if there is no such record.
+func (rd *reader) fencedBelow(id *foci.ID, base *record.ReplicaState) (versioned, fenced foci.Version, err error) {
+	if err := rd.enterUse(); err != nil {
+		return versioned, fenced, err
+	}
+	defer rd.leaveUse()
+	s, _, err := rd.index.Object(id)
+	if s.Versions.Last.Less(base.Base) {
+		versioned = s.Versions.Last
+	}
+	if err != nil || base.BaseOp.IsBallot() || s.Total == 1 {
+		return versioned, fenced, err
+	}
+	err = rd.index.Versions(id, versioned.Next(), func(p index.Placed) bool {
 		older := p.Entry.Version.Less(base.Base)
 		if older && p.Entry.Op.IsFenced() {
-			newest = p.Entry.Version
+			fenced = p.Entry.Version
 		}
 		return older
 	})
-	if err != nil || newest.IsZero() {
-		return err
-	}
-	log, _, err := b.Fetch(&wire.Fetch{ID: id, From: newest, To: newest, Limit: 1}, nil)
-	if err == nil {
-		rep.AddFenced(log.Entries)
-	}
-	return err
+	return versioned, fenced, err
 }

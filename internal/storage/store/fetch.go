@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/foci-store/foci"
@@ -14,6 +15,10 @@ import (
 // maxFetchedMeta bounds the metadata in one response. The request's byte limit does not cover
 // metadata.
 const maxFetchedMeta = 1 * mib
+
+// maxTotalMeta ends a response early, so that the response stays below [wire.MaxHead] even if each of
+// its entries has a version header.
+const maxTotalMeta = maxFetchedMeta * 3 / 2
 
 var errMisplaced = errors.New("the index row points to a record of another object")
 
@@ -56,7 +61,7 @@ func (rd *reader) logEntries(f *wire.Fetch) (places []index.Placed, more bool, e
 		}
 		return []index.Placed{s.Placed}, goesOn(e.Version), nil
 	}
-	places, more, err = rd.scanVersions(f, limit)
+	places, more, err = rd.scanVersions(f, &s, limit)
 	for i := 0; i < maxReadAttempts && err == nil && len(places) == 0 && batch != rd.visible.batch.Load(); i++ {
 		// Compaction may have dropped the history meanwhile, leaving only the object row.
 		batch = rd.visible.batch.Load()
@@ -64,18 +69,29 @@ func (rd *reader) logEntries(f *wire.Fetch) (places []index.Placed, more bool, e
 			return rd.logEntries(f)
 		}
 		if err == nil {
-			places, more, err = rd.scanVersions(f, limit)
+			places, more, err = rd.scanVersions(f, &s, limit)
 		}
 	}
 	return places, more, err
 }
 
-// scanVersions reads the version rows in the requested range.
-func (rd *reader) scanVersions(f *wire.Fetch, limit int) (places []index.Placed, more bool, err error) {
+// scanVersions reads the version rows in the requested range. s is the object's row.
+//
+// It omits erased versions and obsolete facts, so that repair and backup do not copy them. The
+// exceptions are a request for one specific record, and a request that only looks up the object's name.
+func (rd *reader) scanVersions(f *wire.Fetch, s *index.Summary, limit int) (places []index.Placed, more bool, err error) {
 	bounded := !f.To.IsZero()
+	filter := s.HasVersions() && !(bounded && f.From == f.To) && !(f.From.IsZero() && limit == 1 && f.MaxBytes == 0)
+	var failed error
 	err = rd.index.Versions(&f.ID, f.From, func(p index.Placed) bool {
 		if bounded && f.To.Less(p.Entry.Version) {
 			return false
+		}
+		if filter {
+			var dead bool
+			if dead, failed = rd.isDeadRecord(&f.ID, s, &p); dead || failed != nil {
+				return dead
+			}
 		}
 		if more = len(places) == limit; more {
 			return false
@@ -83,7 +99,7 @@ func (rd *reader) scanVersions(f *wire.Fetch, limit int) (places []index.Placed,
 		places = append(places, p)
 		return true
 	})
-	return places, more, err
+	return places, more, cmp.Or(err, failed)
 }
 
 // fetchBuilder builds a Fetch response.
@@ -128,13 +144,13 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	return off+n == p.Entry.Length && c.f.MaxBytes > 0, nil
 }
 
-// addVoidMeta adds the metadata of void and ballot entries that have none yet. A void's metadata
+// addVoidMeta adds the metadata of void, ballot and fact entries that have none yet. A void's metadata
 // names the version that the void cancels. A ballot's metadata names the operation that the ballot
 // stands for.
 func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 	for i := range places {
 		e := &c.rep.Entries[i]
-		if !e.Op.Voids() && !e.Op.IsBallot() || e.Meta != nil {
+		if !e.Op.Voids() && !e.Op.IsBallot() && !e.Op.IsFact() || e.Meta != nil {
 			continue
 		}
 		h, err := c.head(&places[i])
@@ -142,6 +158,10 @@ func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 			return err
 		}
 		e.Meta = bytes.Clone(record.Standing(e.Op, h.Meta))
+		if c.meta += len(e.Meta); c.meta > maxTotalMeta {
+			c.rep.Entries, c.rep.More = c.rep.Entries[:i+1], i+1 < len(places) || c.rep.More
+			break
+		}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -71,19 +72,30 @@ func (g *Garbage) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
 	if err != nil || !ok {
 		return nil, err
 	}
-	from, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+	cutoff, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+	if err != nil {
+		return nil, err
+	}
 	add := func(p index.Placed) bool {
-		if p.Entry.Manifest && !p.Entry.Version.Less(from) {
+		kept := false
+		if p.Entry.Manifest {
+			kept, err = g.history.keepsRecord(id, &s, &p, cutoff)
+		}
+		if kept {
 			heads = append(heads, p)
 		}
-		return true
+		return err == nil
 	}
 	if s.Total == 1 {
 		add(s.Placed)
-	} else if err == nil {
-		err = g.reader.index.Versions(id, from, add)
+		return heads, err
 	}
-	return heads, err
+	from := cutoff
+	if s.HasVersions() { // the retention does not apply to versions
+		from = foci.Version{}
+	}
+	failed := g.reader.index.Versions(id, from, add)
+	return heads, cmp.Or(failed, err)
 }
 
 func (g *Garbage) headReferences(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {

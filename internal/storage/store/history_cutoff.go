@@ -11,7 +11,7 @@ import (
 
 // droppedBelow returns the version below which compaction has dropped, or may drop, transactions of
 // the object. It returns zero if the log is complete or f requests no history. Call it after
-// reading the log.
+// reading the log. The result does not apply to versioned records and facts.
 func (hp *historyPolicy) droppedBelow(f *wire.Fetch) (foci.Version, error) {
 	return hp.cutoff(&f.ID, f.From, func() []compaction.Cut { return append(hp.pastCutoffs(), hp.currentCutoffs()...) })
 }
@@ -21,6 +21,10 @@ func (hp *historyPolicy) droppedBelow(f *wire.Fetch) (foci.Version, error) {
 func (hp *historyPolicy) mayLackRow(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
 	if hp.ranges.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.visible.watermark(*id).Version.Less(e.Version) {
 		return true, nil
+	}
+	if inVersionSet(e.Op) {
+		s, _, err := hp.reader.index.Object(id)
+		return e.Version.Less(s.ReplicaState.Base) || !hp.reader.visible.watermark(*id).Version.Less(e.Version), err
 	}
 	cut, err := hp.cutoff(id, e.Version, hp.pastCutoffs)
 	return e.Version.Less(cut), err
@@ -57,13 +61,14 @@ func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, defaultC
 	} else {
 		cuts = defaultCutoffs()
 	}
+	var scan historyScan
 	add := func(p index.Placed) bool {
 		settled := true
 		for i := range cuts {
 			cuts[i].Add(&p.Entry)
 			settled = settled && cuts[i].Settled()
 		}
-		return !settled
+		return !settled && scan.continues(&p.Entry)
 	}
 	if s.Total == 1 {
 		add(s.Placed)

@@ -155,7 +155,11 @@ func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *reco
 		return err
 	}
 	defer b.leaveUse()
-	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool { return yield(id, s.Set, &s.ReplicaState) })
+	var state record.ReplicaState
+	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+		state = s.DigestState()
+		return yield(id, s.Set, &state)
+	})
 }
 
 // Sums returns the digest sums of the objects and chunks in one set of groups. Set 0 is the

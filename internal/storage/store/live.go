@@ -6,13 +6,14 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // liveCounter counts the live records of each segment as the plan changes. Chunks and records at or
-// above their object's base are live. It is not safe for concurrent use.
+// above their object's base are live, and so are the records that the version set refers to. It is not safe for concurrent use.
 type liveCounter struct {
 	bySegment map[uint64]index.Live
 	changed   []uint64 // segment numbers, possibly with duplicates
@@ -98,9 +99,9 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 	return maps.Clone(s.bySegment)
 }
 
-// move changes a transaction's location from oldLoc to moved.Loc.
+// move changes a transaction's location from oldLoc to moved.Loc. moved.live must be set.
 func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, oldLoc segment.Loc, moved placed) error {
-	if !r.Version.Less(o.sum.ReplicaState.Base) {
+	if moved.live {
 		p.live.subtract(oldLoc)
 		p.live.add(moved.Loc)
 	}
@@ -121,13 +122,16 @@ func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, oldLoc
 }
 
 // remove deletes the rows of a transaction below the object's base. target must be the result of
-// [plan.find].
+// [plan.find], with its live field set.
 func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, target placed, t *index.Totals) error {
 	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--
 	t.Bytes -= uint64(r.Length)
 	countDropped(rows, r.Name.Bucket, &target.Entry)
-	target.dropped = true
+	if target.live {
+		p.dropReferenced(rows, o, r, &target.Placed)
+	}
+	target.dropped, target.row = true, versionset.Row{}
 	o.entries = append(o.entries, target)
 	if o.first.Entry.Version == r.Version {
 		o.first = placed{}

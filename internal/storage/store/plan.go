@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 )
@@ -20,6 +21,8 @@ type plan struct {
 	spare   []*pendingObject
 	live    liveCounter
 	stale   []index.Placed // records that the last call of plan.next found superseded, or that plan.collectAll collected
+
+	setChange setChange // the effect on the version set that plan.next or plan.collectAll computed last
 
 	setOf func(bucket string) uint32
 
@@ -45,6 +48,9 @@ type placed struct {
 	batch   *commitBatch
 	dropped bool
 	erased  bool // marks an erase of the object and all earlier entries; not a transaction
+	live    bool // the result of plan.isLive, which plan.move and plan.remove need
+
+	row versionset.Row // the set row that this fact wrote; zero if there is none
 }
 
 // newPlan returns a plan for an index with the given per-segment live counts.
@@ -137,23 +143,28 @@ func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, o
 	return at, ok, err
 }
 
-// next returns the object's summary after applying e, without a location for e. It collects the
-// records that e supersedes in p.stale.
-func (p *plan) next(o *pendingObject, id *foci.ID, e *record.Entry) (index.Summary, error) {
+// next returns the object's summary after applying r, without a location for r. It collects the
+// records that r supersedes in p.stale.
+func (p *plan) next(o *pendingObject, r *record.Record) (index.Summary, error) {
 	var err error
+	id, e := &r.ID, &r.Entry
 	before := &o.sum.ReplicaState
 	replicaState := object.Applied(*before, e, entriesOf(p.transactionsFrom(o, id, e.Version.Next(), &err)))
-	p.stale = p.stale[:0]
+	p.stale, p.setChange = p.stale[:0], setChange{}
 	if err == nil && replicaState.Base != before.Base && o.sum.Total > 0 {
 		err = p.superseded(o, id, e.Version)
 	}
-	return index.Summary{ReplicaState: replicaState, Total: o.sum.Total + 1}, err
+	updated := index.Summary{ReplicaState: replicaState, Total: o.sum.Total + 1}
+	if err == nil && (inVersionSet(e.Op) || o.sum.HasVersions()) {
+		err = p.nextVersions(o, r, &updated)
+	}
+	return updated, err
 }
 
 // superseded collects the records of the object's content that are replaced by a base with version
 // v.
 func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err error) {
-	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.ReplicaState.Sum { // the sums differ if there are also voids
+	if o.sum.Sole && o.sum.Entry.Sum() == o.sum.ReplicaState.Sum { // the sums differ if there are also voids or facts
 		if o.sum.Entry.Version.Less(v) {
 			p.stale = append(p.stale, o.sum.Placed)
 		}
@@ -217,16 +228,20 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated
 	before := &o.sum
 	t.Records++
 	t.Bytes += uint64(r.Length)
-	if !r.Version.Less(updated.ReplicaState.Base) {
+	if !r.Version.Less(updated.ReplicaState.Base) || p.setChange.live {
 		p.live.add(at.Loc)
+	}
+	at.row = p.setChange.row
+	if err := p.applySetChange(rows, &r.ID, at.About); err != nil {
+		return err
 	}
 	for i := range p.stale {
 		p.live.subtract(p.stale[i].Loc)
 	}
 	switch {
 	case before.Total == 0, updated.ReplicaState.Count == 1 && (updated.ReplicaState.Base == r.Version || before.ReplicaState.Count == 0):
-		updated.Sole, updated.Placed = true, index.Placed{Entry: r.Entry, Loc: at.Loc}
-	case updated.ReplicaState.Count == 1: // r is a void above the sole record, or history
+		updated.Sole, updated.Placed = true, at.Placed
+	case updated.ReplicaState.Count == 1: // r is a void or a fact above the sole record, or history
 		updated.Sole, updated.Placed = before.Sole, before.Placed
 	}
 	if updated.Set = p.setOf(r.Name.Bucket); before.Total == 0 {
@@ -239,7 +254,7 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated
 		}
 	}
 	if updated.Total > 1 {
-		if err := rows.SetVersion(&r.ID, &index.Placed{Entry: r.Entry, Loc: at.Loc}); err != nil {
+		if err := rows.SetVersion(&r.ID, &at.Placed); err != nil {
 			return err
 		}
 	}
@@ -280,11 +295,12 @@ func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Sum
 			all = append(all, c)
 		}
 	}
+	old, updated := before.DigestState(), after.DigestState()
 	if before.Set == after.Set {
-		to(after.Set, &before.ReplicaState, &after.ReplicaState)
+		to(after.Set, &old, &updated)
 	} else { // the bucket has moved to another set of groups
-		to(before.Set, &before.ReplicaState, &none)
-		to(after.Set, &none, &after.ReplicaState)
+		to(before.Set, &old, &none)
+		to(after.Set, &none, &updated)
 	}
 	return all
 }

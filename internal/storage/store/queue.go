@@ -47,6 +47,9 @@ func (i *item) space() int64 {
 	if i.drop || i.erase || i.prepare != nil {
 		return 0
 	}
+	if i.store != nil && i.store.Record.Op.IsVersioned() {
+		return i.record().Space() + factSpace(i.store)
+	}
 	return i.record().Space()
 }
 

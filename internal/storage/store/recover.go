@@ -282,16 +282,20 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
 			r.log.Error("the log has two different records for one version; using the first record", "id", rec.ID.Short(), "err", err)
 		} else if rec.Copy || r.chain.Removing(at.Loc.Segment) {
-			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}})
+			live, err := r.plan.isLive(o, &rec.ID, &at.Placed)
+			if err != nil {
+				return err
+			}
+			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Place(&rec.Record, loc), live: live})
 		}
 		return nil
 	}
 	r.addedTransactions = true
-	after, err := r.plan.next(o, &rec.ID, &rec.Entry)
+	after, err := r.plan.next(o, &rec.Record)
 	if err != nil {
 		return err
 	}
-	return r.plan.add(r.rows, o, &rec.Record, after, placed{Placed: index.Placed{Entry: rec.Entry, Loc: loc}}, &r.meta.Totals)
+	return r.plan.add(r.rows, o, &rec.Record, after, placed{Placed: index.Place(&rec.Record, loc)}, &r.meta.Totals)
 }
 
 // flush commits the added rows and the cursor to the index.

@@ -212,7 +212,7 @@ func testRefusals(t *testing.T, s Store) {
 		"no version":     func(r *record.Record) { r.Version = foci.Version{} },
 		"time too high":  func(r *record.Record) { r.Version.Time = foci.MaxTime },
 		"negative time":  func(r *record.Record) { r.Version.Time = -1 },
-		"unknown op":     func(r *record.Record) { r.Op = record.OpStrictClear + 1 },
+		"unknown op":     func(r *record.Record) { r.Op = record.OpErase + 1 },
 		"wrong length":   func(r *record.Record) { r.Length++ },
 		"wrong id":       func(r *record.Record) { r.ID[0]++ },
 		"bad bucket":     func(r *record.Record) { r.Name.Bucket = "A"; r.ID = foci.ObjectID(r.Name) },

@@ -1,0 +1,24 @@
+package node
+
+import (
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// versionSet serves a page of an object's version set. The requester merges the responses of a
+// quorum, so a backend that is out of quorum must not respond.
+func (rs *replicaService) versionSet(in *mesh.Incoming, m *wire.VersionSet) {
+	rs.traceArrival(in, &m.Target)
+	b := rs.quorumBackend(in, &m.Target, &m.ID)
+	if b == nil {
+		return
+	}
+	m.ID = visibleID(in, b, &m.Scope, m.ID)
+	reply, err := b.VersionSet(m)
+	if err != nil {
+		in.Fail(err)
+		return
+	}
+	reply.Epoch = m.Epoch
+	in.Reply(reply.Append(nil), nil)
+}

@@ -1,0 +1,103 @@
+package store
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// admitVersions applies [versionset.Admit] with the versioning state of the record's bucket.
+//
+// A layout that is older than the request may lack the change that enabled versioning, so the
+// request has to wait. A newer layout is safe, because versioning is never turned off.
+func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (exempt bool, err error) {
+	buckets := c.opts.Buckets()
+	if buckets.AsOf() < s.Epoch && !s.Inherited {
+		return false, &foci.Error{Kind: foci.Busy, Msg: "this node is still adopting the layout that the write request uses", RetryAfter: 50 * time.Millisecond}
+	}
+	return versionset.Admit(s, state, buckets.VersioningOf(s.Record.Name.Bucket))
+}
+
+// isExempt reports whether a record only adds to the history below a versioned base.
+func isExempt(s *wire.Store, state *record.ReplicaState) bool {
+	if !state.BaseOp.IsVersioned() {
+		return false
+	}
+	exempt, err := versionset.Admit(s, state, record.VersioningEnabled)
+	return exempt && err == nil
+}
+
+// appendItem adds the record of a validated write to the batch, after the facts that the record
+// implies. It answers the caller if that fails.
+func (c *committer) appendItem(batch *commitBatch, o *pendingObject, it *item) {
+	before := len(batch.ids)
+	err := c.appendFacts(batch, o, it.store)
+	if err == nil {
+		err = c.appendRecord(batch, o, it.record())
+	}
+	switch {
+	case err == nil:
+		batch.items = append(batch.items, *it)
+	case len(batch.ids) == before:
+		c.refuse(it, err)
+	default: // a fact cannot be taken out again, and a batch without items would not be committed
+		failed, done, cause := *it, it.done, err
+		failed.done = func(_ bool, err error) { done(false, cmp.Or(err, cause)) }
+		batch.items = append(batch.items, failed)
+	}
+}
+
+// appendFacts adds the facts that a record implies to the batch, unless the version set already
+// reflects them.
+func (c *committer) appendFacts(batch *commitBatch, o *pendingObject, s *wire.Store) error {
+	for _, fact := range s.Record.Facts() {
+		e := c.plan.editSet(o, &s.Record.ID)
+		_, _, _, adds := e.judge(&fact)
+		at, found := e.find(fact.Version)
+		err := e.err
+		switch {
+		case err != nil || !adds:
+		case found:
+			err = object.SameContent(&at.Entry, &fact.Entry)
+		default:
+			err = c.appendRecord(batch, o, &segment.Record{Kind: segment.Object, Epoch: s.Epoch, Record: fact})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// appendRecord adds a new object record to the batch and to the plan. After an error, both are
+// unchanged.
+func (c *committer) appendRecord(batch *commitBatch, o *pendingObject, rec *segment.Record) error {
+	r := &rec.Record
+	after, err := c.plan.next(o, r)
+	if err != nil {
+		return err
+	}
+	loc := c.log.Append(rec)
+	if err := c.plan.add(batch.rows, o, r, after, placed{Placed: index.Place(r, loc), batch: batch}, &batch.totals); err != nil {
+		// Rows are built in memory, so only a bug can cause an error. The record is already in
+		// the batch and cannot be taken out.
+		panic(err)
+	}
+	batch.ids = append(batch.ids, r.ID)
+	return nil
+}
+
+// factSpace returns the size in the log of the facts that a record implies.
+func factSpace(s *wire.Store) (bytes int64) {
+	for _, fact := range s.Record.Facts() {
+		bytes += (&segment.Record{Kind: segment.Object, Epoch: s.Epoch, Record: fact}).Space()
+	}
+	return bytes
+}

@@ -1,0 +1,163 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"sync"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// versionModel holds the records that a backend has acknowledged, by object.
+type versionModel map[foci.ID][]record.Record
+
+// inherit stores records as a range transfer does. It queues all of them at once, so that they meet
+// in pending batches.
+func (m versionModel) inherit(t *testing.T, b *Backend, records ...record.Record) {
+	t.Helper()
+	var wg sync.WaitGroup
+	for _, r := range records {
+		noError(t, r.Check())
+		m[r.ID] = append(m[r.ID], r)
+		wg.Add(1)
+		b.Put(&wire.Store{Record: r, Repair: true, Held: true, Inherited: true}, func(_ bool, err error) {
+			if err != nil {
+				t.Errorf("put %v %v: %v", r.Op, r.Version, err)
+			}
+			wg.Done()
+		})
+	}
+	wg.Wait()
+}
+
+// check compares the version sets, summaries, live counts and usage counters with the model.
+func (m versionModel) check(t *testing.T, b *Backend) {
+	t.Helper()
+	live := map[uint64]index.Live{}
+	var usage record.Usage
+	for id, records := range m {
+		log := storetest.WithFacts(records)
+		noError(t, storetest.CompareVersions(b, id, log))
+		want := summaryOf(log)
+		if s, _, err := b.index.Object(&id); err != nil || s.Versions != want {
+			t.Fatalf("summary %+v, %v; want %+v", s.Versions, err, want)
+		}
+		usage.Versions += int64(want.Noncurrent)
+		usage.VersionBytes += int64(want.NoncurrentBytes)
+		set := versionset.Of(log)
+		for i := range log {
+			need, err := versionset.Classify(&log[i], set)
+			noError(t, err)
+			at, _, found, err := b.locate(&id, log[i].Version)
+			noError(t, err)
+			if found && need == versionset.Needed {
+				n := live[at.Loc.Segment]
+				live[at.Loc.Segment] = index.Live{Records: n.Records + 1, Bytes: n.Bytes + at.Loc.Space()}
+			}
+		}
+	}
+	if got := b.visible.live.clone(); !reflect.DeepEqual(got, live) {
+		t.Fatalf("live counts %v, want %v", got, live)
+	}
+	if got, err := b.Usage("bucket"); err != nil || got.Versions != usage.Versions || got.VersionBytes != usage.VersionBytes {
+		t.Fatalf("usage %+v, %v; want the versions of %+v", got, err, usage)
+	}
+}
+
+// summaryOf computes the summary of a log's version set from the reference model.
+func summaryOf(log []record.Record) index.VersionSet {
+	set := versionset.Of(log)
+	s := index.VersionSet{Floor: set.Floor(), Sum: set.Sum()}
+	var current foci.Version
+	for _, r := range log {
+		if r.Op.IsVersioned() {
+			h, _ := record.VersionHeaderOf(r.Meta)
+			s.Last, current = r.Version, h.ID
+		}
+	}
+	for _, row := range set.Answer(new(wire.VersionSet)).Rows {
+		if row.Erased {
+			s.Erased++
+		} else if s.Kept++; row.Present && row.ID != current {
+			s.Noncurrent++
+			s.NoncurrentBytes += row.Entry.Size
+		}
+	}
+	return s
+}
+
+// versionedWorkload returns the histories of three objects. Two of three seeds shuffle the records.
+func versionedWorkload(rng *rand.Rand, seed uint64) (all []record.Record) {
+	for key := range 3 {
+		all = append(all, storetest.VersionedHistory(rng, fmt.Sprint(key), 25)...)
+	}
+	if seed%3 > 0 {
+		rng.Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
+	}
+	return all
+}
+
+// rebuilt reopens the backend without its index, and checks that the new index is the same.
+func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
+	t.Helper()
+	before, err := b.index.Dump()
+	noError(t, err)
+	closeIt(t, b)
+	noError(t, index.Remove(o.FS, o.Dir))
+	b = open(t, o)
+	if after, err := b.index.Dump(); err != nil || !bytes.Equal(before, after) {
+		t.Fatalf("the rebuilt index differs (%v):\n%s\nwas\n%s", err, after, before)
+	}
+	return b
+}
+
+// TestVersionSetModel stores versioned records and facts in random order, between compactions, crashes
+// and index rebuilds. The backend must always agree with [versionset.Set].
+func TestVersionSetModel(t *testing.T) {
+	dropped := uint64(0)
+	for seed := range uint64(12) {
+		rng, disk, m := rand.New(rand.NewPCG(seed, 1)), vfs.NewCrashable(), versionModel{}
+		o := compactOptions(disk)
+		o.MaxBatchRecords = 1 + int(seed%4)
+		b := open(t, o)
+		for rest := versionedWorkload(rng, seed); len(rest) > 0; {
+			n := min(len(rest), 1+rng.IntN(20))
+			m.inherit(t, b, rest[:n]...)
+			rest = rest[n:]
+			m.check(t, b)
+			switch rng.IntN(5) {
+			case 0:
+				b = rebuilt(t, b, o)
+			case 1:
+				disk = disk.Clone(vfs.Crash{Unit: vfs.Page})
+				closeIt(t, b)
+				o.FS = disk
+				b = open(t, o)
+			default:
+				compactNow(t, b)
+				dropped += b.Compaction().Stats().Dropped
+			}
+			m.check(t, b)
+		}
+		closeIt(t, b)
+	}
+	if dropped == 0 {
+		t.Error("compaction dropped nothing")
+	}
+}
