@@ -30,7 +30,7 @@ func (c *Condition) toInternal() paxos.Condition {
 // AppendIf is a conditional [Session.Append]. It fails as a conditional [Session.Put] does.
 // AppendIf rewrites the whole content as one record, so that a version identifies the content
 // again. It therefore fails with TooLarge if the result exceeds 4 MiB or the object is stored in
-// chunks.
+// chunks, unless the bucket is versioned.
 func (s *Session) AppendIf(ctx context.Context, n foci.Name, r io.Reader, size int64, c Condition) (Result, error) {
 	return s.write(ctx, &change{op: record.OpAppend, name: n, content: r, size: size, condition: c.toInternal()})
 }
@@ -38,9 +38,6 @@ func (s *Session) AppendIf(ctx context.Context, n foci.Name, r io.Reader, size i
 // RemoveIf is a conditional [Session.Remove]. It fails as a conditional [Session.Put] does, and
 // with Invalid if c.IfAbsent is set.
 func (s *Session) RemoveIf(ctx context.Context, n foci.Name, c Condition) (foci.Version, error) {
-	if c.IfAbsent {
-		return foci.Version{}, annotate("remove", n, foci.Errorf(foci.Invalid, "the condition IfAbsent cannot be used with a remove"))
-	}
-	res, err := s.write(ctx, &change{op: record.OpRemove, name: n, condition: c.toInternal()})
+	res, err := s.Delete(ctx, n, c)
 	return res.Version, err
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync"
@@ -10,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // content reads a range of a resolved object. It carries out the steps of a
@@ -51,16 +51,16 @@ type content struct {
 // that no table is idle.
 const readAheadWindow = 2
 
-// begin prepares to read length bytes from offset, and returns the object's metadata. Unless the
+// begin prepares to read length bytes from offset, and completes the object's info. Unless the
 // content came with the version query, begin lists the object's log first, so a changed or
 // destroyed object is noticed before any byte is returned. The content reader takes over the
 // caller's reference on inline, which holds the bytes that came with the version query.
-func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length int64) (meta []byte, err error) {
+func (c *content) begin(ctx context.Context, info *Info, inline *peer.Bodies, offset, length int64) error {
 	f := &c.found
 	c.buffers = inline
 	if f.Inline && !f.Entry.Manifest {
 		c.ctx = ctx // nothing is fetched, so Close has nothing to cancel
-		return record.ContentMeta(f.Entry.Op, f.Meta), c.beginInline(offset, length)
+		return cmp.Or(info.describe(f.Entry.Op, f.Meta), c.beginInline(offset, length))
 	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	var prefetch uint32
@@ -69,10 +69,10 @@ func (c *content) begin(ctx context.Context, inline *peer.Bodies, offset, length
 	}
 	snapshot, err := c.s.scan(c.ctx, c.name, f, prefetch, &c.buffers)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c.beginPages(snapshot, offset, length, nil)
-	return metaOf(snapshot), nil
+	return info.describeSnapshot(snapshot)
 }
 
 // beginInline prepares to read from the bytes that came with the version query.

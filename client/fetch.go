@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -21,13 +20,13 @@ func resolved(n foci.Name, f *quorum.Found) *paging.Object {
 	return &paging.Object{ID: foci.ObjectID(n), ReplicaState: f.ReplicaState, Holders: f.Holders, Past: f.Past}
 }
 
-// metaOf returns the user's metadata of a snapshot.
-func metaOf(s *paging.Snapshot) []byte {
+// describeSnapshot fills in the fields that come from the base record of a snapshot.
+func (i *Info) describeSnapshot(s *paging.Snapshot) error {
 	base := s.Base()
 	if base == nil {
 		return nil
 	}
-	return record.ContentMeta(base.Op, base.Meta)
+	return i.describe(base.Op, base.Meta)
 }
 
 // scan lists and verifies the records of a found object, and fetches up to prefetch bytes of

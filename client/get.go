@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -23,6 +24,11 @@ type Info struct {
 	Size    int64        // bytes
 	Appends int          // Appends is the number of appends since Base.
 	Meta    []byte       // metadata of the put
+	// VersionID identifies the version. It is NullVersion for unversioned content.
+	VersionID VersionID
+	// Written is when the content last changed. Unlike Version, it stays the same when a version gets
+	// new metadata or becomes current again. For unversioned content it equals Version.
+	Written foci.Version
 }
 
 // GetOptions select a version and a byte range. The zero value selects all of the newest content.
@@ -30,7 +36,13 @@ type GetOptions struct {
 	Version foci.Version // Version selects the content as of this version. Zero selects the newest content.
 	Offset  int64        // Offset is the position of the first byte to read.
 	Length  int64        // Length is the number of bytes to read. Zero or less reads to the end.
+	// VersionID selects a version by its ID. At selects the content that was current at a past time.
+	// Set at most one of Version, VersionID and At. For a versioned object, Version is a version ID.
+	VersionID VersionID
+	At        time.Time
 }
+
+func (o *GetOptions) selection() selection { return selection{o.Version, o.VersionID, o.At} }
 
 // Reader reads an object's content sequentially. It must be closed, and is not safe
 // for concurrent use.
@@ -51,8 +63,9 @@ var (
 // too. To read at several offsets, use [Session.Open].
 //
 // Get fails with:
-//   - NotFound if the object, or the requested version, does not exist.
-//   - Gone if the requested version has been garbage-collected.
+//   - NotFound if the object, or the requested version, does not exist. For a delete marker, the
+//     cause is a [DeleteMarker].
+//   - Gone if the requested version has been garbage-collected, or the content at o.At is not kept.
 //   - NoQuorum if too few groups respond.
 //   - Busy if appends arrive faster than Get can resolve them.
 //   - Invalid if the name is invalid or the offset is outside the object.
@@ -72,12 +85,13 @@ func (o *GetOptions) check(n foci.Name) error {
 	if o.Offset < 0 {
 		return foci.Errorf(foci.Invalid, "offset %d: want 0 or more", o.Offset)
 	}
-	return n.Validate()
+	sel := o.selection()
+	return cmp.Or(n.Validate(), sel.check())
 }
 
 // finder chooses how much content a Get requests along with its version query.
 func (o *GetOptions) finder() finder {
-	if !o.Version.IsZero() || o.Offset > 0 || o.Length > 0 && o.Length < wire.MaxInline {
+	if !o.Version.IsZero() || !o.At.IsZero() || o.Offset > 0 || o.Length > 0 && o.Length < wire.MaxInline {
 		return readSmall
 	}
 	return readMaxInline
@@ -87,7 +101,7 @@ func (o *GetOptions) finder() finder {
 // found is the result of the caller's query, and the caller must hold a reference on r.inline,
 // which keeps the content of that result valid.
 func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions, found *quorum.Found) error {
-	return s.pin(ctx, n, o.Version, found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
+	return s.pin(ctx, n, o.selection(), found, o.finder(), &r.inline, func(found quorum.Found) (err error) {
 		r.Info = infoOf(n, &found)
 		if o.Offset > r.Size {
 			return foci.Errorf(foci.Invalid, "offset %d is beyond the end of the object's %d bytes", o.Offset, r.Size)
@@ -97,7 +111,7 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 			length = min(length, o.Length)
 		}
 		r.content = content{s: s, name: n, found: found}
-		if r.Meta, err = r.begin(ctx, &r.inline, o.Offset, length); err != nil {
+		if err = r.begin(ctx, &r.Info, &r.inline, o.Offset, length); err != nil {
 			_ = r.Close() // never fails
 		}
 		return err
@@ -109,7 +123,7 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 // [paging.ErrChanged]. If resolved is not nil, the first attempt uses it instead of running a
 // version query. Each call of begin receives one reference on inline, which holds the content that
 // came with the query. The callback must release that reference.
-func (s *Session) pin(ctx context.Context, n foci.Name, version foci.Version, resolved *quorum.Found, newQuery finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
+func (s *Session) pin(ctx context.Context, n foci.Name, sel selection, resolved *quorum.Found, newQuery finder, inline *peer.Bodies, begin func(quorum.Found) error) error {
 	const tries = 16
 	for try := 1; ; try++ {
 		var found quorum.Found
@@ -118,12 +132,12 @@ func (s *Session) pin(ctx context.Context, n foci.Name, version foci.Version, re
 			found = *resolved
 		} else {
 			inline.Hold()
-			if found, err = s.resolve(ctx, n, version, newQuery, inline); err != nil {
+			if found, err = s.resolve(ctx, n, &sel, newQuery, inline); err != nil {
 				inline.Release()
 				return err
 			}
 		}
-		if !version.IsZero() {
+		if !sel.isCurrent() {
 			// The first group may lack a part of an old version.
 			found.Holders = paging.Rotate(found.Holders, try-1)
 		}
@@ -135,8 +149,8 @@ func (s *Session) pin(ctx context.Context, n foci.Name, version foci.Version, re
 		case try < tries:
 		case !changed:
 			return err
-		case !version.IsZero():
-			return foci.Errorf(foci.NoQuorum, "no group that responded has all of version %v", version)
+		case !sel.isCurrent():
+			return foci.Errorf(foci.NoQuorum, "no group that responded has all of version %v", found.ReplicaState.Newest)
 		default:
 			return &foci.Error{Kind: foci.Busy, Msg: "appends arrive faster than the object can be read", Fix: "try again", RetryAfter: 50 * time.Millisecond}
 		}
@@ -149,27 +163,32 @@ func (s *Session) Stat(ctx context.Context, n foci.Name) (Info, error) {
 	if err := n.Validate(); err != nil {
 		return Info{}, err
 	}
+	info, err := s.stat(ctx, n, selection{})
+	return info, annotate("stat", n, err)
+}
+
+func (s *Session) stat(ctx context.Context, n foci.Name, sel selection) (Info, error) {
 	var info Info
-	err := s.pin(ctx, n, foci.Version{}, nil, quorum.NewStat, nil, func(found quorum.Found) error {
+	err := s.pin(ctx, n, sel, nil, quorum.NewStat, nil, func(found quorum.Found) error {
 		info = infoOf(n, &found)
 		if found.Inline || found.Stat || found.ReplicaState.Base.IsZero() {
-			return nil
+			return info.describe(found.Entry.Op, found.Meta)
 		}
 		page, _, err := s.fetch(ctx, n, resolved(n, &found).Record(found.ReplicaState.Base, 0), nil)
 		if err == nil {
-			info.Meta = record.ContentMeta(page.Entries[0].Op, page.Entries[0].Meta)
+			err = info.describe(page.Entries[0].Op, page.Entries[0].Meta)
 		}
 		return err
 	})
 	if err != nil {
-		return Info{}, annotate("stat", n, err)
+		return Info{}, err
 	}
 	return info, nil
 }
 
 func infoOf(n foci.Name, f *quorum.Found) Info {
 	i := Info{Name: n, Version: newest(&f.ReplicaState), Base: f.ReplicaState.Base, Size: int64(f.ReplicaState.Size), Appends: appends(&f.ReplicaState)}
-	i.Meta = record.ContentMeta(f.Entry.Op, f.Meta)
+	i.VersionID, i.Written = NullVersion, i.Version
 	if f.ReplicaState.BaseOp.IsTombstone() {
 		i.Base = foci.Version{}
 	}
@@ -193,14 +212,25 @@ func newest(v *record.ReplicaState) foci.Version {
 	return v.Newest
 }
 
-// resolve finds the state of an object at the given version, or its newest state if that version is
-// zero. The inline argument holds any content that arrives with the version responses.
-func (s *Session) resolve(ctx context.Context, n foci.Name, version foci.Version, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
+// resolve finds the state of the selected version of an object. The inline argument holds any
+// content that arrives with the version responses.
+func (s *Session) resolve(ctx context.Context, n foci.Name, sel *selection, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
 	const tries = 16
-	for try := 1; ; try++ {
+	for try, version := 1, sel.version; ; try++ {
 		found, err := s.find(ctx, n, newQuery, inline)
-		if version.IsZero() || version == found.ReplicaState.Newest || err != nil && foci.KindOf(err) != foci.NotFound {
+		switch state := &found.ReplicaState; {
+		case err != nil && foci.KindOf(err) != foci.NotFound:
 			return found, err
+		case state.BaseOp != record.OpMarker && (sel.isCurrent() || !version.IsZero() && version == state.Newest):
+			return found, err
+		case state.BaseOp.IsVersioned():
+			return s.resolveVersion(ctx, n, sel, &found)
+		case !sel.at.IsZero():
+			return s.retainedAt(ctx, n, found, nanos(sel.at))
+		case sel.id == NullVersion || string(sel.id) == newest(state).String():
+			return found, err
+		case sel.id != "":
+			return found, errNoVersion
 		}
 		var horizon foci.Version
 		past, err := s.asOf(ctx, n, found, version, &horizon)
@@ -255,7 +285,7 @@ func (s *Session) queryResult(ctx context.Context, n foci.Name, m *quorum.Read) 
 		return quorum.Found{}, err
 	}
 	if !found.ReplicaState.Exists() {
-		return found, foci.Errorf(foci.NotFound, "there is no such object")
+		return found, errNoObject
 	}
 	return found, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // GetAsync starts a [Session.Get] and returns immediately. It calls done as [Session.PutAsync]
@@ -56,7 +57,7 @@ func (g *asyncGet) cancel(why error) {
 // start sends the version query. If an older version was requested, start reads the object's log
 // instead.
 func (g *asyncGet) start() {
-	if !g.o.Version.IsZero() {
+	if sel := g.o.selection(); !sel.isCurrent() {
 		g.s.client.readers.add(func() { g.begin(nil) })
 		return
 	}
@@ -70,6 +71,9 @@ func (g *asyncGet) start() {
 	op.Done = func() {
 		found, err := g.s.queryResult(g.ctx, g.n, m)
 		switch {
+		case found.ReplicaState.BaseOp == record.OpMarker: // Describing the marker may take a request.
+			op.Bodies.Release()
+			g.s.client.readers.add(func() { g.begin(nil) })
 		case err != nil:
 			g.complete(err)
 		case found.Inline:

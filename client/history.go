@@ -1,8 +1,10 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/object"
@@ -58,6 +60,9 @@ type HistoryEntry struct {
 // groups. It yields nothing for an object that never existed, and omits versions that are past
 // their retention (see retention in foci.toml). If History fails, for example with NoQuorum or
 // Denied, the last pair that it yields has the error.
+//
+// For a versioned object, History yields one OpPut for each version and one OpRemove for each delete
+// marker. HistoryEntry.Version is then the version ID.
 func (s *Session) History(ctx context.Context, n foci.Name) iter.Seq2[HistoryEntry, error] {
 	return func(yield func(HistoryEntry, error) bool) {
 		if err := n.Validate(); err != nil {
@@ -80,6 +85,12 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 		if horizon.Less(page.Since) {
 			horizon = page.Since
 		}
+		if slices.ContainsFunc(page.Entries, func(e quorum.SurveyedEntry) bool { return e.Op.IsVersioned() || e.Op.IsFact() }) {
+			c, err := s.current(ctx, n)
+			if err != nil || c.State.BaseOp.IsVersioned() {
+				return cmp.Or(err, s.versionHistory(ctx, n, &c, yield))
+			}
+		}
 		for i := range page.Entries {
 			if err := voids.Add(&page.Entries[i].Entry, page.Entries[i].Meta); err != nil {
 				return err
@@ -89,6 +100,14 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 			break
 		}
 	}
+	if err != nil {
+		return err
+	}
+	return s.yieldLog(ctx, n, first, &voids, horizon, yield)
+}
+
+// yieldLog is the second pass of [Session.history].
+func (s *Session) yieldLog(ctx context.Context, n foci.Name, first quorum.Surveyed, voids *object.Voids, horizon foci.Version, yield func(HistoryEntry) bool) (err error) {
 	var base foci.Version
 	for page := first; err == nil; page, err = s.logPage(ctx, n, page.Next) {
 		for i := range page.Entries {
@@ -96,7 +115,7 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 			if e.Op.IsBase() {
 				base = e.Version
 			}
-			if e.Version.Less(horizon) {
+			if e.Version.Less(horizon) || e.Op.IsVersioned() || e.Op.IsFact() {
 				continue
 			}
 			h := HistoryEntry{Version: e.Version, Op: Op(e.Op), Size: int64(e.Size)}

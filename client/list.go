@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,6 +38,10 @@ type ListOptions struct {
 	Removed bool
 	// Meta includes the metadata of each key.
 	Meta bool
+	// At lists the keys as they were at this time; see [GetOptions]. For a key whose state at that time
+	// is not kept, List yields an Item with only its Key, together with a Gone error. The caller may
+	// continue the iteration. Objects whose versions have all been deleted may be omitted.
+	At time.Time
 }
 
 // Item is a key, or the common prefix of several keys.
@@ -48,9 +51,13 @@ type Item struct {
 	Removed  bool         // Removed reports that Version is a remove. With ListOptions.Meta, it is also set if the key was removed after Version.
 	Size     int64        // bytes of content
 	Version  foci.Version // the key's newest version
-	Modified time.Time    // the time of Version
+	Modified time.Time    // the time of Written
 	Appends  int          // Appends is the number of appends since the last put.
 	Meta     []byte       // Meta is the object's metadata. It is set only with ListOptions.Meta.
+	// VersionID and Written are as in [Info], also without ListOptions.Meta. VersionID is empty for a
+	// removed key.
+	VersionID VersionID
+	Written   foci.Version
 
 	// Hash identifies the content and metadata that one put stored. Items with the same nonzero
 	// Hash have equal content and metadata. The reverse does not hold for large and multipart
@@ -71,6 +78,8 @@ const pageLimit = 1000
 
 // ListPage returns up to o.Limit keys that sort after o.After. A key that is written between two calls
 // appears in a later page if it sorts after the keys already returned. ListPage fails as List does.
+// If the state of a key at o.At is not kept, the error comes with the items before that key, and
+// Page.Next is that key.
 func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (Page, error) {
 	limit := o.Limit
 	if limit <= 0 {
@@ -79,12 +88,16 @@ func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (P
 	o.Limit = limit + 1
 	var p Page
 	for item, err := range s.List(ctx, bucket, o) {
-		if err != nil {
+		if err != nil && item.Key == "" {
 			return Page{}, err
 		}
 		if len(p.Items) == limit {
 			p.Next = p.Items[limit-1].Key
 			break
+		}
+		if err != nil {
+			p.Next = item.Key
+			return p, err
 		}
 		p.Items = append(p.Items, item)
 	}
@@ -97,20 +110,33 @@ func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (P
 // the bucket, or Invalid if the bucket name or prefix is invalid.
 func (s *Session) List(ctx context.Context, bucket string, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
-		if err := foci.ValidateBucket(bucket); err != nil {
+		if err := checkListing(bucket, o.Prefix); err != nil {
 			yield(Item{}, err)
 			return
 		}
-		if len(o.Prefix) > foci.MaxKeyLen {
-			yield(Item{}, foci.Errorf(foci.Invalid, "the prefix has %d bytes, but keys have at most %d", len(o.Prefix), foci.MaxKeyLen))
-			return
-		}
-		o.After = o.After[:min(len(o.After), foci.MaxKeyLen)]
 		l := lister{s: s, ctx: ctx, bucket: bucket}
-		if err := l.run(o, yield); err != nil {
-			yield(Item{}, &foci.Error{Kind: foci.KindOf(err), Op: "list", Where: bucket, Msg: err.Error(), Err: foci.Cause(err)})
+		run := l.run
+		if !o.At.IsZero() {
+			run = l.runAt
+		}
+		if err := run(o, yield); err != nil {
+			yield(Item{}, listError(bucket, err))
 		}
 	}
+}
+
+func checkListing(bucket, prefix string) error {
+	if err := foci.ValidateBucket(bucket); err != nil {
+		return err
+	}
+	if len(prefix) > foci.MaxKeyLen {
+		return foci.Errorf(foci.Invalid, "the prefix has %d bytes, but keys have at most %d", len(prefix), foci.MaxKeyLen)
+	}
+	return nil
+}
+
+func listError(bucket string, err error) error {
+	return &foci.Error{Kind: foci.KindOf(err), Op: "list", Where: bucket, Msg: err.Error(), Err: foci.Cause(err)}
 }
 
 // lister is the state of a running listing.
@@ -124,12 +150,32 @@ type lister struct {
 
 // run yields the items in order. It stops and returns nil when yield returns false.
 func (l *lister) run(o ListOptions, yield func(Item, error) bool) error {
+	walk := listing.Options{Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After, Removed: o.Removed, Limit: o.Limit, Describe: o.Meta}
+	return l.batches(walk, func(items []listing.Item) (bool, error) {
+		read, err := l.describe(items, o.Meta)
+		if err != nil {
+			return false, err
+		}
+		for i := range items {
+			item, ok := read[i]
+			if !ok {
+				item = itemOf(&items[i])
+			}
+			if !yield(item, nil) {
+				return false, nil
+			}
+		}
+		return true, nil
+	})
+}
+
+// batches passes the listed items to a callback, as long as the callback asks for more.
+func (l *lister) batches(o listing.Options, each func([]listing.Item) (more bool, err error)) error {
 	if len(o.Delimiter) > foci.MaxKeyLen {
 		o.Delimiter = "" // No key can contain this delimiter.
 	}
-	l.walk = listing.New(listing.Options{
-		Bucket: l.bucket, Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After, Removed: o.Removed, Limit: o.Limit, Describe: o.Meta,
-	})
+	o.Bucket, o.After, o.Headers = l.bucket, o.After[:min(len(o.After), foci.MaxKeyLen)], l.s.isVersioned(foci.Name{Bucket: l.bucket})
+	l.walk = listing.New(o)
 	for {
 		step := l.walk.Next()
 		var err error
@@ -144,63 +190,9 @@ func (l *lister) run(o ListOptions, yield func(Item, error) bool) error {
 		if err != nil {
 			return err
 		}
-		var read map[int]Item
-		if o.Meta {
-			if read, err = l.describe(step.Items); err != nil {
-				return err
-			}
+		if more, err := each(step.Items); err != nil || !more {
+			return err
 		}
-		for i := range step.Items {
-			item, ok := read[i]
-			if !ok {
-				item = itemOf(&step.Items[i])
-			}
-			if !yield(item, nil) {
-				return nil
-			}
-		}
-	}
-}
-
-// describe calls Stat for the items whose metadata no replica returned, and returns the completed
-// items by index.
-func (l *lister) describe(items []listing.Item) (map[int]Item, error) {
-	const concurrency = 64
-	var mu sync.Mutex
-	read := map[int]Item{}
-	eg, ctx := errgroup.WithContext(l.ctx)
-	eg.SetLimit(concurrency)
-	for i := range items {
-		if it := &items[i]; it.Prefix || it.Described || !it.ReplicaState.Exists() || it.ReplicaState.Base.IsZero() {
-			continue
-		}
-		eg.Go(func() error {
-			info, err := l.s.Stat(ctx, foci.Name{Bucket: l.bucket, Key: items[i].Key})
-			item := Item{Key: items[i].Key, Size: info.Size, Version: info.Version, Modified: time.Unix(0, info.Version.Time), Appends: info.Appends, Meta: info.Meta}
-			if err != nil && foci.KindOf(err) == foci.NotFound {
-				item, err = itemOf(&items[i]), nil
-				item.Removed = true
-			}
-			if err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			read[i] = item
-			return nil
-		})
-	}
-	return read, orCanceled(l.ctx, eg.Wait())
-}
-
-func itemOf(i *listing.Item) Item {
-	if i.Prefix {
-		return Item{Key: i.Key, Prefix: true}
-	}
-	v := newest(&i.ReplicaState)
-	return Item{
-		Key: i.Key, Removed: !i.ReplicaState.Exists(), Size: int64(i.ReplicaState.Size),
-		Version: v, Modified: time.Unix(0, v.Time), Hash: i.Tag.Hash, Appends: appends(&i.ReplicaState), Meta: i.Meta,
 	}
 }
 

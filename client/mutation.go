@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -24,6 +23,10 @@ type mutation struct {
 	rec         record.Record
 	target      foci.Version // target is the version that a void deletes.
 	condition   paxos.Condition
+	edit        paxos.Edit
+	earlier     *attempts // earlier holds the records of an earlier call for the same write, or is nil.
+	isStep      bool      // isStep reports that the mutation is a step of [mutation.writeInSteps].
+	ctx         context.Context
 	source      source
 	payload     peer.Payload  // held until the callback has returned
 	verb        string        // verb names the operation in error messages.
@@ -36,12 +39,13 @@ type mutation struct {
 	future      *Future[Result]
 	syncFuture  Future[Result] // syncFuture is the future of a blocking call; see await.
 
-	mu         sync.Mutex    // guards the fields below
-	queueTimer *time.Timer   // set while the mutation waits behind earlier writes to its key
-	starting   bool          // Run has not returned yet
-	finished   bool          // the mutation has ended
-	canceled   error         // why the mutation was canceled, or nil if it was not
-	running    *peer.Running // set while the state machine is running
+	mu          sync.Mutex              // guards the fields below
+	queueTimer  *time.Timer             // set while the mutation waits behind earlier writes to its key
+	starting    bool                    // Run has not returned yet
+	finished    bool                    // the mutation has ended
+	canceled    error                   // why the mutation was canceled, or nil if it was not
+	cancelSteps context.CancelCauseFunc // set once writeInSteps has started
+	running     *peer.Running           // set while the state machine is running
 }
 
 // source says where a mutation's payload is. The zero value means that the payload is in the
@@ -75,6 +79,7 @@ func (m *mutation) await(ctx context.Context) (Result, error) {
 // begin reserves memory for the mutation's payload and queues the mutation.
 func (m *mutation) begin(ctx context.Context, held int64) {
 	s, rec := m.s, &m.rec
+	m.ctx = ctx
 	if m.future == nil {
 		m.future = &m.syncFuture
 		m.syncFuture.init(s.client, nil)
@@ -154,8 +159,11 @@ func (m *mutation) cancel(cause error) {
 	if m.canceled == nil {
 		m.canceled = cause
 	}
-	running := m.running
+	running, cancelSteps := m.running, m.cancelSteps
 	m.mu.Unlock()
+	if cancelSteps != nil {
+		cancelSteps(cause)
+	}
 	if running != nil {
 		running.GiveUp()
 	}
@@ -180,16 +188,22 @@ func (m *mutation) start() bool {
 	case err == nil && s.client.peer.Now() >= deadline:
 		err = errQueueTimeout
 	}
+	rec, payload := m.rec, &m.payload
+	proposes := m.condition != paxos.Condition{} || m.earlier != nil || m.target.IsZero() && cfg.Plan.Versioning != record.VersioningOff
+	if err == nil && proposes && (m.source.memory != nil || m.source.rereader != nil) {
+		payload = nil
+		rec, err = m.ownedRecord()
+	}
 	if err != nil {
 		m.end(Result{}, err)
 		return false
 	}
-	timeout := m.extendOnProgress(&cfg, m.condition != paxos.Condition{})
+	timeout := m.extendOnProgress(&cfg, proposes)
 	if timeout.Length > 0 {
 		m.transfer = true
 		s.queues.transferBegan(m.rec.Name)
 	}
-	running := m.run(m.machine(cfg), &m.payload, cfg.Deadline, timeout)
+	running := m.run(m.machine(cfg, &rec, proposes), payload, cfg.Deadline, timeout)
 	m.mu.Lock()
 	m.starting = false
 	over := m.finished
@@ -215,13 +229,9 @@ func (m *mutation) run(w writeMachine, payload *peer.Payload, deadline time.Dura
 // compare-and-set that finds out whether the write took effect, and applies the write if not.
 // resolveOutbid reports whether the compare-and-set could be started.
 func (m *mutation) resolveOutbid(tried foci.Version) bool {
-	rec := m.rec
-	rec.Payload = bytes.Clone(rec.Payload) // The replica requests may outlive m.payload.
-	if m.source.rereader != nil {
-		rec.Payload = make([]byte, rec.Length)
-		if _, err := m.source.rereader.ReadAt(rec.Payload, 0); err != nil && !errors.Is(err, io.EOF) {
-			return false
-		}
+	rec, err := m.ownedRecord()
+	if err != nil {
+		return false
 	}
 	deadline, _ := m.queueDeadline()
 	if m.transfer { // The refusal came after the content was sent, which may have taken a long time.
@@ -251,12 +261,12 @@ type writeMachine interface {
 	Result() (foci.Version, error)
 }
 
-func (m *mutation) machine(cfg quorum.Config) writeMachine {
+func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool) writeMachine {
 	switch {
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
-	case m.condition != (paxos.Condition{}):
-		return paxos.New(cfg, paxos.Change{Record: m.rec, If: m.condition, Last: m.s.client.casCache.take(m.rec.ID), Asked: m.calledAt})
+	case proposes:
+		return paxos.New(cfg, m.proposal(rec))
 	case !m.rec.Version.IsZero(): // This repeats a transaction whose outcome is unknown.
 		return quorum.NewRepeat(cfg, m.rec)
 	}
@@ -270,6 +280,19 @@ func (m *mutation) Ended() {
 		return
 	}
 	v, err := w.Result()
+	r := Result{Version: v, Size: int64(m.rec.Size)}
+	if p, ok := w.(*paxos.Proposer); ok {
+		err = m.proposed(p, &r, err)
+	}
+	if (r.needsCopy || r.needsHead) && !m.isStep {
+		go m.writeInSteps(r)
+		return
+	}
+	m.finish(r, err)
+}
+
+// finish completes a mutation that has run, and starts the next write to its key.
+func (m *mutation) finish(r Result, err error) {
 	if m.transfer {
 		m.s.queues.transferEnded(m.rec.Name, m.s.client.peer.Now(), err == nil)
 	}
@@ -283,11 +306,7 @@ func (m *mutation) Ended() {
 	if foci.KindOf(err) == foci.Outbid { // Only Session.Void can fail with Outbid here.
 		err = &foci.Error{Kind: foci.Busy, Msg: "a concurrent compare-and-set took precedence", Err: err, Fix: "try again; if the object has fencing tokens, its current version cannot be voided, so remove the object instead"}
 	}
-	p, conditional := w.(*paxos.Proposer)
-	if conditional {
-		m.s.client.casCache.store(m.rec.ID, p.Last())
-	}
-	m.complete(Result{Version: v, Size: int64(m.rec.Size), unsent: err != nil && conditional && p.Untouched()}, err)
+	m.complete(r, err)
 	if !starting { // Otherwise the caller of start advances the key's queue.
 		m.s.queues.release(m.rec.Name)
 	}

@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paging"
@@ -13,6 +15,10 @@ import (
 // OpenOptions select the version to open. The zero value selects the newest content.
 type OpenOptions struct {
 	Version foci.Version // Version selects the content as of this version. Zero selects the newest content.
+	// VersionID selects a version by its ID. At selects the content that was current at a past time.
+	// Set at most one of Version, VersionID and At. For a versioned object, Version is a version ID.
+	VersionID VersionID
+	At        time.Time
 }
 
 // Object gives random access to one version of an object, regardless of concurrent writes. If that
@@ -39,24 +45,30 @@ var (
 // Open opens an object for reading at any offset. It has the same consistency and errors as
 // [Session.Get]. When ctx ends, reading stops too.
 func (s *Session) Open(ctx context.Context, n foci.Name, o OpenOptions) (*Object, error) {
-	if err := n.Validate(); err != nil {
+	sel := selection{o.Version, o.VersionID, o.At}
+	if err := cmp.Or(n.Validate(), sel.check()); err != nil {
 		return nil, err
 	}
+	obj, err := s.open(ctx, n, sel)
+	return obj, annotate("open", n, err)
+}
+
+func (s *Session) open(ctx context.Context, n foci.Name, sel selection) (*Object, error) {
 	obj := &Object{s: s}
 	obj.ctx, obj.end = context.WithCancelCause(ctx)
-	err := s.pin(ctx, n, o.Version, nil, readSmall, nil, func(found quorum.Found) (err error) {
+	err := s.pin(ctx, n, sel, nil, readSmall, nil, func(found quorum.Found) (err error) {
 		obj.info, obj.found, obj.snapshot = infoOf(n, &found), found, nil
 		if found.Inline && !found.Entry.Manifest {
-			return nil
+			return obj.info.describe(found.Entry.Op, found.Meta)
 		}
 		if obj.snapshot, err = s.scan(obj.ctx, n, &found, firstPage, nil); err == nil {
-			obj.info.Meta = metaOf(obj.snapshot)
+			err = obj.info.describeSnapshot(obj.snapshot)
 		}
 		return err
 	})
 	if err != nil {
 		obj.end(nil)
-		return nil, annotate("open", n, err)
+		return nil, err
 	}
 	return obj, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 
@@ -38,6 +39,8 @@ type Upload struct {
 	// The finishing semaphore guards the fields below.
 	head      *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
 	condition paxos.Condition   // condition is the condition of the last Complete.
+	sent      *attempts         // sent holds the records that Complete has sent to a versioned bucket.
+	shared    bool              // shared reports that the head lists chunks of another object.
 	result    *Result           // result is the result of a successful Complete, or nil.
 	unfreed   []record.Manifest // unfreed lists the unused chunks that remain to be freed after Complete.
 }
@@ -48,7 +51,8 @@ type Part struct {
 	Number   int
 	Size     int64 // bytes of content
 	object   foci.ID
-	manifest record.Manifest // manifest is zero for an empty part.
+	manifest record.Manifest // manifest lists the chunks that the upload owns. It is zero for an empty or shared part.
+	shared   string          // shared is the encoded head of the chunks that the part shares with another object. They are never freed.
 }
 
 // Upload begins a multipart upload. It sends nothing, and fails if n is invalid.
@@ -181,45 +185,57 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 	case u.ctx.Err() != nil:
 		return Result{}, annotate("complete", u.name, context.Cause(u.ctx))
 	}
+	if parts == nil {
+		u.mu.Lock()
+		parts = slices.SortedFunc(maps.Values(u.parts), func(a, b Part) int { return a.Number - b.Number })
+		u.mu.Unlock()
+	}
+	res, err := u.complete(ctx, parts, &o)
+	if u.head == nil && anyShared(parts) && sharingRefused(err) && u.check(parts) == nil {
+		if parts, err = u.unshare(ctx, parts); err == nil {
+			res, err = u.complete(ctx, parts, &o)
+		}
+	}
+	return res, annotate("complete", u.name, err)
+}
+
+// complete makes one attempt to store the head.
+func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Result, error) {
 	repeat := u.head != nil
 	rec, err := u.record(ctx, parts, o)
 	if err != nil {
-		return Result{}, annotate("complete", u.name, err)
+		return Result{}, err
 	}
 	if !repeat {
-		u.condition = o.condition()
+		u.condition, u.shared, o.Meta = o.condition(), anyShared(parts), Meta(rec.Meta)
 	}
-	res, err := u.s.commit(ctx, *rec, u.condition, Meta(rec.Meta))
+	s := u.s
+	if u.shared {
+		s = s.sharing()
+	}
+	res, err := s.propose(ctx, &mutation{rec: *rec, condition: u.condition, earlier: u.sent})
 	switch kind := foci.KindOf(err); {
 	case err == nil:
 		head, _ := record.DecodeHead(rec.Payload) // nil when there is no chunk
-		res.Chunks = head.Chunks()
+		res.Chunks, res.Shared = head.Chunks(), u.shared
 		u.head, u.result, u.unfreed = rec, &res, u.unused(head)
 		u.freeUnused(ctx)
 	case repeat && kind != foci.OutcomeUnknown:
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect; this attempt failed: " + err.Error(), Err: foci.Cause(err), Fix: "call Complete again"}
 	case kind == foci.OutcomeUnknown:
-		if u.condition == (paxos.Condition{}) { // Only an unconditional write repeats its version. A conditional write picks a new version on each attempt.
+		if u.condition == (paxos.Condition{}) && !res.Version.IsZero() { // Only an unconditional write repeats its version. A conditional write picks a new version on each attempt.
 			rec.Version = res.Version
 		}
-		u.head = rec
+		u.head, u.sent = rec, cmp.Or(res.sent, u.sent)
 	}
-	return res, annotate("complete", u.name, err)
+	return res, err
 }
 
 // record returns the transaction that completes the upload. If a transaction was already sent,
 // record returns that same transaction.
-func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*record.Record, error) {
+func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*record.Record, error) {
 	if u.head != nil {
 		return u.head, nil
-	}
-	if parts == nil {
-		u.mu.Lock()
-		for _, p := range u.parts {
-			parts = append(parts, p)
-		}
-		u.mu.Unlock()
-		slices.SortFunc(parts, func(a, b Part) int { return a.Number - b.Number })
 	}
 	if err := u.check(parts); err != nil {
 		return nil, err
@@ -229,9 +245,10 @@ func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*recor
 	}
 	var head record.Head
 	for i := range parts {
-		if parts[i].Size > 0 {
-			head = append(head, parts[i].manifest)
-		}
+		head = append(head, parts[i].manifests()...)
+	}
+	if len(head) > foci.MaxParts {
+		return nil, foci.Errorf(foci.TooLarge, "the shared parts consist of %d parts of their sources, the limit is %d", len(head), foci.MaxParts)
 	}
 	if head.Chunks() > foci.MaxChunks {
 		return nil, foci.Errorf(foci.TooLarge, "the parts have %d chunks in total, the limit is %d", head.Chunks(), foci.MaxChunks)
@@ -243,8 +260,8 @@ func (u *Upload) record(ctx context.Context, parts []Part, o PutOptions) (*recor
 	if err != nil {
 		return nil, err
 	}
-	rec := &record.Record{Entry: record.Entry{Op: record.OpPut, Manifest: len(head) > 0, Size: head.Size()}, Name: u.name, Meta: meta, Payload: head.Append(nil)}
-	return rec, nil
+	rec := headRecord(u.name, head, meta)
+	return &rec, nil
 }
 
 // check fails if a part was modified by the caller or belongs to another object. The chunks of

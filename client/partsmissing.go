@@ -29,9 +29,11 @@ func (u *Upload) requireStored(caller context.Context, parts []Part) error {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(presenceWindow)
 	for i := range parts {
-		if p := &parts[i]; p.Size > 0 && !known[p.manifest.Upload] {
-			known[p.manifest.Upload] = true
-			eg.Go(func() error { return u.findPart(ctx, p) })
+		for _, m := range parts[i].manifests() {
+			if !known[m.Upload] {
+				known[m.Upload] = true
+				eg.Go(func() error { return u.findPart(ctx, &Part{Number: parts[i].Number, manifest: m}) })
+			}
 		}
 	}
 	return eg.Wait()

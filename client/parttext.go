@@ -13,42 +13,59 @@ import (
 type partText struct {
 	number   uint32
 	object   foci.ID
-	manifest record.Manifest // manifest is zero for an empty part.
+	manifest record.Manifest // manifest is zero for an empty or shared part.
+	shared   record.Head     // shared lists the chunks of a shared part.
 }
 
-// partFormat is the first byte of a partText.
-const partFormat = 1
+// The first byte of a partText is its format.
+const (
+	partFormat       = 1
+	sharedPartFormat = 2 // Older releases reject this format, so they cannot free shared chunks.
+)
 
 func (p *partText) Append(b []byte) []byte {
-	b = binary.LittleEndian.AppendUint32(append(b, partFormat), p.number)
+	format := byte(partFormat)
+	if len(p.shared) > 0 {
+		format = sharedPartFormat
+	}
+	b = binary.LittleEndian.AppendUint32(append(b, format), p.number)
 	b = append(b, p.object[:]...)
 	if p.manifest.Size > 0 {
 		b = p.manifest.Append(b)
+	}
+	for i := range p.shared {
+		b = p.shared[i].Append(b)
 	}
 	return b
 }
 
 func (p *partText) Decode(r *codec.Reader) {
-	if r.U8() != partFormat {
+	format := r.U8()
+	if format != partFormat && format != sharedPartFormat {
 		r.Fail()
 	}
 	p.number = r.U32()
 	r.Fixed(p.object[:])
-	if r.More() {
+	if format == partFormat && r.More() {
 		p.manifest.Decode(r)
 	}
-	if r.More() || p.part().validate() != nil {
+	for r.More() && format == sharedPartFormat && len(p.shared) < maxSharedParts {
+		var m record.Manifest
+		m.Decode(r)
+		p.shared = append(p.shared, m)
+	}
+	if r.More() || format == sharedPartFormat && len(p.shared) == 0 || p.part().validate() != nil {
 		r.Fail()
 	}
 }
 
 func (p *partText) part() Part {
-	return Part{Number: int(p.number), Size: int64(p.manifest.Size), object: p.object, manifest: p.manifest}
+	return Part{Number: int(p.number), Size: int64(p.manifest.Size + p.shared.Size()), object: p.object, manifest: p.manifest, shared: string(p.shared.Append(nil))}
 }
 
 // validate fails if the caller constructed the Part itself or modified its fields.
 func (p Part) validate() error {
-	if p.Number < 1 || p.Number > foci.MaxParts || p.Size != int64(p.manifest.Size) || p.object == (foci.ID{}) {
+	if p.Number < 1 || p.Number > foci.MaxParts || p.Size != int64(p.manifests().Size()) || p.object == (foci.ID{}) {
 		return foci.Errorf(foci.Invalid, "part %d of %d bytes does not match a result of Upload.Part", p.Number, p.Size)
 	}
 	return nil
@@ -59,7 +76,10 @@ func (p Part) MarshalText() ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
-	t := partText{uint32(p.Number), p.object, p.manifest}
+	t := partText{number: uint32(p.Number), object: p.object, manifest: p.manifest}
+	if p.shared != "" {
+		t.shared = p.manifests()
+	}
 	return base64.RawURLEncoding.AppendEncode(nil, t.Append(nil)), nil
 }
 

@@ -20,8 +20,16 @@ type Result struct {
 	Version foci.Version
 	Size    int64 // bytes of content
 	Chunks  int   // number of chunks; 0 if the content fits into one record
+	// VersionID identifies the version or delete marker that the write added or appended to. It is
+	// empty in an unversioned bucket.
+	VersionID VersionID
+	// Shared reports that a copy shares chunks with its source, so that they were not copied.
+	Shared bool
 
-	unsent bool // unsent reports that a compare-and-set failed before its record was sent to any replica.
+	sent      *attempts // sent holds the records that a failed write to a versioned bucket has sent.
+	needsCopy bool      // needsCopy reports that the write failed because [Session.convert] must run first.
+	needsHead bool      // needsHead reports that an append failed because it needs [Session.extend].
+	unsent    bool      // unsent reports that a compare-and-set failed before its record was sent to any replica.
 }
 
 // PutOptions are the options of a put. The zero value is an unconditional put without metadata.
@@ -61,7 +69,7 @@ func Meta(b []byte) func() ([]byte, error) { return func() ([]byte, error) { ret
 // once.
 //
 // If o has a condition, at most one of several concurrent puts with that condition succeeds. A
-// conditional put also requires the right to read.
+// conditional put, and any write to a versioned bucket, also requires the right to read.
 //
 // Put fails with:
 //   - OutcomeUnknown if the put may have been applied, or may still be. After any other error, the
@@ -106,6 +114,8 @@ func (s *Session) Remove(ctx context.Context, n foci.Name) (foci.Version, error)
 // stored in chunks. Void is idempotent, so it is safe to retry after OutcomeUnknown. A concurrent
 // put or void is ordered either before or after it.
 //
+// For a versioned object, v is a version ID. Void then works as [Session.DeleteVersion] and returns v.
+//
 // Void requires the rights to read and to write. Older releases do not support voids; see
 // docs/operations/upgrade.md.
 func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.Version, error) {
@@ -115,10 +125,15 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 	if v.IsZero() {
 		return foci.Version{}, annotate("void", n, foci.Errorf(foci.Invalid, "no version was specified"))
 	}
-	m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
-	m.begin(ctx, foci.MaxPayload) // The restored content is held in memory.
-	res, err := m.await(ctx)
-	return res.Version, err
+	if !s.isVersioned(n) {
+		m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
+		m.begin(ctx, foci.MaxPayload) // The restored content is held in memory.
+		if res, err := m.await(ctx); err == nil || !s.isVersioned(n) {
+			return res.Version, err
+		}
+	}
+	deleted, err := s.DeleteVersion(ctx, n, VersionID(v.String()))
+	return deleted.Cursor, err
 }
 
 // PutAsync starts a [Session.Put] and returns without waiting for its result. Content of up to 4

@@ -4,36 +4,47 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Redescribe writes the opened content back to the same key with new metadata. It has the same
 // consistency and errors as [Session.Put]. Chunked content without appends is not copied; the new
 // version references the same chunks. Unless options has a condition, Redescribe overwrites any put
-// made since the object was opened.
+// made since the object was opened. In a versioned bucket it adds a version; see [Session.SetMeta].
 func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, error) {
+	return o.rewrite(ctx, options.condition(), options.Meta)
+}
+
+// rewrite puts the opened content under its own key again.
+func (o *Object) rewrite(ctx context.Context, condition paxos.Condition, meta func() ([]byte, error)) (Result, error) {
+	c := change{op: record.OpPut, name: o.info.Name, size: o.info.Size, meta: meta, condition: condition}
 	head, err := o.head(ctx)
 	if err != nil {
-		return Result{}, annotate("put", o.info.Name, err)
+		return Result{}, annotate("put", c.name, err)
 	}
 	if head == nil {
 		r := o.Range(0, -1)
 		defer r.Close()
-		return o.s.Put(ctx, o.info.Name, r, o.info.Size, options)
+		c.content = r
+		return o.s.write(ctx, &c)
 	}
-	res, err := o.s.commitHead(ctx, record.Record{Entry: record.Entry{Op: record.OpPut}, Name: o.info.Name}, head, options.condition(), options.Meta)
-	return res, annotate("put", o.info.Name, err)
+	res, err := o.s.commitHead(ctx, c.transaction(), head, condition, meta)
+	return res, annotate("put", c.name, err)
 }
 
 // head returns the list of the content's chunks, or nil unless the content is a single chunked
 // record.
 func (o *Object) head(ctx context.Context) (record.Head, error) {
-	if err := o.closed(); err != nil || o.found.Inline || o.info.Appends > 0 || o.info.Size == 0 {
+	if err := o.closed(); err != nil || o.snapshot == nil || o.info.Appends > 0 || o.info.Size == 0 {
 		return nil, err
 	}
 	first := o.snapshot.Base()
 	if !first.Manifest {
 		return nil, nil
+	}
+	if o.found.Inline {
+		return record.DecodeHead(o.found.Payload)
 	}
 	at := first.Version
 	m, body, err := o.s.fetch(ctx, o.info.Name, resolved(o.info.Name, &o.found).Record(at, first.Length), nil)

@@ -68,6 +68,8 @@ type Session struct {
 	// fixedTimeout reports whether the caller has set the timeout explicitly. Progress does not extend
 	// such a timeout.
 	fixedTimeout bool
+	// shared reports that the heads which this view writes may list the chunks of other keys.
+	shared bool
 }
 
 // Session starts a session.
@@ -173,6 +175,7 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 // configWithDeadline is like config, but takes an explicit deadline.
 func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
+	cfg.Shared = s.shared
 	if s.opts.Ask == AskAll {
 		cfg.Hedge = 0
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -116,18 +117,16 @@ func (u *update) write(ctx context.Context, next *snapshot, condition paxos.Cond
 	next.content, next.info.Meta = append([]byte{}, next.content...), bytes.Clone(next.info.Meta) // The caller's callback may keep the slices that it returned.
 	next.validAt = u.s.client.peer.Now()
 	condition.Fence = u.fence
-	unqueued := *u.s
-	unqueued.queues = newWriteQueues() // This update is already at the front of the key's queue, and must not wait for itself.
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(size)}, Name: u.name, Payload: next.content}
 	long := u.s.extends(int64(size))
 	if long {
 		u.s.queues.transferBegan(u.name)
 	}
-	r, err := unqueued.commit(ctx, rec, condition, Meta(next.info.Meta))
+	r, err := u.s.unqueued().commit(ctx, rec, condition, Meta(next.info.Meta))
 	if long {
 		u.s.queues.transferEnded(u.name, u.s.client.peer.Now(), err == nil)
 	}
-	next.info = Info{Name: u.name, Version: r.Version, Base: r.Version, Size: int64(size), Meta: next.info.Meta}
+	next.info = Info{Name: u.name, Version: r.Version, Base: r.Version, Size: int64(size), Meta: next.info.Meta, VersionID: cmp.Or(r.VersionID, NullVersion), Written: r.Version}
 	next.unchanged = paxos.Condition{Version: r.Version}
 	return r, err
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -16,6 +17,8 @@ type Options struct {
 	After     string // After is the exclusive start. If it is a common prefix, all keys under it are skipped.
 	Removed   bool   // Removed includes removed keys in the listing.
 	Describe  bool   // Describe includes each item's metadata, if a replica provides it.
+	Headers   bool   // Headers includes the version headers even without Describe.
+	Markers   bool   // Markers lists a key whose current version is a delete marker as if it existed.
 	Limit     int    // Limit is the maximum number of items, or 0 for no limit.
 }
 
@@ -26,7 +29,8 @@ type Item struct {
 	ReplicaState record.ReplicaState
 	Tag          wire.Tag // Tag identifies the content that ReplicaState describes, or is Untagged.
 
-	Described bool // Meta is valid
+	Described bool                 // Header is valid, and so is Meta if Options.Describe is set
+	Header    record.VersionHeader // Header is zero unless the base is versioned.
 	Meta      []byte
 }
 
@@ -120,12 +124,25 @@ func (w *Walk) ask(l *level) *wire.List {
 	w.asked++
 	q := &wire.List{
 		Bucket: w.o.Bucket, Prefix: l.prefix, After: l.startKey, Limit: uint32(limit),
-		Delimiter: l.delimiter, Removed: w.o.Removed && l.delimiter != "",
+		Delimiter: l.delimiter, Removed: w.o.Removed && l.delimiter != "", Mode: w.mode(),
 	}
-	if w.o.Describe && w.inner == nil {
+	if (w.o.Describe || w.o.Headers) && w.inner == nil {
 		q.Describe = wire.AllKeys
 	}
 	return q
+}
+
+// mode returns the options for versioned objects.
+func (w *Walk) mode() (m wire.ListMode) {
+	if w.o.Describe {
+		m = wire.ListHeaders
+	} else if w.o.Headers {
+		m = wire.ListHeaders | wire.ListNoMeta
+	}
+	if w.o.Markers {
+		m |= wire.ListMarkers
+	}
+	return m
 }
 
 // Pages supplies the responses to an Ask step, from all backends of the given number of groups.
@@ -180,7 +197,7 @@ func (w *Walk) undecided(l *level) (keys []string) {
 func (w *Walk) consume(l *level) {
 	e := l.queue[0]
 	l.queue = l.queue[1:]
-	shown := e.ReplicaState.Exists() || w.o.Removed && e.ReplicaState.BaseOp.IsTombstone()
+	shown := w.mode().Shows(&e.ReplicaState) || w.o.Removed && e.ReplicaState.BaseOp.IsTombstone()
 	switch {
 	case w.inner != nil:
 		if shown {
@@ -193,6 +210,13 @@ func (w *Walk) consume(l *level) {
 		l.pass(e.prefix)
 	case shown:
 		it := Item{Key: e.Key, ReplicaState: e.ReplicaState, Described: e.Described, Meta: e.Meta}
+		if e.Described && e.ReplicaState.BaseOp.IsVersioned() {
+			n := min(len(e.Meta), record.VersionHeaderSize)
+			it.Described, it.Meta = codec.Unmarshal(e.Meta[:n], &it.Header) == nil, e.Meta[n:]
+		}
+		if !it.Described || !w.o.Describe {
+			it.Meta = nil
+		}
 		if e.Tag.Describes(&e.ReplicaState) || mutant.On(mutant.TagUnchecked) {
 			it.Tag = e.Tag
 		}

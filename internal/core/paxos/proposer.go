@@ -2,6 +2,7 @@ package paxos
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -22,6 +23,8 @@ type Change struct {
 	// Tried is the version under which this change was already sent as a plain write and
 	// refused as outbid, or zero.
 	Tried foci.Version
+	// Earlier lists further versions below Tried under which the change was sent; see [Proposer.Sent].
+	Earlier []foci.Version
 	// Last is the result of [Proposer.Last] from the caller's previous change to the object,
 	// or zero. Each Last may be used for only one change.
 	Last Last
@@ -92,7 +95,7 @@ func New(cfg quorum.Config, c Change) *Proposer {
 		p.seen = c.Edit.Above
 	}
 	if !c.Tried.IsZero() {
-		p.sent, p.seen = []foci.Version{c.Tried}, c.Tried
+		p.sent, p.seen = append(slices.Clone(c.Earlier), c.Tried), c.Tried
 	}
 	return p
 }
@@ -123,6 +126,13 @@ func (p *Proposer) Found() (s record.State, exists bool) {
 
 // Untouched reports whether no replica has the change, even in its history.
 func (p *Proposer) Untouched() bool { return len(p.sent) == 0 }
+
+// Sent returns the versions under which replicas may have the change, oldest first. A caller that
+// repeats the change after OutcomeUnknown passes them in [Change], so that it takes effect only once.
+func (p *Proposer) Sent() []foci.Version { return p.sent }
+
+// HeaderOf returns the version header of the record that this proposer sent under version v, or zero.
+func (p *Proposer) HeaderOf(v foci.Version) record.VersionHeader { return p.headers[v] }
 
 // propose starts an attempt with a new ballot.
 func (p *Proposer) propose(now time.Duration) quorum.Out {

@@ -40,6 +40,26 @@ type List struct {
 	// Describe selects the keys whose metadata is also returned. Older replicas
 	// return no metadata.
 	Describe Share
+	Mode     ListMode
+}
+
+// ListMode is a set of options for listing versioned objects.
+type ListMode uint8
+
+// The options.
+const (
+	// ListHeaders puts the encoded [record.VersionHeader] before the metadata of each described key
+	// whose base is versioned.
+	ListHeaders ListMode = 1 << iota
+	// ListNoMeta describes only keys whose base is versioned, and omits their content metadata.
+	ListNoMeta
+	// ListMarkers treats a key whose current version is a delete marker as existing.
+	ListMarkers
+)
+
+// Shows reports whether an object counts as existing in this mode.
+func (m ListMode) Shows(v *record.ReplicaState) bool {
+	return v.Exists() || m&ListMarkers != 0 && v.BaseOp == record.OpMarker
 }
 
 // Share selects a subset of the keys. A client asks two replicas for half of
@@ -60,7 +80,11 @@ func (s Share) Has(id *foci.ID) bool { return s>>(id[len(id)-1]&1)&1 == 1 }
 func (l *List) Append(b []byte) []byte {
 	b = codec.AppendString(codec.AppendString(l.append(b), l.Bucket), l.Prefix)
 	b = codec.AppendU32(codec.AppendString(b, l.After), l.Limit)
-	return append(codec.AppendBool(codec.AppendString(b, l.Delimiter), l.Removed), byte(l.Describe))
+	b = append(codec.AppendBool(codec.AppendString(b, l.Delimiter), l.Removed), byte(l.Describe))
+	if l.Mode != 0 {
+		b = append(b, byte(l.Mode))
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -81,6 +105,9 @@ func (l *List) Decode(r *codec.Reader) {
 	if l.Describe = 0; r.More() {
 		l.Describe = Share(r.U8()) & AllKeys
 	}
+	if l.Mode = 0; r.More() {
+		l.Mode = ListMode(r.U8()) & (ListHeaders | ListNoMeta | ListMarkers)
+	}
 }
 
 // Listed is one key of a bucket and the backend's state of that object.
@@ -93,7 +120,7 @@ type Listed struct {
 	Skips bool
 
 	Described bool   // Meta is valid
-	Meta      []byte // the content metadata of the base record
+	Meta      []byte // the content metadata of the base record; see also [ListHeaders]
 }
 
 // Tag describes an object that consists of a single put or a single append. The

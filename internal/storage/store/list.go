@@ -29,7 +29,7 @@ func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
 	if limit == 0 || limit > wire.MaxListed {
 		limit = wire.MaxListed
 	}
-	p := page{ListReply: &rep, limit: limit, removed: l.Removed}
+	p := page{ListReply: &rep, limit: limit, removed: l.Removed, mode: l.Mode}
 	r := index.Range{Bucket: l.Bucket, Prefix: l.Prefix, After: l.After, Delimiter: l.Delimiter}
 	err = b.index.Keys(r, p.add)
 	b.addWatermarks(l.Bucket, rep.Keys)
@@ -46,7 +46,7 @@ func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 	size := 0
 	for i := range p.Keys {
 		k := &p.Keys[i]
-		if !k.ReplicaState.Exists() || k.ReplicaState.Base.IsZero() || k.Skips {
+		if !p.mode.Shows(&k.ReplicaState) || k.ReplicaState.Base.IsZero() || k.Skips || p.mode&wire.ListNoMeta != 0 && !k.ReplicaState.BaseOp.IsVersioned() {
 			continue
 		}
 		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: k.Key})
@@ -57,12 +57,24 @@ func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 		if rec == nil {
 			continue
 		}
-		meta := record.ContentMeta(rec.Op, rec.Meta)
+		meta := listedMeta(rec, p.mode)
 		if size += len(meta); size > wire.MaxListedMeta {
 			return
 		}
 		k.Described, k.Meta = true, meta
 	}
+}
+
+// listedMeta returns the part of a record's metadata that a listing in the given mode asks for.
+func listedMeta(rec *record.Record, mode wire.ListMode) []byte {
+	from, to := len(record.Standing(rec.Op, rec.Meta)), len(rec.Meta)
+	if mode&wire.ListNoMeta != 0 {
+		to = from
+	}
+	if mode&wire.ListHeaders != 0 && rec.Op.IsVersioned() {
+		from = max(from-record.VersionHeaderSize, 0)
+	}
+	return rec.Meta[from:to]
 }
 
 // baseRecord returns an object's base record without its payload, or nil if it cannot be read.
@@ -100,6 +112,7 @@ func (b *Backend) Buckets(startAfter string, yield func(bucket string) bool) err
 type page struct {
 	*wire.ListReply
 	limit      int
+	mode       wire.ListMode
 	removed    bool          // a removed key counts as proof that its common prefix exists
 	rows       int           // number of rows read
 	skippedKey string        // key of the last row, if it was a deleted key skipped under a common prefix
@@ -112,7 +125,7 @@ func (p *page) add(k *index.Listing) index.Step {
 		return index.Stop
 	}
 	p.rows++
-	evidence := p.removed || k.ReplicaState.Exists()
+	evidence := p.removed || p.mode.Shows(&k.ReplicaState)
 	if k.Prefix != "" && !evidence {
 		p.skippedKey = k.Key
 		return index.Next

@@ -1,0 +1,205 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/reserved"
+)
+
+// CopyOptions are the options of a copy. The zero value copies the current version with its metadata.
+type CopyOptions struct {
+	VersionID VersionID // VersionID selects a version of the source.
+	At        time.Time // At selects the source as it was at this time; see [GetOptions].
+	// PutOptions apply to the destination. If Meta is nil, the copy has the source's metadata.
+	PutOptions
+}
+
+// Copy replaces the content of one object with that of another. It fails as [Session.Get] does for
+// the source, and as [Session.Put] does for the destination. See [Object.CopyTo].
+func (s *Session) Copy(ctx context.Context, to, from foci.Name, o CopyOptions) (Result, error) {
+	source, err := s.Open(ctx, from, OpenOptions{VersionID: o.VersionID, At: o.At})
+	if err != nil {
+		return Result{}, err
+	}
+	defer source.Close()
+	return source.CopyTo(ctx, to, o.PutOptions)
+}
+
+// CopyTo writes the opened content to another key. If options.Meta is nil, the copy has the source's
+// metadata.
+//
+// Within one bucket, a copy of chunked content shares the source's chunks, and Result.Shared is set.
+// Otherwise the content passes through this process. In both cases, later changes to either object
+// do not affect the other. If the source is deleted during the call, CopyTo either makes a complete
+// copy or fails with NotFound.
+func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (Result, error) {
+	c := change{op: record.OpPut, name: to, size: o.info.Size, condition: options.condition()}
+	if err := c.check(); err != nil {
+		return Result{}, err
+	}
+	if options.Meta == nil {
+		options.Meta = Meta(reserved.CopiedMeta(o.info.Meta))
+	}
+	meta, err := metadata(options.Meta)
+	var head record.Head
+	if err == nil && to.Bucket == o.info.Name.Bucket {
+		head, err = o.head(ctx)
+	}
+	if err != nil {
+		return Result{}, annotate("copy to", to, o.orDeleted(err))
+	}
+	if c.meta = Meta(meta); head != nil {
+		res, err := o.s.sharing().commitHead(ctx, c.transaction(), head, c.condition, c.meta)
+		if res.Shared = err == nil; !sharingRefused(err) {
+			return res, annotate("copy to", to, err)
+		}
+	}
+	r := o.Range(0, -1)
+	defer r.Close()
+	c.content = r
+	res, err := o.s.write(ctx, &c)
+	return res, o.orDeleted(err)
+}
+
+// orDeleted converts the error of a copy to NotFound if the source's content no longer exists.
+func (o *Object) orDeleted(err error) error {
+	if err == nil || foci.KindOf(err) == foci.OutcomeUnknown || !errors.Is(err, foci.Gone) {
+		return err
+	}
+	return foci.Errorf(foci.NotFound, "the source %v was deleted during the copy: %w", o.info.Name, err)
+}
+
+// sharing returns a view of the session whose heads may list the chunks of other keys.
+func (s *Session) sharing() *Session {
+	next := *s
+	next.shared = true
+	return &next
+}
+
+// sharingRefused reports whether a head with shared chunks was certainly not stored, for a reason
+// that a copy of the content may avoid: too many keys share the chunks, some node does not support
+// sharing, or the chunks are being freed.
+func sharingRefused(err error) bool {
+	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed {
+		return false
+	}
+	return errors.Is(err, foci.TooLarge) || errors.Is(err, foci.Conflict) || errors.Is(err, foci.Invalid) || errors.Is(err, foci.Gone)
+}
+
+// maxSharedParts limits how many parts of the source one [Part] shares, and so the length of its text form.
+const maxSharedParts = 64
+
+// CopyPart stores length bytes of an open object, starting at off, as the part with the given
+// number. A negative length selects the rest of the object. CopyPart fails as [Upload.Part] does, and
+// with Invalid if the range is outside the object.
+//
+// A node client, such as the S3 gateway, copies nothing if the source is in the same bucket and the
+// range consists of up to 64 of its complete parts. The new part then shares their chunks, and keeps
+// them even if the source is deleted before Complete.
+func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, length int64) (Part, error) {
+	if length < 0 {
+		length = from.info.Size - off
+	}
+	if off < 0 || off > from.info.Size || length > from.info.Size-off {
+		return Part{}, foci.Errorf(foci.Invalid, "the range of %d bytes at offset %d is outside the source's %d bytes", length, off, from.info.Size)
+	}
+	var head record.Head
+	if from.info.Name.Bucket == u.name.Bucket && number >= 1 && number <= foci.MaxParts {
+		all, err := from.head(ctx)
+		if err != nil {
+			return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, from.orDeleted(err))
+		}
+		head = completeParts(all, uint64(off), uint64(length))
+	}
+	if len(head) == 0 || len(head) > maxSharedParts || u.s.hold(ctx, u.name, head) != nil {
+		r := from.Range(off, length)
+		defer r.Close()
+		p, err := u.Part(ctx, number, r, length)
+		return p, from.orDeleted(err)
+	}
+	if err := u.begin(); err != nil {
+		return Part{}, err
+	}
+	p := Part{Number: number, Size: length, object: foci.ObjectID(u.name), shared: string(head.Append(nil))}
+	if late := u.partFinished(p, nil); late {
+		return Part{}, errComplete
+	}
+	return p, nil
+}
+
+// completeParts returns the parts that make up exactly the given range, or nil.
+func completeParts(head record.Head, off, length uint64) record.Head {
+	for ; len(head) > 0 && off >= head[0].Size; head = head[1:] {
+		off -= head[0].Size
+	}
+	n := 0
+	for ; n < len(head) && length >= head[n].Size; n++ {
+		length -= head[n].Size
+	}
+	if off > 0 || length > 0 {
+		return nil
+	}
+	return head[:n]
+}
+
+// manifests returns the chunks of a part.
+func (p *Part) manifests() record.Head {
+	if p.shared != "" {
+		head, _ := record.DecodeHead([]byte(p.shared)) // nil if malformed, which validate rejects
+		return head
+	}
+	if p.manifest.Size == 0 {
+		return nil
+	}
+	return record.Head{p.manifest}
+}
+
+func anyShared(parts []Part) bool {
+	return slices.ContainsFunc(parts, func(p Part) bool { return p.shared != "" })
+}
+
+// unshare returns the parts with each shared part replaced by a copy of its content.
+func (u *Upload) unshare(ctx context.Context, parts []Part) ([]Part, error) {
+	parts = slices.Clone(parts)
+	for i := range parts {
+		p := &parts[i]
+		if p.shared == "" {
+			continue
+		}
+		r := u.s.readChunks(ctx, u.name, p.manifests())
+		own := Part{Number: p.Number, object: p.object}
+		err := cmp.Or(u.store(ctx, &own, r, p.Size), r.Close())
+		u.mu.Lock()
+		u.discarded = append(u.discarded, own.manifest) // The copy is freed unless the head lists it.
+		u.mu.Unlock()
+		if err != nil && errors.Is(err, foci.Gone) {
+			err = &foci.Error{Kind: foci.Gone, Msg: fmt.Sprintf("the object is unchanged, because the source of part %d was deleted", p.Number), Err: err, Fix: "upload the part again"}
+		}
+		if err != nil {
+			return nil, err
+		}
+		*p = own
+	}
+	return parts, nil
+}
+
+// readChunks returns a reader for the chunks that a head lists.
+func (s *Session) readChunks(ctx context.Context, n foci.Name, head record.Head) io.ReadCloser {
+	rec := headRecord(n, head, nil)
+	rec.Version = head[0].Version
+	rec.Seal()
+	c := &content{s: s, name: n}
+	c.ctx, c.cancel = context.WithCancel(ctx)
+	o := paging.Object{ReplicaState: record.ReplicaState{Base: rec.Version}}
+	c.beginPages(paging.Inline(paging.Default(), o, rec.Entry, nil, rec.Payload), 0, int64(rec.Size), nil)
+	return c
+}

@@ -1,0 +1,265 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// A change to a versioned object is one complete record. Two kinds of write need more than one
+// compare-and-set to get there:
+//
+//  1. Unversioned content with appends may not fit into one record. [Session.convert] stores a copy
+//     of it as the null version, and the write is then repeated.
+//  2. An append may not fit into the record of the current version. [Session.extend] then writes a
+//     head that lists the existing chunks and the new bytes.
+
+// attempts holds the records that a write has sent, with their version headers. The header of an
+// unversioned record is zero.
+type attempts struct {
+	headers map[foci.Version]record.VersionHeader
+}
+
+// with returns the attempts in a, which may be nil, and those of a proposer.
+func (a *attempts) with(p *paxos.Proposer) *attempts {
+	all := &attempts{headers: map[foci.Version]record.VersionHeader{}}
+	for _, v := range p.Sent() {
+		all.headers[v] = p.HeaderOf(v)
+	}
+	if a != nil {
+		maps.Copy(all.headers, a.headers)
+	}
+	return all
+}
+
+// proposal returns the compare-and-set that runs a mutation.
+func (m *mutation) proposal(rec *record.Record) paxos.Change {
+	c := paxos.Change{Record: *rec, If: m.condition, Edit: m.edit, Tried: rec.Version, Asked: m.calledAt}
+	switch {
+	case m.earlier != nil && len(m.earlier.headers) > 0:
+		sent := slices.SortedFunc(maps.Keys(m.earlier.headers), foci.Version.Compare)
+		c.Earlier, c.Tried = sent[:len(sent)-1], sent[len(sent)-1]
+	case m.condition != paxos.Condition{} && m.edit.Kind == paxos.Write:
+		c.Last = m.s.client.casCache.take(rec.ID)
+	}
+	return c
+}
+
+// ownedRecord returns the mutation's record with the payload in garbage-collected memory, because
+// the replica requests of a compare-and-set may outlive m.payload.
+func (m *mutation) ownedRecord() (record.Record, error) {
+	rec := m.rec
+	if m.source.memory != nil {
+		rec.Payload = bytes.Clone(rec.Payload)
+	}
+	if m.source.rereader != nil {
+		rec.Payload = make([]byte, rec.Length)
+		if n, err := m.source.rereader.ReadAt(rec.Payload, 0); n < len(rec.Payload) {
+			return rec, shortRead(err, int64(rec.Length))
+		}
+	}
+	return rec, nil
+}
+
+// proposed completes the result of a compare-and-set.
+func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
+	m.s.client.casCache.store(m.rec.ID, p.Last())
+	h := p.Header()
+	if m.earlier != nil && h.ID.IsZero() {
+		h = m.earlier.headers[r.Version]
+	}
+	if err == nil {
+		r.VersionID = versionIDOf(&h)
+		return nil
+	}
+	r.unsent = p.Untouched() && m.edit.Kind != paxos.Convert // A conversion sends its record as a confirmation.
+	r.needsCopy = p.NeedsCopy()
+	if !m.s.isVersioned(m.rec.Name) {
+		return err
+	}
+	r.sent = m.earlier.with(p)
+	r.needsHead = r.unsent && !r.needsCopy && m.rec.Op == record.OpAppend && foci.KindOf(err) == foci.TooLarge
+	if foci.KindOf(err) == foci.Denied {
+		return &foci.Error{Kind: foci.Denied, Msg: err.Error(), Err: foci.Cause(err), Fix: "use a credential with the rights to read and to write: a write to a versioned bucket needs both"}
+	}
+	return err
+}
+
+// writeInSteps continues a mutation that failed with the given result because it needs several
+// steps. It runs on its own goroutine, while the mutation stays at the front of its key's queue.
+func (m *mutation) writeInSteps(r Result) {
+	ctx, cancel := context.WithCancelCause(m.ctx)
+	defer cancel(nil)
+	m.mu.Lock()
+	if m.cancelSteps = cancel; m.canceled != nil {
+		cancel(m.canceled)
+	}
+	m.mu.Unlock()
+	s, unsent, sent := m.s.unqueued(), r.unsent, r.sent
+	rec, err := m.ownedRecord()
+	for try, again := 0, err == nil; again; try++ {
+		switch {
+		case try == maxTries:
+			r, err = Result{unsent: true}, errContention
+		case r.needsHead:
+			r, err = s.extend(ctx, &rec, m.condition)
+		case r.needsCopy:
+			if r, err = (Result{unsent: true}), s.convert(ctx, rec.Name); err == nil {
+				r, err = s.propose(ctx, &mutation{rec: rec, condition: m.condition, earlier: sent, isStep: true})
+			}
+		}
+		if unsent, again = unsent && r.unsent, r.needsCopy || r.needsHead; r.sent != nil {
+			sent = r.sent
+		}
+	}
+	if err != nil && !unsent && m.earlier != nil && foci.KindOf(err) != foci.OutcomeUnknown {
+		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect", Err: err}
+	}
+	m.finish(Result{Version: r.Version, VersionID: r.VersionID, Size: int64(rec.Size), unsent: unsent && err != nil, sent: sent}, err)
+}
+
+// propose seals the record of a mutation, runs the mutation and waits for its result.
+func (s *Session) propose(ctx context.Context, m *mutation) (Result, error) {
+	m.s, m.trace = s, traceOf(ctx)
+	m.rec.Seal()
+	m.begin(ctx, int64(len(m.rec.Payload)))
+	return m.await(ctx)
+}
+
+// unqueued returns a view of the session for a caller that is already at the front of a key's
+// queue, and must not wait for itself.
+func (s *Session) unqueued() *Session {
+	next := *s
+	next.queues = newWriteQueues()
+	return &next
+}
+
+// openUnchanged opens the current content, and returns a condition that holds until it changes.
+func (s *Session) openUnchanged(ctx context.Context, n foci.Name) (*Object, paxos.Condition, error) {
+	o, err := s.With(SessionOptions{Read: paxos.Level(s.opts.Read)}).open(ctx, n, selection{})
+	if err != nil {
+		return nil, paxos.Condition{}, err
+	}
+	if o.info.Appends == 0 {
+		return o, paxos.Condition{Version: o.info.Version}, nil
+	}
+	var base *record.Entry
+	var meta []byte
+	if o.snapshot != nil && o.snapshot.Base() != nil {
+		base, meta = &o.snapshot.Base().Entry, o.snapshot.Base().Meta
+	}
+	is, err := paxos.StateOf(&o.found.ReplicaState, base, meta)
+	if err != nil {
+		_ = o.Close() // never fails
+	}
+	return o, paxos.Condition{Is: &is}, err
+}
+
+// storeChunks stores content as chunks, and returns a head that lists them.
+func (s *Session) storeChunks(ctx context.Context, n foci.Name, r io.Reader, size int64) (record.Head, error) {
+	if size == 0 {
+		return nil, nil
+	}
+	var p Part
+	if err := (&Upload{s: s, name: n}).store(ctx, &p, r, size); err != nil {
+		return nil, err
+	}
+	return record.Head{p.manifest}, nil
+}
+
+// headRecord returns a put whose content is the chunks that head lists.
+func headRecord(n foci.Name, head record.Head, meta []byte) record.Record {
+	return record.Record{Entry: record.Entry{Op: record.OpPut, Manifest: len(head) > 0, Size: head.Size()}, Name: n, Meta: meta, Payload: head.Append(nil)}
+}
+
+// convert stores a copy of an object's unversioned content as its null version. It also succeeds if
+// the object changed in the meantime. The caller must be at the front of the key's queue.
+func (s *Session) convert(ctx context.Context, n foci.Name) error {
+	o, unchanged, err := s.openUnchanged(ctx, n)
+	if err != nil {
+		if foci.KindOf(err) == foci.NotFound {
+			return nil
+		}
+		return err
+	}
+	defer o.Close()
+	if o.found.ReplicaState.BaseOp.IsVersioned() {
+		return nil
+	}
+	r := o.Range(0, -1)
+	defer r.Close()
+	head, err := s.storeChunks(ctx, n, r, o.info.Size)
+	if err == nil {
+		_, err = s.propose(ctx, &mutation{rec: headRecord(n, head, o.info.Meta), condition: unchanged, edit: paxos.Edit{Kind: paxos.Convert}, isStep: true})
+	}
+	if changedFirst(err) {
+		return nil
+	}
+	return err
+}
+
+// extend appends the content of rec to the current version by writing a new head. If another client
+// changed the object first, the result asks the caller to try again.
+func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxos.Condition) (Result, error) {
+	again := Result{unsent: true, needsCopy: true} // The caller converts the object if necessary, and repeats the append.
+	o, unchanged, err := s.openUnchanged(ctx, rec.Name)
+	if err != nil {
+		return Result{unsent: true, needsCopy: foci.KindOf(err) == foci.NotFound}, err
+	}
+	defer o.Close()
+	if !o.found.ReplicaState.BaseOp.IsVersioned() {
+		return again, errContention
+	}
+	head, err := o.head(ctx)
+	var added record.Head
+	inline := rec.Payload
+	if err == nil && rec.Manifest {
+		added, err = record.DecodeHead(rec.Payload)
+		inline = nil
+	}
+	if err != nil {
+		return Result{unsent: true, needsHead: foci.KindOf(err) == foci.Gone}, err
+	}
+	head = keptParts(head, rec.Size)
+	tail := o.Range(int64(head.Size()), -1)
+	defer tail.Close()
+	merged, err := s.storeChunks(ctx, rec.Name, io.MultiReader(tail, bytes.NewReader(inline)), o.info.Size-int64(head.Size())+int64(len(inline)))
+	if head = slices.Concat(head, merged, added); err == nil && head.Chunks() > foci.MaxChunks {
+		err = foci.Errorf(foci.TooLarge, "the content needs more than %d chunks", foci.MaxChunks)
+	}
+	if err != nil {
+		return Result{unsent: true}, err
+	}
+	own := condition.Version.IsZero() && !condition.Absent
+	if own { // Otherwise the caller's condition identifies the opened content.
+		condition.Version = unchanged.Version
+	}
+	r, err := s.propose(ctx, &mutation{rec: headRecord(rec.Name, head, o.info.Meta), condition: condition, edit: paxos.Edit{Kind: paxos.Extend}, isStep: true})
+	if r.unsent {
+		_ = s.free(ctx, rec.Name, merged) // Otherwise garbage collection frees the chunks later.
+	}
+	r.sent, r.needsHead = nil, own && changedFirst(err)
+	return r, err
+}
+
+// keptParts returns the leading parts of a head that an append of the given size leaves in place.
+// The other parts are merged into one. A last part that is smaller than a chunk is always merged.
+// In a long head, parts of similar size are merged too, so that the number of parts grows only
+// logarithmically.
+func keptParts(head record.Head, appended uint64) record.Head {
+	for merged := uint64(0); len(head) > 0; head = head[:len(head)-1] {
+		last := head[len(head)-1].Size
+		small := merged == 0 && last < foci.MaxPayload
+		if !small && len(head)+2 <= foci.MaxParts && (len(head) <= foci.MaxParts/2 || last > merged+appended) {
+			break
+		}
+		merged += last
+	}
+	return head
+}
