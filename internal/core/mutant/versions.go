@@ -10,6 +10,11 @@ const (
 	UndecidedDropped Name = "undecided-dropped"
 	// ErasurePurged drops an erasure although another replica may still hold the version.
 	ErasurePurged Name = "erasure-purged"
+	// FloorForgotten lets an object that was destroyed and written again accept late facts about its
+	// former versions.
+	FloorForgotten Name = "floor-forgotten"
+	// LostRepaired makes a repair copy older records that no Keep fact names.
+	LostRepaired Name = "lost-repaired"
 	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether
 	// that version is becoming current.
 	DeleteUnsettled Name = "delete-unsettled"

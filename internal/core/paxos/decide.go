@@ -16,8 +16,9 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
 	p.resumes = false
+	blind := c.If.isNone() && !p.isVersioned() // a version that is overwritten must still be stored
 	for _, v := range p.sent {
-		switch p.union.outcomeOf(v, c.If.isNone(), mutant.On(mutant.BlindByBallot)) {
+		switch p.union.outcomeOf(v, blind, mutant.On(mutant.BlindByBallot)) {
 		case applied:
 			p.version = v
 			return p.confirm(now)
@@ -103,6 +104,7 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 		p.version = p.ballot
 		return p.release(now)
 	case err == nil && p.resumes:
+		p.confirmed = p.ballot
 		return p.propose(now)
 	case err == nil: // the decided result is confirmed
 		return p.End()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -53,6 +54,9 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	if u.replicaState.BaseOp.IsVersioned() {
 		h.Prev = u.replicaState.Base
 	}
+	if floor := p.formerVersions(); !floor.IsZero() && h.Erased.ID.IsZero() {
+		h.Erased = record.Erasure{ID: floor, AndOlder: true}
+	}
 	op := record.OpVersion
 	if c.Record.Op == record.OpRemove {
 		op = record.OpMarker
@@ -82,6 +86,20 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	return op, h
 }
 
+// formerVersions returns an upper bound on the IDs of an object that has no version, or zero if the
+// object never had one. Replicas destroy the erasures of such an object with its tombstone, so the
+// next record must state them again. Otherwise a delayed Keep fact would bring a version back.
+func (p *Proposer) formerVersions() foci.Version {
+	switch u := p.union; {
+	case p.migrating, u.header.Older, !u.header.ID.IsZero(), mutant.On(mutant.FloorForgotten):
+		return foci.Version{}
+	case u.replicaState.BaseOp.IsVersioned():
+		return u.replicaState.Base
+	default:
+		return u.watermark
+	}
+}
+
 // newVersion completes the header of a put or remove that adds a version.
 func (p *Proposer) newVersion(op record.Op, h record.VersionHeader) (record.Op, record.VersionHeader) {
 	h.ID, h.Written = p.ballot, p.ballot
@@ -109,7 +127,8 @@ func (p *Proposer) confirmation(meta []byte) (record.Op, record.VersionHeader) {
 	case u.replicaState.BaseOp.IsVersioned():
 		return u.replicaState.BaseOp, u.header
 	case !u.replicaState.Exists():
-		return record.OpEmpty, record.VersionHeader{Older: p.migrating}
+		floor := p.formerVersions()
+		return record.OpEmpty, record.VersionHeader{Older: p.migrating, Erased: record.Erasure{ID: floor, AndOlder: !floor.IsZero()}}
 	}
 	written := u.state().Newest
 	if id := gatewayID(meta); p.migrating && !id.IsZero() && id.Less(p.ballot) {

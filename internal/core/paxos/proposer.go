@@ -57,6 +57,7 @@ type Proposer struct {
 	migrating  bool
 	headers    map[foci.Version]record.VersionHeader // the headers of the versioned records in sent
 	resumes    bool                                  // the change is tried again once the current content is confirmed
+	confirmed  foci.Version                          // the last confirmation that this proposer stored on a quorum
 	needsCopy  bool
 
 	union   *union

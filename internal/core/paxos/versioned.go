@@ -30,7 +30,12 @@ func (p *Proposer) NeedsCopy() bool { return p.needsCopy }
 
 // Header returns the version header of the change after it has succeeded. The header is zero if the
 // object is not versioned.
-func (p *Proposer) Header() record.VersionHeader { return p.headers[p.version] }
+func (p *Proposer) Header() record.VersionHeader {
+	if p.err != nil {
+		return record.VersionHeader{}
+	}
+	return p.headers[p.version]
+}
 
 // mustConvert reports whether the union has content that is not a versioned record yet.
 func (p *Proposer) mustConvert(u *union) bool {
@@ -48,7 +53,7 @@ func (p *Proposer) changeVersioned(now time.Duration) quorum.Out {
 	case p.mustConvert(u) && u.truncated:
 		p.needsCopy = true
 		return p.fail(foci.Errorf(foci.TooLarge, "the object has too many appends to be stored as one version"))
-	case p.mustConvert(u), u.replicaState.BaseOp.IsVersioned() && !u.agreed && !mutant.On(mutant.UnconfirmedKept):
+	case p.mustConvert(u), u.replicaState.BaseOp.IsVersioned() && !u.agreed && u.replicaState.Base != p.confirmed && !mutant.On(mutant.UnconfirmedKept):
 		p.resumes = c.Edit.Kind != Convert
 		return p.fold(now, record.Entry{}, p.keep)
 	case c.Edit.Kind == Describe:

@@ -28,9 +28,10 @@ type reconcile struct {
 	union      record.ReplicaState
 	pending    map[RequestID]repairTask
 	copies     int
-	effort     *Effort // effort accumulates over the entire read.
-	lagging    bool    // lagging reports whether a replica lacked the base.
-	minCount   uint32  // the highest transaction count reported for the base
+	effort     *Effort        // effort accumulates over the entire read.
+	lagging    bool           // lagging reports whether a replica lacked the base.
+	kept       []foci.Version // the records ahead in the logs that a Keep fact names
+	minCount   uint32         // the highest transaction count reported for the base
 }
 
 // responder tracks the progress of reading one group's log.
@@ -106,6 +107,8 @@ func (r *reconcile) start(read *Read) foci.Version {
 		return r.base
 	case r.to.Less(read.from):
 		return r.to
+	case read.from.Time > 1 && slices.ContainsFunc(read.query.states, func(v state) bool { return v.reply.ReplicaState.BaseOp.IsVersioned() }):
+		return foci.Version{Time: read.from.Time - 1} // include the Keep fact of the missed record
 	}
 	return read.from
 }
@@ -130,16 +133,38 @@ func (r *reconcile) advance(o *op) (done bool, err error) {
 		if holders == nil {
 			return r.copies == 0, nil
 		}
-		r.count(&e)
+		r.count(&e.Entry)
 		r.effort.Compared++
-		if e.Version.Less(r.base) && !e.Op.Voids() && (!e.Op.IsReplicatedHistory() || mutant.On(mutant.VersionsUndelivered)) {
+		if !r.replicates(&e) {
 			continue
 		}
-		if err := r.copyTo(o, &e, holders); err != nil {
+		if err := r.copyTo(o, &e.Entry, holders); err != nil {
 			return false, err
 		}
 	}
 	return false, nil
+}
+
+// replicates reports whether the next entry of the union is copied to the replicas that lack it.
+//
+// An older versioned record is copied only if a Keep fact names it. Any other record may have lost to
+// another ballot. If a quorum received it anyway, its writer could mistake the acknowledgements of a
+// resend for success. A Keep fact lies just before its record.
+func (r *reconcile) replicates(e *wire.FetchedEntry) bool {
+	kept := slices.Contains(r.kept, e.Version)
+	r.kept = slices.DeleteFunc(r.kept, func(at foci.Version) bool { return !e.Version.Less(at) })
+	if e.Op == record.OpKeep {
+		if k, err := record.KeepOf(e.Meta); err == nil && len(r.kept) < wire.MaxFetchEntries {
+			r.kept = append(r.kept, k.At)
+		}
+	}
+	switch {
+	case !e.Version.Less(r.base), e.Op.Voids():
+		return true
+	case mutant.On(mutant.VersionsUndelivered):
+		return false
+	}
+	return e.Op.IsFact() || e.Op.IsVersioned() && (kept || mutant.On(mutant.LostRepaired))
 }
 
 // filled requests the next page of every log whose current page has been consumed. It returns true
@@ -166,10 +191,10 @@ func (r *reconcile) filled(o *op) bool {
 }
 
 // smallest removes the oldest entry from the pages and returns the replicas that have it.
-func (r *reconcile) smallest() (e record.Entry, holders []int) {
+func (r *reconcile) smallest() (e wire.FetchedEntry, holders []int) {
 	for i := range r.responders {
 		if p := r.responders[i].page; len(p) > 0 && (holders == nil || p[0].Version.Less(e.Version)) {
-			e, holders = p[0].Entry, []int{i}
+			e, holders = p[0], []int{i}
 		} else if len(p) > 0 && p[0].Version == e.Version {
 			holders = append(holders, i)
 		}

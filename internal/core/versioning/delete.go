@@ -116,7 +116,15 @@ func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next s
 func (o *operation) settle(now time.Duration, next stepWith[Current]) quorum.Out {
 	again := func(now time.Duration) quorum.Out { return o.settle(now, next) }
 	return o.current(now, func(now time.Duration, c Current) quorum.Out {
-		if c.ID.IsZero() {
+		switch {
+		case c.ID.IsZero() && c.Header.Older: // an import may have raced with the deletion of the last version
+			return o.newest(now, foci.Version{}, false, func(now time.Duration, v *Version) quorum.Out {
+				if v == nil {
+					return next(now, c)
+				}
+				return o.replace(now, &c, v, again)
+			})
+		case c.ID.IsZero():
 			return next(now, c)
 		}
 		return o.settledScan(now, Range{Only: c.ID}, func(now time.Duration, page Page) quorum.Out {

@@ -39,7 +39,7 @@ func NewImport(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 				case !m.cfg.Plan.Migrating:
 					return m.fail(foci.Errorf(foci.Invalid, "the bucket's versions are not being migrated"))
 				case live != nil && !live.Missing: // an interrupted import may have left the fact on a minority
-					return m.store(now, record.Keep{ID: v.ID, At: live.Entry.Version}.Record(m.id, n), skipped)
+					return m.store(now, record.Keep{ID: v.ID, At: live.Entry.Version}.Record(m.id, n), m.settled(skipped))
 				}
 				return m.add(now, &c, &v, imported, m.start)
 			})
@@ -63,5 +63,13 @@ func (o *operation) add(now time.Duration, c *Current, v *Import, next, again st
 		described := func(now time.Duration) quorum.Out { return o.restart(now, again) }
 		return o.describeCurrent(now, c, c.Meta, edit, described, again)
 	}
-	return o.storeOlder(now, v.Record, v.ID, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, next)
+	return o.storeOlder(now, v.Record, v.ID, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, o.settled(next))
+}
+
+// settled returns a step that settles the object first. A concurrent deleter may have missed the
+// imported version, and left the object without a current version.
+func (o *operation) settled(next step) step {
+	return func(now time.Duration) quorum.Out {
+		return o.settle(now, func(now time.Duration, _ Current) quorum.Out { return next(now) })
+	}
 }

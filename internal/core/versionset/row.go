@@ -1,6 +1,8 @@
 package versionset
 
 import (
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -151,9 +153,16 @@ func classifyVersion(r *record.Record, log View) (Need, error) {
 }
 
 // classifyByNext detects a record that lost to another ballot. The proposer of the next record saw
-// every older record that a quorum had stored. It either built on the newest one or confirmed it.
-// So a record that it did neither with is not on a quorum, and never will be.
+// every older record that a quorum had stored. Its lineage lists those records, and it either built
+// on the newest one or confirmed it. Any other record is not on a quorum, and never will be.
 func classifyByNext(r, next *record.Record) (Need, error) {
+	l, err := record.LineageOf(next.Meta)
+	switch {
+	case err != nil || slices.Contains(l.Done, r.Version):
+		return Undecided, err
+	case l.Since.Less(r.Version):
+		return Superseded, nil
+	}
 	h, err := record.VersionHeaderOf(next.Meta)
 	if err != nil || !h.Prev.Less(r.Version) {
 		return Undecided, err
