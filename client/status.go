@@ -103,6 +103,16 @@ type BackendReport struct {
 	Dropped   uint64 `json:"dropped"`      // history records that compaction dropped since the start
 	Left      int    `json:"left"`         // segments that cannot be compacted because they are partly unreadable
 
+	// These fields sum the backend's counters of all buckets. A large object counts in ObjectBytes or
+	// VersionBytes of the backend that stores its head, and again in ChunkBytes where its chunks are.
+	CurrentObjects int64  `json:"current_objects"` // current objects, without chunks and tombstones
+	ObjectBytes    int64  `json:"object_bytes"`    // content size of the current objects
+	Versions       int64  `json:"versions"`        // noncurrent versions and delete markers
+	VersionBytes   int64  `json:"version_bytes"`   // content size of the noncurrent versions
+	ChunkBytes     int64  `json:"chunk_bytes"`     // chunks that have not been freed
+	HeadBytes      int64  `json:"head_bytes"`      // content size of all records that list chunks; in a group's sum, the rest of ChunkBytes is unfinished uploads
+	GarbageBytes   uint64 `json:"garbage_bytes"`   // LogBytes minus LiveBytes
+
 	// KeepsHistory reports that the backend keeps all history. This is the case if the backend holds
 	// data from a release that kept every version, and the node's configuration has no [retention]
 	// section.

@@ -137,7 +137,7 @@ var commandGroups = []struct {
 	}},
 	{"Cluster", []func(*app) *cobra.Command{
 		upCommand, downCommand, initCommand, serveCommand, contextCommand,
-		nodesCommand, nodeCommand, backendCommand, layoutCommand,
+		nodesCommand, usageCommand, nodeCommand, backendCommand, layoutCommand,
 		backupCommand, restoreCommand, scrubCommand, repairCommand, compactCommand,
 	}},
 	{"Diagnostics", []func(*app) *cobra.Command{

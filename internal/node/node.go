@@ -89,6 +89,7 @@ func (n *Node) createParts() {
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector,
 		awaiting:    awaiting,
+		quotas:      newQuotaGuard(e, n.backends),
 		readRepairs: newSlots(maxReadRepairs, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.admin = &adminService{
@@ -137,6 +138,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.backends.detector.Run(ctx) })
 	n.tasks.Go(func() { n.repairer.Run(ctx) })
 	n.tasks.Go(func() { n.collector.Run(ctx) })
+	n.tasks.Go(func() { n.replicas.quotas.run(ctx) })
 	n.tasks.Go(func() { n.evidence.run(ctx) })
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	return nil

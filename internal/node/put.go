@@ -69,8 +69,14 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	}
 	defer rs.backends.holdChannel(in, b).end()
 	write := rs.backends.beginWrite(b)
+	ticket, err := rs.quotas.admit(b, m)
+	if err != nil {
+		in.Fail(err)
+		return
+	}
 	end, err := rs.collector.Admit(b, m)
 	if err != nil {
+		ticket.end()
 		in.Fail(err)
 		return
 	}
@@ -78,6 +84,7 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 	since := time.Now()
 	b.Put(m, func(dup bool, err error) {
 		end()
+		ticket.end()
 		err = write.outcome(err)
 		if rs.evidence.needsEvidence(m, err) {
 			rs.evidence.enqueue(in.From.Who(), m, func(held int64, err error) {

@@ -26,6 +26,7 @@ type replicaService struct {
 	hints     *hintDelivery
 	evidence  *evidenceFinder
 	collector *chunkgc.Collector
+	quotas    *quotaGuard
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
 	readRepairs *slots          // one slot per read repair done for a reader

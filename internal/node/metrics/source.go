@@ -89,6 +89,13 @@ var (
 	backendSums     = gauge("backend_digest_complete", "1 if the digest sums of a backend are complete, or 0 while they are being computed from the index.", "backend", "group")
 	backendLog      = gauge("backend_log_bytes", "Bytes of all segments of a backend.", "backend", "group")
 	backendLive     = gauge("backend_live_bytes", "Bytes of live object content in the segments. The rest of the segments is history and garbage.", "backend", "group")
+	backendCurrent  = gauge("backend_current_objects", "Current objects in a backend, without chunks and tombstones.", "backend", "group")
+	backendContent  = gauge("backend_object_bytes", "Content size of the current objects in a backend, including content that is stored in chunks.", "backend", "group")
+	backendVersions = gauge("backend_versions", "Noncurrent versions and delete markers in a backend.", "backend", "group")
+	backendOld      = gauge("backend_version_bytes", "Content size of the noncurrent versions in a backend, including content that is stored in chunks.", "backend", "group")
+	backendChunks   = gauge("backend_chunk_bytes", "Bytes of the chunks in a backend that have not been freed.", "backend", "group")
+	backendHeads    = gauge("backend_head_bytes", "Content size of the records in a backend that list chunks. Summed over a group, the chunk bytes above this value are unfinished uploads.", "backend", "group")
+	backendGarbage  = gauge("backend_garbage_bytes", "Bytes of replaced and deleted records in the segments. Compaction frees them once their retention has ended.", "backend", "group")
 	backendCompacts = gauge("backend_compacting", "1 while a backend is compacting a segment.", "backend", "group")
 	backendSlow     = gauge("backend_compaction_paused", "1 while compaction is yielding to foreground work.", "backend", "group")
 	backendCopied   = counter("backend_compaction_copied_bytes_total", "Bytes that compaction has rewritten.", "backend", "group")
@@ -135,6 +142,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendSums.emit(out, number(b.LiveSum != ""), labels...)
 		backendLog.emit(out, float64(b.LogBytes), labels...)
 		backendLive.emit(out, float64(b.LiveBytes), labels...)
+		emitUsage(out, b, labels)
 		backendCompacts.emit(out, number(b.Compacts > 0), labels...)
 		backendSlow.emit(out, number(b.Paused != ""), labels...)
 		backendCopied.emit(out, float64(b.Copied), labels...)
@@ -149,6 +157,16 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendMoving.emit(out, state, labels...)
 		backendMoved.emit(out, moved, labels...)
 	}
+}
+
+func emitUsage(out chan<- prometheus.Metric, b *status.Backend, labels []string) {
+	backendCurrent.emit(out, float64(b.CurrentObjects), labels...)
+	backendContent.emit(out, float64(b.ObjectBytes), labels...)
+	backendVersions.emit(out, float64(b.Versions), labels...)
+	backendOld.emit(out, float64(b.VersionBytes), labels...)
+	backendChunks.emit(out, float64(b.ChunkBytes), labels...)
+	backendHeads.emit(out, float64(b.HeadBytes), labels...)
+	backendGarbage.emit(out, float64(b.GarbageBytes), labels...)
 }
 
 func moveOf(moves []status.Move, to foci.BackendID) (state, objects float64) {

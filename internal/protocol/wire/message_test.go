@@ -72,6 +72,8 @@ func samples() []codec.Message {
 		&Prepare{Target: target, ID: foci.ID{1}, Ballot: v, Limit: 16},
 		&PrepareReply{Epoch: 3, Clock: 99, Promises: Promises{Promised: v}, ReplicaState: replicaState, Entries: []FetchedEntry{{Entry: entry, Meta: []byte("m")}}, More: true},
 		&Await{Target: target, ID: foci.ID{1}, After: v, Wait: time.Second}, &Awaited{Epoch: 3, Newest: v},
+		&Usage{Target: target, Buckets: []string{"photos"}, After: "music"},
+		&UsageReply{Epoch: 3, Buckets: []BucketUsage{{"photos", record.Usage{Objects: 1, Bytes: 2, Versions: 3, VersionBytes: 4, ChunkBytes: 5, HeadBytes: 6}}}, Next: "photos"},
 	}
 }
 
@@ -82,6 +84,7 @@ func fresh(i int) codec.Message {
 		&Fetch{}, &FetchReply{}, &List{}, &ListReply{}, &record.Manifest{}, &record.ChunkMeta{},
 		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
+		&Usage{}, &UsageReply{},
 	}[i]
 }
 

@@ -31,6 +31,9 @@ func Of(err error) *Fault {
 	case foci.Invalid:
 		return InvalidArgument.With("%s", err.Error())
 	case foci.TooLarge:
+		if errors.Is(err, foci.ErrQuotaExceeded) {
+			return QuotaExceeded.With("%s", err.Error())
+		}
 		return EntityTooLarge.With("%s", err.Error())
 	case foci.Denied:
 		return AccessDenied.Because(err)

@@ -152,7 +152,7 @@ func (c *committer) prepare(batch *commitBatch) error {
 		}
 		need = spaceOf(batch.taken)
 	}
-	if c.writer != nil && c.writer.Len() > segment.HeaderSize && c.writer.Len()+need > c.opts.SegmentBytes {
+	if c.writer != nil && c.writer.Len() > segment.HeaderSize && (c.writer.Len()+need > c.opts.SegmentBytes || wantsNewSegment(batch.taken)) {
 		c.sealSegment()
 		c.compaction.wake()
 	}
@@ -171,20 +171,6 @@ func spaceOf(items []item) (bytes int64) {
 		}
 	}
 	return bytes + mark
-}
-
-// refuseRegular fails the batch's items that are not allowed to use the reserved disk space.
-func (c *committer) refuseRegular(batch *commitBatch, err error) {
-	kept := batch.taken[:0]
-	for _, it := range batch.taken {
-		if it.reserved {
-			kept = append(kept, it)
-		} else {
-			c.queue.refuse([]item{it}, err)
-		}
-	}
-	clear(batch.taken[len(kept):])
-	batch.taken = kept
 }
 
 // beginSegment creates the next segment and adds it to the manifest. If an earlier call failed to

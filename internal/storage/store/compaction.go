@@ -202,6 +202,10 @@ func (k *compactor) compactAll() error {
 	if err := k.resume(); err != nil {
 		return err
 	}
+	defer k.health.noteRoom()
+	if err := k.sealIfFull(); err != nil { // other segments may still be removable
+		k.log.Debug("cannot seal the open segment of a full disk", "err", err)
+	}
 	for {
 		s, ok, err := k.choose()
 		if err != nil || !ok {

@@ -75,8 +75,8 @@ func (h *health) checkFreeSpace(bytes int64) error {
 		return nil
 	}
 	e := &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: "the disk is full",
-		Fix: "free space on the disk; writes then resume automatically",
+		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: diskFullMessage,
+		Fix: "delete objects and run foci gc, or free space on the disk; writes then resume automatically",
 	}
 	h.full.Store(e)
 	return e

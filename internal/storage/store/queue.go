@@ -22,8 +22,9 @@ type item struct {
 	bytes   int64           // size in the log and in the queue; set by queue.put
 	cached  cachedRow
 
-	reserved bool // may use the reserved disk space, because the item helps to free space
-	done     func(dup bool, err error)
+	newSegment bool // the item's batch begins a new segment
+	reserved   bool // may use the reserved disk space, because the item helps to free space
+	done       func(dup bool, err error)
 }
 
 // cachedRow is a cached object row that reflects all batches up to at least its batch number. It

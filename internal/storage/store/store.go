@@ -177,6 +177,7 @@ func (b *Backend) Stats() Stats {
 	s.LiveSum, s.AllSum = b.sums.Roots()
 	b.integrity.addStats(&s)
 	b.compaction.addStats(&s)
+	b.addUsageStats(&s)
 	s.KeepsHistory = b.dir.KeepsHistory()
 	if b.notReady != nil {
 		s.NotReady = b.notReady.Error()

@@ -49,3 +49,13 @@ func (b *Backend) Usages(startAfter string, yield func(bucket string, u record.U
 	defer b.leaveUse()
 	return b.index.Usages(startAfter, yield)
 }
+
+// addUsageStats fills in the usage fields of s, which stay zero if the index cannot be read. The
+// compaction fields of s must be set.
+func (b *Backend) addUsageStats(s *Stats) {
+	s.GarbageBytes = s.LogBytes - min(s.LogBytes, s.LiveBytes)
+	if u, err := b.Usage(""); err == nil {
+		s.CurrentObjects, s.ObjectBytes, s.Versions, s.VersionBytes = u.Objects, u.Bytes, u.Versions, u.VersionBytes
+		s.ChunkBytes, s.HeadBytes = u.ChunkBytes, u.HeadBytes
+	}
+}

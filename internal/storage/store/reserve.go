@@ -1,0 +1,95 @@
+package store
+
+import (
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Ordinary writes stop when the free space falls to Options.ReserveBytes. The rest of the disk is for
+// the records that free space:
+//
+//   - Large records that a deletion needs may use half of the reserve.
+//   - Small records that a deletion needs may use seven eighths of the reserve.
+//   - Items with the reserved flag have no limit here. They write almost nothing or, like compaction,
+//     check the free space themselves.
+//
+// The last eighth is left for the index, because compaction cannot remove a segment without flushing
+// the index.
+
+// smallRecordBytes is the size up to which a record counts as small.
+const smallRecordBytes = 16 << 10
+
+// spaceToLeave returns how much of the reserve must remain free after an item has been written.
+func (i *item) spaceToLeave(reserve int64) int64 {
+	switch {
+	case i.store != nil && !helpsDeleting(&i.store.Record):
+		return reserve
+	case i.bytes > smallRecordBytes:
+		return reserve / 2
+	}
+	return reserve / 8 // this includes hints and watermarks
+}
+
+// helpsDeleting reports whether a deletion or garbage collection may depend on the record.
+func helpsDeleting(r *record.Record) bool {
+	effect := r.Effect()
+	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket)
+}
+
+// refuseRegular fails the batch's items that are not allowed to use the remaining disk space.
+func (c *committer) refuseRegular(batch *commitBatch, err error) {
+	free, _ := vfs.Free(c.opts.FS, c.opts.Dir)
+	left, reserve := int64(free), c.opts.ReserveBytes
+	kept := batch.taken[:0]
+	for _, it := range batch.taken {
+		if leave := it.spaceToLeave(reserve); it.reserved || leave < reserve && left-it.bytes >= leave {
+			it.reserved = true // storing this item does not show that the disk has space again
+			kept, left = append(kept, it), left-it.bytes
+		} else {
+			c.queue.refuse([]item{it}, err)
+		}
+	}
+	clear(batch.taken[len(kept):])
+	batch.taken = kept
+}
+
+// diskFullMessage is the message of the error for a disk on which only the reserve is free.
+const diskFullMessage = "the disk is full"
+
+// hasRoom reports whether the disk has space for the largest batch in addition to the reserve.
+func (h *health) hasRoom() bool {
+	free, ok := vfs.Free(h.opts.FS, h.opts.Dir)
+	return !ok || h.opts.ReserveBytes < 0 || free >= uint64(h.opts.ReserveBytes+h.opts.MaxBatchBytes)
+}
+
+// noteRoom ends the report of a full disk if there is space again, even if no write has arrived.
+func (h *health) noteRoom() {
+	if e := h.full.Load(); e != nil && e.Msg == diskFullMessage && h.hasRoom() {
+		h.full.CompareAndSwap(e, nil)
+	}
+}
+
+// sealIfFull seals the open segment if the disk is full and that segment has enough garbage. Only sealed
+// segments are compacted, and without ordinary writes the open segment would never reach its size.
+func (k *compactor) sealIfFull() error {
+	if k.health.hasRoom() {
+		return nil
+	}
+	v := &k.reader.visible
+	size, live := v.offset.Load(), v.live.clone()[v.segment.Load()].Bytes
+	if garbage := size - min(size, live); garbage < uint64(min(mib, k.opts.SegmentBytes/2)) || garbage < size/20 {
+		return nil
+	}
+	return commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})
+}
+
+func wantsNewSegment(items []item) bool {
+	for i := range items {
+		if items[i].newSegment {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,67 @@
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/test/process"
+)
+
+// TestDeletingFreesAFullDisk fills a small disk with objects. Deleting them must work, and must make the
+// node accept writes again without a restart.
+func TestDeletingFreesAFullDisk(t *testing.T) {
+	disk := process.SmallDisk(t)
+	if disk == "" {
+		return
+	}
+	c, err := newCluster(filepath.Join(disk, "cluster"), 1, "--groups", "1")
+	must(t, err)
+	c.endWith(t)
+	must(t, c.start())
+	t.Setenv("FOCI_CREDENTIAL", filepath.Join(c.dir, "admin.credential"))
+	foci := func(args ...string) string {
+		t.Helper()
+		stdout, stderr, status := c.run(nil, args...)
+		if status != 0 {
+			t.Fatalf("foci %v: %s", args, stderr)
+		}
+		return stdout
+	}
+	put := func(i, size int) error {
+		_, stderr, status := c.run(bytes.NewReader(make([]byte, size)), "put", fmt.Sprint("disk/key-", i))
+		if status == 0 {
+			return nil
+		}
+		if !strings.Contains(stderr, "disk is full") {
+			t.Fatalf("put %d: %s", i, stderr)
+		}
+		return errors.New(stderr)
+	}
+	foci("bucket", "create", "disk", "--age", "1s")
+	stored := 0
+	for _, size := range []int{6 << 20, 2 << 20, 128 << 10} { // the first objects have chunks
+		for put(stored, size) == nil {
+			stored++
+		}
+	}
+	if got := foci("usage", "--json"); !strings.Contains(got, fmt.Sprintf(`"objects":%d,`, stored)) {
+		t.Errorf("foci usage does not report %d objects: %s", stored, got)
+	}
+	for i := range stored {
+		foci("rm", fmt.Sprint("disk/key-", i))
+	}
+	testwait.Until(t, 2*time.Minute, "space for a large object", func() error {
+		foci("gc")
+		if got := foci("nodes"); strings.Contains(got, "read only") {
+			return errors.New(got + foci("usage", "--backends"))
+		}
+		return nil
+	})
+	must(t, put(0, 16<<20))
+}
