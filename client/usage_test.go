@@ -22,6 +22,9 @@ type usageBucket struct {
 func newUsageBucket(t *testing.T, c *cluster, settings client.BucketSettings) usageBucket {
 	t.Helper()
 	cl := c.dialWith(client.Config{})
+	if err := cl.CreateBucket(t.Context(), "counted", client.BucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
 	if settings != (client.BucketSettings{}) {
 		if err := cl.SetBucket(t.Context(), "counted", settings); err != nil {
 			t.Fatal(err)
@@ -137,6 +140,10 @@ func TestQuotaDoesNotStopRepair(t *testing.T) {
 	b := newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 1000}})
 	c.stop(2)
 	usageBucket{c.dial(client.SessionOptions{}), t}.store("a", 500)
+	began := usageBucket{c.dial(client.SessionOptions{Timeout: 5 * time.Second}), t}
+	if err := began.put("b", 501, client.PutOptions{}); !errors.Is(err, foci.ErrQuotaExceeded) {
+		t.Fatalf("a put above the quota while a group is down: %v", err)
+	} else { t.Log(err) }
 	if err := b.Client().SetBucket(t.Context(), "counted", client.BucketSettings{Quota: &client.Quota{Bytes: 10}}); err != nil {
 		t.Fatal(err)
 	}
