@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -48,11 +49,15 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 			err = u.storeAll(first, hasMore, from, c.size)
 		}
 	}
+	if errors.Is(err, foci.ErrQuotaExceeded) { // The chunks that were accepted would use up the quota.
+		u.cancelChunks()
+		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
+	}
 	if err != nil {
 		return Result{}, err
 	}
 	res, err := s.commitHead(ctx, rec, record.Head{u.manifest}, c.condition, c.meta)
-	if res.unsent { // Otherwise garbage collection frees the chunks only days later.
+	if res.unsent || errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) == foci.TooLarge { // Otherwise garbage collection frees the chunks only days later.
 		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
 	}
 	return res, err

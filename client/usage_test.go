@@ -140,10 +140,10 @@ func TestQuotaDoesNotStopRepair(t *testing.T) {
 	b := newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 1000}})
 	c.stop(2)
 	usageBucket{c.dial(client.SessionOptions{}), t}.store("a", 500)
-	began := usageBucket{c.dial(client.SessionOptions{Timeout: 5 * time.Second}), t}
-	if err := began.put("b", 501, client.PutOptions{}); !errors.Is(err, foci.ErrQuotaExceeded) {
+	majority := usageBucket{c.dial(client.SessionOptions{Timeout: time.Hour}), t} // the refusal must not wait for the timeout
+	if err := majority.put("b", 501, client.PutOptions{}); !errors.Is(err, foci.ErrQuotaExceeded) {
 		t.Fatalf("a put above the quota while a group is down: %v", err)
-	} else { t.Log(err) }
+	}
 	if err := b.Client().SetBucket(t.Context(), "counted", client.BucketSettings{Quota: &client.Quota{Bytes: 10}}); err != nil {
 		t.Fatal(err)
 	}
@@ -153,4 +153,17 @@ func TestQuotaDoesNotStopRepair(t *testing.T) {
 		_, err := all.Stat(t.Context(), b.name("a"))
 		return err
 	})
+}
+
+func TestQuotaCountsVersions(t *testing.T) {
+	t.Parallel()
+	b := newUsageBucket(t, newCluster(t, 1, 1), client.BucketSettings{Versioning: client.VersioningEnabled, Quota: &client.Quota{Bytes: 100}})
+	b.store("a", 60)
+	b.store("a", 40)
+	b.wantUsage(client.Usage{Objects: 1, Bytes: 40, Versions: 1, VersionBytes: 60})
+	b.wantRefusal(b.put("a", 1, client.PutOptions{}))
+	b.remove("a")
+	b.wantUsage(client.Usage{Versions: 3, VersionBytes: 100})
+	b.wantRefusal(b.put("b", 1, client.PutOptions{}))
+	// VERSIONS
 }

@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -45,6 +47,7 @@ type store struct {
 	refused  int          // groups that certainly did not store the record
 	unknown  int          // groups whose outcome is unknown
 	answered int
+	giveUp   time.Duration // once a quota makes a quorum impossible, when to stop waiting for the other groups; otherwise 0
 }
 
 // NewWrite returns the machine for one transaction. rec must be complete except for its
@@ -116,7 +119,7 @@ func (w *Write) Wake(now time.Duration) Out {
 		w.query.wake(&w.op, now)
 	case !w.done && w.expired(now):
 		w.expire()
-	case !w.done && w.outbid != 0 && now >= w.outbid:
+	case !w.done && w.outbid != 0 && now >= w.outbid, !w.done && w.store.giveUp != 0 && now >= w.store.giveUp:
 		w.unknown()
 	}
 	return w.output()
@@ -157,7 +160,7 @@ func (w *Write) Lagging() bool {
 func (w *Write) Version() foci.Version { return w.rec.Version }
 
 func (w *Write) output() Out {
-	next := w.outbid
+	next := cmp.Or(w.outbid, w.store.giveUp)
 	if !w.chosen {
 		next = w.query.next(&w.op)
 	}
@@ -237,6 +240,9 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		} else {
 			s.unknown++
 		}
+		if s.giveUp == 0 && len(w.cfg.Plan.Groups)-s.refused < w.cfg.needs() && errors.Is(a.Err, foci.ErrQuotaExceeded) {
+			s.giveUp = now + quotaWait
+		}
 	case !ok || reply.Epoch != w.cfg.Plan.Epoch:
 		s.missed = append(s.missed, g)
 		s.unknown++
@@ -251,6 +257,11 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		w.hint()
 	}
 }
+
+// quotaWait is how long a write that a quota has refused waits for the other groups. Their responses
+// only serve to make the failure certain, and a group that is down must not delay every refusal until
+// the deadline.
+const quotaWait = 2 * time.Second
 
 // minOutbidWait is the minimum time to wait for the other groups after an Outbid refusal. The
 // wait is bounded because they may be down, and a compare-and-set can determine the outcome.

@@ -16,6 +16,8 @@ func Of(err error) *Fault {
 	switch {
 	case errors.As(err, &known):
 		return known
+	case errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) != foci.OutcomeUnknown:
+		return QuotaExceeded.With("%s", err.Error())
 	case errors.As(err, &large):
 		return EntityTooLarge.Because(err)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled):
@@ -31,9 +33,6 @@ func Of(err error) *Fault {
 	case foci.Invalid:
 		return InvalidArgument.With("%s", err.Error())
 	case foci.TooLarge:
-		if errors.Is(err, foci.ErrQuotaExceeded) {
-			return QuotaExceeded.With("%s", err.Error())
-		}
 		return EntityTooLarge.With("%s", err.Error())
 	case foci.Denied:
 		return AccessDenied.Because(err)
