@@ -165,5 +165,4 @@ func TestQuotaCountsVersions(t *testing.T) {
 	b.remove("a")
 	b.wantUsage(client.Usage{Versions: 3, VersionBytes: 100})
 	b.wantRefusal(b.put("b", 1, client.PutOptions{}))
-	// VERSIONS
 }

@@ -60,5 +60,5 @@ func (e *Error) Decode(r *codec.Reader) {
 	if e.Overload = 0; r.More() {
 		e.Overload = Overload(r.U8())
 	}
-	e.OverQuota = r.More() && r.Bool()
+	e.OverQuota = r.More() && r.U8() == 1
 }

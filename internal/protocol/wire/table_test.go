@@ -31,7 +31,7 @@ func TestTableOfMethods(t *testing.T) {
 			t.Errorf("%v is passed on by the class ping, where members ask whether they live", r.Method)
 		}
 	}
-	for _, m := range []Method{0, 10, 15, 33, 64, 65535} {
+	for _, m := range []Method{0, 10, 15, 63, 64, 65535} {
 		if m.Row() != nil || Relayable(m, foci.Reg) {
 			t.Errorf("%v is in the table", m)
 		}
@@ -54,7 +54,8 @@ func TestRelayable(t *testing.T) {
 	}
 	want = append(want, "sums by recovery", "objects by recovery", "pull by recovery", "change by state", "uploads by recovery", "removed by recovery",
 		"buckets by reg", "buckets by bulk", "buckets by recovery", "prepare by reg", "prepare by bulk", "prepare by recovery",
-		"await by reg", "await by bulk", "await by recovery")
+		"await by reg", "await by bulk", "await by recovery", "versions by reg", "versions by bulk", "versions by recovery",
+		"referenced by recovery", "usage by reg", "usage by bulk", "usage by recovery")
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -24,6 +24,9 @@ func (s *Summary) Usage() (u record.Usage) {
 		u.Objects, u.Bytes = 1, int64(state.Size)
 	}
 	u.Versions, u.VersionBytes = int64(s.Versions.Noncurrent), int64(s.Versions.NoncurrentBytes)
+	if s.ReplicaState.BaseOp == record.OpMarker { // a delete marker counts even while it is current
+		u.Versions++
+	}
 	return u
 }
 
