@@ -14,6 +14,9 @@ import (
 // chunkWindow is how many chunks are read at a time for one file.
 const chunkWindow = 4
 
+// errFreed reports that a chunk is missing because it was freed, not because it was lost.
+var errFreed error = &foci.Error{Kind: foci.NotFound, Msg: "the chunk has been freed"}
+
 // write writes an object record, preceded by any chunks that it references and the file does
 // not have yet. It fails with NotFound if no group has one of the chunks.
 func (s *saver) write(ctx context.Context, r *record.Record) error {
@@ -59,7 +62,15 @@ func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) err
 func (c *cluster) chunk(ctx context.Context, n foci.Name, m *record.Manifest, index int) (*record.Record, error) {
 	id := foci.ChunkID(n.Bucket, m.Upload, uint32(index))
 	f := wire.Fetch{ID: id, From: m.Version, To: m.Version, Limit: 1, MaxBytes: foci.MaxPayload}
-	got, body, err := c.fetch(ctx, n.Bucket, wire.ChunkScope(n.Bucket, m.Upload, uint32(index)), f, nil)
+	scope := wire.ChunkScope(n.Bucket, m.Upload, uint32(index))
+	got, body, err := c.fetch(ctx, n.Bucket, scope, f, nil)
+	if err != nil && foci.KindOf(err) == foci.NotFound {
+		f.From.Time++ // freeing a chunk stores an empty record with this version
+		f.To = f.From
+		if _, _, failed := c.fetch(ctx, n.Bucket, scope, f, nil); failed == nil {
+			err = errFreed
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,8 @@ type loader struct {
 	end     context.CancelCauseFunc // cancels the load with the first error
 	budget  *semaphore.Weighted
 	storing sync.WaitGroup
+	shared  bool         // heads may share chunks, so replicas must rebuild their claims
+	object  versionedLog // the object whose records are being stored
 }
 
 func newLoader(ctx context.Context, c *cluster) *loader {
@@ -42,6 +44,17 @@ func newLoader(ctx context.Context, c *cluster) *loader {
 // store starts to store a record. A record that references chunks waits until all earlier records
 // are stored, so that no reader sees the record without its chunks.
 func (l *loader) store(r *record.Record) error {
+	if r.Op != record.OpChunk {
+		if r.ID != l.object.id {
+			if err := l.completeObject(); err != nil {
+				return err
+			}
+			l.object = versionedLog{id: r.ID, name: r.Name}
+		}
+		if !l.object.add(r) {
+			return nil
+		}
+	}
 	if r.Manifest {
 		l.storing.Wait()
 	}
@@ -86,6 +99,7 @@ func (l *loader) writeRecord(r *record.Record, payload *peer.Payload) error {
 		}
 		scope = wire.ChunkScope(r.Name.Bucket, place.Upload, place.Index)
 	}
+	cfg.Shared = l.shared && r.Manifest
 	timeout := l.extendOnProgress(&cfg, r.Length)
 	w := quorum.NewRestore(cfg, *r)
 	l.run(l.ctx, w, peer.Op{ID: r.ID, Scope: scope, Bucket: r.Name.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline, Timeout: timeout, Payload: payload})

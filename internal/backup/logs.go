@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -14,6 +15,12 @@ type log struct {
 	id       foci.ID
 	records  []record.Record
 	complete bool // the log is complete, and no other queried owner has more
+}
+
+// isReferences reports whether the log is that of an upload's reference record. A backup leaves these
+// records out, because it would save them at other moments than the heads that they describe.
+func (l *log) isReferences() bool {
+	return len(l.records) > 0 && rights.IsReferences(l.records[0].Name.Bucket)
 }
 
 // logs reads the logs of a prefix of ids, and returns at least one log. The ids must be ascending.

@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -46,7 +49,9 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 		if err != nil || !p.newest.Less(now.Base) {
 			return err
 		}
-		from = now.Base
+		if from = now.Base; now.BaseOp.IsVersioned() { // the records in between are versions too
+			from = p.newest.Next()
+		}
 	}
 }
 
@@ -95,7 +100,11 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		if err != nil {
 			return err
 		}
-		next, err := s.records(ctx, p.id, &o)
+		if rights.IsReferences(o.name.Bucket) {
+			p.newest = foci.Version{} // see log.isReferences
+			return nil
+		}
+		next, err := s.records(ctx, p, &o)
 		if !next.IsZero() {
 			p.from, lost = next, 0
 		}
@@ -127,7 +136,7 @@ func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now recor
 			return record.ReplicaState{}, err
 		}
 		if now.Base.Less(m.ReplicaState.Base) {
-			now.Base = m.ReplicaState.Base
+			now.Base, now.BaseOp = m.ReplicaState.Base, m.ReplicaState.BaseOp
 		}
 		if now.Newest.Less(m.ReplicaState.Newest) {
 			now.Newest = m.ReplicaState.Newest
@@ -227,19 +236,19 @@ func mergeLogs(o *owners, logs []*wire.FetchReply) (u outline) {
 
 // records writes the records of an outline. next is the version at which to continue, or zero
 // if nothing was written. It fails with NotFound if a record or one of its chunks is gone.
-func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.Version, err error) {
+func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Version, err error) {
 	for at := 0; at < len(o.entries); {
 		e := &o.entries[at]
 		var got []record.Record
 		err := s.retry(ctx, func() string { return o.name.String() }, func(attempt int) (err error) {
-			got, err = s.readConsecutive(ctx, id, o, at, attempt)
+			got, err = s.readConsecutive(ctx, p.id, o, at, attempt)
 			return err
 		})
 		if err != nil {
 			return next, err
 		}
 		for i := range got {
-			if err := s.write(ctx, &got[i]); err != nil {
+			if err := s.writeUnlessFreed(ctx, p, &got[i]); err != nil {
 				return next, err
 			}
 			next = e.Version.Next()
@@ -249,6 +258,28 @@ func (s *saver) records(ctx context.Context, id foci.ID, o *outline) (next foci.
 		}
 	}
 	return next, nil
+}
+
+// writeUnlessFreed writes a record, or skips it if its content was replaced or deleted and its chunks
+// have been freed. Replicas list such a record until compaction drops it.
+func (s *saver) writeUnlessFreed(ctx context.Context, p *pass, r *record.Record) error {
+	if s.skipping = s.skipping && !r.Op.IsBase(); s.skipping && r.Op == record.OpAppend {
+		return nil
+	}
+	err := s.write(ctx, r)
+	if !errors.Is(err, errFreed) {
+		return err
+	}
+	var now record.ReplicaState
+	if failed := s.read(ctx, p.String, func() (err error) {
+		now, err = s.current(ctx, p.id, r.Name)
+		return err
+	}); failed != nil || !r.Version.Less(now.Base) {
+		return cmp.Or(failed, err)
+	}
+	s.skipping = true
+	p.listings++ // the record may have been current when it was listed, so look for the new content
+	return nil
 }
 
 // readConsecutive reads consecutive records of an outline, starting at the given index, from one group. It

@@ -48,6 +48,9 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 			return Report{}, err
 		}
 	}
+	if err := r.applySettings(ctx); err != nil {
+		return Report{}, orCanceled(ctx, err)
+	}
 	if err := r.loadAll(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
@@ -175,9 +178,11 @@ func (r *restoring) load(ctx context.Context, name string) error {
 	}
 	defer func() { _ = file.Close() }() // it was only read
 	l := newLoader(ctx, r.cluster)
+	l.shared = r.m.ObjectModel
 	for err == nil {
 		rec, next := from.Next(false)
 		if errors.Is(next, io.EOF) {
+			err = l.completeObject()
 			break
 		}
 		if next != nil { // the archive was intact when it was verified
@@ -203,7 +208,7 @@ func (r *restoring) checkCount(ctx context.Context) error {
 		}
 		return nil
 	})
-	if want := r.m.Total.Live + r.m.Total.Chunks; err == nil && n < want {
+	if want := r.m.Total.Live + r.m.Total.Chunks - r.m.Total.Shared; err == nil && n < want {
 		err = &foci.Error{
 			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
 			Fix: "objects were deleted during the restore: create a new cluster and restore again",

@@ -43,6 +43,9 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	}
 	defer func() { _ = lock.Close() }()
 	b := &saving{cluster: newCluster(c, &o), Options: o, dir: dir}
+	if err := refuseMigration(b.peer.Layout()); err != nil {
+		return Report{}, err
+	}
 	if err := b.resume(ctx); err != nil {
 		return Report{}, err
 	}
@@ -52,13 +55,11 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 		return Report{}, orCanceled(ctx, err)
 	}
 	l := b.peer.Layout()
-	m := archive.Manifest{Backup: b.id, Cluster: l.Cluster, Epoch: l.Epoch, Began: b.began.UTC(), Ended: time.Now().UTC(), Files: b.files}
-	for name, bucket := range l.Buckets {
-		if m.Groups == nil {
-			m.Groups = map[string][]foci.Group{}
-		}
-		m.Groups[name] = bucket.Groups
+	if err := checkNoMigration(ctx, c.Session(client.SessionOptions{Timeout: o.Patience}), l, b.began); err != nil {
+		return Report{}, err
 	}
+	m := archive.Manifest{Backup: b.id, Cluster: l.Cluster, Epoch: l.Epoch, Began: b.began.UTC(), Ended: time.Now().UTC(), Files: b.files}
+	describeBuckets(&m, l)
 	if err := m.Write(o.fs, dir); err != nil {
 		return Report{}, err
 	}
@@ -145,6 +146,8 @@ type saver struct {
 	backup *saving
 	file   *archive.Writer
 	last   foci.ID // the last object that was written
+	// skipping is set after a head whose chunks were freed. The appends to that head are left out too.
+	skipping bool
 }
 
 func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error) {
@@ -207,7 +210,7 @@ func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 			return 0, err
 		}
 		s.last = all[i].id
-		if s.last == markerID {
+		if s.last == markerID || all[i].isReferences() {
 			continue
 		}
 		if err := s.log(ctx, &all[i]); err != nil {
@@ -233,6 +236,7 @@ func (s *saver) rotateFile(next uint64) error {
 
 // log writes one object's log to the current file.
 func (s *saver) log(ctx context.Context, l *log) error {
+	s.skipping = false
 	if !l.complete {
 		return s.object(ctx, l.id, foci.Version{})
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -51,10 +52,24 @@ type Manifest struct {
 	Began   time.Time               `json:"began"`            // every write acknowledged before this time is included
 	Ended   time.Time               `json:"ended"`            // no write started after this time is included
 	Groups  map[string][]foci.Group `json:"groups,omitempty"` // groups of the buckets that do not use the default groups
+	// ObjectModel reports that the files may hold versioned records and heads that share chunks.
+	ObjectModel bool                      `json:"object_model,omitempty"`
+	Settings    map[string]BucketSettings `json:"settings,omitempty"` // settings of the buckets that have any
+
 	Total   Counts                  `json:"total"`
 	Files   []File                  `json:"files"`            // sorted by range; together they cover the ring
 	Sum     string                  `json:"sha256,omitempty"` // checksum of the manifest without this field
 }
+
+// BucketSettings are the settings of a bucket that the layout holds.
+type BucketSettings struct {
+	Versioning   record.Versioning `json:"versioning,omitempty"`
+	QuotaBytes   int64             `json:"quota_bytes,omitempty"`
+	QuotaObjects int64             `json:"quota_objects,omitempty"`
+}
+
+// objectModelFormat is the format of a manifest that has ObjectModel set. Release 4d0204f6 refuses it.
+const objectModelFormat = 2
 
 // Bytes is the size of all files.
 func (m *Manifest) Bytes() (n int64) {
@@ -81,6 +96,9 @@ func (m *Manifest) encode() ([]byte, error) {
 // Write fills in the format and totals and writes the manifest, which completes the backup.
 func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	m.Format, m.Total = format, Counts{}
+	if m.ObjectModel {
+		m.Format = objectModelFormat
+	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
 		m.Total.Add(&m.Files[i].Counts)
@@ -154,7 +172,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > format {
+	if m.Format > objectModelFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()

@@ -15,6 +15,9 @@ type Counts struct {
 	Records uint64 `json:"records"` // transactions of objects
 	Chunks  uint64 `json:"chunks"`  // chunks of large objects
 	Bytes   uint64 `json:"bytes"`   // total payload size
+	// Shared counts the chunks that were saved with a copy of the object that uploaded them. The backup
+	// may hold such a chunk several times.
+	Shared uint64 `json:"shared,omitempty"`
 }
 
 // Add adds the counts in o to the receiver.
@@ -24,6 +27,7 @@ func (c *Counts) Add(o *Counts) {
 	c.Records += o.Records
 	c.Chunks += o.Chunks
 	c.Bytes += o.Bytes
+	c.Shared += o.Shared
 }
 
 // tally counts the records of a file and rejects records that are out of order.
@@ -47,6 +51,7 @@ type upload struct {
 	chunks  uint32
 	size    uint64
 	version foci.Version
+	key     string // the key that uploaded the chunks
 }
 
 func newTally(first uint64) *tally {
@@ -57,6 +62,11 @@ func newTally(first uint64) *tally {
 func (t *tally) add(r *record.Record) error {
 	if r.Op == record.OpChunk {
 		return t.chunk(r)
+	}
+	for _, u := range t.unassigned {
+		if u.key != r.Name.Key {
+			t.counts.Shared += uint64(u.chunks)
+		}
 	}
 	if r.ID != t.object || t.version.IsZero() {
 		if r.ID.Prefix() < t.first || !t.version.IsZero() && bytes.Compare(r.ID[:], t.object[:]) <= 0 {
@@ -112,7 +122,7 @@ func (t *tally) chunk(r *record.Record) error {
 	if m.Index != u.chunks || u.chunks > 0 && u.version != r.Version {
 		return foci.Errorf(foci.Corrupt, "chunk %d of %v is out of order", m.Index, r.Name)
 	}
-	all[m.Upload] = upload{chunks: u.chunks + 1, size: u.size + r.Size, version: r.Version}
+	all[m.Upload] = upload{chunks: u.chunks + 1, size: u.size + r.Size, version: r.Version, key: r.Name.Key}
 	t.counts.Chunks++
 	t.counts.Bytes += uint64(r.Length)
 	return nil

@@ -35,10 +35,13 @@ type BucketChange struct {
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
 // list is added, on the groups that it already uses. SetBucket also sets [Layout.ObjectModel], so the
-// caller must have checked that all nodes support the object model.
+// caller must have checked that all nodes support the object model. The zero change does only that.
 //
 // If the versioning state or Migrating changes, every request with an older epoch becomes stale.
 func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
+	if *c == (BucketChange{}) {
+		return l.EnableObjectModel()
+	}
 	next := l.next()
 	old, known := next.Buckets[c.Name]
 	where := "bucket " + foci.Clip(c.Name)

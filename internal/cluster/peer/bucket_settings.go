@@ -79,6 +79,15 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 	return p.AwaitOwners(ctx, c.Name, done.Epoch)
 }
 
+// EnableObjectModel sets [layout.Layout.ObjectModel] without changing a bucket. It needs administrator
+// rights, and fails as [Peer.SetBucket] does.
+func (p *Peer) EnableObjectModel(ctx context.Context, why string) error {
+	if p.Layout().ObjectModel {
+		return nil
+	}
+	return p.SetBucket(ctx, &layout.BucketChange{}, why)
+}
+
 // AwaitOwners waits until no majority of the owners of any object of a bucket has a layout older than
 // the given epoch. This process must already have that epoch.
 func (p *Peer) AwaitOwners(ctx context.Context, bucket string, epoch foci.Epoch) error {

@@ -76,6 +76,7 @@ type suspect struct {
 	tombstone foci.Version   // version for the tombstone, if the object is a ghost
 	groups    []foci.Group   // groups of the object's bucket
 	others    []foci.Version // oldest transaction on each old owner that responded
+	versioned bool           // the object is versioned, and content is its oldest record
 }
 
 // deleteGhostsAmong deletes the ghosts among ids. If too few old owners respond and the operator has accepted
@@ -101,12 +102,27 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 		if !rangetransfer.IsGhost(s.content, s.others, s.watermark) {
 			continue
 		}
-		if err := p.remove(ctx, s); err != nil {
+		if err := p.deleteGhost(ctx, owners, s); err != nil {
 			return err
 		}
-		p.cfg.Log.Info("removed an object that was already removed on the other replicas", "backend", p.to.ID().Short(), "object", s.name)
 	}
 	return nil
+}
+
+// deleteGhost deletes the local records that are not newer than the watermark.
+func (p *puller) deleteGhost(ctx context.Context, owners []ring.Member, s *suspect) error {
+	if s.versioned {
+		erased, err := p.eraseGhostVersions(ctx, owners, s)
+		if erased > 0 {
+			p.cfg.Log.Info("deleted versions that were already deleted on the other replicas", "backend", p.to.ID().Short(), "object", s.name, "versions", erased)
+		}
+		return err
+	}
+	err := p.storeLocally(ctx, s, record.Record{Entry: record.Entry{Op: record.OpRemove, Version: s.tombstone}})
+	if err == nil {
+		p.cfg.Log.Info("removed an object that was already removed on the other replicas", "backend", p.to.ID().Short(), "object", s.name)
+	}
+	return err
 }
 
 // suspects returns the objects among ids that may be ghosts.
@@ -115,6 +131,17 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 		state, _, err := p.to.Query(id, 0)
 		if err != nil {
 			return nil, err
+		}
+		if state.BaseOp.IsVersioned() {
+			s, ok, err := p.versionedSuspect(id, &state)
+			if err != nil {
+				return nil, err
+			}
+			if ok {
+				s.groups = l.GroupsOf(s.name.Bucket)
+				all = append(all, s)
+			}
+			continue
 		}
 		watermark := state.Watermark.Version
 		if !state.Exists() || !state.Base.IsZero() && watermark.Less(state.Base) {
@@ -173,13 +200,13 @@ func (p *puller) askOldest(ctx context.Context, o ring.Member, suspects []suspec
 	return nil
 }
 
-// remove stores a tombstone that covers the suspect's local records up to the watermark.
-func (p *puller) remove(ctx context.Context, s *suspect) error {
-	r := record.Record{Entry: record.Entry{Op: record.OpRemove, Version: s.tombstone}, ID: s.id, Name: s.name}
+// storeLocally adds a record to the suspect's log on the local backend.
+func (p *puller) storeLocally(ctx context.Context, s *suspect, r record.Record) error {
+	r.ID, r.Name = s.id, s.name
 	r.Seal()
 	ended := make(chan error, 1)
 	p.putBelowWatermark(ctx, &wire.Store{
-		Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Record: r, Evidence: version.Evidence{Held: s.tombstone.Time},
+		Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Record: r, Evidence: version.Evidence{Held: r.Version.Time},
 	}, func(_ bool, err error) { ended <- err })
 	return <-ended
 }

@@ -111,7 +111,8 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 }
 
 // lacks reports whether the source has a record that is missing locally. It ignores records that
-// compaction may drop, unless they void versions or carry the fencing tokens.
+// compaction may drop, unless they void versions, belong to a versioned object or carry the fencing
+// tokens.
 func (p *puller) lacks(id foci.ID, theirs *wire.FetchReply) (bool, error) {
 	if theirs.More || len(theirs.Entries) == 0 {
 		return theirs.More, nil
@@ -129,7 +130,7 @@ func (p *puller) lacks(id foci.ID, theirs *wire.FetchReply) (bool, error) {
 		tokens.Add(&theirs.Entries[i].Entry)
 	}
 	for i := range theirs.Entries {
-		if e := &theirs.Entries[i]; !have[e.Version] && (e.Op.Voids() || e.Version == tokens.At || !e.Version.Less(theirs.Since)) {
+		if e := &theirs.Entries[i]; !have[e.Version] && (e.Op.IsReplicatedHistory() || e.Version == tokens.At || !e.Version.Less(theirs.Since)) {
 			return true, nil
 		}
 	}

@@ -1,0 +1,138 @@
+package backup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versioning"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// versionedLog follows the records of one object during a restore.
+//
+// A backup reads an object's log while the object changes, so the saved records can show a change in
+// part: a fact about a version that was deleted before its record was read, the erasure of the
+// version that is still current, or a version's new metadata without its fact. The loader completes
+// these changes after it has stored the object's records.
+type versionedLog struct {
+	id   foci.ID
+	name foci.Name
+
+	current foci.Version                  // ID of the newest version
+	saved   map[foci.Version]bool         // the records that hold versions; nil until there is a versioned record
+	awaited map[foci.Version]foci.Version // version IDs by the record that a fact names, if that record has not come
+	erased  []record.Erasure
+	keeps   []record.Keep // the facts for imported records
+}
+
+// add notes the object's next record, and reports whether to store it. An unversioned record above
+// a versioned one comes from a single replica and never took effect.
+func (v *versionedLog) add(r *record.Record) (store bool) {
+	if !r.Op.IsVersioned() && !r.Op.IsFact() {
+		return len(v.saved) == 0
+	}
+	if v.saved == nil {
+		v.saved, v.awaited = map[foci.Version]bool{}, map[foci.Version]foci.Version{}
+	}
+	for _, fact := range r.Facts() {
+		v.add(&fact)
+	}
+	switch r.Op { // the archive has validated the record, so decoding cannot fail
+	case record.OpKeep:
+		if k, _ := record.KeepOf(r.Meta); !v.saved[k.At] {
+			v.awaited[k.At] = k.ID
+		}
+	case record.OpErase:
+		e, _ := record.ErasureOf(r.Meta)
+		v.erased = append(v.erased, e)
+	default:
+		h, _ := record.VersionHeaderOf(r.Meta)
+		if _, named := v.awaited[r.Version]; h.Imported && !named {
+			v.keeps = append(v.keeps, record.Keep{ID: h.ID, At: r.Version})
+		}
+		v.current, v.saved[r.Version] = h.ID, true
+		delete(v.awaited, r.Version)
+	}
+	return true
+}
+
+// unfinished returns the versions that a fact names but that may lack their record, and whether
+// the current version is erased.
+func (v *versionedLog) unfinished() (doubtful []foci.Version, currentErased bool) {
+	var floor foci.Version
+	erased := map[foci.Version]bool{}
+	for _, e := range v.erased {
+		if erased[e.ID] = true; e.AndOlder && floor.Less(e.ID) {
+			floor = e.ID
+		}
+	}
+	isErased := func(id foci.Version) bool { return erased[id] || !floor.Less(id) }
+	for _, id := range v.awaited {
+		if !isErased(id) && id != v.current {
+			doubtful = append(doubtful, id)
+		}
+	}
+	slices.SortFunc(doubtful, foci.Version.Compare)
+	return slices.Compact(doubtful), !v.current.IsZero() && isErased(v.current)
+}
+
+// completeObject completes the changes that the backup of the last object caught in part.
+func (l *loader) completeObject() error {
+	v := &l.object
+	doubtful, currentErased := v.unfinished()
+	if len(doubtful) == 0 && !currentErased && len(v.keeps) == 0 {
+		return nil
+	}
+	if l.storing.Wait(); l.ctx.Err() != nil {
+		return context.Cause(l.ctx)
+	}
+	return l.retry(l.ctx, v.name.String, func(int) error {
+		for _, k := range v.keeps {
+			fact := k.Record(v.id, v.name)
+			if err := l.writeRecord(&fact, nil); err != nil {
+				return err
+			}
+		}
+		for _, id := range doubtful {
+			if err := l.deleteIfMissing(v.name, id); err != nil {
+				return err
+			}
+		}
+		_, err := runOn(l, v.name, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewSettle(cfg, v.name) })
+		return err
+	})
+}
+
+// deleteIfMissing deletes a version whose record is not in the backup. The version was deleted
+// while the backup ran.
+func (l *loader) deleteIfMissing(n foci.Name, id foci.Version) error {
+	page, err := runOn(l, n, func(cfg quorum.Config) *versioning.Machine[versioning.Page] {
+		return versioning.NewScan(cfg, n, versioning.Range{Only: id})
+	})
+	if v := page.Live(); err != nil || v == nil || !v.Missing {
+		return err
+	}
+	_, err = runOn(l, n, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
+		return versioning.NewDelete(cfg, n, versioning.Selector{ID: id})
+	})
+	if foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
+	return err
+}
+
+// runOn runs an operation on the versions of an object and returns its result.
+func runOn[T any](l *loader, n foci.Name, create func(quorum.Config) *versioning.Machine[T]) (result T, err error) {
+	id := foci.ObjectID(n)
+	cfg, err := l.peer.Config(n.Bucket, id, foci.Quorum, l.peer.Now()+requestTimeout)
+	if err != nil {
+		return result, err
+	}
+	m := create(cfg)
+	l.run(l.ctx, m, peer.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
+	return m.Result()
+}
