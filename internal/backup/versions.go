@@ -102,7 +102,9 @@ func (l *loader) completeObject() error {
 				return err
 			}
 		}
-		_, err := runOn(l, v.name, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewSettle(cfg, v.name) })
+		_, err := runOn(l, v.name, func(cfg quorum.Config) *versioning.Machine[versioning.Current] {
+			return versioning.NewSettle(cfg, v.name)
+		})
 		return err
 	})
 }

@@ -56,9 +56,9 @@ type Manifest struct {
 	ObjectModel bool                      `json:"object_model,omitempty"`
 	Settings    map[string]BucketSettings `json:"settings,omitempty"` // settings of the buckets that have any
 
-	Total   Counts                  `json:"total"`
-	Files   []File                  `json:"files"`            // sorted by range; together they cover the ring
-	Sum     string                  `json:"sha256,omitempty"` // checksum of the manifest without this field
+	Total Counts `json:"total"`
+	Files []File `json:"files"`            // sorted by range; together they cover the ring
+	Sum   string `json:"sha256,omitempty"` // checksum of the manifest without this field
 }
 
 // BucketSettings are the settings of a bucket that the layout holds.
