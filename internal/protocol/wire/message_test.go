@@ -146,7 +146,9 @@ func appended(m codec.Message) []int {
 			return []int{1 + n, 1 + 1 + n}
 		}
 		return []int{1, 1 + 1}
-	case *Pull, *Store:
+	case *Store:
+		return []int{1, 2}
+	case *Pull:
 		return []int{1}
 	case *Sums:
 		return []int{4}
