@@ -55,6 +55,8 @@ func methodOf(m codec.Message) wire.Method {
 		return wire.MethodHave
 	case *wire.Fetch:
 		return wire.MethodFetch
+	case *wire.VersionSet:
+		return wire.MethodVersionSet
 	case *wire.Hint:
 		return wire.MethodHint
 	case *wire.Sums:

@@ -92,6 +92,11 @@ func (g *guarded) fetch(bucket, key string) *wire.Fetch {
 	return &wire.Fetch{Target: target(g.layout), ID: foci.ObjectID(n), MaxBytes: 100, Scope: wire.ObjectScope(n)}
 }
 
+func (g *guarded) versions(bucket, key string) *wire.VersionSet {
+	n := foci.Name{Bucket: bucket, Key: key}
+	return &wire.VersionSet{Target: target(g.layout), ID: foci.ObjectID(n), Scope: wire.ObjectScope(n)}
+}
+
 func (g *guarded) have(bucket, key string) *wire.Have {
 	n := foci.Name{Bucket: bucket, Key: key}
 	return &wire.Have{Target: target(g.layout), ID: foci.ObjectID(n), Version: foci.Version{Time: 1, Nonce: 1}, Scope: wire.ObjectScope(n)}
@@ -128,7 +133,7 @@ func (g *guarded) allowed(t *testing.T, all ...codec.Message) {
 func TestReaderCannotWrite(t *testing.T) {
 	g := guard(t)
 	g.become(t, "*=r", 2)
-	g.allowed(t, g.query("photos", "key"), g.fetch("photos", "key"), g.have("photos", "key"), g.list("photos"))
+	g.allowed(t, g.query("photos", "key"), g.fetch("photos", "key"), g.versions("photos", "key"), g.have("photos", "key"), g.list("photos"))
 	put, remove := g.store("photos", "key"), g.store("photos", "key")
 	remove.Record.Op, remove.Record.Payload, remove.Record.Size = record.OpRemove, nil, 0
 	remove.Record.Seal()
@@ -146,7 +151,7 @@ func TestWriterCannotRead(t *testing.T) {
 	states := g.query("photos", "key")
 	states.Inline = 0
 	g.allowed(t, states, g.have("photos", "key"), g.store("photos", "new"))
-	g.denied(t, g.query("photos", "key"), g.fetch("photos", "key"), g.list("photos"))
+	g.denied(t, g.query("photos", "key"), g.fetch("photos", "key"), g.versions("photos", "key"), g.list("photos"))
 }
 
 // TestDeniedTellsNothing: of a bucket without rights the answers for an object
@@ -159,6 +164,7 @@ func TestDeniedTellsNothing(t *testing.T) {
 		for i, ask := range []func(key string) codec.Message{
 			func(key string) codec.Message { return g.query(bucket, key) },
 			func(key string) codec.Message { return g.fetch(bucket, key) },
+			func(key string) codec.Message { return g.versions(bucket, key) },
 			func(key string) codec.Message { return g.have(bucket, key) },
 			func(key string) codec.Message { return g.hint(bucket, key) },
 			func(key string) codec.Message { return g.store(bucket, key) },
@@ -181,7 +187,7 @@ func TestReservedBucketNeedsAdmin(t *testing.T) {
 	g := guard(t)
 	all := func() []codec.Message {
 		const b = "foci.policy"
-		return []codec.Message{g.query(b, "key"), g.fetch(b, "key"), g.have(b, "key"), g.list(b), g.store(b, "key")}
+		return []codec.Message{g.query(b, "key"), g.fetch(b, "key"), g.versions(b, "key"), g.have(b, "key"), g.list(b), g.store(b, "key")}
 	}
 	g.become(t, "*=rw,foci.policy=rw", 2)
 	g.denied(t, all()...)

@@ -40,7 +40,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 // in p.setChange.
 func (p *plan) collectAll(o *pendingObject, id *foci.ID) (err error) {
 	p.stale, p.setChange = p.stale[:0], setChange{}
-	for at := range p.transactionsFrom(o, id, foci.Version{}, &err) {
+	for at := range p.transactionsIn(o, id, foci.Version{}, aboveAllVersions, &err) {
 		p.stale = append(p.stale, at)
 	}
 	c, e := &p.setChange, setEditor{p: p, o: o, id: id, err: err}

@@ -146,7 +146,7 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 
 // addVoidMeta adds the metadata of void, ballot and fact entries that have none yet. A void's metadata
 // names the version that the void cancels. A ballot's metadata names the operation that the ballot
-// stands for.
+// stands for, and includes the version header if there is one.
 func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 	for i := range places {
 		e := &c.rep.Entries[i]

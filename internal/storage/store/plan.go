@@ -149,12 +149,17 @@ func (p *plan) next(o *pendingObject, r *record.Record) (index.Summary, error) {
 	var err error
 	id, e := &r.ID, &r.Entry
 	before := &o.sum.ReplicaState
-	replicaState := object.Applied(*before, e, entriesOf(p.transactionsFrom(o, id, e.Version.Next(), &err)))
 	p.stale, p.setChange = p.stale[:0], setChange{}
-	if err == nil && replicaState.Base != before.Base && o.sum.Total > 0 {
+	isBase := e.Op.IsBase() && before.Base.Less(e.Version)
+	if isBase && o.sum.Total > 0 {
 		err = p.superseded(o, id, e.Version)
 	}
-	updated := index.Summary{ReplicaState: replicaState, Total: o.sum.Total + 1}
+	updated := index.Summary{Total: o.sum.Total + 1}
+	if isBase && o.sum.HasVersions() {
+		updated.ReplicaState = rebased(*before, e, p.stale)
+	} else {
+		updated.ReplicaState = object.Applied(*before, e, entriesOf(p.transactionsIn(o, id, e.Version.Next(), aboveAllVersions, &err)))
+	}
 	if err == nil && (inVersionSet(e.Op) || o.sum.HasVersions()) {
 		err = p.nextVersions(o, r, &updated)
 	}
@@ -170,12 +175,27 @@ func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err er
 		}
 		return nil
 	}
-	for at := range p.transactionsFrom(o, id, o.sum.ReplicaState.Base, &err) {
-		if at.Entry.Version.Less(v) {
-			p.stale = append(p.stale, at)
-		}
+	for at := range p.transactionsIn(o, id, o.sum.ReplicaState.Base, v, &err) {
+		p.stale = append(p.stale, at)
 	}
 	return err
+}
+
+// rebased returns the same state as [object.Applied] for a new base e, given the records that e
+// supersedes. It does not need the records above e. During an index rebuild, any number of facts may lie
+// above each base, and reading them every time would take quadratic time.
+func rebased(v record.ReplicaState, e *record.Entry, superseded []index.Placed) record.ReplicaState {
+	var gone record.ReplicaState
+	for i := range superseded {
+		gone.Include(&superseded[i].Entry)
+	}
+	v.Base, v.BaseOp = e.Version, e.Op
+	v.Sum, v.Count, v.Size = v.Sum.Sub(gone.Sum), v.Count-gone.Count, v.Size-gone.Size
+	v.Include(e)
+	if v.Newest.Less(e.Version) {
+		v.Newest = e.Version
+	}
+	return v
 }
 
 func entriesOf(all iter.Seq[index.Placed]) iter.Seq[record.Entry] {
@@ -188,16 +208,16 @@ func entriesOf(all iter.Seq[index.Placed]) iter.Seq[record.Entry] {
 	}
 }
 
-// transactionsFrom iterates over the object's transactions at or after the given version, with their latest
+// transactionsIn iterates over the object's transactions with from <= version < to, with their latest
 // locations, in no particular order.
-func (p *plan) transactionsFrom(o *pendingObject, id *foci.ID, from foci.Version, failed *error) iter.Seq[index.Placed] {
+func (p *plan) transactionsIn(o *pendingObject, id *foci.ID, from, to foci.Version, failed *error) iter.Seq[index.Placed] {
 	return func(yield func(index.Placed) bool) {
 		seen := make(map[foci.Version]bool, 1+len(o.entries))
 		want := func(at *placed) bool {
 			v := at.Entry.Version
 			first := !seen[v]
 			seen[v] = true
-			return first && !at.dropped && !v.Less(from)
+			return first && !at.dropped && !v.Less(from) && v.Less(to)
 		}
 		for i := len(o.entries) - 1; i >= 0; i-- {
 			if at := &o.entries[i]; at.erased || want(at) && !yield(at.Placed) {
@@ -214,7 +234,7 @@ func (p *plan) transactionsFrom(o *pendingObject, id *foci.ID, from foci.Version
 			return
 		}
 		err := p.index.Versions(id, from, func(at index.Placed) bool {
-			return !want(&placed{Placed: at}) || yield(at)
+			return at.Entry.Version.Less(to) && (!want(&placed{Placed: at}) || yield(at))
 		})
 		if err != nil {
 			*failed = err

@@ -58,8 +58,8 @@ func sumsKept(b *Backend) error {
 // sumsDiffer returns an error if a tree is not that of the rows.
 func sumsDiffer(b *Backend, tree *digest.Tree) error {
 	want, key := digest.New(tree.Depth()), digest.KeyOf(b.opts.Cluster)
-	err := b.Scan(foci.ID{}, lastID, func(id foci.ID, v record.ReplicaState) bool {
-		want.Apply(&digest.Change{Prefix: id.Prefix(), Node: key.Object(&id, &v)})
+	err := b.scanStates(foci.ID{}, lastID, func(id foci.ID, _ uint32, v *record.ReplicaState) bool {
+		want.Apply(&digest.Change{Prefix: id.Prefix(), Node: key.Object(&id, v)})
 		return true
 	})
 	for i := range 1 << tree.Depth() {

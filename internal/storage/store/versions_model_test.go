@@ -8,7 +8,10 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -46,7 +49,7 @@ func (m versionModel) inherit(t *testing.T, b *Backend, records ...record.Record
 	wg.Wait()
 }
 
-// check compares the version sets, summaries, live counts and usage counters with the model.
+// check compares the version sets, summaries, digest sums, live counts and usage counters with the model.
 func (m versionModel) check(t *testing.T, b *Backend) {
 	t.Helper()
 	live := map[uint64]index.Live{}
@@ -55,8 +58,15 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 		log := storetest.WithFacts(records)
 		noError(t, storetest.CompareVersions(b, id, log))
 		want := summaryOf(log)
-		if s, _, err := b.index.Object(&id); err != nil || s.Versions != want {
-			t.Fatalf("summary %+v, %v; want %+v", s.Versions, err, want)
+		var state object.Log
+		for _, r := range log {
+			if isStored(t, b, &r) {
+				_, err := state.Add(r)
+				noError(t, err)
+			}
+		}
+		if s, _, err := b.index.Object(&id); err != nil || s.Versions != want || s.ReplicaState != state.ReplicaState() {
+			t.Fatalf("summary %+v, %v; want %+v and %+v", s, err, want, state.ReplicaState())
 		}
 		usage.Versions += int64(want.Noncurrent)
 		usage.VersionBytes += int64(want.NoncurrentBytes)
@@ -72,6 +82,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 			}
 		}
 	}
+	sumsHold(t, b)
 	if got := b.visible.live.clone(); !reflect.DeepEqual(got, live) {
 		t.Fatalf("live counts %v, want %v", got, live)
 	}
@@ -160,4 +171,65 @@ func TestVersionSetModel(t *testing.T) {
 	if dropped == 0 {
 		t.Error("compaction dropped nothing")
 	}
+}
+
+// TestVersionSetCrashes crashes the disk at random writes while records are stored and compacted.
+// Afterwards the backend must have every acknowledged record, and the one record that was in
+// progress either not at all or together with its facts.
+func TestVersionSetCrashes(t *testing.T) {
+	type crash struct {
+		disk   *vfs.Crashable
+		stored int // the number of records that had been acknowledged
+	}
+	for seed := range uint64(2) {
+		rng, disk := rand.New(rand.NewPCG(seed, 2)), vfs.NewCrashable()
+		all := versionedWorkload(rng, seed)
+		var mu sync.Mutex // guards rng, crashes and stored
+		var crashes []crash
+		stored := 0
+		b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(16) == 0 {
+				how := vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: 64, Source: rng.Uint64()}
+				crashes = append(crashes, crash{disk.Clone(how), stored})
+			}
+			return nil
+		})))
+		for i, r := range all {
+			versionModel{}.inherit(t, b, r)
+			mu.Lock()
+			stored++
+			mu.Unlock()
+			if i%20 == 19 {
+				compactNow(t, b)
+			}
+		}
+		closeIt(t, b)
+		for _, c := range crashes {
+			checkCrashed(t, c.disk, all, c.stored)
+		}
+	}
+}
+
+// checkCrashed opens a disk that crashed while all[stored] may have been in progress.
+func checkCrashed(t *testing.T, disk *vfs.Crashable, all []record.Record, stored int) {
+	t.Helper()
+	o, m := compactOptions(disk), versionModel{}
+	b := open(t, o)
+	for _, r := range all[:stored] {
+		m[r.ID] = append(m[r.ID], r)
+	}
+	if stored < len(all) {
+		for _, r := range append(all[stored].Facts(), all[stored]) {
+			if isStored(t, b, &r) {
+				m[r.ID] = append(m[r.ID], r)
+			}
+		}
+	}
+	m.check(t, b)
+	b = rebuilt(t, b, o)
+	m.inherit(t, b, all[stored:]...)
+	m.check(t, b)
+	closeIt(t, b)
 }
