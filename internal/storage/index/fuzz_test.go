@@ -17,7 +17,7 @@ import (
 func FuzzRows(f *testing.F) {
 	e := record.Entry{Version: foci.Version{Time: 7, Nonce: 9}, Op: record.OpPut, Size: 5, Length: 5}
 	loc := segment.Loc{Segment: 1, Offset: 64, Length: 5}
-	s := Summary{ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: record.OpPut, Count: 1, Newest: e.Version}, Total: 1, Sole: true, Placed: Placed{e, loc}}
+	s := Summary{ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: record.OpPut, Count: 1, Newest: e.Version}, Total: 1, Sole: true, Placed: Placed{Entry: e, Loc: loc}}
 	f.Add(s.append(nil))
 	s.Total, s.Sole = 3, false
 	f.Add(s.append(nil))
@@ -31,6 +31,9 @@ func FuzzRows(f *testing.F) {
 	s.ReplicaState, _ = derived(&s.Entry)
 	f.Add(s.append(nil))
 	f.Add(s.appendState(nil))
+	s.Entry.Op, s.About, s.Versions = record.OpKeep, e.Version, VersionSet{Last: e.Version, Floor: e.Version, Kept: 300}
+	f.Add(s.append(nil))
+	f.Add(appendVersion(nil, e.Version))
 	f.Add(Watermarks(nil).append(nil))
 	f.Add(Watermarks(nil).Raise(3, 9, e.Version).append(nil))
 	f.Fuzz(func(t *testing.T, row []byte) {
@@ -51,6 +54,9 @@ func FuzzRows(f *testing.F) {
 			if err != nil || again != p {
 				t.Errorf("version row %+v became %+v, %v", p, again, err)
 			}
+		}
+		if r, err := parseSetRow(row); err == nil && r.Erased != r.At.IsZero() {
+			t.Errorf("set row %+v must either be erased or name a record", r)
 		}
 		var l, again Listing
 		if err := l.parse(row); err == nil {

@@ -19,9 +19,10 @@ func At(timestamp int64) foci.Version {
 	return foci.Version{Time: timestamp, Nonce: uint64(timestamp)*7 + 1}
 }
 
-// Versioned returns a versioned record with the given header.
+// Versioned returns a versioned record with the given header. Its lineage lists no earlier change.
 func Versioned(op record.Op, key string, timestamp int64, h record.VersionHeader, payload []byte) record.Record {
-	meta := h.Append(new(record.Lineage).Append(nil))
+	lineage := record.Lineage{Since: At(timestamp - 1)}
+	meta := h.Append(lineage.Append(nil))
 	if op == record.OpVersion {
 		meta = fmt.Appendf(meta, "meta %d", timestamp)
 	}
