@@ -23,14 +23,16 @@ type Bucket struct {
 	// the bucket cannot be read or written.
 	Creating bool `json:"creating,omitempty"`
 	// Unknown is the error that kept [Session.Buckets] from checking whether the bucket has
-	// objects. It is set only for buckets that were removed or never explicitly created. If it is
-	// empty, the bucket exists.
+	// objects, or from reading its versioning state. If it is empty, the bucket exists.
 	Unknown string `json:"unknown,omitempty"`
 
 	Versioning Versioning `json:"versioning,omitempty"`
 	Quota      *Quota     `json:"quota,omitempty"` // Quota is nil if the bucket has no limits.
 	// Migrating reports that versions which release 4d0204f6 stored are still being imported.
 	Migrating bool `json:"migrating,omitempty"`
+	// Created is when an S3 client or [Session.RegisterBucket] created the bucket, or when the bucket got
+	// its first S3 setting. It is zero if that time is not known.
+	Created time.Time `json:"created,omitzero"`
 }
 
 // Retention is how much history is kept of each object of a bucket.
@@ -94,7 +96,7 @@ func (c *Client) prepareName(ctx context.Context, q *status.BucketRequest, bestE
 		readCtx, cancel = context.WithTimeout(ctx, noWaitReadTimeout)
 		defer cancel()
 	}
-	records, err := c.readS3Records(readCtx, q.Name)
+	records, err := c.Session(SessionOptions{}).readS3Records(readCtx, q.Name)
 	switch {
 	case bestEffort && foci.KindOf(err) == foci.NoQuorum:
 		return nil
@@ -141,7 +143,7 @@ const layoutAttemptTimeout = 5 * time.Second
 // and Why. It fails with Invalid if the bucket has objects, S3 versions or delete markers.
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
-// multipart uploads. If there were settings, it waits a second until no gateway has them cached.
+// multipart uploads. It clears the versioning state and the quota. If there were settings, it waits a second until no gateway has them cached.
 // It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket
 // and can be repeated.
 //
@@ -157,11 +159,14 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if err := c.requireEmpty(ctx, name, false, "cannot be removed", "remove its objects first"); err != nil {
 		return err
 	}
-	records, err := c.readS3Records(ctx, name)
+	records, err := c.Session(SessionOptions{}).readS3Records(ctx, name)
 	if err != nil {
 		return err
 	}
 	if err := records.refuseVersions("cannot be removed"); err != nil {
+		return err
+	}
+	if err := c.requireNoVersions(ctx, name); err != nil {
 		return err
 	}
 	if records.marker.IsZero() && !records.hasSettings() && !records.hasUploads() {
@@ -226,6 +231,14 @@ func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones 
 	return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: msg + ": the bucket contains " + strings.Join(keys, ", "), Fix: fix}
 }
 
+// requireNoVersions fails if a bucket has noncurrent versions or delete markers.
+func (c *Client) requireNoVersions(ctx context.Context, name string) error {
+	if c.Bucket(name).Versioning == VersioningOff {
+		return nil
+	}
+	return c.requireEmpty(ctx, name, true, "cannot be removed", "delete its versions first")
+}
+
 // changeBucket asks a node to change the layout, and waits until the client has the new layout.
 func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *BucketOptions) error {
 	var done *status.Change
@@ -243,8 +256,9 @@ func (c *Client) changeBucket(ctx context.Context, q *status.BucketRequest, o *B
 // exist.
 func (c *Client) Bucket(name string) Bucket { return bucketOf(c.layout.Load(), name) }
 
-// HasBucket reports whether a bucket was explicitly created, or is being created, and has not been
-// removed since. It returns false for buckets that exist only because they have objects.
+// HasBucket reports whether the layout lists a bucket as created or being created. It returns false
+// for buckets that an S3 client created or that exist only because they have objects; use
+// [Session.BucketExists] to include those buckets.
 func (c *Client) HasBucket(name string) bool { return wasCreated(c.layout.Load(), name) }
 
 func wasCreated(l *layout.Snapshot, name string) bool {

@@ -2,23 +2,202 @@ package client
 
 import (
 	"context"
+	"encoding/xml"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
+// This file decides which buckets exist, for the CLI, the Go client and the S3 gateway alike. A bucket
+// exists if at least one of these holds:
+//
+//  1. The layout lists the bucket: it has its own groups, retention, versioning or quota, or
+//     CreateBucket created it.
+//  2. The bucket has a marker, which is an empty record in the reserved bucket.
+//  3. The bucket has objects, or versions that release 4d0204f6 stored in the reserved bucket.
+
+// BucketExists reports whether a bucket exists: it was created and not removed, or it has objects or
+// versions. It needs the right to read the bucket, unless the layout lists the bucket.
+func (s *Session) BucketExists(ctx context.Context, name string) (bool, error) {
+	if err := foci.ValidateBucket(name); err != nil {
+		return false, err
+	}
+	if s.client.HasBucket(name) {
+		return true, nil
+	}
+	created, err := s.markerTime(ctx, name)
+	if err != nil || !created.IsZero() {
+		return err == nil, err
+	}
+	found, err := s.hasContent(ctx, name)
+	return found || s.client.HasBucket(name), err // the reads may have fetched a newer layout
+}
+
+// StatBucket describes an existing bucket, or fails with NotFound. Unlike [Client.Bucket], it reads
+// from the cluster, so it sees a versioning state that another client has just set.
+func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
+	if err := s.requireBucket(ctx, name); err != nil {
+		return Bucket{}, err
+	}
+	if b := s.client.Bucket(name); b.Creating {
+		return b, nil
+	}
+	created, err := s.markerTime(ctx, name)
+	if err != nil {
+		return Bucket{}, err
+	}
+	legacy, err := s.legacyVersioning(ctx, name)
+	if err != nil {
+		return Bucket{}, err
+	}
+	b := s.client.Bucket(name) // after the reads, which replicas reject if the layout is outdated
+	b.Created = created
+	if b.Versioning == VersioningOff {
+		b.Versioning = legacy
+	}
+	return b, nil
+}
+
+// RegisterBucket creates an empty bucket on the default groups, as S3's CreateBucket does. Unlike
+// [Client.CreateBucket], it does not change the layout, so it works without the keepers. It requires
+// administrator rights, and fails with PreconditionFailed if the bucket exists. The new bucket inherits
+// no S3 settings. A bucket that once had its own groups returns to those groups.
+//
+// The result is the version of the record that marks the bucket as existing.
+func (s *Session) RegisterBucket(ctx context.Context, name string) (foci.Version, error) {
+	if err := validateUserBucket(name); err != nil {
+		return foci.Version{}, err
+	}
+	exists := &foci.Error{Kind: foci.PreconditionFailed, Where: "bucket " + name, Msg: "the bucket already exists", Fix: "use another name"}
+	// Read the records before the check. A concurrent creator writes the marker before any setting, so
+	// if the check finds no bucket, the records all belong to an earlier bucket.
+	left, err := s.readS3Records(ctx, name)
+	if err != nil {
+		return foci.Version{}, err
+	}
+	switch found, err := s.BucketExists(ctx, name); {
+	case err != nil:
+		return foci.Version{}, err
+	case found:
+		return foci.Version{}, exists
+	}
+	if err := left.clear(ctx); err != nil {
+		return foci.Version{}, err
+	}
+	if err := left.awaitGateways(ctx); err != nil {
+		return foci.Version{}, err
+	}
+	made, err := s.Put(ctx, reserved.Name(reserved.Marker, name), strings.NewReader(""), 0, PutOptions{IfAbsent: true})
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return foci.Version{}, exists
+	}
+	return made.Version, err
+}
+
 // requireBucket fails with NotFound unless the bucket exists.
 func (s *Session) requireBucket(ctx context.Context, name string) error {
-	if s.client.HasBucket(name) {
-		return nil
-	}
-	if _, err := s.Stat(ctx, reserved.Name(reserved.Marker, name)); foci.KindOf(err) != foci.NotFound {
+	if found, err := s.BucketExists(ctx, name); err != nil || found {
 		return err
 	}
-	for _, list := range [][2]string{{name, ""}, {reserved.Bucket, reserved.Versions + name + "/"}} {
-		if page, err := s.ListPage(ctx, list[0], ListOptions{Prefix: list[1], Limit: 1}); err != nil || len(page.Items) > 0 {
-			return err
+	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
+}
+
+// markerTime returns when the bucket's marker was written, or the zero time if there is no marker.
+func (s *Session) markerTime(ctx context.Context, name string) (time.Time, error) {
+	info, err := s.Stat(ctx, reserved.Name(reserved.Marker, name))
+	switch {
+	case err == nil:
+		return time.Unix(0, info.Version.Time), nil
+	case foci.KindOf(err) == foci.NotFound:
+		return time.Time{}, nil
+	case foci.KindOf(err) != foci.Denied:
+		return time.Time{}, err
+	}
+	// The client is not an administrator, so use the markers that nodes report with bucket names.
+	for startAfter := name[:len(name)-1]; ; {
+		page, err := s.reportedBuckets(ctx, startAfter)
+		if err != nil || page.next == "" || page.next >= name {
+			return page.created[name], err
+		}
+		startAfter = page.next
+	}
+}
+
+// hasContent reports whether a bucket has objects or legacy versions. A listing may have to skip very
+// many removed keys before it finds an object, so hasContent first tries the key that it found last.
+func (s *Session) hasContent(ctx context.Context, name string) (bool, error) {
+	if key, known := s.client.seenKeys.byBucket.Load(name); known {
+		if _, err := s.Stat(ctx, foci.Name{Bucket: name, Key: key.(string)}); err == nil {
+			return true, nil
 		}
 	}
-	return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
+	page, err := s.ListPage(ctx, name, ListOptions{Limit: 1})
+	if err != nil {
+		return false, err
+	}
+	if len(page.Items) > 0 {
+		s.client.seenKeys.remember(name, page.Items[0].Key)
+		return true, nil
+	}
+	found, err := s.hasLegacyVersions(ctx, name)
+	if foci.KindOf(err) == foci.Denied {
+		return false, nil
+	}
+	return found, err
+}
+
+// hasLegacyVersions reports whether the reserved bucket holds versions of the bucket.
+func (s *Session) hasLegacyVersions(ctx context.Context, name string) (bool, error) {
+	page, err := s.ListPage(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Versions + name + "/", Limit: 1})
+	return len(page.Items) > 0, err
+}
+
+// maxLegacySetting is the size limit of a setting that a gateway has stored, in bytes.
+const maxLegacySetting = 64 << 10
+
+// legacyVersioning returns the versioning state that a gateway of release 4d0204f6 has stored. Only an
+// administrator can read that state; any other client gets VersioningOff.
+func (s *Session) legacyVersioning(ctx context.Context, name string) (Versioning, error) {
+	r, err := s.Get(ctx, reserved.Name(reserved.Versioning, name), GetOptions{})
+	if k := foci.KindOf(err); k == foci.NotFound || k == foci.Denied {
+		return VersioningOff, nil
+	}
+	if err != nil {
+		return VersioningOff, err
+	}
+	defer r.Close()
+	text, err := io.ReadAll(io.LimitReader(r, maxLegacySetting))
+	if err != nil {
+		return VersioningOff, err
+	}
+	var setting struct{ Status string }
+	err = xml.Unmarshal(text, &setting)
+	if v := Versioning(strings.ToLower(setting.Status)); err == nil && (v == VersioningEnabled || v == VersioningSuspended) {
+		return v, nil
+	}
+	return VersioningOff, &foci.Error{
+		Kind: foci.Internal, Where: "bucket " + name, Err: err,
+		Msg: "the stored S3 versioning setting is not valid", Fix: "set the state with foci bucket set --versioning",
+	}
+}
+
+// maxSeenKeys limits the size of a seenKeys cache.
+const maxSeenKeys = 10_000
+
+// seenKeys caches one key per bucket that was recently found to exist.
+type seenKeys struct {
+	byBucket sync.Map
+	added    atomic.Int64
+}
+
+func (k *seenKeys) remember(bucket, key string) {
+	if k.added.Add(1)%maxSeenKeys == 0 {
+		k.byBucket.Clear()
+	}
+	k.byBucket.Store(strings.Clone(bucket), strings.Clone(key))
 }

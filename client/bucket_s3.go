@@ -27,11 +27,14 @@ type s3Records struct {
 	uploads []string
 }
 
+// maxClearedUploads limits the uploads in one snapshot, and thus its memory.
+const maxClearedUploads = 100_000
+
 // readS3Records takes a snapshot of a bucket's S3 records. It reads the marker first, because a
 // removal deletes the marker last: a caller that finds no marker then finds no settings of that bucket
 // either.
-func (c *Client) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
-	r := &s3Records{s: c.Session(SessionOptions{}), bucket: bucket}
+func (s *Session) readS3Records(ctx context.Context, bucket string) (*s3Records, error) {
+	r := &s3Records{s: s, bucket: bucket}
 	var err error
 	if r.marker, err = r.version(ctx, reserved.Marker); err != nil {
 		return nil, err
@@ -43,9 +46,8 @@ func (c *Client) readS3Records(ctx context.Context, bucket string) (*s3Records, 
 			return err
 		})
 	}
-	eg.Go(func() error {
-		page, err := r.s.ListPage(ctx, reserved.Bucket, ListOptions{Prefix: reserved.Versions + bucket + "/", Limit: 1})
-		r.hasVersions = len(page.Items) > 0
+	eg.Go(func() (err error) {
+		r.hasVersions, err = s.hasLegacyVersions(ctx, bucket)
 		return err
 	})
 	eg.Go(func() error {
@@ -53,7 +55,9 @@ func (c *Client) readS3Records(ctx context.Context, bucket string) (*s3Records, 
 			if err != nil {
 				return err
 			}
-			r.uploads = append(r.uploads, item.Key)
+			if r.uploads = append(r.uploads, item.Key); len(r.uploads) == maxClearedUploads {
+				break
+			}
 		}
 		return nil
 	})
@@ -135,6 +139,9 @@ func (r *s3Records) clear(ctx context.Context) error {
 			return err
 		}
 	}
+	if len(r.uploads) == maxClearedUploads {
+		return &foci.Error{Kind: foci.Busy, Where: "bucket " + r.bucket, Msg: "the bucket has more open multipart uploads than one call can abort", Fix: "try again"}
+	}
 	for i, prefix := range reserved.Settings {
 		if err := r.removeSetting(ctx, prefix, r.settings[i]); err != nil {
 			return err
@@ -206,7 +213,7 @@ func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) erro
 	if marker, err := r.version(ctx, reserved.Marker); err != nil || !marker.IsZero() {
 		return err
 	}
-	if page, err := r.s.ListPage(ctx, r.bucket, ListOptions{Limit: 1}); err != nil || len(page.Items) > 0 {
+	if found, err := r.s.hasContent(ctx, r.bucket); err != nil || found {
 		return err
 	}
 	if err := r.clear(ctx); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // Versioning says whether the writes to a bucket keep the versions that they replace.
@@ -52,7 +53,7 @@ func (c *Client) SetBucket(ctx context.Context, name string, s BucketSettings) e
 		return err
 	}
 	if s.Versioning != VersioningOff && c.layout.Load().Buckets[name].Versioning == record.VersioningOff {
-		records, err := c.readS3Records(ctx, name)
+		records, err := c.Session(SessionOptions{}).readS3Records(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -63,7 +64,7 @@ func (c *Client) SetBucket(ctx context.Context, name string, s BucketSettings) e
 
 // change validates the settings and converts them to a layout change.
 func (s *BucketSettings) change(name string) (*layout.BucketChange, error) {
-	if err := foci.ValidateBucket(name); err != nil {
+	if err := validateUserBucket(name); err != nil {
 		return nil, err
 	}
 	c := &layout.BucketChange{Name: name}
@@ -86,6 +87,14 @@ func (s *BucketSettings) change(name string) (*layout.BucketChange, error) {
 		return nil, foci.Errorf(foci.Invalid, "bucket %s: the settings change nothing: specify a versioning state or a quota", name)
 	}
 	return c, nil
+}
+
+// validateUserBucket fails if a bucket name is malformed or reserved.
+func validateUserBucket(name string) error {
+	if rights.IsReserved(name) {
+		return &foci.Error{Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Msg: "names with this prefix are reserved for the cluster's own use", Fix: "use another name"}
+	}
+	return foci.ValidateBucket(name)
 }
 
 func newLimit(n int64) *int64 {

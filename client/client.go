@@ -74,6 +74,8 @@ type Client struct {
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.
 	readAhead int           // readAhead is the number of parts that a download fetches at a time.
 	uploads   chan struct{} // uploads is a semaphore for PutAsync calls that read large content.
+
+	seenKeys seenKeys
 }
 
 // Dial connects to a cluster as a transport client and fetches the cluster's layout. It fails with

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -11,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/compaction"
 )
@@ -19,12 +16,14 @@ import (
 func bucketCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bucket",
-		Short: "Create, list and remove buckets",
+		Short: "Create, list, change and remove buckets",
 		Long: `A bucket is created automatically by its first object, on the layout's default groups. You need to
 create a bucket explicitly only to choose its groups or its history retention.
 
   # Create a bucket with a single replica, in group 1
   foci bucket create scratch --groups 1
+  # Keep every version of the objects in a bucket
+  foci bucket set photos --versioning enabled
   # List the buckets
   foci bucket ls
   # Show a bucket's settings and size
@@ -32,7 +31,7 @@ create a bucket explicitly only to choose its groups or its history retention.
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketRemove(a))
+	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketSet(a), bucketRemove(a))
 	return c
 }
 
@@ -135,142 +134,15 @@ func groupsFlag(all []uint) (groups []foci.Group, err error) {
 	return groups, nil
 }
 
-func bucketList(a *app) *cobra.Command {
-	var r remoteFlags
-	c := &cobra.Command{
-		Use:   "ls",
-		Short: "List the buckets and their groups",
-		Long: `List the buckets that have objects or were created explicitly, with their groups and history
-retention.
-
-  # Print a table
-  foci bucket ls
-  # Print one JSON object per bucket
-  foci bucket ls --json`,
-		Args: usageArgs(cobra.NoArgs),
-		RunE: func(c *cobra.Command, _ []string) error {
-			return r.session(c.Context(), a, func(s *client.Session) error { return a.buckets(c.Context(), s) })
-		},
-	}
-	r.add(a, c)
-	return c
-}
-
-// buckets prints all buckets.
-func (a *app) buckets(ctx context.Context, s *client.Session) error {
-	var rows [][]string
-	for b, err := range s.Buckets(ctx) {
-		switch {
-		case err != nil:
-			return err
-		case a.json:
-			if err := a.print(b, nil); err != nil {
-				return err
-			}
-		default:
-			if b.Unknown != "" {
-				a.message("cannot determine whether bucket %s has objects: %s", b.Name, b.Unknown)
-			}
-			rows = append(rows, []string{b.Name, layout.GroupList(b.Groups), historyText(b.Retention), bucketState(&b)})
-		}
-	}
-	if a.json {
-		return nil
-	}
-	return a.table("BUCKET GROUPS HISTORY STATE", rows)
-}
-
-func bucketState(b *client.Bucket) string {
-	switch {
-	case b.Creating:
-		return "creating"
-	case b.Unknown != "":
-		return "unknown"
-	}
-	return "ready"
-}
-
-func historyText(r *client.Retention) string {
-	if r == nil {
-		return "default"
-	}
-	return fmt.Sprintf("%d versions, %v", r.Versions, r.Age)
-}
-
-// bucketInfo is the output of foci bucket stat --json.
-type bucketInfo struct {
-	client.Bucket
-	Objects int64 `json:"objects"`
-	Bytes   int64 `json:"bytes"`
-}
-
-func bucketStat(a *app) *cobra.Command {
-	var r remoteFlags
-	c := &cobra.Command{
-		Use:   "stat BUCKET",
-		Short: "Print a bucket's groups, and count its objects",
-		Long: `Print a bucket's groups, history retention, number of objects and total content size. The command
-lists every object to count them, so it takes as long as foci ls -r.
-
-  # Print the figures as JSON
-  foci bucket stat photos --json`,
-		Args: usageArgs(cobra.ExactArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
-			name, err := bucketName(args[0])
-			if err != nil {
-				return err
-			}
-			return r.session(c.Context(), a, func(s *client.Session) error {
-				info := bucketInfo{Bucket: s.Client().Bucket(name)}
-				if !info.Creating {
-					if err := a.count(c.Context(), s, &info); err != nil {
-						return err
-					}
-				}
-				if info.Objects == 0 && !info.Creating && !s.Client().HasBucket(name) {
-					return &foci.Error{Kind: foci.NotFound, Where: "bucket " + name, Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"}
-				}
-				return a.print(info, func() error {
-					return a.columns([][]string{
-						{"bucket", info.Name},
-						{"groups", layout.GroupList(info.Groups)},
-						{"history", historyText(info.Retention)},
-						{"state", bucketState(&info.Bucket)},
-						{"objects", strconv.FormatInt(info.Objects, 10)},
-						{"size", fmt.Sprintf("%d (%v)", info.Bytes, settings.Size(info.Bytes))},
-					})
-				})
-			})
-		},
-	}
-	r.add(a, c)
-	return c
-}
-
-// count lists a bucket and adds up its objects and bytes in info.
-func (a *app) count(ctx context.Context, s *client.Session, info *bucketInfo) error {
-	p := a.counter()
-	defer p.done()
-	for item, err := range s.List(ctx, info.Name, client.ListOptions{}) {
-		if err != nil {
-			return err
-		}
-		info.Objects++
-		info.Bytes += item.Size
-		p.count(info.Objects)
-	}
-	return nil
-}
-
 func bucketRemove(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
 	var o client.BucketOptions
 	c := &cobra.Command{
 		Use:   "rm BUCKET",
 		Short: "Remove an empty bucket and its S3 settings, or cancel its creation",
-		Long: `Remove a bucket that has no objects, S3 versions or delete markers. Its policy, ACL and other S3
-settings are removed too, and its open multipart uploads are aborted. If the command is interrupted,
-run it again.
+		Long: `Remove a bucket that has no objects, versions or delete markers. Its versioning state, quota, policy
+and other S3 settings are removed too, and its open multipart uploads are aborted. If the command is
+interrupted, run it again.
 
 The bucket's name stays assigned to its groups, so a later put recreates the bucket on the same
 groups. If the bucket is still being created, the creation is canceled.

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -21,6 +22,9 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 	}
 	defer rs.backends.holdChannel(in, b).end()
 	replicaState, rec, err := lookUp(in, b, visibleID(in, b, &m.Scope, m.ID), m)
+	if err == nil {
+		err = checkState(in, &replicaState)
+	}
 	if err != nil {
 		in.Fail(err)
 		return
@@ -63,6 +67,11 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)
 	reply, content, err := b.Open(m)
+	if err == nil {
+		if err = checkEntries(in, reply.Entries); err != nil {
+			_ = content.Close() // never fails
+		}
+	}
 	var body []byte
 	short := content.Size() <= maxBufferedFetch
 	if err == nil && short {
@@ -119,6 +128,9 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 		return
 	}
 	reply, err := b.List(m)
+	if err == nil {
+		err = checkListed(in, reply.Keys)
+	}
 	if err != nil {
 		in.Fail(err)
 		return
@@ -147,7 +159,11 @@ func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 		}
 		return true
 	}
-	if err := bucketsFor(b, may, m.After, add); err != nil {
+	err := bucketsFor(b, may, m.After, add)
+	if err == nil && !may.Allows(rights.Read, reserved.Bucket) {
+		err = addMarkers(&reply, b, may, m.After)
+	}
+	if err != nil {
 		in.Fail(err)
 		return
 	}

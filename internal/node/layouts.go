@@ -230,6 +230,9 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		return l.GiveUp(q.GiveUp)
 	}
 	if q.Refill.IsZero() {
+		if err := ls.checkAddedNodes(l, q.AddNodes); err != nil {
+			return nil, err
+		}
 		next, err := l.Change(&q.Change, rand.Reader)
 		if err == nil {
 			err = ls.backends.checkNewDirs(next)

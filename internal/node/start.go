@@ -160,6 +160,12 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 	if err != nil {
 		return nil, err
 	}
+	if stored != nil && stored.IsReduced() { // stored by a node client before its upgrade
+		stored = nil
+	}
+	if given := n.cfg.Layout; given != nil && given.IsReduced() {
+		return nil, layout.ErrReduced
+	}
 	newest := stored
 	switch given := n.cfg.Layout; {
 	case given == nil, stored != nil && given.Epoch < stored.Epoch:

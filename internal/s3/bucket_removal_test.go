@@ -29,7 +29,7 @@ func (d *door) configure(bucket string) {
 	d.want(d.do("DELETE", target+"?ownershipControls", ""), 204, "")
 	d.want(d.do("PUT", target+"?acl", "", "X-Amz-Acl: public-read"), 200, "")
 	d.putPolicy(bucket, allowPublicRead)
-	d.versioning(bucket, "Enabled")
+	d.plant("versioning/"+bucket, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	d.want(d.do("PUT", target+"?tagging", oneTag), 204, "")
 	d.want(d.do("PUT", target+"?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"), 200, "")
 	d.want(d.do("PUT", target+"?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"), 200, "")
@@ -67,6 +67,7 @@ func TestRemovedBucketLeavesNothing(t *testing.T) {
 			d.bucket(bucket)
 		}
 		d.configure(bucket)
+		d.versioning(bucket, "Enabled")
 		d.check(c.RemoveBucket(t.Context(), bucket, client.BucketOptions{DryRun: true}))
 		d.want(d.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
 		if native.remove {
@@ -105,6 +106,22 @@ func (d *door) orphan(bucket string) {
 	_, err := d.s.s.Remove(d.t.Context(), foci.Name{Bucket: "foci.s3", Key: "bucket/" + bucket})
 	d.check(err)
 	d.s.buckets.Forget(bucket)
+}
+
+// A bucket that an object creates inherits no setting that release 4d0204f6 left behind, and a bucket
+// that exists keeps its settings.
+func TestOrphanedSettingsAreRemoved(t *testing.T) {
+	d := newDoor(t)
+	d.putNative("tidy-live", "a")
+	for _, bucket := range []string{"tidy-live", "tidy-gone"} {
+		d.plant("policy/"+bucket, policyOf(bucket, allowPublicRead))
+	}
+	d.check(d.s.tidySettings(t.Context()))
+	d.putNative("tidy-gone", "secret")
+	d.wantPristine("tidy-gone")
+	d.want(d.do("DELETE", "/tidy-live/a", ""), 204, "")
+	other := newDoor(t)
+	other.want(other.do("GET", "/tidy-live?policy", ""), 200, "Allow")
 }
 
 func TestNewBucketInheritsNoLeftovers(t *testing.T) {

@@ -2,10 +2,8 @@ package s3
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // bucketPrefix is the key prefix of bucket records, which are empty objects.
@@ -48,18 +45,15 @@ func (c *call) requireBucket(name string) error {
 	return err
 }
 
+// hasBucket reports whether a bucket exists. It first tries a key that this server has recently
+// written, which saves the listing of an implicitly created bucket.
 func (c *call) hasBucket(ctx context.Context, name string) (bool, error) {
-	if c.s.Client().HasBucket(name) {
-		return true, nil
+	if key, known := c.seen.Get(name, c.cfg.Now()); known && !c.s.Client().HasBucket(name) {
+		if _, err := c.s.Stat(ctx, foci.Name{Bucket: name, Key: key}); err == nil {
+			return true, nil
+		}
 	}
-	_, err := c.s.Stat(ctx, bucketRecord(name))
-	if err == nil || foci.KindOf(err) != foci.NotFound {
-		return err == nil, err
-	}
-	if found, err := c.hasObjects(ctx, name); err != nil || found {
-		return found, err
-	}
-	return c.versions().Any(ctx, name)
+	return c.s.BucketExists(ctx, name)
 }
 
 // pinBucket writes the bucket's record if it has none. Without the record, a bucket that was created
@@ -78,22 +72,6 @@ func (c *call) pinBucket(ctx context.Context) error {
 		return nil
 	}
 	return err
-}
-
-// hasObjects reports whether a bucket has objects. A listing may have to skip very many removed
-// keys before it finds an object, so hasObjects first checks a key that it has seen recently.
-func (c *call) hasObjects(ctx context.Context, name string) (bool, error) {
-	if key, known := c.seen.Get(name, c.cfg.Now()); known {
-		if _, err := c.s.Stat(ctx, foci.Name{Bucket: name, Key: key}); err == nil {
-			return true, nil
-		}
-	}
-	page, err := c.s.ListPage(ctx, name, client.ListOptions{Limit: 1})
-	if len(page.Items) == 0 {
-		return false, err
-	}
-	c.seen.Set(name, page.Items[0].Key, c.cfg.Now())
-	return true, err
 }
 
 // createBucket handles CreateBucket.
@@ -116,19 +94,17 @@ func (c *call) createBucket() error {
 	if err := checkBucketTags(tags); err != nil {
 		return err
 	}
-	if err := c.prepareName(c.r.Context()); err != nil {
-		return err
-	}
 	// If several clients create the bucket concurrently, only the winner stores its settings.
-	made, err := c.s.Put(c.r.Context(), bucketRecord(c.bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
+	marker, err := c.s.RegisterBucket(c.r.Context(), c.bucket)
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return s3err.BucketOwned
 	}
 	if err != nil {
 		return err
 	}
+	c.forgetBucket()
 	if err := c.storeSettings(tags, owns, acl); err != nil {
-		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), made.Version) // undo the creation, so that the client can retry
+		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), marker) // undo the creation, so that the client can retry
 		return err
 	}
 	c.w.Header().Set("Location", "/"+c.bucket)
@@ -137,21 +113,12 @@ func (c *call) createBucket() error {
 	return nil
 }
 
-// prepareName fails if the bucket exists, and otherwise removes any settings and uploads that an
-// earlier bucket of that name left behind.
-func (c *call) prepareName(ctx context.Context) error {
-	left, err := c.findLeftovers(ctx)
-	if err != nil {
-		return err
+// forgetBucket drops the cached state of the request's bucket.
+func (c *call) forgetBucket() {
+	c.buckets.Forget(c.bucket)
+	for _, prefix := range reserved.Settings {
+		c.settings.Forget(prefix + c.bucket)
 	}
-	found, err := c.hasBucket(ctx, c.bucket)
-	if err != nil {
-		return err
-	}
-	if found {
-		return s3err.BucketOwned
-	}
-	return c.removeLeftovers(ctx, left)
 }
 
 // storeSettings stores the settings of a new bucket.
@@ -238,29 +205,15 @@ func (c *call) deleteBucket() error {
 	if !found {
 		return s3err.NoSuchBucket
 	}
-	used, err := c.hasObjects(ctx, c.bucket)
-	if err != nil {
-		return err
-	}
-	old, err := c.versions().Any(ctx, c.bucket)
-	if err != nil {
-		return err
-	}
-	if used && !old {
-		return s3err.BucketNotEmpty
-	}
-	if old {
-		return s3err.BucketNotEmpty.With("The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
-	}
 	err = c.s.Client().RemoveBucket(ctx, c.bucket, client.BucketOptions{Why: "S3 DeleteBucket"})
-	c.buckets.Forget(c.bucket)
-	for _, prefix := range reserved.Settings {
-		c.settings.Forget(prefix + c.bucket)
-	}
+	c.forgetBucket()
 	switch {
 	case foci.KindOf(err) == foci.NotFound:
 		return s3err.NoSuchBucket.Because(err)
-	case foci.KindOf(err) == foci.Invalid: // an object has arrived since the check
+	case foci.KindOf(err) == foci.Invalid:
+		if b, err := c.s.StatBucket(ctx, c.bucket); err == nil && b.Versioning != client.VersioningOff {
+			return s3err.BucketNotEmpty.With("The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
+		}
 		return s3err.BucketNotEmpty.Because(err)
 	case err != nil:
 		return err
@@ -280,41 +233,23 @@ func (c *call) listBuckets() error {
 	if err != nil {
 		return err
 	}
-	made := map[string]time.Time{} // creation time by bucket; zero if unknown
-	for item, err := range c.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: bucketPrefix + prefix, After: bucketPrefix + after}) {
-		if err != nil {
-			return err
-		}
-		made[strings.TrimPrefix(item.Key, bucketPrefix)] = item.Modified
-	}
+	out := &s3xml.Buckets{Owner: owner, Prefix: prefix}
 	for b, err := range c.s.Buckets(ctx) {
 		if err != nil {
 			return err
 		}
-		if _, ok := made[b.Name]; !ok && b.Name > after && strings.HasPrefix(b.Name, prefix) && !rights.IsReserved(b.Name) {
-			made[b.Name] = time.Time{}
-		}
-	}
-	return c.answer(http.StatusOK, c.bucketPage(made, prefix, limit))
-}
-
-// bucketPage returns the first page of the given buckets, sorted by name. It omits buckets that the
-// client may neither read nor write.
-func (c *call) bucketPage(made map[string]time.Time, prefix string, limit int) *s3xml.Buckets {
-	out := &s3xml.Buckets{Owner: owner, Prefix: prefix}
-	for _, name := range slices.Sorted(maps.Keys(made)) {
-		if !c.client.Rights.Allows(rights.Read, name) && !c.client.Rights.Allows(rights.Write, name) {
+		mayUse := c.client.Rights.Allows(rights.Read, b.Name) || c.client.Rights.Allows(rights.Write, b.Name)
+		if b.Name <= after || !strings.HasPrefix(b.Name, prefix) || rights.IsReserved(b.Name) || !mayUse {
 			continue
 		}
 		if len(out.Buckets) == limit {
 			out.ContinuationToken = newToken(out.Buckets[limit-1].Name)
 			break
 		}
-		at := made[name]
-		if at.IsZero() {
-			at = time.Unix(0, 0) // The creation time of an implicitly created bucket is not recorded.
+		if b.Created.IsZero() {
+			b.Created = time.Unix(0, 0) // The creation time of an implicitly created bucket is not recorded.
 		}
-		out.Buckets = append(out.Buckets, s3xml.Bucket{Name: name, CreationDate: s3xml.Time(at), BucketRegion: region})
+		out.Buckets = append(out.Buckets, s3xml.Bucket{Name: b.Name, CreationDate: s3xml.Time(b.Created), BucketRegion: region})
 	}
-	return out
+	return c.answer(http.StatusOK, out)
 }

@@ -60,7 +60,7 @@ var handlers = map[string]handler{
 	"DeleteBucket":        {rights.Write, (*call).deleteBucket},
 	"GetBucketLocation":   {rights.Read, (*call).getBucketLocation},
 	"GetBucketVersioning": {rights.Read, (*call).getBucketVersioning},
-	"PutBucketVersioning": {rights.Write, versioningDocument.put},
+	"PutBucketVersioning": {rights.Write, (*call).putBucketVersioning},
 	"GetBucketAcl":        {rights.Read, (*call).getBucketACL},
 	"PutBucketAcl":        {rights.Write, (*call).putBucketACL},
 

@@ -117,6 +117,7 @@ func Serve(cfg Config) (*Server, error) {
 	s.tasks.Go(func() {
 		s.every(resealInterval, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.resealGatewayKey)
 	})
+	s.tasks.Go(s.tidySettingsOnce)
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -79,22 +79,28 @@ func (d *document) record(bucket string) foci.Name {
 	return reserved.Name(d.kind, bucket)
 }
 
-// put stores the request's body as the setting.
-func (d *document) put(c *call) error {
+// receiveSetting reads the request's body, for a bucket that must exist.
+func (c *call) receiveSetting() ([]byte, error) {
 	if err := c.requireBucket(c.bucket); err != nil {
-		return err
+		return nil, err
 	}
 	in, err := c.content("")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if in.size > maxDocument {
-		return s3err.MalformedXML.With("the request body is larger than %d bytes", maxDocument)
+		return nil, s3err.MalformedXML.With("the request body is larger than %d bytes", maxDocument)
 	}
 	text, err := io.ReadAll(in)
 	if err == nil {
 		err = in.finish()
 	}
+	return text, err
+}
+
+// put stores the request's body as the setting.
+func (d *document) put(c *call) error {
+	text, err := c.receiveSetting()
 	if err == nil {
 		_, err = d.read(c.bucket, text)
 	}

@@ -1,13 +1,11 @@
 package s3
 
 import (
-	"net/http"
 	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
@@ -21,21 +19,6 @@ func (c *call) versioning(bucket string) (string, error) {
 	v, err := c.setting(c.r.Context(), versioningDocument, bucket)
 	status, _ := v.(string)
 	return status, err
-}
-
-// getBucketVersioning handles GetBucketVersioning.
-func (c *call) getBucketVersioning() error {
-	if err := c.requireBucket(c.bucket); err != nil {
-		return err
-	}
-	text, err := c.read(c.r.Context(), versioningDocument, c.bucket)
-	if err != nil {
-		return err
-	}
-	if text == nil {
-		return c.answer(http.StatusOK, new(s3xml.Versioning))
-	}
-	return versioningDocument.get(c)
 }
 
 // validVersion reports whether id looks like a Foci version ID. IDs from other S3 servers do not.

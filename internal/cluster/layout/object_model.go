@@ -1,5 +1,7 @@
 package layout
 
+import "github.com/foci-store/foci"
+
 // reducedMark is the name of the bucket entry that marks the result of [Layout.Reduced]. The mark has
 // the form of a removed bucket, because release 4d0204f6 rejects unknown fields, but keeps and ignores
 // such an entry. Users cannot create a bucket with this name, which is reserved.
@@ -35,4 +37,10 @@ func (l *Layout) Reduced() *Layout {
 func (l *Layout) IsReduced() bool {
 	_, marked := l.Buckets[reducedMark]
 	return marked
+}
+
+// ErrReduced is the error for an attempt to use a layout for which [Layout.IsReduced] is true.
+var ErrReduced error = &foci.Error{
+	Kind: foci.NotReady, Msg: "the layout comes from a client of an older release, and lacks the versioning states and quotas of the buckets",
+	Fix: "get the layout from a storage node, using this release",
 }

@@ -76,6 +76,9 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 	if want := l.mesh.Cluster(); want != "" && v.Cluster != want {
 		return foci.Errorf(foci.Denied, "the layout belongs to cluster %q, but this cluster is %q", v.Cluster, want)
 	}
+	if v.IsReduced() {
+		return layout.ErrReduced
+	}
 	s, err := layout.NewSnapshot(v)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -90,6 +91,8 @@ type Members struct {
 	watch
 	watchers
 	quota
+
+	refusedOld atomic.Uint64 // incarnation of the old node that serveLayout last logged
 }
 
 // New returns the Members of a process. Call Start to begin discovery.

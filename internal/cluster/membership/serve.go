@@ -52,19 +52,36 @@ func (m *Members) observeEpoch(in *mesh.Incoming, epoch foci.Epoch) {
 }
 
 // serveLayout responds with the current layout. It can be slow, because a
-// layout can be large.
+// layout can be large. A client that predates the object model gets the reduced
+// form. An old storage node gets an error instead, because it must not serve a
+// layout whose records it cannot store.
 func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	s := m.cfg.Layout.Load()
 	if s == nil {
 		in.Fail(foci.Errorf(foci.NotReady, "this node has no layout"))
 		return
 	}
-	b, err := s.Marshal()
+	l := s.Layout
+	if l.ObjectModel && wire.PredatesObjectModel(in.From.Protocol) {
+		if in.From.Role == foci.RoleData {
+			if run := uint64(in.From.Incarnation); m.refusedOld.Swap(run) != run {
+				m.log.Warn("a node cannot join the cluster", "peer", in.From.Node, "err", errOldNode)
+			}
+			in.Fail(errOldNode)
+			return
+		}
+		l = l.Reduced()
+	}
+	b, err := l.Marshal()
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	in.Reply(nil, b)
+}
+
+var errOldNode error = &foci.Error{
+	Kind: foci.Invalid, Msg: "the node's release does not support the versions, quotas and shared copies that this cluster uses", Fix: "upgrade the node",
 }
 
 func (v *view) requestedRoutes(q *wire.Routes, proofs bool) []wire.Route {

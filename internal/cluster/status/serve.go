@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -54,6 +55,9 @@ type Source interface {
 // Serve responds to a status request.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
 	v, err := answer(s, q.What)
+	if l, is := v.(*Layout); is && err == nil && wire.PredatesObjectModel(in.From.Protocol) {
+		err = l.reduce()
+	}
 	var b []byte
 	if err == nil {
 		b, err = json.Marshal(v)
@@ -63,6 +67,15 @@ func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
 		return
 	}
 	in.Reply(nil, b)
+}
+
+// reduce rewrites the layout in the form that a client of release 4d0204f6 can parse.
+func (l *Layout) reduce() error {
+	parsed, err := layout.Parse(l.Layout)
+	if err == nil {
+		l.Layout, err = parsed.Reduced().Marshal()
+	}
+	return err
 }
 
 func answer(s Source, what string) (any, error) {

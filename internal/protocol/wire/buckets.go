@@ -33,6 +33,16 @@ type BucketsReply struct {
 	Epoch foci.Epoch
 	Names []string
 	Next  string // Next is the After value for the next page, or empty on the last page.
+	// Markers has the backend's markers of the buckets in the page's range that the requester may read.
+	// It is empty for an administrator, who reads the markers directly. Older nodes send none.
+	Markers []BucketMarker
+}
+
+// BucketMarker is a replica's state of the record that keeps an empty bucket in existence.
+type BucketMarker struct {
+	Name    string
+	Version foci.Version
+	Exists  bool // Exists is false if the record was removed.
 }
 
 // Append appends the binary encoding to b.
@@ -41,7 +51,15 @@ func (a *BucketsReply) Append(b []byte) []byte {
 	for _, n := range a.Names {
 		b = codec.AppendString(b, n)
 	}
-	return codec.AppendString(b, a.Next)
+	b = codec.AppendString(b, a.Next)
+	if len(a.Markers) == 0 {
+		return b
+	}
+	b = codec.AppendU32(b, uint32(len(a.Markers)))
+	for _, m := range a.Markers {
+		b = codec.AppendBool(codec.AppendVersion(codec.AppendString(b, m.Name), m.Version), m.Exists)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -52,4 +70,10 @@ func (a *BucketsReply) Decode(r *codec.Reader) {
 		a.Names[i] = r.String(foci.MaxBucketLen)
 	}
 	a.Next = r.String(foci.MaxBucketLen)
+	if a.Markers = nil; !r.More() {
+		return
+	}
+	for range r.Count(MaxBuckets, 4) {
+		a.Markers = append(a.Markers, BucketMarker{Name: r.String(foci.MaxBucketLen), Version: r.Version(), Exists: r.Bool()})
+	}
 }

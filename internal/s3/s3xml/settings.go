@@ -9,10 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Versioning is the response to GetBucketVersioning for a bucket whose versioning was never
+// Versioning is the response to GetBucketVersioning. Status is empty if versioning was never
 // configured.
 type Versioning struct {
 	XMLName xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ VersioningConfiguration"`
+	Status  string   `xml:",omitempty"`
 }
 
 // The versioning states of a bucket. The state is "" if versioning was never configured.

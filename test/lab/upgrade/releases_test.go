@@ -63,6 +63,7 @@ func TestReleases(t *testing.T) {
 		run("under load", func(t *testing.T) { upgradeUnderLoad(t, old.binary, current) })
 		if old.has >= s3 {
 			run("backup", func(t *testing.T) { restoresBackup(t, old, current) })
+			run("object model", func(t *testing.T) { usesObjectModel(t, old, current) })
 		}
 	}
 }

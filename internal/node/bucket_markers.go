@@ -1,0 +1,64 @@
+package node
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// addMarkers adds to a page of buckets the backend's markers of the buckets that the requester may
+// read. Only an administrator can read the markers directly. If there are more markers than fit in a
+// page, addMarkers ends the page earlier.
+func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, startAfter string) error {
+	add := func(name string, key *wire.Listed) bool {
+		switch n := len(reply.Markers); {
+		case reply.Next != "" && name > reply.Next:
+			return false
+		case n == wire.MaxBuckets:
+			reply.Next = reply.Markers[n-1].Name
+			return false
+		}
+		reply.Markers = append(reply.Markers, wire.BucketMarker{Name: name, Version: key.ReplicaState.Newest, Exists: key.ReplicaState.Exists()})
+		return true
+	}
+	if may.Allows(rights.Read, "") {
+		return allMarkers(b, startAfter, add)
+	}
+	for _, name := range may.Named() {
+		if name <= startAfter || !may.Allows(rights.Read, name) {
+			continue
+		}
+		page, err := b.List(&wire.List{Bucket: reserved.Bucket, Prefix: reserved.Marker + name, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(page.Keys) > 0 && page.Keys[0].Key == reserved.Marker+name && !add(name, &page.Keys[0]) {
+			break
+		}
+	}
+	return nil
+}
+
+// allMarkers calls yield for each marker after the given bucket name, until yield returns false.
+func allMarkers(b *store.Backend, startAfter string, yield func(string, *wire.Listed) bool) error {
+	q := wire.List{Bucket: reserved.Bucket, Prefix: reserved.Marker, After: reserved.Marker + startAfter, Limit: wire.MaxBuckets}
+	for {
+		page, err := b.List(&q)
+		if err != nil {
+			return err
+		}
+		for i := range page.Keys {
+			q.After = page.Keys[i].Key
+			if !yield(strings.TrimPrefix(q.After, reserved.Marker), &page.Keys[i]) {
+				return nil
+			}
+		}
+		if q.After = cmp.Or(page.Until, q.After); !page.More {
+			return nil
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// This file keeps processes of release 4d0204f6 away from records that they cannot decode.
+
+// isNewOp reports whether release 4d0204f6 does not know the operation.
+func isNewOp(op record.Op) bool { return op.IsVersioned() || op.IsFact() }
+
+// checkState fails if the requester could not decode a replica state.
+func checkState(in *mesh.Incoming, s *record.ReplicaState) error {
+	if isNewOp(s.BaseOp) && wire.PredatesObjectModel(in.From.Protocol) {
+		return versionset.ErrOldClient
+	}
+	return nil
+}
+
+// checkEntries fails if the requester could not decode one of the log entries.
+func checkEntries(in *mesh.Incoming, entries []wire.FetchedEntry) error {
+	if wire.PredatesObjectModel(in.From.Protocol) && slices.ContainsFunc(entries, func(e wire.FetchedEntry) bool { return isNewOp(e.Op) }) {
+		return versionset.ErrOldClient
+	}
+	return nil
+}
+
+// checkListed fails if the requester could not decode the state of one of the keys.
+func checkListed(in *mesh.Incoming, keys []wire.Listed) error {
+	for i := range keys {
+		if err := checkState(in, &keys[i].ReplicaState); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkAddedNodes fails if the layout needs the object model and a new node is known to lack it.
+func (ls *layoutService) checkAddedNodes(l *layout.Snapshot, added []layout.Node) error {
+	for _, n := range added {
+		if link := ls.peer.Load().Paths().Link(n.ID); l.ObjectModel && link != nil && wire.PredatesObjectModel(link.Peer().Protocol) {
+			return &foci.Error{
+				Kind: foci.Invalid, Where: "node " + foci.Clip(n.Name),
+				Msg: "the node's release does not support the versions, quotas and shared copies that this cluster uses", Fix: "upgrade the node, then add it",
+			}
+		}
+	}
+	return nil
+}
