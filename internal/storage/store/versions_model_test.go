@@ -69,6 +69,9 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 			t.Fatalf("summary %+v, %v; want %+v and %+v", s, err, want, state.ReplicaState())
 		}
 		usage.Versions += int64(want.Noncurrent)
+		if state.ReplicaState().BaseOp == record.OpMarker { // a current delete marker counts as a version
+			usage.Versions++
+		}
 		usage.VersionBytes += int64(want.NoncurrentBytes)
 		set := versionset.Of(log)
 		for i := range log {
