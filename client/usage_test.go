@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -165,4 +166,21 @@ func TestQuotaCountsVersions(t *testing.T) {
 	b.remove("a")
 	b.wantUsage(client.Usage{Versions: 3, VersionBytes: 100})
 	b.wantRefusal(b.put("b", 1, client.PutOptions{}))
+}
+
+// TestUsageAfterAMove checks that the old owner of a token range stops counting the range's objects.
+func TestUsageAfterAMove(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 1)
+	b := newUsageBucket(t, c, client.BucketSettings{})
+	for i := range 100 {
+		b.store(fmt.Sprint("key-", i), 10)
+	}
+	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[0].ID, Group: 1}}})
+	testwait.Until(t, 20*time.Second, "the exact usage", func() error {
+		if u, err := b.Usage(t.Context(), "counted"); err != nil || u != (client.Usage{Objects: 100, Bytes: 1000}) {
+			return fmt.Errorf("usage %+v, %w", u, err)
+		}
+		return nil
+	})
 }
