@@ -19,7 +19,7 @@ func samples() []codec.Message {
 	entry := record.Entry{Version: v, Op: record.OpPut, Size: 5, Length: 5, Hash: record.Hash{1, 2}}
 	name := foci.Name{Bucket: "photos", Key: "2026/a.jpg"}
 	replicaState := record.ReplicaState{Base: v, BaseOp: record.OpPut, Count: 3, Sum: record.Hash{5}, Size: 77, Newest: v, Watermark: record.Watermark{Version: v, Drops: 2}}
-	return []codec.Message{
+	return append([]codec.Message{
 		&Error{Kind: foci.Busy, Epoch: 4, RetryAfter: time.Second, Text: "full", From: foci.NodeID{7}},
 		&Routes{Epoch: 2, Routes: []Route{{Node: foci.NodeID{1}, Incarnation: 2, Counter: 3, Role: foci.RoleData, Addrs: []string{"10.0.0.1:1025:2-0"}}}},
 		&Routes{Epoch: 2, All: true, Want: []foci.NodeID{{1}, {2}}},
@@ -67,6 +67,13 @@ func samples() []codec.Message {
 		&Generations{Founding: true, Generations: []Generation{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, Began: LogPos{Segment: 3, Offset: 4}, End: LogPos{Segment: 5, Offset: 6}, New: true}}},
 		&GenerationsReply{Founding: true, Known: []Generation{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, End: LogPos{Segment: 5, Offset: 6}}}},
 		&Change{Plan: true, Request: []byte(`{"remove":[]}`)},
+	}, laterSamples(target, entry, replicaState)...)
+}
+
+// laterSamples returns the rest of the samples.
+func laterSamples(target Target, entry record.Entry, replicaState record.ReplicaState) []codec.Message {
+	v := entry.Version
+	return []codec.Message{
 		&Buckets{Target: target, After: "music"}, &BucketsReply{Epoch: 3, Names: []string{"photos", "videos"}, Next: "videos"},
 		&QueryReply{Epoch: 3, Clock: 99, ReplicaState: replicaState, Promises: Promises{Promised: v, Inherited: v}},
 		&Prepare{Target: target, ID: foci.ID{1}, Ballot: v, Limit: 16},
