@@ -36,6 +36,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 		}
 		return ad.cfg.Events.Since(time.Unix(0, ns)), nil
 	}
+	if text, is := strings.CutPrefix(name, status.AskCollect); is {
+		return ad.collect(text, start)
+	}
 	switch name {
 	case status.AskScrub:
 		return ad.scrubs(start), nil

@@ -1,12 +1,84 @@
 package node
 
 import (
+	"context"
+	"time"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/core/versioning"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// referenced refuses to say whether an upload is unreferenced, so that no collector frees its chunks.
-func (rs *replicaService) referenced(in *mesh.Incoming, _ *wire.Referenced) {
-	in.Fail(foci.Errorf(foci.NotReady, "this node does not check references to uploads"))
+// admitAndStore stores a complete record and responds. A head must first be admitted, which waits for
+// other nodes and therefore runs on its own goroutine.
+func (rs *replicaService) admitAndStore(in *mesh.Incoming, m *wire.Store) {
+	if m.Record.Op == record.OpChunk && !rs.layout.Load().ObjectModel {
+		rs.collector.SawChunk()
+	}
+	if !claims.NeedsAdmission(m) {
+		rs.storeRecord(in, m, func() {})
+		return
+	}
+	b := rs.quorumBackend(in, &m.Target, &m.Record.ID)
+	if b == nil {
+		return
+	}
+	rs.tasks.Go(func() {
+		end, err := rs.collector.Admit(rs.running, b, m)
+		if err != nil {
+			in.Fail(err)
+			return
+		}
+		rs.storeRecord(in, m, end)
+	})
+}
+
+// referenced reports to a collector whether this replica's records of an object reference an upload.
+func (rs *replicaService) referenced(in *mesh.Incoming, m *wire.Referenced) {
+	b := rs.quorumBackend(in, &m.Target, &m.Object)
+	if b == nil {
+		return
+	}
+	reply, err := rs.collector.Referenced(rs.layout.Load(), b, m)
+	if err != nil {
+		in.Fail(err)
+		return
+	}
+	in.Reply(reply.Append(nil), nil)
+}
+
+// collect returns the state of the latest requested collection. If the start argument is true, it first
+// starts the collection that text describes.
+func (ad *adminService) collect(text string, start bool) (any, error) {
+	if start {
+		q, err := status.ParseCollectRequest(text)
+		if err != nil {
+			return nil, err
+		}
+		ad.collector.Request(q)
+	}
+	return ad.collector.Report(), nil
+}
+
+func (h gcHost) Uploads(class foci.Class) peer.Uploads { return h.n.peer.Load().Uploads(class) }
+
+func (h gcHost) RequireObjectModel(ctx context.Context) error {
+	return h.n.layouts.requireObjectModel(ctx)
+}
+
+func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) error {
+	p, id := h.n.peer.Load(), foci.ObjectID(n)
+	cfg, err := p.Config(n.Bucket, id, foci.All, p.Now()+timeout)
+	if err != nil {
+		return err
+	}
+	m := versioning.NewSettle(cfg, n)
+	p.RunAndWait(ctx, m, peer.Op{ID: id, Scope: wire.ObjectScope(n), Bucket: n.Bucket, Class: foci.Recovery, Deadline: cfg.Deadline})
+	_, err = m.Result()
+	return err
 }

@@ -46,7 +46,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			return
 		}
 		m.Evidence = initialEvidence(&in.From)
-		rs.storeRecord(in, m)
+		rs.admitAndStore(in, m)
 	})
 }
 
@@ -59,24 +59,21 @@ const backendQueueBytes = 128 << 20
 var _ *[segment.Block]byte = (*[frame.MaxFragment]byte)(nil)
 
 // storeRecord stores a complete record and responds. If the record's timestamp is ahead of this node's
-// clock and another owner provides evidence for it, storeRecord runs again.
-func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
+// clock and another owner provides evidence for it, storeRecord runs again. It calls end when the record
+// is visible or has failed.
+func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func()) {
 	// Look the backend up again. The layout may have changed while the body arrived, and an
 	// acknowledgement must be valid under the layout at the time it is sent.
 	b := rs.quorumBackend(in, &m.Target, &m.Record.ID)
 	if b == nil {
+		end()
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
 	write := rs.backends.beginWrite(b)
 	ticket, err := rs.quotas.admit(b, m)
 	if err != nil {
-		in.Fail(err)
-		return
-	}
-	end, err := rs.collector.Admit(b, m)
-	if err != nil {
-		ticket.end()
+		end()
 		in.Fail(err)
 		return
 	}
@@ -93,7 +90,7 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store) {
 					return
 				}
 				m.Evidence.Held = held
-				rs.storeRecord(in, m)
+				rs.admitAndStore(in, m)
 			})
 			return
 		}
@@ -174,7 +171,11 @@ func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	state, err := b.Have(visibleID(in, b, &m.Scope, m.ID), m.Version, m.Hash)
+	id := visibleID(in, b, &m.Scope, m.ID)
+	state, err := b.Have(id, m.Version, m.Hash)
+	if state == wire.HaveNo && rs.collector.IsAdmitting(id, m.Version) {
+		state = wire.HaveInProgress
+	}
 	if err != nil {
 		in.Fail(err)
 		return

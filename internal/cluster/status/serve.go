@@ -92,6 +92,9 @@ func answer(s Source, what string) (any, error) {
 		name, start := strings.CutPrefix(what, wire.Do)
 		return s.Task(name, start)
 	}
+	if name, start := strings.CutPrefix(what, wire.Do); strings.HasPrefix(name, AskCollect) {
+		return s.Task(name, start)
+	}
 	if strings.HasPrefix(what, AskEvents) {
 		return s.Task(what, false)
 	}

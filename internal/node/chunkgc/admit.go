@@ -29,6 +29,9 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 	}
 	now := c.cfg.Now() // read once, so the watermark covers every upload reported below
 	if m.Refuse {
+		if l.ObjectModel { // the collector's layout is outdated, and it would free chunks that copies share
+			return nil, errMoving
+		}
 		if err := c.raise(l, b, m, now); err != nil {
 			return nil, err
 		}
@@ -78,27 +81,19 @@ func (c *Collector) raise(l *layout.Snapshot, b *store.Backend, m *wire.Uploads,
 	return nil
 }
 
-// Admit rejects a head record that makes the first reference to an upload whose chunks may have been
-// freed. Before this replica reports an upload as unreferenced, it raises the watermark to the
-// upload's expiry time. The store rejects heads below the watermark, and Admit rejects heads above the
-// watermark. A head that restores an earlier version is accepted, because the replica already
-// references its upload.
+// admitByAge is the admission of a cluster that has no reference records yet. It rejects a head that
+// makes the first reference to an upload whose chunks may have been freed. Before this replica reports
+// an upload as unreferenced, it raises the watermark to the upload's expiry time. The store rejects heads
+// below the watermark, and admitByAge rejects heads above the watermark. A head that restores an earlier
+// version is accepted, because the replica already references its upload.
 //
-// Unless Admit fails, the caller must call the returned function when the write has succeeded or
-// failed. Admit fails with Gone, or with the errors of [store.Garbage.ReferencesUpload].
-func (c *Collector) Admit(b *store.Backend, s *wire.Store) (end func(), err error) {
-	r := &s.Record
-	if !r.Manifest || s.Repair {
-		return func() {}, nil
-	}
-	head, err := record.DecodeHead(r.Payload)
-	if err != nil {
-		return nil, err
-	}
-	old := head[:0]
-	for _, m := range head {
-		if age := c.cfg.Host.AgeOf(m.Version.Time); age >= 0 && r.Version.Time-m.Version.Time > int64(age) {
-			old = append(old, m)
+// Unless admitByAge fails, the caller must call the returned function when the write has succeeded or
+// failed. It fails with Gone, or with the errors of [store.Garbage.ReferencesUpload].
+func (c *Collector) admitByAge(b *store.Backend, r *record.Record, head record.Head) (end func(), err error) {
+	var old record.Head
+	for i := range head {
+		if c.isOld(r, &head[i]) {
+			old = append(old, head[i])
 		}
 	}
 	if len(old) == 0 {
@@ -127,10 +122,20 @@ func (c *Collector) checkReferences(b *store.Backend, id foci.ID, old record.Hea
 			return err
 		}
 		if !referenced {
-			return &foci.Error{
-				Kind: foci.Gone, Msg: "the upload began more than " + age.String() + " before it was completed, so its chunks may have been garbage-collected", Fix: "upload the object again",
-			}
+			return lateError(age)
 		}
 	}
 	return nil
+}
+
+// isOld reports whether a head is so much newer than an upload that the upload may have been freed by age.
+func (c *Collector) isOld(r *record.Record, m *record.Manifest) bool {
+	age := c.cfg.Host.AgeOf(m.Version.Time)
+	return age >= 0 && r.Version.Time-m.Version.Time > int64(age)
+}
+
+func lateError(age time.Duration) error {
+	return &foci.Error{
+		Kind: foci.Gone, Msg: "the upload began more than " + age.String() + " before it was completed, so its chunks may have been garbage-collected", Fix: "upload the object again",
+	}
 }

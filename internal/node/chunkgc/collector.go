@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -52,6 +53,13 @@ type Host interface {
 	Restoring(ctx context.Context, timeout time.Duration) (bool, error)
 	// Store writes a chunk to all groups of its bucket.
 	Store(ctx context.Context, chunk *record.Record, timeout time.Duration) error
+	// Uploads returns the operations on reference records, in the given traffic class.
+	Uploads(foci.Class) peer.Uploads
+	// RequireObjectModel returns nil if the layout allows reference records. It changes the layout if all
+	// nodes support them.
+	RequireObjectModel(ctx context.Context) error
+	// Settle lets the replicas of a versioned object decide which of its records are versions.
+	Settle(ctx context.Context, n foci.Name, timeout time.Duration) error
 }
 
 // Config configures a [Collector].
@@ -74,6 +82,11 @@ type Collector struct {
 	// unreferenced holds the uploads that were unreferenced in the last round. They are freed one round
 	// later, so that a client can finish reading a replaced object. Only Run uses the map.
 	unreferenced map[foci.UploadID]bool
+
+	admissions admissions
+	requests   requests
+	chunkSeen  chan struct{}                 // chunkSeen signals that reference records would be useful.
+	lists      map[*store.Backend]*watchlist // Only Collector.runPrompt uses the map.
 }
 
 // AgeOf returns the upload age for a setting: DefaultAge if the setting is zero.
@@ -82,7 +95,9 @@ func AgeOf(setting time.Duration) time.Duration { return cmp.Or(setting, Default
 // New returns a Collector. It frees nothing until Run is called.
 func New(cfg Config) *Collector {
 	cfg.Age = AgeOf(cfg.Age)
-	return &Collector{cfg: cfg}
+	c := &Collector{cfg: cfg, chunkSeen: make(chan struct{}, 1)}
+	c.admissions.heads, c.requests.wake = map[headKey]int{}, make(chan struct{}, 1)
+	return c
 }
 
 // Freed returns the number of chunks freed since the node started.
@@ -93,10 +108,14 @@ func (c *Collector) Destroyed() uint64 { return c.destroyed.Load() }
 
 // Run collects garbage periodically until ctx ends.
 func (c *Collector) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { c.enableSharing(ctx) })
 	if c.cfg.Age < 0 {
 		return
 	}
-	every := time.NewTicker(max(c.cfg.Age/roundsPerAge, time.Millisecond))
+	tasks.Go(func() { c.runPrompt(ctx) })
+	every := time.NewTicker(c.interval())
 	defer every.Stop()
 	for {
 		select {
@@ -105,6 +124,42 @@ func (c *Collector) Run(ctx context.Context) {
 		case <-every.C:
 		}
 		c.round(ctx)
+	}
+}
+
+// interval returns the time between two rounds.
+func (c *Collector) interval() time.Duration { return max(c.cfg.Age/roundsPerAge, time.Millisecond) }
+
+// runPrompt releases expired heads and serves requests until ctx ends.
+func (c *Collector) runPrompt(ctx context.Context) {
+	every := time.NewTicker(min(promptEvery, c.interval()))
+	defer every.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.requests.wake:
+			c.serveRequest(ctx)
+		case <-every.C:
+			c.releaseExpired(ctx, false)
+		}
+	}
+}
+
+// SawChunk reports that the node received a chunk while the layout does not allow reference records.
+// The collector then tries to change the layout. SawChunk does not block.
+func (c *Collector) SawChunk() { signal(c.chunkSeen) }
+
+func (c *Collector) enableSharing(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.chunkSeen:
+		}
+		if err := c.cfg.Host.RequireObjectModel(ctx); err != nil {
+			c.cfg.Log.Debug("copies cannot share chunks yet", "err", err)
+		}
 	}
 }
 
@@ -174,6 +229,10 @@ func (c *Collector) collect(ctx context.Context, all []*upload, lastRound map[fo
 		}
 	}
 	all = slices.DeleteFunc(all, func(u *upload) bool { return !lastRound[u.Upload.Upload] })
+	if c.cfg.Host.Layout().ObjectModel { // the origin does not reference these uploads, but a copy may
+		c.sweep(ctx, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
+		return
+	}
 	for _, u := range c.ask(ctx, all, true) {
 		for i := range u.chunks {
 			if err := c.free(ctx, &u.chunks[i]); err != nil {

@@ -1,8 +1,17 @@
 // Package chunkgc frees the chunks of large objects that nothing references: those of abandoned
 // uploads, and those of replaced or deleted content. It also destroys old tombstones.
 //
-// A large object's head record references ("names") an upload, whose chunks are stored elsewhere on
-// the ring. The [Collector] on a chunk's owner frees the chunk in three steps:
+// A large object's head record references an upload, whose chunks are stored elsewhere on the ring.
+// Package claims defines when those chunks may be freed. The [Collector] is its shell:
+//
+//   - [Collector.Admit] and [Collector.Referenced] are the replica's side of the protocol.
+//   - When a backend stops keeping a head, the collector removes the object's claims and frees the
+//     chunks that no other object uses. Compaction keeps the head until then, so a crash loses no work.
+//   - A slow sweep starts from the chunks, and finds the uploads that never got a head. It examines an
+//     upload only when the upload is too old to be in progress.
+//   - [Collector.Request] does both at once, and can abort younger uploads.
+//
+// Until all nodes support reference records, only the sweep runs, and it works by age (ADR 0037):
 //
 //  1. Ask every group of the object whether any retained record references the upload.
 //  2. If none does, ask again in the next round. This time each replica first raises the watermark
@@ -10,12 +19,10 @@
 //  3. If there is still no reference, overwrite the chunk with an empty record.
 //
 // After step 2 no new reference can appear. A head that references the upload for the first time
-// has a version either below the watermark or past the upload's expiry, and a replica rejects both
-// (see [Collector.Admit]).
+// has a version either below the watermark or past the upload's expiry, and a replica rejects both.
 //
-// Safety does not depend on synchronized clocks. A replica computes an upload's age from the
-// versions of the chunks and the head, and a watermark never moves back.
+// In neither mode does safety depend on synchronized clocks.
 //
-// Goroutines: the package starts none; [Collector.Run] works on its caller's. commits.mu guards two
-// counters, and no other lock is taken under it.
+// Goroutines: [Collector.Run] starts a bounded number and waits for them, and so does
+// [Collector.Admit]. No lock of this package is held while another is taken.
 package chunkgc

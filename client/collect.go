@@ -1,0 +1,88 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// CollectOptions are the options of [Client.Collect]. The zero value aborts no upload that can still be
+// completed.
+type CollectOptions struct {
+	// AbortUploads aborts the unfinished uploads that began more than AbortOlderThan ago. Completing such
+	// an upload then fails with Gone. Each part of a multipart upload has its own age.
+	AbortUploads   bool
+	AbortOlderThan time.Duration
+	// AwaitRetention waits until the history of recent deletions has expired, unless the retention is
+	// longer than two minutes. A node whose disk is nearly full always waits.
+	AwaitRetention bool
+	// DeletedOnly frees only the chunks of deleted and replaced objects. The nodes neither wait nor look
+	// for abandoned uploads. It cannot be combined with AbortUploads or AwaitRetention.
+	DeletedOnly bool
+	// Progress, if not nil, receives the reports while nodes are still working.
+	Progress func([]ProcessStatus[CollectionReport])
+}
+
+// CollectionReport is a node's part of a garbage collection. Each object is counted by one node.
+type CollectionReport struct {
+	Running      bool      `json:"running"`                // the collection has not finished
+	WaitingUntil time.Time `json:"waiting_until,omitzero"` // the end of the retention that the collection waits for
+	Ended        time.Time `json:"ended,omitzero"`         // when the collection finished
+	Released     int       `json:"released"`               // deleted or replaced large objects whose chunks were released
+	Abandoned    uint64    `json:"abandoned_bytes"`        // bytes of unfinished uploads that were freed
+	Retained     int       `json:"retained"`               // deleted or replaced large objects whose retention has not passed
+	Blocked      int       `json:"blocked"`                // objects and uploads that could not be freed, counted by every node that tried
+	Why          string    `json:"why,omitempty"`          // the error of one such object or upload
+}
+
+const (
+	collectPoll    = 100 * time.Millisecond // interval at which Collect asks the nodes for progress
+	collectTimeout = 10 * time.Second       // timeout of one such request
+)
+
+// Collect makes every node free the chunks that no object uses, and waits until the nodes have
+// finished. Compaction then reclaims the disk space; see [Client.Compactions]. Nodes also collect
+// automatically. Collect requires administrator rights.
+//
+// The result has one entry for each node, in layout order. A node that did not take part has an error
+// instead of a report. If ctx ends, the nodes still finish the collection.
+func (c *Client) Collect(ctx context.Context, o CollectOptions) ([]ProcessStatus[CollectionReport], error) {
+	switch {
+	case o.AbortOlderThan < 0, o.AbortOlderThan > 0 && !o.AbortUploads:
+		return nil, foci.Errorf(foci.Invalid, "AbortOlderThan is %v: it must not be negative, and needs AbortUploads", o.AbortOlderThan)
+	case o.DeletedOnly && (o.AbortUploads || o.AwaitRetention):
+		return nil, foci.Errorf(foci.Invalid, "DeletedOnly cannot be combined with AbortUploads or AwaitRetention")
+	}
+	snap := c.layout.Load()
+	all := make([]ProcessStatus[CollectionReport], len(snap.Nodes))
+	topic := status.CollectRequest{Abort: o.AbortUploads, OlderThan: o.AbortOlderThan, Await: o.AwaitRetention, HeadsOnly: o.DeletedOnly}.Topic()
+	running := func(p ProcessStatus[CollectionReport]) bool { return p.Is != nil && p.Is.Running }
+	for first := true; ; first, topic = false, status.AskCollect {
+		one, cancel := context.WithTimeout(ctx, collectTimeout)
+		for i, p := range askAll[CollectionReport](one, c, snap, topic) {
+			if p.Is != nil && !p.Is.Running && p.Is.Ended.IsZero() {
+				p.Is, p.Error = nil, "the node restarted during the collection"
+			}
+			if first || running(all[i]) {
+				all[i] = p
+			}
+		}
+		cancel()
+		if ctx.Err() != nil {
+			return all, canceled(context.Cause(ctx))
+		}
+		if !slices.ContainsFunc(all, running) {
+			return all, nil
+		}
+		if o.Progress != nil {
+			o.Progress(slices.Clone(all))
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(collectPoll):
+		}
+	}
+}

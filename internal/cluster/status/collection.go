@@ -1,0 +1,50 @@
+package status
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// AskCollect requests a [Collection]. To start a collection, use [CollectRequest.Topic].
+const AskCollect = "collect "
+
+// CollectRequest asks a node to free unreferenced chunks now.
+type CollectRequest struct {
+	Abort     bool          `json:"abort,omitempty"`         // abort the unfinished uploads that are older than OlderThan
+	OlderThan time.Duration `json:"older_than_ns,omitempty"` // see Abort
+	Await     bool          `json:"await,omitempty"`         // wait until the history of recent deletions has expired
+	HeadsOnly bool          `json:"heads_only,omitempty"`    // neither look for abandoned uploads nor wait
+	Asked     int64         `json:"-"`                       // when the node received the request, in Unix nanoseconds
+}
+
+// Topic returns the status request that starts the collection.
+func (q CollectRequest) Topic() string {
+	text, _ := json.Marshal(q) // never fails
+	return wire.Do + AskCollect + string(text)
+}
+
+// ParseCollectRequest decodes the text after [AskCollect]. It fails with Invalid.
+func ParseCollectRequest(text string) (q CollectRequest, err error) {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&q); err != nil || q.OlderThan < 0 || q.Abort && q.HeadsOnly {
+		return CollectRequest{}, foci.Errorf(foci.Invalid, "the collection request %.80q is malformed or unsupported", text)
+	}
+	return q, nil
+}
+
+// Collection is the state of a node's latest requested garbage collection.
+type Collection struct {
+	Running      bool      `json:"running"`                // the collection has not finished
+	WaitingUntil time.Time `json:"waiting_until,omitzero"` // the end of the retention that the collection waits for
+	Ended        time.Time `json:"ended,omitzero"`         // when the collection finished
+	Released     int       `json:"released"`               // deleted or replaced large objects whose chunks were released
+	Abandoned    uint64    `json:"abandoned_bytes"`        // bytes of unfinished uploads that were freed
+	Retained     int       `json:"retained"`               // deleted or replaced large objects whose retention has not passed
+	Blocked      int       `json:"blocked"`                // objects and uploads that could not be freed
+	Why          string    `json:"why,omitempty"`          // the error of one such object or upload
+}

@@ -1,0 +1,181 @@
+package chunkgc
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+const (
+	maxAdmitted = 1 << 17 // limit on the manifests of all heads that are in flight
+	headCost    = 64      // manifests that a head counts as in addition to its own, which limits the goroutines
+	admitWindow = 16      // number of uploads of one head that are admitted at a time
+)
+
+var (
+	errManyHeads = &foci.Error{Kind: foci.Busy, Msg: "too many large objects are being completed on this node", RetryAfter: 50 * time.Millisecond}
+	errInFlight  = &foci.Error{Kind: foci.Busy, Msg: "an object that references the upload is being stored", RetryAfter: 100 * time.Millisecond}
+	errMoving    = &foci.Error{Kind: foci.Busy, Msg: "the layout is changing, or the object is moving to another backend", RetryAfter: time.Second}
+)
+
+// admissions tracks the heads that are in flight on the node's backends.
+type admissions struct {
+	mu        sync.Mutex
+	flights   claims.Flights
+	heads     map[headKey]int
+	manifests int
+}
+
+type headKey struct {
+	object  foci.ID
+	version foci.Version
+}
+
+func (a *admissions) begin(r *record.Record, head record.Head) (end func(), err error) {
+	key, cost := headKey{r.ID, r.Version}, len(head)+headCost
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.manifests+cost > maxAdmitted {
+		return nil, errManyHeads
+	}
+	a.manifests += cost
+	a.heads[key]++
+	a.flights.Begin(key.object, head)
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.manifests -= cost
+		if a.heads[key]--; a.heads[key] == 0 {
+			delete(a.heads, key)
+		}
+		a.flights.End(key.object, head)
+	}, nil
+}
+
+func (a *admissions) has(object foci.ID, upload foci.UploadID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.flights.Has(object, upload)
+}
+
+// IsAdmitting reports whether a head is in flight, so that its sender need not send it again.
+func (c *Collector) IsAdmitting(object foci.ID, v foci.Version) bool {
+	c.admissions.mu.Lock()
+	defer c.admissions.mu.Unlock()
+	return c.admissions.heads[headKey{object, v}] > 0
+}
+
+// Admit makes sure that the chunks of a head are not freed, and stay so while the head is kept. Call it
+// for each record for which [claims.NeedsAdmission] is true. It waits for other nodes.
+//
+// Unless Admit fails, the caller must call end when the write has succeeded or failed. Admit fails
+// with Gone if the chunks may have been freed, with TooLarge if they cannot be shared, and with Busy.
+func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) (end func(), err error) {
+	head, err := record.DecodeHead(s.Record.Payload)
+	if err != nil {
+		return nil, err
+	}
+	// The mark comes first. If the layout then lacks the object model, this replica has not yet
+	// responded to a collector that uses reference records, and that collector will see the mark.
+	land, err := c.admissions.begin(&s.Record, head)
+	if err != nil {
+		return nil, err
+	}
+	end = land
+	switch {
+	case c.cfg.Host.Layout().ObjectModel:
+		err = c.claimAll(ctx, b, s, head)
+	case s.Shared:
+		err = claims.ErrSharingOff
+	default:
+		var commit func()
+		commit, err = c.admitByAge(b, &s.Record, head)
+		end = func() { commit(); land() }
+	}
+	if err != nil {
+		land()
+		return nil, err
+	}
+	return end, nil
+}
+
+// claimAll admits every upload of a head. Each group starts at another upload, so that the replicas of
+// a copy seldom compete for the same reference record.
+func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Store, head record.Head) error {
+	eg, running := errgroup.WithContext(ctx)
+	eg.SetLimit(admitWindow)
+	groups := len(c.cfg.Host.Layout().GroupsOf(s.Record.Name.Bucket))
+	first := int(s.Group) % groups * len(head) / groups
+	for i := 0; i < len(head) && running.Err() == nil; i++ {
+		eg.Go(func() error { return c.claim(running, b, s, &head[(first+i)%len(head)]) })
+	}
+	err := eg.Wait()
+	if err == nil {
+		err = ctx.Err()
+	}
+	if kind := foci.KindOf(err); err == nil || kind == foci.Gone || kind == foci.TooLarge {
+		return err
+	}
+	// Whatever became of the claims, the head is certainly not stored.
+	return &foci.Error{Kind: foci.Busy, Msg: "cannot check that the object's chunks still exist: " + err.Error(), RetryAfter: 100 * time.Millisecond}
+}
+
+// claim admits one upload.
+func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, m *record.Manifest) error {
+	r, uploads := &s.Record, c.cfg.Host.Uploads(foci.Reg)
+	u := claims.Upload{Bucket: r.Name.Bucket, ID: m.Upload}
+	a := claims.Admission{Object: r.ID, Shared: s.Shared, Repair: s.Repair}
+	if !s.Repair && c.isOld(r, m) {
+		a.Unproven = s.Shared || c.checkReferences(b, r.ID, record.Head{*m}) != nil
+	}
+	admitted, err := uploads.Admit(ctx, u, a)
+	if admitted || err != nil {
+		return err
+	}
+	// Collection by age leaves no reference record. It has not freed the upload if the origin still
+	// references the upload.
+	origin := r.Name
+	if s.Shared {
+		if origin, err = uploads.Origin(ctx, u); err != nil {
+			return err
+		}
+	}
+	alive, askErr := uploads.Referenced(ctx, u, foci.ObjectID(origin))
+	a.Unproven = !alive
+	switch admitted, err = uploads.Admit(ctx, u, a); {
+	case admitted || err != nil:
+		return err
+	case !s.Shared:
+		return lateError(c.cfg.Host.AgeOf(m.Version.Time))
+	case askErr != nil && origin != r.Name: // the replicas of this head refuse to respond about it
+		return askErr
+	}
+	return claims.ErrDead
+}
+
+// Referenced responds to a collector that wants to remove a claim, under layout l.
+//
+// It fails with Busy, or with the errors of [store.Garbage.References].
+func (c *Collector) Referenced(l *layout.Snapshot, b *store.Backend, m *wire.Referenced) (*wire.ReferencedReply, error) {
+	inFlight := c.admissions.has(m.Object, m.Upload) // before the log is read, because the head may land meanwhile
+	ref, err := b.Garbage().References(m.Object, m.Upload)
+	switch {
+	case err != nil:
+		return nil, err
+	case ref.Referenced:
+	case inFlight:
+		return nil, errInFlight
+	case m.Epoch != l.Epoch || l.IsMoving(m.Object.Prefix()):
+		return nil, errMoving
+	}
+	return &wire.ReferencedReply{Epoch: m.Epoch, Base: ref.Base, Referenced: ref.Referenced}, nil
+}

@@ -1,0 +1,276 @@
+package chunkgc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+const (
+	promptEvery  = 2 * time.Second  // interval at which changed objects are examined
+	retryAfter   = 30 * time.Second // delay after an object's chunks could not be released
+	leadStart    = 10 * time.Second // head start of a bucket's lead group, which saves the others most of the work
+	maxWatched   = 1 << 16          // limit on the watched objects of one backend
+	objectWindow = 8                // number of objects or uploads that are processed at a time
+	scanPause    = 20               // an object is examined again after at least this multiple of the time that its scan took
+)
+
+var (
+	errRestoreRunning = foci.Errorf(foci.Busy, "a backup is being restored")
+	errStillKept      = foci.Errorf(foci.Busy, "another replica still keeps the content, or an unfinished upload uses it")
+)
+
+// watchlist holds the objects of one backend that may have heads to release.
+type watchlist struct {
+	mu       sync.Mutex
+	objects  map[foci.ID]watched
+	complete bool  // complete is false if the list may lack objects, so that the index must be scanned.
+	nextScan int64 // nextScan is the earliest time of that scan, in Unix nanoseconds.
+}
+
+// watched is an object on a watchlist. The times are in Unix nanoseconds.
+type watched struct {
+	due      int64 // when to examine the object
+	earliest int64 // no change makes the object due before this time
+	deferred bool  // the lead group has had its head start
+}
+
+func (w *watchlist) set(id foci.ID, o watched) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if _, known := w.objects[id]; known || len(w.objects) < maxWatched {
+		w.objects[id] = o
+	} else {
+		w.complete = false
+	}
+}
+
+// take removes the objects that are due or have changed, and returns them.
+func (w *watchlist) take(changed []foci.ID, now int64) map[foci.ID]watched {
+	due := map[foci.ID]watched{}
+	for _, id := range changed {
+		if o, known := w.objects[id]; known {
+			o.due = min(o.due, o.earliest)
+			w.objects[id] = o
+		} else {
+			due[id] = watched{}
+		}
+	}
+	for id, o := range w.objects {
+		if o.due <= now {
+			due[id] = o
+			delete(w.objects, id)
+		}
+	}
+	return due
+}
+
+// pass is one examination of a backend's expired heads.
+type pass struct {
+	*Collector
+	group     foci.Group
+	backend   *store.Backend
+	list      *watchlist
+	requested bool         // an administrator waits for the pass, which therefore reports its results
+	ready     func() error // ready runs Collector.checkReady at most once.
+}
+
+// releaseExpired releases the uploads of the heads that the node's backends have stopped keeping. A
+// requested pass examines every object with history, whether or not it is due.
+func (c *Collector) releaseExpired(ctx context.Context, requested bool) {
+	ready := sync.OnceValue(func() error { return c.checkReady(ctx) })
+	lists := map[*store.Backend]*watchlist{}
+	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
+		list := c.lists[b]
+		if list == nil {
+			list = &watchlist{objects: map[foci.ID]watched{}}
+		}
+		lists[b] = list
+		p := pass{Collector: c, group: lb.Group, backend: b, list: list, requested: requested, ready: ready}
+		p.run(ctx)
+	})
+	c.lists = lists
+}
+
+// checkReady returns an error unless claims may be removed. A restore stores the heads that share an
+// upload one after the other, so the upload must outlive the first of them.
+func (c *Collector) checkReady(ctx context.Context) error {
+	if err := c.cfg.Host.RequireObjectModel(ctx); err != nil {
+		return err
+	}
+	restoring, err := c.cfg.Host.Restoring(ctx, timeout)
+	if err == nil && restoring {
+		return errRestoreRunning
+	}
+	return err
+}
+
+func (p *pass) run(ctx context.Context) {
+	var eg errgroup.Group
+	eg.SetLimit(objectWindow)
+	defer func() { _ = eg.Wait() }() // the goroutines return no error
+	start := func(id foci.ID, o watched) {
+		eg.Go(func() error {
+			p.examine(ctx, id, o)
+			return nil
+		})
+	}
+	changed, all := p.backend.Garbage().TakeChanged()
+	p.list.complete = p.list.complete && all
+	if now := p.cfg.Now(); !p.requested && (p.list.complete || now < p.list.nextScan) {
+		for id, o := range p.list.take(changed, now) {
+			start(id, o)
+		}
+		return
+	}
+	clear(p.list.objects)
+	p.list.complete = true
+	began := time.Now()
+	defer func() { p.list.nextScan = p.cfg.Now() + int64(max(retryAfter, time.Since(began))) }()
+	for after, last := (ring.TokenRange{Last: math.MaxUint64}).IDs(); after != last && ctx.Err() == nil; {
+		ids, next, err := p.backend.Garbage().WithHistory(after, last)
+		if err != nil {
+			_ = eg.Wait() // the goroutines use the list
+			p.list.complete = false
+			p.blocked(p.requested, err)
+			return
+		}
+		for _, id := range ids {
+			start(id, watched{})
+		}
+		after = next
+	}
+}
+
+// examine releases an object's expired heads, and decides when to examine the object again.
+func (p *pass) examine(ctx context.Context, id foci.ID, o watched) {
+	began := time.Now()
+	x, err := p.backend.Garbage().ExpiredHeads(id)
+	now := p.cfg.Now()
+	next := watched{due: x.Due, earliest: now + int64(scanPause*time.Since(began))}
+	lead := isLeadGroup(p.cfg.Host.Layout(), p.group, x.Name.Bucket)
+	switch {
+	case err != nil, len(x.Heads) == 0 && !x.Undecided:
+	case !lead && !o.deferred && !p.requested:
+		next = watched{due: now + int64(leadStart), earliest: now + int64(leadStart), deferred: true}
+	default:
+		if err = p.release(ctx, id, &x, lead); x.Undecided {
+			next.due = now + int64(max(retryAfter, scanPause*time.Since(began)))
+		}
+	}
+	if err != nil {
+		p.cfg.Log.Debug("cannot free the chunks of a replaced object yet", "object", x.Name, "err", err)
+		p.blocked(p.requested, err)
+		next.due = now + int64(min(retryAfter, p.interval()))
+	}
+	if x.Retained > 0 && lead && p.requested {
+		p.report(func(r *Report) { r.Retained += x.Retained })
+	}
+	if next.due != 0 {
+		p.list.set(id, next)
+	}
+}
+
+// release releases the given heads of an object, and tries to decide its undecided heads.
+func (p *pass) release(ctx context.Context, id foci.ID, x *store.Expired, lead bool) (err error) {
+	if err := p.ready(); err != nil {
+		return err
+	}
+	for _, g := range p.cfg.Host.Layout().GroupsOf(x.Name.Bucket) {
+		if !p.cfg.Host.Reachable(g, id) {
+			return foci.Errorf(foci.Unreachable, "group %d is unreachable, and every group must confirm that content is unused", g)
+		}
+	}
+	if x.Undecided {
+		err = p.cfg.Host.Settle(ctx, x.Name, timeout)
+	}
+	for _, v := range x.Heads {
+		head, failed := p.backend.Garbage().Head(id, v)
+		if failed == nil {
+			failed = p.releaseHead(ctx, id, x.Name, head)
+		}
+		if failed != nil {
+			err = failed
+			continue
+		}
+		p.backend.Garbage().Release(id, v)
+		if lead && p.requested {
+			p.report(func(r *Report) { r.Released++ })
+		}
+	}
+	return err
+}
+
+func (p *pass) releaseHead(ctx context.Context, id foci.ID, n foci.Name, head record.Head) error {
+	var eg errgroup.Group
+	eg.SetLimit(objectWindow)
+	for i := range head {
+		eg.Go(func() error {
+			// If another head of the object references the upload, that head's expiry releases the claim.
+			if kept, err := p.backend.Garbage().ReferencesUpload(id, head[i].Upload); kept || err != nil {
+				return err
+			}
+			return p.reclaim(ctx, n, &head[i])
+		})
+	}
+	return eg.Wait()
+}
+
+// reclaim removes an object's claim on an upload, and frees the chunks if no other object uses them.
+func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest) error {
+	uploads, u := c.cfg.Host.Uploads(foci.Recovery), claims.Upload{Bucket: n.Bucket, ID: m.Upload}
+	heldUntil := c.cfg.Now() - int64(c.cfg.Age)
+	outcome, freed, err := uploads.Reclaim(ctx, n, m, heldUntil)
+	if err == nil && outcome == claims.Released { // the other claims may belong to copies that failed
+		var origin foci.Name
+		var dead bool
+		if origin, err = uploads.Origin(ctx, u); err == nil {
+			dead, err = c.drain(ctx, u, foci.ObjectID(origin), heldUntil)
+		}
+		if dead {
+			outcome, freed, err = uploads.Reclaim(ctx, n, m, heldUntil)
+		}
+	}
+	switch {
+	case freed:
+		c.freed.Add(uint64(m.Chunks()))
+	case errors.Is(err, foci.NotFound): // no group has the first chunk, so only the sweep can find the others
+		return nil
+	case err == nil && outcome == claims.Kept:
+		return errStillKept
+	}
+	return err
+}
+
+// drain removes an upload's claims until it meets one that is in use, and reports whether the upload
+// is dead. It writes nothing if the first claim is in use.
+func (c *Collector) drain(ctx context.Context, u claims.Upload, origin foci.ID, heldUntil int64) (dead bool, err error) {
+	uploads := c.cfg.Host.Uploads(foci.Recovery)
+	rec, err := uploads.Read(ctx, u)
+	if err != nil || rec.IsDead() {
+		return err == nil, err
+	}
+	for _, claim := range rec.Claims {
+		object := cmp.Or(claim.Object, origin)
+		if used, err := uploads.Referenced(ctx, u, object); used || err != nil {
+			return false, err
+		}
+		outcome, err := uploads.Release(ctx, u, claims.Release{Object: object, Origin: object == origin, HeldUntil: heldUntil})
+		if err != nil || outcome != claims.Released {
+			return outcome == claims.Dead, err
+		}
+	}
+	return false, nil
+}

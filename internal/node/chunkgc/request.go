@@ -1,0 +1,194 @@
+package chunkgc
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// Report describes the latest requested collection.
+type Report = status.Collection
+
+const (
+	maxAwaited     = 2 * compaction.DefaultAge // longest wait for a retention to pass
+	requestTries   = 3                         // passes of one request, if some work is blocked
+	requestBackoff = 300 * time.Millisecond    // delay between those passes, and margin for clock skew
+)
+
+// requests holds the state of requested collections.
+type requests struct {
+	mu     sync.Mutex
+	next   *status.CollectRequest // next is the request that has not started yet, or nil.
+	latest Report
+	wake   chan struct{}
+}
+
+// Request starts a collection, or queues one if a collection is running. It does not wait.
+func (c *Collector) Request(q status.CollectRequest) {
+	rs := &c.requests
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if c.cfg.Age < 0 {
+		rs.latest = Report{Ended: time.Unix(0, c.cfg.Now()).UTC(), Blocked: 1, Why: "the node's setting uploads turns garbage collection off"}
+		return
+	}
+	if p := rs.next; p != nil { // one collection serves both requests
+		if p.Abort && (!q.Abort || p.OlderThan < q.OlderThan) {
+			q.Abort, q.OlderThan = true, p.OlderThan
+		}
+		q.Await, q.HeadsOnly = q.Await || p.Await, q.HeadsOnly && p.HeadsOnly
+	}
+	q.Asked = c.cfg.Now()
+	if !rs.latest.Running {
+		rs.latest = Report{Running: true}
+	}
+	rs.next = &q
+	signal(rs.wake)
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Report returns the state of the latest requested collection.
+func (c *Collector) Report() Report {
+	c.requests.mu.Lock()
+	defer c.requests.mu.Unlock()
+	return c.requests.latest
+}
+
+func (c *Collector) report(change func(*Report)) {
+	c.requests.mu.Lock()
+	defer c.requests.mu.Unlock()
+	change(&c.requests.latest)
+}
+
+// blocked reports work that a requested collection could not do.
+func (c *Collector) blocked(requested bool, err error) {
+	if requested {
+		c.report(func(r *Report) { r.Blocked, r.Why = r.Blocked+1, err.Error() })
+	}
+}
+
+// serveRequest runs the queued collection, if there is one.
+func (c *Collector) serveRequest(ctx context.Context) {
+	var q *status.CollectRequest
+	c.report(func(*Report) { q, c.requests.next = c.requests.next, nil })
+	if q == nil {
+		return
+	}
+	until := c.retentionEnd(q)
+	for try := 1; ; try++ {
+		c.report(func(r *Report) { r.Blocked, r.Why, r.Retained, r.WaitingUntil = 0, "", 0, time.Time{} })
+		began := c.cfg.Now()
+		c.releaseExpired(ctx, true)
+		if !q.HeadsOnly {
+			c.sweepNow(ctx, q)
+		}
+		pause := requestBackoff
+		if began < until {
+			pause += time.Duration(max(until-c.cfg.Now(), 0))
+			c.report(func(r *Report) { r.WaitingUntil = time.Unix(0, until).UTC() })
+		} else if try >= requestTries || c.Report().Blocked == 0 {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+	c.report(func(r *Report) { r.Running, r.Ended = c.requests.next != nil, time.Unix(0, c.cfg.Now()).UTC() })
+}
+
+// retentionEnd returns the time until which a collection waits, so that the history of recent deletions
+// expires. A backend that is short of space always waits. A long retention is never awaited.
+func (c *Collector) retentionEnd(q *status.CollectRequest) (until int64) {
+	c.cfg.Host.Own(func(_ *layout.Backend, b *store.Backend) {
+		if end := b.Garbage().RetentionEnd(maxAwaited); !q.HeadsOnly && (q.Await || b.Compaction().IsTight()) {
+			until = max(until, end)
+		}
+	})
+	return min(until, q.Asked+int64(maxAwaited))
+}
+
+// sweepNow frees the unreferenced uploads that are too old to be completed, or that q aborts.
+func (c *Collector) sweepNow(ctx context.Context, q *status.CollectRequest) {
+	age := c.cfg.Age + c.cfg.Age/margin
+	if q.Abort {
+		age = min(age, q.OlderThan)
+	}
+	cutoff, ready := q.Asked-int64(age), sync.OnceValue(func() error { return c.checkReady(ctx) })
+	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
+		var verdicts sync.Map // verdicts maps an upload to whether it is dead.
+		known := 0
+		for after, last := (ring.TokenRange{Last: math.MaxUint64}).IDs(); after != last && ctx.Err() == nil; {
+			chunks, next, err := b.Garbage().GCCandidates(after, last, cutoff, math.MinInt64)
+			all := uploadsOf(c.cfg.Host.Layout(), lb.Group, chunks)
+			if err == nil && len(all) > 0 {
+				err = ready()
+			}
+			if err != nil {
+				c.blocked(true, err)
+				return
+			}
+			if known += len(all); known > maxUnreferenced {
+				verdicts.Clear()
+				known = len(all)
+			}
+			c.sweep(ctx, all, cutoff, &verdicts, true)
+			after = next
+		}
+	})
+}
+
+// sweep frees the given chunks of each upload that no object references. The caller has checked that
+// the uploads are not in progress, or are to be aborted. verdicts caches which uploads are dead.
+func (c *Collector) sweep(ctx context.Context, all []*upload, heldUntil int64, verdicts *sync.Map, requested bool) {
+	var eg errgroup.Group
+	eg.SetLimit(objectWindow)
+	for _, u := range all {
+		eg.Go(func() error {
+			if err := c.sweepUpload(ctx, u, heldUntil, verdicts, requested); err != nil {
+				c.cfg.Log.Debug("cannot free an unreferenced chunk yet", "object", u.name, "err", err)
+				c.blocked(requested, err)
+			}
+			return nil
+		})
+	}
+	_ = eg.Wait() // the goroutines return no error
+}
+
+func (c *Collector) sweepUpload(ctx context.Context, u *upload, heldUntil int64, verdicts *sync.Map, requested bool) (err error) {
+	key := claims.Upload{Bucket: u.name.Bucket, ID: u.Upload.Upload}
+	dead, known := verdicts.Load(key)
+	if !known {
+		if dead, err = c.drain(ctx, key, foci.ObjectID(u.name), heldUntil); err != nil {
+			return err
+		}
+		verdicts.Store(key, dead)
+	}
+	for i := 0; dead == true && i < len(u.chunks); i++ {
+		if err := c.free(ctx, &u.chunks[i]); err != nil {
+			return err
+		}
+		if requested {
+			c.report(func(r *Report) { r.Abandoned += u.chunks[i].Size })
+		}
+	}
+	return nil
+}
