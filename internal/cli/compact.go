@@ -26,6 +26,8 @@ func compactCommand(a *app) *cobra.Command {
 		Long: `Ask every node to compact its log now. For each segment with enough garbage, the node copies the
 live records to the end of the log and deletes the segment. Compaction never changes the content of
 an object. A segment with unreadable records is left in place, and foci scrub lists those records.
+With --wait, the nodes first free the chunks of the deleted and replaced large objects whose retention
+has passed.
 
 Nodes also compact automatically. In foci.toml, [retention] sets how much history they keep, and
 [compaction] sets how fast they copy.
@@ -54,10 +56,31 @@ With --status, an ordinary credential is enough.
 	return c
 }
 
-func (a *app) compact(ctx context.Context, c *client.Client, s *compactFlags) error {
-	t := task[client.CompactionReport]{c.Compactions, func(r *client.CompactionReport) taskRun {
+func compactionTask(c *client.Client) task[client.CompactionReport] {
+	return task[client.CompactionReport]{c.Compactions, func(r *client.CompactionReport) taskRun {
 		return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
 	}}
+}
+
+// freeDeleted frees the chunks of deleted and replaced objects, so that compaction finds them as garbage.
+// A node that does not respond is reported by the compaction.
+func (a *app) freeDeleted(ctx context.Context, c *client.Client) error {
+	all, err := c.Collect(ctx, client.CollectOptions{DeletedOnly: true})
+	for _, p := range all {
+		if err == nil && p.Is != nil && p.Is.Blocked > 0 {
+			a.message("node %s: some large objects could not be freed: %s", p.Name, p.Is.Why)
+		}
+	}
+	return err
+}
+
+func (a *app) compact(ctx context.Context, c *client.Client, s *compactFlags) error {
+	if s.wait {
+		if err := a.freeDeleted(ctx, c); err != nil {
+			return err
+		}
+	}
+	t := compactionTask(c)
 	all, err := t.follow(ctx, &s.taskFlags)
 	if err != nil {
 		return err

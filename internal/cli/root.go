@@ -138,7 +138,7 @@ var commandGroups = []struct {
 	{"Cluster", []func(*app) *cobra.Command{
 		upCommand, downCommand, initCommand, serveCommand, contextCommand,
 		nodesCommand, usageCommand, nodeCommand, backendCommand, layoutCommand,
-		backupCommand, restoreCommand, scrubCommand, repairCommand, compactCommand,
+		backupCommand, restoreCommand, scrubCommand, repairCommand, compactCommand, gcCommand,
 	}},
 	{"Diagnostics", []func(*app) *cobra.Command{
 		doctorCommand, eventsCommand, routeCommand, meshCommand, txnsCommand, traceCommand, benchCommand,

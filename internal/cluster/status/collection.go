@@ -12,12 +12,13 @@ import (
 // AskCollect requests a [Collection]. To start a collection, use [CollectRequest.Topic].
 const AskCollect = "collect "
 
-// CollectRequest asks a node to free unreferenced chunks now.
+// CollectRequest asks a node to free unreferenced chunks now. Its JSON names are short, because a
+// status request has at most 64 bytes.
 type CollectRequest struct {
 	Abort     bool          `json:"abort,omitempty"`         // abort the unfinished uploads that are older than OlderThan
-	OlderThan time.Duration `json:"older_than_ns,omitempty"` // see Abort
-	Await     bool          `json:"await,omitempty"`         // wait until the history of recent deletions has expired
-	HeadsOnly bool          `json:"heads_only,omitempty"`    // neither look for abandoned uploads nor wait
+	OlderThan time.Duration `json:"age,omitempty"` // see Abort
+	Await     bool          `json:"wait,omitempty"`         // wait until the history of recent deletions has expired
+	HeadsOnly bool          `json:"heads,omitempty"`    // neither look for abandoned uploads nor wait
 	Asked     int64         `json:"-"`                       // when the node received the request, in Unix nanoseconds
 }
 

@@ -8,8 +8,8 @@ import (
 )
 
 func FuzzParseCollectRequest(f *testing.F) {
-	f.Add(`{"abort":true,"older_than_ns":5}`)
-	f.Add(`{"older_than_ns":-1}`)
+	f.Add(`{"abort":true,"age":5}`)
+	f.Add(`{"age":-1}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		q, err := ParseCollectRequest(text)
 		if err != nil {

@@ -1,0 +1,125 @@
+package store
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+)
+
+const (
+	maxChanged  = 1 << 16 // limit of headTracker.changed
+	maxReleased = 1 << 17 // limit of headTracker.released
+	headStripes = 256     // number of counters in headTracker.writes
+)
+
+// headTracker connects a backend to the collector of chunks. It notes the objects whose heads may have
+// expired, and makes compaction keep an expired head until the collector has released its uploads. All
+// its state is in memory: after a restart, the collector finds the expired heads in the index.
+type headTracker struct {
+	opts *Options
+
+	writes      [headStripes]atomic.Uint64 // number of heads stored, by the last byte of the object's ID
+	lastRemoval atomic.Int64               // newest timestamp of a removal
+	freedSince  atomic.Int64               // time of the first chunk that was freed since the open segment was examined; 0: none
+
+	mu       sync.Mutex // guards the fields below
+	changed  map[foci.ID]struct{}
+	overflow bool // changed lacks some objects
+	released map[headID]struct{}
+}
+
+// headID identifies a head by the prefix of its object's ID and its version.
+type headID struct {
+	prefix  uint64
+	version foci.Version
+}
+
+// mayExpire reports whether storing a record can end, now or after the retention, the life of a head.
+// before is the object's row without the record.
+func (t *headTracker) mayExpire(r *record.Record, before *index.Summary) bool {
+	switch {
+	case before.Total == 0, r.Op == record.OpChunk, r.Op == record.OpKeep:
+		return false
+	case r.Manifest, r.Op == record.OpErase, r.Op == record.OpEmpty:
+		return true
+	case !r.Op.IsBase():
+		return false
+	case !before.Sole || before.Entry.Manifest:
+		return true
+	case r.Op.IsVersioned():
+		h, err := record.VersionHeaderOf(r.Meta)
+		return err != nil || !h.Erased.ID.IsZero() || !h.Replaces.ID.IsZero()
+	}
+	// If the retention counts versions, this record may push an older head out.
+	return before.Total > 1 && (t.opts.HistoryVersions > 0 || t.opts.Buckets().Retentions()[r.Name.Bucket].Versions > 0)
+}
+
+// stored notes a record that has become visible.
+func (t *headTracker) stored(it *item) {
+	r := &it.store.Record
+	switch {
+	case r.Manifest:
+		t.writesOf(&r.ID).Add(1)
+	case r.Op == record.OpChunk && r.Size == 0:
+		t.freedSince.CompareAndSwap(0, t.opts.Now())
+	case r.Op.IsTombstone() && t.lastRemoval.Load() < r.Version.Time:
+		t.lastRemoval.Store(r.Version.Time)
+	}
+	if it.mayExpire {
+		t.change(&r.ID)
+	}
+}
+
+func (t *headTracker) writesOf(id *foci.ID) *atomic.Uint64 { return &t.writes[id[len(id)-1]] }
+
+func (t *headTracker) change(id *foci.ID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.changed == nil {
+		t.changed = map[foci.ID]struct{}{}
+	}
+	if t.overflow = t.overflow || len(t.changed) >= maxChanged; !t.overflow {
+		t.changed[*id] = struct{}{}
+	}
+}
+
+func (t *headTracker) isReleased(id *foci.ID, v foci.Version) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, is := t.released[headID{id.Prefix(), v}]
+	return is
+}
+
+// holds reports whether compaction must keep a record even if it has expired.
+func (t *headTracker) holds(id *foci.ID, e *record.Entry) bool {
+	return e.Manifest && t.opts.HoldHeads != nil && t.opts.HoldHeads() && !t.isReleased(id, e.Version)
+}
+
+// TakeChanged returns the objects that may have new expired heads, now or after their retention, and
+// forgets them. If complete is false, the list lacks objects, which [Garbage.WithHistory] finds.
+func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {
+	g.listings.trim(g.history.opts.Now())
+	t := g.heads
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	ids, complete = slices.Collect(maps.Keys(t.changed)), !t.overflow
+	t.changed, t.overflow = nil, false
+	return ids, complete
+}
+
+// Release allows compaction to drop an expired head. The backend may forget the call, and then reports
+// the head as expired again.
+func (g *Garbage) Release(id foci.ID, v foci.Version) {
+	t := g.heads
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.released == nil || len(t.released) >= maxReleased {
+		t.released = map[headID]struct{}{}
+	}
+	t.released[headID{id.Prefix(), v}] = struct{}{}
+}

@@ -1,0 +1,152 @@
+package store
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+)
+
+// maxExpired limits the heads that one call of ExpiredHeads returns.
+const maxExpired = 1 << 12
+
+// Expired describes the heads of an object that are neither its content nor versions.
+type Expired struct {
+	Name      foci.Name      // Name is set if the object has a head below its base.
+	Heads     []foci.Version // Heads lists the expired heads that have not been released.
+	Retained  int            // Retained is the number of heads that the retention keeps.
+	Undecided bool           // Undecided reports that a head may or may not be a version.
+	Due       int64          // Due is the earliest time at which another head expires without a write, or 0.
+}
+
+// retain counts a head that expires at the given time. A time in the past means that the retention keeps
+// the head as one of the newest versions.
+func (x *Expired) retain(replaced int64, age time.Duration, now int64) {
+	x.Retained++
+	if replaced < math.MaxInt64-int64(age) && replaced+int64(age) >= now {
+		x.Due = min(cmp.Or(x.Due, math.MaxInt64), replaced+int64(age))
+	}
+}
+
+// WithHistory returns the objects that have records besides their content. It scans like
+// [Garbage.GCCandidates].
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (g *Garbage) WithHistory(startID, endID foci.ID) (ids []foci.ID, nextID foci.ID, err error) {
+	if err := g.reader.enterUse(); err != nil {
+		return nil, nextID, err
+	}
+	defer g.reader.leaveUse()
+	nextID, rows := endID, 0
+	err = g.reader.index.Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
+		if id != startID && s.Total > max(1, uint64(s.ReplicaState.Count)) && s.ReplicaState.BaseOp != record.OpChunk {
+			ids = append(ids, id)
+		}
+		if rows++; rows == gcStep {
+			nextID = id
+		}
+		return rows < gcStep
+	})
+	return ids, nextID, err
+}
+
+// ExpiredHeads finds the heads of an object that the backend keeps only until [Garbage.Release].
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (g *Garbage) ExpiredHeads(id foci.ID) (x Expired, err error) {
+	if err := g.reader.enterUse(); err != nil {
+		return x, err
+	}
+	defer g.reader.leaveUse()
+	err = retryIfMoved(func() error {
+		x = Expired{}
+		return g.findExpired(&id, &x)
+	})
+	return x, err
+}
+
+func (g *Garbage) findExpired(id *foci.ID, x *Expired) error {
+	s, ok, err := g.reader.index.Object(id)
+	if err != nil || !ok || s.Total == 1 {
+		return err
+	}
+	now := g.history.opts.Now() // before the cutoff, so that a head that expires in between is due
+	cutoff, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+	if err != nil {
+		return err
+	}
+	waiting := 0 // unversioned heads whose next base the scan has not reached
+	failed := g.reader.index.Versions(id, foci.Version{}, func(at index.Placed) bool {
+		e := &at.Entry
+		for ; waiting > 0 && e.Op.IsBase(); waiting-- {
+			x.retain(e.Version.Time, g.history.retentionOf(x.Name.Bucket).Age, now)
+		}
+		if !e.Version.Less(s.ReplicaState.Base) {
+			return false
+		}
+		if !e.Manifest || g.heads.isReleased(id, e.Version) {
+			return true
+		}
+		var r *record.Record
+		if r, err = g.reader.recordHead(id, at.Loc); err != nil {
+			return false
+		}
+		switch x.Name = r.Name; {
+		case inVersionSet(e.Op):
+			err = g.classifyHead(r, &s, now, x)
+		case e.Version.Less(cutoff):
+			x.Heads = append(x.Heads, e.Version)
+		default:
+			waiting++
+		}
+		return err == nil && len(x.Heads) < maxExpired
+	})
+	if len(x.Heads) == maxExpired {
+		x.Due = now
+	}
+	return cmp.Or(failed, err)
+}
+
+// classifyHead adds a versioned head to x.
+func (g *Garbage) classifyHead(r *record.Record, s *index.Summary, now int64, x *Expired) error {
+	log := &logView{g.reader, &r.ID, s}
+	need, err := versionset.Classify(r, log)
+	if err != nil || need == versionset.Needed {
+		return err
+	}
+	kept, err := g.history.keepsVersioned(r, s, now)
+	switch {
+	case err != nil:
+		return err
+	case !kept:
+		x.Heads = append(x.Heads, r.Version)
+	case need == versionset.Undecided:
+		x.Undecided = true
+	case need == versionset.Superseded:
+		replaced, err := log.replacedAt(r)
+		x.retain(replaced, g.history.retentionOf(r.Name.Bucket).Age, now)
+		return err
+	}
+	return nil
+}
+
+// RetentionEnd returns the time at which the history of all removals so far has expired, in buckets whose
+// retention is at most the given age. It counts the backend's start as a removal.
+func (g *Garbage) RetentionEnd(longest time.Duration) int64 {
+	var age time.Duration
+	consider := func(r compaction.Retention) {
+		if r.Age <= longest {
+			age = max(age, r.Age)
+		}
+	}
+	consider(g.history.retention())
+	for _, r := range g.history.opts.Buckets().Retentions() {
+		consider(r)
+	}
+	return g.heads.lastRemoval.Load() + int64(age)
+}

@@ -1,0 +1,225 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+)
+
+// Reference is the result of [Garbage.References].
+type Reference struct {
+	Base       foci.Version // Base is the object's base before its heads were examined, or zero.
+	Referenced bool
+}
+
+// ReferencesUpload reports whether a retained record of an object references an upload. Records that
+// compaction may drop are ignored; see [compaction.Retention] and [versionset.Classify].
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (referenced bool, err error) {
+	if err := g.reader.enterUse(); err != nil {
+		return false, err
+	}
+	defer g.reader.leaveUse()
+	ref, err := g.reference(&id, upload)
+	return ref.Referenced, err
+}
+
+// References is like ReferencesUpload, but it does not deny a reference while the log may hold records
+// that the index lacks.
+//
+// Kinds of errors: ReadOnly, NotReady, Corrupt, Closed.
+func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error) {
+	if err := g.reader.enterUse(); err != nil {
+		return Reference{}, err
+	}
+	defer g.reader.leaveUse()
+	refusal := g.compaction.health.writeRefusal()
+	ref, err := g.reference(&id, upload)
+	if err == nil && !ref.Referenced {
+		err = refusal
+	}
+	return ref, err
+}
+
+func (g *Garbage) reference(id *foci.ID, upload foci.UploadID) (ref Reference, err error) {
+	err = retryIfMoved(func() error {
+		s, ok, err := g.reader.index.Object(id)
+		if ref = (Reference{Base: s.ReplicaState.Base}); err != nil || !ok {
+			return err
+		}
+		versions, err := g.headsOf(id, upload)
+		if err != nil || len(versions) == 0 {
+			return err
+		}
+		cutoff, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+		for i := len(versions) - 1; i >= 0 && err == nil && !ref.Referenced; i-- {
+			ref.Referenced, err = g.isKept(id, versions[i], cutoff)
+		}
+		return err
+	})
+	return ref, err
+}
+
+// isKept reports whether a record exists and must be kept.
+func (g *Garbage) isKept(id *foci.ID, v, cutoff foci.Version) (bool, error) {
+	at, seen, found, err := g.reader.locate(id, v)
+	if err != nil || !found {
+		return false, err
+	}
+	return g.history.keepsRecord(id, &seen.sum, &at, cutoff)
+}
+
+// Head returns the manifests of a head record, or nil if the record is gone.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (g *Garbage) Head(id foci.ID, v foci.Version) (head record.Head, err error) {
+	if err := g.reader.enterUse(); err != nil {
+		return nil, err
+	}
+	defer g.reader.leaveUse()
+	return g.head(&id, v)
+}
+
+func (g *Garbage) head(id *foci.ID, v foci.Version) (head record.Head, err error) {
+	err = retryIfMoved(func() error {
+		at, _, found, err := g.reader.locate(id, v)
+		if err != nil || !found {
+			return err
+		}
+		r, err := g.reader.read(id, at.Loc, nil)
+		if err == nil {
+			head, err = record.DecodeHead(r.Payload)
+		}
+		return err
+	})
+	return head, err
+}
+
+// headsOf returns the versions of an object's heads that reference an upload, kept or not.
+func (g *Garbage) headsOf(id *foci.ID, upload foci.UploadID) (versions []foci.Version, err error) {
+	writes, now := g.heads.writesOf(id).Load(), g.history.opts.Now() // before the scan, so that a later head outdates the listing
+	if l := g.listings.get(id, writes, now); l != nil {
+		return l.find(upload), nil
+	}
+	l := &headListing{id: *id, writes: writes, used: now}
+	fits, rows := true, 0
+	add := func(at index.Placed) bool {
+		var head record.Head
+		if rows++; at.Entry.Manifest {
+			head, err = g.head(id, at.Entry.Version)
+		}
+		for i := range head {
+			if head[i].Upload == upload {
+				versions = append(versions, at.Entry.Version)
+			}
+			if fits = fits && len(l.uses) < maxListed; fits {
+				l.uses = append(l.uses, uploadUse{head[i].Upload, at.Entry.Version})
+			}
+		}
+		return err == nil
+	}
+	failed := g.eachRecord(id, add)
+	if err = cmp.Or(failed, err); err == nil && fits && rows+len(l.uses) >= minListed {
+		slices.SortFunc(l.uses, func(a, b uploadUse) int { return a.compare(b.upload) })
+		g.listings.put(l)
+	}
+	return versions, err
+}
+
+// eachRecord calls yield for the records of an object. It may repeat a record.
+func (g *Garbage) eachRecord(id *foci.ID, yield func(index.Placed) bool) error {
+	// An object with one record has no version rows. Compaction may reduce the object to one record, and
+	// a write may add a second one, so the object's row is read both before and after the version rows.
+	more := true
+	visit := func(at index.Placed) bool {
+		more = yield(at)
+		return more
+	}
+	sole := func() error {
+		s, ok, err := g.reader.index.Object(id)
+		if err == nil && ok && more && s.Sole {
+			visit(s.Placed)
+		}
+		return err
+	}
+	err := sole()
+	if err == nil && more {
+		err = g.reader.index.Versions(id, foci.Version{}, visit)
+	}
+	return cmp.Or(err, sole())
+}
+
+const (
+	minListed   = 64          // number of records and manifests from which an object's listing is cached
+	maxListed   = 1 << 20     // limit on the manifests of all cached listings; 32 MiB
+	maxListings = 16          // limit on the cached listings
+	listingIdle = time.Minute // time after which an unused listing is dropped
+)
+
+// headListing says which heads of an object reference which uploads. Without it, every request about an
+// object with many versions or parts would read all of its heads.
+type headListing struct {
+	id     foci.ID
+	writes uint64      // the object's counter in headTracker.writes
+	used   int64       // time of the last use; guarded by headListings.mu
+	uses   []uploadUse // sorted by upload
+}
+
+type uploadUse struct {
+	upload  foci.UploadID
+	version foci.Version
+}
+
+func (u uploadUse) compare(upload foci.UploadID) int { return bytes.Compare(u.upload[:], upload[:]) }
+
+func (l *headListing) find(upload foci.UploadID) (versions []foci.Version) {
+	i, _ := slices.BinarySearchFunc(l.uses, upload, uploadUse.compare)
+	for ; i < len(l.uses) && l.uses[i].upload == upload; i++ {
+		versions = append(versions, l.uses[i].version)
+	}
+	return versions
+}
+
+// headListings caches the most recently built listings.
+type headListings struct {
+	mu  sync.Mutex
+	all []*headListing // oldest first
+}
+
+func (c *headListings) get(id *foci.ID, writes uint64, now int64) *headListing {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.all {
+		if l.id == *id && l.writes == writes {
+			l.used = now
+			return l
+		}
+	}
+	return nil
+}
+
+func (c *headListings) put(l *headListing) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all = append(slices.DeleteFunc(c.all, func(old *headListing) bool { return old.id == l.id }), l)
+	total := 0
+	for i, old := range slices.Backward(c.all) {
+		if total += len(old.uses); total > maxListed || len(c.all)-i > maxListings {
+			c.all = slices.Delete(c.all, 0, i+1)
+			return
+		}
+	}
+}
+
+func (c *headListings) trim(now int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.all = slices.DeleteFunc(c.all, func(l *headListing) bool { return now-l.used > int64(listingIdle) })
+}
