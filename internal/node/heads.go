@@ -82,3 +82,10 @@ func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) 
 	_, err = m.Result()
 	return err
 }
+
+// collectsPromptly reports whether the collector starts from expired heads, which must then outlive a
+// compaction.
+func (bs *backendSet) collectsPromptly() bool {
+	l := bs.layout.Load()
+	return l != nil && l.ObjectModel && bs.cfg.UploadAge >= 0
+}

@@ -59,6 +59,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.refuse(it, err)
 		return
 	}
+	it.mayExpire = c.applier.heads.mayExpire(r, &o.sum)
 	c.appendItem(batch, o, it)
 }
 

@@ -14,6 +14,7 @@ type applier struct {
 	visible *visibleState
 	sums    *sums.Sets
 	dir     *Directory
+	heads *headTracker
 }
 
 // apply applies a batch to the index, which makes it visible. It blocks while the disk is full,
@@ -70,6 +71,9 @@ func (a *applier) answer(batch *commitBatch, err error) {
 		return
 	}
 	for i := range batch.items {
+		if batch.items[i].store != nil {
+			a.heads.stored(&batch.items[i])
+		}
 		if s := batch.items[i].store; s != nil && err == nil && a.opts.Changed != nil {
 			a.opts.Changed(s.Record.ID, s.Record.Version)
 		}

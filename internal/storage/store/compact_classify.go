@@ -59,10 +59,12 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 	case !history:
 		return copied, nil
 	case inVersionSet(r.Op):
-		if keep, err := j.policy.keepsVersioned(r, s, j.now); keep || err != nil {
+		if keep, err := j.policy.keepsVersioned(r, s, j.now); keep || err != nil || j.policy.heads.holdsDropped(&r.ID, &p.Entry) {
 			return copied, err
 		}
 		return dropped, nil
+	case j.policy.heads.holdsDropped(&r.ID, &p.Entry):
+		return copied, nil
 	case j.reach.Drops(&p.Entry):
 		return dropped, nil
 	case j.reach.Waits(&p.Entry):
@@ -100,7 +102,7 @@ func (j *classifier) loadHistory(id *foci.ID, bucket string, base foci.Version) 
 	j.reach = cut.Reach()
 	add := func(p index.Placed) bool {
 		if !inVersionSet(p.Entry.Op) { // appends never belong to such a record
-			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment)
+			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment && !j.policy.heads.holds(id, &p.Entry))
 		}
 		return p.Entry.Version.Less(cut.Version())
 	}

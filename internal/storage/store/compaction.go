@@ -176,6 +176,9 @@ func (k *compactor) work() {
 		case <-k.wakeup:
 		case <-every.C:
 		}
+		if err := k.sealIfFreed(result != nil || requested); err != nil {
+			k.log.Debug("cannot seal the open segment", "err", err)
+		}
 		var err error
 		if result != nil || requested || !k.opts.NoCompaction {
 			err = k.compactAll()

@@ -1,9 +1,6 @@
 package store
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -45,64 +42,4 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 		}
 	}
 	return found, nextID, err
-}
-
-// ReferencesUpload reports whether a retained record of an object references an upload. Records that
-// compaction may drop are ignored; see [compaction.Retention].
-//
-// Kinds of errors: NotReady, Corrupt, Closed.
-func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (referenced bool, err error) {
-	if err := g.reader.enterUse(); err != nil {
-		return false, err
-	}
-	defer g.reader.leaveUse()
-	err = retryIfMoved(func() error {
-		heads, err := g.manifestHeads(&id)
-		for i := 0; i < len(heads) && err == nil && !referenced; i++ {
-			referenced, err = g.headReferences(&id, &heads[i], upload)
-		}
-		return err
-	})
-	return referenced, err
-}
-
-// manifestHeads returns the locations of an object's retained transactions whose content is in chunks.
-func (g *Garbage) manifestHeads(id *foci.ID) (heads []index.Placed, err error) {
-	s, ok, err := g.reader.index.Object(id)
-	if err != nil || !ok {
-		return nil, err
-	}
-	cutoff, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
-	if err != nil {
-		return nil, err
-	}
-	add := func(p index.Placed) bool {
-		kept := false
-		if p.Entry.Manifest {
-			kept, err = g.history.keepsRecord(id, &s, &p, cutoff)
-		}
-		if kept {
-			heads = append(heads, p)
-		}
-		return err == nil
-	}
-	if s.Total == 1 {
-		add(s.Placed)
-		return heads, err
-	}
-	from := cutoff
-	if s.HasVersions() { // the retention does not apply to versions
-		from = foci.Version{}
-	}
-	failed := g.reader.index.Versions(id, from, add)
-	return heads, cmp.Or(failed, err)
-}
-
-func (g *Garbage) headReferences(id *foci.ID, at *index.Placed, upload foci.UploadID) (bool, error) {
-	h, err := g.reader.read(id, at.Loc, nil)
-	if err != nil {
-		return false, err
-	}
-	head, err := record.DecodeHead(h.Payload)
-	return slices.ContainsFunc(head, func(m record.Manifest) bool { return m.Upload == upload }), err
 }

@@ -100,6 +100,16 @@ func (t *headTracker) holds(id *foci.ID, e *record.Entry) bool {
 	return e.Manifest && t.opts.HoldHeads != nil && t.opts.HoldHeads() && !t.isReleased(id, e.Version)
 }
 
+// holdsDropped is like holds for a record of the history. It also reports a held record to the collector,
+// in case the backend has forgotten that the record was released.
+func (t *headTracker) holdsDropped(id *foci.ID, e *record.Entry) bool {
+	held := t.holds(id, e)
+	if held {
+		t.change(id)
+	}
+	return held
+}
+
 // TakeChanged returns the objects that may have new expired heads, now or after their retention, and
 // forgets them. If complete is false, the list lacks objects, which [Garbage.WithHistory] finds.
 func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {

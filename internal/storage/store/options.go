@@ -47,6 +47,10 @@ type Options struct {
 	// a response. It must not block.
 	Changed func(foci.ID, foci.Version)
 
+	// HoldHeads, if not nil, reports whether compaction must keep each expired head of a large object
+	// until [Garbage.Release]. It must not block.
+	HoldHeads func() bool
+
 	Logger *slog.Logger // nil: slog.Default
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [Directory.KeepsHistory]

@@ -8,10 +8,13 @@ import (
 func (b *Backend) connectParts() {
 	rd, h := &b.reader, &b.health
 	b.health = health{opts: &b.opts, log: b.log, reader: rd, closing: b.closing}
-	b.history = historyPolicy{opts: &b.opts, reader: rd, dir: &b.dir, ranges: &b.ranges}
+	heads := &headTracker{opts: &b.opts}
+	heads.lastRemoval.Store(b.opts.Now()) // the previous run may have left work behind
+	heads.freedSince.Store(b.opts.Now())
+	b.history = historyPolicy{heads: heads, opts: &b.opts, reader: rd, dir: &b.dir, ranges: &b.ranges}
 	b.seals = sealer{queue: b.queue, health: h}
 	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h}
-	b.garbage = Garbage{reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction}
+	b.garbage = Garbage{reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction, heads: heads, listings: new(headListings)}
 	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, closing: b.closing}
 
 	// These parts may already hold state, so they are not replaced.
@@ -28,7 +31,7 @@ func (b *Backend) newCommitter() *committer {
 	return &committer{
 		opts: &b.opts, id: b.id, queue: b.queue, reader: &b.reader, health: &b.health, promises: &b.promises,
 		seals: &b.seals, ranges: &b.ranges, compaction: &b.compaction, syncs: &b.syncs, ended: b.ended,
-		applier:  &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir},
+		applier:  &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir, heads: b.history.heads},
 		returned: make(chan *commitBatch, pipelineDepth),
 	}
 }
