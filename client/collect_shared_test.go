@@ -1,0 +1,145 @@
+package client_test
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
+)
+
+// shares copies an object, and fails unless the copy shares the chunks.
+func (c *collected) shares(to, from string) {
+	c.t.Helper()
+	if r, err := c.s.Copy(c.t.Context(), name(to), name(from), client.CopyOptions{}); err != nil || !r.Shared {
+		c.t.Fatalf("copy %s to %s: %+v, %v", from, to, r, err)
+	}
+}
+
+// allowSharing makes the cluster and the client use reference records.
+func (c *collected) allowSharing() {
+	c.t.Helper()
+	if err := c.conn.SetBucket(c.t.Context(), "other-bucket", client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestSharedChunksOutliveEitherObject(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, nil)
+	if err := c.conn.CreateBucket(t.Context(), name("").Bucket, client.BucketOptions{Groups: []foci.Group{2, 3}}); err != nil {
+		t.Fatal(err)
+	}
+	c.allowSharing()
+	for i, keys := range [][2]string{{"source", "copy"}, {"copy", "source"}} {
+		content := random(twoChunks, uint64(i))
+		put(t, c.s, "source", content)
+		c.shares("copy", "source")
+		c.remove(keys[0])
+		c.collectAll(client.CollectOptions{AbortUploads: true})
+		c.has(keys[1], content)
+		c.remove(keys[1])
+		c.collectAll(client.CollectOptions{})
+		c.awaitLogs(0, true)
+	}
+}
+
+// TestCopyOfFreedContentFails: the replicas refuse a head whose source was freed after it was read.
+func TestCopyOfFreedContentFails(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, nil)
+	c.allowSharing()
+	put(t, c.s, "source", random(twoChunks, 1))
+	source := open(t, c.s, "source", client.OpenOptions{})
+	c.remove("source")
+	c.collectAll(client.CollectOptions{})
+	if _, err := source.CopyTo(t.Context(), name("copy"), client.PutOptions{}); !errors.Is(err, foci.Gone) {
+		t.Errorf("copying freed content: %v", err)
+	}
+	if _, err := c.s.Stat(t.Context(), name("copy")); !errors.Is(err, foci.NotFound) {
+		t.Errorf("the failed copy: %v", err)
+	}
+}
+
+// TestCopyRacesWithDeletion: a copy either fails or stays readable.
+func TestCopyRacesWithDeletion(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, nil)
+	c.allowSharing()
+	c.s = c.conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	content := random(foci.MaxPayload+1, 1)
+	for range 6 {
+		put(t, c.s, "source", content)
+		source := open(t, c.s, "source", client.OpenOptions{})
+		c.remove("source")
+		var copying sync.WaitGroup
+		errs := make([]error, 3)
+		for i := range errs {
+			copying.Go(func() { _, errs[i] = source.CopyTo(t.Context(), name(fmt.Sprint("copy", i)), client.PutOptions{}) })
+		}
+		c.collect(client.CollectOptions{DeletedOnly: true})
+		copying.Wait()
+		c.collect(client.CollectOptions{AbortUploads: true})
+		for i, err := range errs {
+			if err == nil {
+				c.has(fmt.Sprint("copy", i), content)
+			} else if !errors.Is(err, foci.Gone) {
+				t.Fatalf("copy %d: %v", i, err)
+			}
+			c.remove(fmt.Sprint("copy", i))
+		}
+	}
+	c.collectAll(client.CollectOptions{})
+	c.awaitLogs(0, true)
+}
+
+// TestCopyOutlivesTheUploadAge: the sweep by age respects copies, and old content can be copied.
+func TestCopyOutlivesTheUploadAge(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, func(cfg *node.Config) { cfg.UploadAge = 3 * time.Second })
+	c.allowSharing()
+	early, late := random(twoChunks, 1), random(twoChunks, 2)
+	put(t, c.s, "early", early)
+	c.shares("early copy", "early")
+	c.remove("early")
+	put(t, c.s, "late", late)
+	putPart(t, beginUpload(t, c.s, "abandoned"), 1, random(3*twoChunks, 3))
+	c.awaitLogs(2*twoChunks, true) // the sweep has reached the newest upload
+	c.shares("late copy", "late")
+	c.remove("late")
+	c.collectAll(client.CollectOptions{})
+	c.has("early copy", early)
+	c.has("late copy", late)
+}
+
+func TestErasedVersionIsFreed(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, nil)
+	if err := c.conn.SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
+		t.Fatal(err)
+	}
+	content := random(twoChunks, 1)
+	ids := []client.VersionID{put(t, c.s, "key", content).VersionID}
+	for i := range 2 {
+		ids = append(ids, put(t, c.s, "key", random(twoChunks, uint64(2+i))).VersionID)
+	}
+	if r := c.collectAll(client.CollectOptions{AbortUploads: true}); r.Released > 0 || r.Abandoned > 0 {
+		t.Fatalf("versions were freed: %+v", r)
+	}
+	for _, id := range ids[1:] {
+		if _, err := c.s.DeleteVersion(t.Context(), name("key"), id); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.collectAll(client.CollectOptions{})
+	c.awaitLogs(twoChunks, true)
+	c.has("key", content)
+	if _, err := c.s.DeleteVersion(t.Context(), name("key"), ids[0]); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitLogs(0, true)
+}
