@@ -23,7 +23,15 @@ func (c *collected) shares(to, from string) {
 // allowSharing makes the cluster and the client use reference records.
 func (c *collected) allowSharing() {
 	c.t.Helper()
-	if err := c.conn.SetBucket(c.t.Context(), "other-bucket", client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
+	c.enableVersioning("other-bucket")
+}
+
+func (c *collected) enableVersioning(bucket string) {
+	c.t.Helper()
+	if err := c.conn.CreateBucket(c.t.Context(), bucket, client.BucketOptions{}); err != nil {
+		c.t.Fatal(err)
+	}
+	if err := c.conn.SetBucket(c.t.Context(), bucket, client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -119,9 +127,7 @@ func TestCopyOutlivesTheUploadAge(t *testing.T) {
 func TestErasedVersionIsFreed(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, nil)
-	if err := c.conn.SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
-		t.Fatal(err)
-	}
+	c.enableVersioning(name("").Bucket)
 	content := random(twoChunks, 1)
 	ids := []client.VersionID{put(t, c.s, "key", content).VersionID}
 	for i := range 2 {

@@ -63,7 +63,7 @@ func (c *collected) collectAll(o client.CollectOptions) client.CollectionReport 
 // awaitLogs waits until no node's log is much larger than the given number of bytes.
 func (c *collected) awaitLogs(size uint64, compact bool) {
 	c.t.Helper()
-	testwait.True(c.t, time.Minute, "the space returns", func() bool {
+	testwait.True(c.t, 40*time.Second, "the space returns", func() bool {
 		all, err := c.conn.Compactions(c.t.Context(), compact)
 		for _, n := range all {
 			if n.Is == nil || (*n.Is)[0].Log > size+1<<20 {

@@ -38,7 +38,7 @@ func runClaims[T any](ctx context.Context, us Uploads, u claims.Upload, machine 
 		return none, err
 	}
 	m := machine(cfg)
-	us.p.RunAndWait(ctx, m, Op{ID: id, Bucket: u.Bucket, Class: us.class, Deadline: cfg.Deadline})
+	us.p.RunAndWait(ctx, m, Op{ID: id, Scope: wire.ObjectScope(u.RecordName()), Bucket: u.Bucket, Class: us.class, Deadline: cfg.Deadline})
 	return m.Result()
 }
 

@@ -30,7 +30,7 @@
 //     A repair, which needs no admission, can then only add a released head to the history.
 //
 // The machines send requests about both the record and the object, so they need the rights of a
-// member and must run without a scope. Their plan is that of the upload's bucket.
+// member. Their scope is that of the record, and their plan is that of the upload's bucket.
 //
 // The package has no goroutines, locks or clock.
 package claims

@@ -14,7 +14,7 @@ type applier struct {
 	visible *visibleState
 	sums    *sums.Sets
 	dir     *Directory
-	heads *headTracker
+	heads   *headTracker
 }
 
 // apply applies a batch to the index, which makes it visible. It blocks while the disk is full,

@@ -17,8 +17,8 @@ type Garbage struct {
 	history    *historyPolicy
 	watermarks *WatermarkStore
 	compaction *Compaction
-	heads *headTracker
-	listings *headListings
+	heads      *headTracker
+	listings   *headListings
 }
 
 // onlyTombstone reports whether the index has only a destroyable tombstone for an object. A

@@ -16,7 +16,7 @@ type historyPolicy struct {
 	reader *reader
 	dir    *Directory
 	ranges *Ranges
-	heads *headTracker
+	heads  *headTracker
 
 	dropped atomic.Pointer[[]segment.Horizon] // horizons of the history that compaction may have dropped
 }
