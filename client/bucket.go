@@ -140,7 +140,7 @@ const layoutAttemptTimeout = 5 * time.Second
 
 // RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
 // creation that is in progress. It requires administrator rights and uses only the options DryRun
-// and Why. It fails with Invalid if the bucket has objects, S3 versions or delete markers.
+// and Why. It fails with Invalid if the bucket has objects, versions or delete markers.
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
 // multipart uploads. It clears the versioning state and the quota. If there were settings, it waits a second until no gateway has them cached.
@@ -233,10 +233,19 @@ func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones 
 
 // requireNoVersions fails if a bucket has noncurrent versions or delete markers.
 func (c *Client) requireNoVersions(ctx context.Context, name string) error {
-	if c.Bucket(name).Versioning == VersioningOff {
+	if !c.layout.Load().ObjectModel {
 		return nil
 	}
-	return c.requireEmpty(ctx, name, true, "cannot be removed", "delete its versions first")
+	for v, err := range c.Session(SessionOptions{}).ListVersions(ctx, name, ListVersionsOptions{Limit: 1}) {
+		if err != nil {
+			return err
+		}
+		return &foci.Error{
+			Kind: foci.Invalid, Where: "bucket " + name, Msg: fmt.Sprintf("cannot be removed: the bucket has versions or delete markers, such as those of %q", foci.Clip(v.Key)),
+			Fix: "list them with foci ls --versions, and delete each with foci rm --version",
+		}
+	}
+	return nil
 }
 
 // changeBucket asks a node to change the layout, and waits until the client has the new layout.

@@ -178,3 +178,47 @@ func TestEmptyBucketsArePaged(t *testing.T) {
 		}
 	}
 }
+
+func TestBucketWithVersionsCannotBeRemoved(t *testing.T) {
+	t.Parallel()
+	s, ctx := newCluster(t, 3, 3).dial(client.SessionOptions{}), t.Context()
+	n := foci.Name{Bucket: "photos", Key: "a"}
+	registerBuckets(t, s, n.Bucket)
+	if err := s.Client().SetBucket(ctx, n.Bucket, enableVersioning); err != nil {
+		t.Fatal(err)
+	}
+	put, err := s.Put(ctx, n, strings.NewReader("x"), 1, client.PutOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	marker, err := s.Delete(ctx, n, client.Condition{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range []client.VersionID{put.VersionID, marker.VersionID} {
+		if err := s.Client().RemoveBucket(ctx, n.Bucket, client.BucketOptions{}); !errors.Is(err, foci.Invalid) {
+			t.Fatalf("while version %s exists: %v, want %v", id, err, foci.Invalid)
+		}
+		if _, err := s.DeleteVersion(ctx, n, id); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Client().RemoveBucket(ctx, n.Bucket, client.BucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.StatBucket(ctx, n.Bucket); !errors.Is(err, foci.NotFound) {
+		t.Errorf("after the removal: %v, want %v", err, foci.NotFound)
+	}
+	// An object creates the bucket again, without versioning.
+	for range 2 {
+		if _, err := s.Put(ctx, n, strings.NewReader("y"), 1, client.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := s.Remove(ctx, n); err != nil {
+		t.Fatal(err)
+	}
+	for v, err := range s.ListVersions(ctx, n.Bucket, client.ListVersionsOptions{}) {
+		t.Errorf("the new bucket has kept %+v, %v", v, err)
+	}
+}

@@ -91,7 +91,7 @@ func TestBucketWithVersionsIsNotEmpty(t *testing.T) {
 	d.want(d.do("DELETE", "/rm-versions/a", ""), 204, "")
 	for _, dryRun := range []bool{true, false} {
 		err := c.RemoveBucket(t.Context(), "rm-versions", client.BucketOptions{DryRun: dryRun})
-		if foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), "S3 versions") {
+		if foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), "versions or delete markers") {
 			t.Errorf("dry run %v: %v, want a refusal that names the versions", dryRun, err)
 		}
 	}
