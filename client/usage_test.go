@@ -166,6 +166,15 @@ func TestQuotaCountsVersions(t *testing.T) {
 	b.remove("a")
 	b.wantUsage(client.Usage{Versions: 3, VersionBytes: 100})
 	b.wantRefusal(b.put("b", 1, client.PutOptions{}))
+	current, err := b.Undelete(t.Context(), b.name("a")) // stores the 40 bytes again
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.DeleteVersion(t.Context(), b.name("a"), current.ID); err != nil {
+		t.Fatal(err)
+	}
+	b.wantUsage(client.Usage{Objects: 1, Bytes: 60})
+	b.store("b", 40)
 }
 
 // TestUsageAfterAMove checks that the old owner of a token range stops counting the range's objects.

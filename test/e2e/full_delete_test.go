@@ -15,7 +15,12 @@ import (
 
 // TestDeletingFreesAFullDisk fills a small disk with objects. Deleting them must work, and must make the
 // node accept writes again without a restart.
-func TestDeletingFreesAFullDisk(t *testing.T) {
+func TestDeletingFreesAFullDisk(t *testing.T) { fillAndDelete(t, false) }
+
+// TestDeletingVersionsFreesAFullDisk also adds delete markers, removes one, and erases all versions.
+func TestDeletingVersionsFreesAFullDisk(t *testing.T) { fillAndDelete(t, true) }
+
+func fillAndDelete(t *testing.T, versioned bool) {
 	disk := process.SmallDisk(t)
 	if disk == "" {
 		return
@@ -33,20 +38,13 @@ func TestDeletingFreesAFullDisk(t *testing.T) {
 		}
 		return stdout
 	}
-	put := func(i, size int) error {
-		_, stderr, status := c.run(bytes.NewReader(make([]byte, size)), "put", fmt.Sprint("disk/key-", i))
-		if status == 0 {
-			return nil
-		}
-		if !strings.Contains(stderr, "disk is full") {
-			t.Fatalf("put %d: %s", i, stderr)
-		}
-		return errors.New(stderr)
-	}
 	foci("bucket", "create", "disk", "--age", "1s")
+	if versioned {
+		foci("bucket", "set", "disk", "--versioning", "enabled")
+	}
 	stored := 0
 	for _, size := range []int{6 << 20, 2 << 20, 128 << 10} { // the first objects have chunks
-		for put(stored, size) == nil {
+		for putUnlessFull(t, c, stored, size) == nil {
 			stored++
 		}
 	}
@@ -56,6 +54,10 @@ func TestDeletingFreesAFullDisk(t *testing.T) {
 	for i := range stored {
 		foci("rm", fmt.Sprint("disk/key-", i))
 	}
+	if versioned {
+		foci("undelete", fmt.Sprint("disk/key-", stored-1)) // stores the content again
+		foci("rm", "-r", "--versions", "--yes", "disk/")
+	}
 	testwait.Until(t, 2*time.Minute, "space for a large object", func() error {
 		foci("gc")
 		if got := foci("nodes"); strings.Contains(got, "read only") {
@@ -63,5 +65,18 @@ func TestDeletingFreesAFullDisk(t *testing.T) {
 		}
 		return nil
 	})
-	must(t, put(0, 16<<20))
+	must(t, putUnlessFull(t, c, 0, 16<<20))
+}
+
+// putUnlessFull stores an object, and returns an error if the disk is full.
+func putUnlessFull(t *testing.T, c *cluster, i, size int) error {
+	t.Helper()
+	_, stderr, status := c.run(bytes.NewReader(make([]byte, size)), "put", fmt.Sprint("disk/key-", i))
+	if status == 0 {
+		return nil
+	}
+	if !strings.Contains(stderr, "disk is full") {
+		t.Fatalf("put %d: %s", i, stderr)
+	}
+	return errors.New(stderr)
 }
