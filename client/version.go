@@ -26,7 +26,7 @@ func ParseVersionID(s string) (VersionID, error) {
 	}
 	v, err := foci.ParseVersion(s)
 	if err != nil || v.IsZero() {
-		return "", foci.Errorf(foci.Invalid, "%q is not a version ID: want 26 characters as foci versions prints them, or null", foci.Clip(s))
+		return "", foci.Errorf(foci.Invalid, "%q is not a version ID: want 26 characters as foci history prints them, or null", foci.Clip(s))
 	}
 	return VersionID(v.String()), nil
 }

@@ -146,19 +146,11 @@ func (s *Session) openUnchanged(ctx context.Context, n foci.Name) (*Object, paxo
 	if err != nil {
 		return nil, paxos.Condition{}, err
 	}
-	if o.info.Appends == 0 {
-		return o, paxos.Condition{Version: o.info.Version}, nil
-	}
-	var base *record.Entry
-	var meta []byte
-	if o.snapshot != nil && o.snapshot.Base() != nil {
-		base, meta = &o.snapshot.Base().Entry, o.snapshot.Base().Meta
-	}
-	is, err := paxos.StateOf(&o.found.ReplicaState, base, meta)
+	unchanged, err := o.unchanged()
 	if err != nil {
 		_ = o.Close() // never fails
 	}
-	return o, paxos.Condition{Is: &is}, err
+	return o, unchanged, err
 }
 
 // storeChunks stores content as chunks, and returns a head that lists them.
