@@ -22,7 +22,15 @@ import (
 const cpHelp = `Copy between this machine and the store, or within the store. Write a location in the store as
 foci://bucket/key. Other URLs, such as s3://, are rejected. A single - means standard input or
 output, and anything else is a local path. With -r, every file below SRC is copied to the same
-relative path below DST.
+relative path below DST. A copy inside one bucket shares the content of large objects, so it takes
+almost no time or space.
+
+With --at, the command copies the objects as they were at that time. DST may then equal SRC, which
+restores the objects in place and keeps the newer versions. Keys that were created later stay; foci
+sync --at --delete also removes them. A key whose retained history does not reach back that far is
+an error. With --version, the command copies one version of one object.
+
+` + atHelp + `
 
 If SRC itself is a symbolic link, the link is followed. Links, pipes and devices below SRC are
 skipped and counted. A downloaded file appears under its name only once it is complete.
@@ -38,6 +46,8 @@ not a valid file name, is an error. The other files are still copied, and the ex
   foci cp -r foci://pictures/2026 /tmp/pictures
   # Upload a folder and set metadata on every object
   foci cp -r site foci://www --meta release=7
+  # Restore a prefix as it was two hours ago
+  foci cp -r foci://www/css foci://www/css --at "2h ago"
   # Upload standard input
   tar c . | foci cp - foci://backup/monday.tar`
 
@@ -64,18 +74,28 @@ func cpCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if meta != nil && !to.Remote {
+			source, err := parseSelection(c)
+			past := source != client.OpenOptions{}
+			switch {
+			case err != nil:
+				return err
+			case meta != nil && !to.Remote:
 				return usagef("--meta and --content-type: DST is a local path, and local files cannot store metadata")
-			}
-			if args[0] == "-" || args[1] == "-" {
-				return a.pipe(c, &r, args, meta)
+			case past && !from.Remote:
+				return usagef("--at and --version: SRC is a local path, and local files have no versions")
+			case recursive && c.Flags().Changed("version"):
+				return usagef("--version applies to a single object; with -r, use --at")
+			case args[0] == "-" || args[1] == "-":
+				return a.pipe(c, &r, args, meta, source)
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				return a.copy(c.Context(), transfer.Options{Objects: transfer.WithMeta(s, meta), From: from, To: to, Recursive: recursive, Parallel: parallel})
+				objects := transfer.WithSource(transfer.WithMeta(s, meta), source)
+				return a.copy(c.Context(), transfer.Options{Objects: objects, From: from, To: to, Recursive: recursive, Past: past, Parallel: parallel})
 			})
 		},
 	}
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy all files below SRC")
+	addSelection(c, "copy")
 	addParallel(c, &parallel)
 	d.add(c)
 	r.add(a, c)
@@ -84,7 +104,7 @@ func cpCommand(a *app) *cobra.Command {
 }
 
 // pipe copies between an object and standard input or output.
-func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte) error {
+func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte, source client.OpenOptions) error {
 	if args[0] == "-" {
 		return a.write(c, r, args[1:], func(s *client.Session, n foci.Name, in io.Reader, size int64) (client.Result, error) {
 			return s.Put(c.Context(), n, in, size, transfer.PutOptionsFor(meta))
@@ -95,7 +115,7 @@ func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte)
 		return err
 	}
 	return r.session(c.Context(), a, func(s *client.Session) error {
-		_, err := a.copyObject(c.Context(), s, name, client.GetOptions{Length: -1}, a.stdout)
+		_, err := a.copyObject(c.Context(), s, name, getOptions(source), a.stdout)
 		return err
 	})
 }

@@ -16,13 +16,18 @@ import (
 
 func getCommand(a *app) *cobra.Command {
 	var r remoteFlags
-	var out, version string
+	var out string
 	var span byteRange
 	c := &cobra.Command{
 		Use:   "get KEY",
 		Short: "Download an object to standard output or a file",
 		Long: `Write the object KEY (bucket/key) to standard output, or with -o to a file. The file appears under
 its name only once it is complete.
+
+With --version or --at, the command reads an earlier version. It fails if the retained history does
+not reach back that far.
+
+` + atHelp + `
 
   # Print an object
   foci get docs/hello.txt
@@ -31,19 +36,20 @@ its name only once it is complete.
   # Read the first 512 bytes
   foci get backup/monday.tar --range 0-511 | xxd
   # Read an earlier version, as listed by foci history
-  foci get docs/hello.txt --version 01k9...`,
+  foci get docs/hello.txt --version 01k9...
+  # Read the object as it was two hours ago
+  foci get docs/hello.txt --at "2h ago"`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := parseName(args[0])
 			if err != nil {
 				return err
 			}
-			o := client.GetOptions{Length: -1}
-			if c.Flags().Changed("version") {
-				if o.Version, err = parseVersion(version); err != nil {
-					return err
-				}
+			version, err := parseSelection(c)
+			if err != nil {
+				return err
 			}
+			o := getOptions(version)
 			if span.set {
 				o.Offset, o.Length = span.offset, span.length
 			}
@@ -57,11 +63,16 @@ its name only once it is complete.
 		},
 	}
 	c.Flags().StringVarP(&out, "out", "o", "", "file to write; - is standard output")
-	c.Flags().StringVar(&version, "version", "", "read this version instead of the latest")
+	addSelection(c, "read")
 	c.Flags().Var(&span, "range", "inclusive byte range to read, counted from 0; 100- reads from byte 100 to the end")
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c
+}
+
+// getOptions returns the options that read all of the selected version.
+func getOptions(o client.OpenOptions) client.GetOptions {
+	return client.GetOptions{Version: o.Version, VersionID: o.VersionID, At: o.At, Length: -1}
 }
 
 // copyObject writes an object's content and returns the number of bytes.

@@ -20,19 +20,19 @@ type listLine struct {
 	Version  string     `json:"version,omitempty"`
 	Modified *time.Time `json:"modified,omitempty"`
 	Hash     string     `json:"hash,omitempty"` // Hash covers content and metadata. It is empty if the object has appends.
+
+	VersionID client.VersionID `json:"version_id,omitempty"` // VersionID is empty in an unversioned bucket.
 }
 
-func lsCommand(a *app) *cobra.Command {
-	var r remoteFlags
-	var recursive bool
-	var after string
-	var limit int
-	c := &cobra.Command{
-		Use:   "ls [BUCKET[/PREFIX]]",
-		Short: "List the keys of a bucket, in order",
-		Long: `List the keys that start with PREFIX, in order. Keys that are equal up to the next slash are shown
+const lsHelp = `List the keys that start with PREFIX, in order. Keys that are equal up to the next slash are shown
 as one folder, unless you pass -r. The listing includes every write that completed before it
 started. Without a bucket, the command lists the buckets, like foci bucket ls.
+
+With --versions, the command lists all versions and delete markers of each key, newest first. With
+--at, it lists the keys as they were at that time. If the retained history of a key does not reach
+back that far, the command reports the key, lists the others, and exits with status 1.
+
+` + atHelp + `
 
 A key that contains control characters, such as a newline, is quoted even when the output is a pipe,
 so each line is exactly one key. In scripts, use --json, which prints keys unchanged. The exit
@@ -41,49 +41,96 @@ status is 3 if no key matches.
   # List the top level of a bucket
   foci ls docs
   # List every key below a prefix as JSON
-  foci ls -r pictures/2026/ --json`,
-		Args: usageArgs(cobra.MaximumNArgs(1)),
-		RunE: func(c *cobra.Command, args []string) error {
+  foci ls -r pictures/2026/ --json
+  # List all versions below a prefix
+  foci ls -r --versions pictures/2026/
+  # List a bucket as it was two hours ago
+  foci ls -r docs --at "2h ago"`
+
+func lsCommand(a *app) *cobra.Command {
+	var r remoteFlags
+	var recursive, versions bool
+	var o client.ListOptions
+	c := &cobra.Command{
+		Use:   "ls [BUCKET[/PREFIX]]",
+		Short: "List the keys of a bucket, in order",
+		Long:  lsHelp,
+		Args:  usageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if o.At, err = parseAt(c); err != nil {
+				return err
+			}
 			bucket, prefix, _ := strings.Cut(withoutScheme(append(args, "")[0]), "/")
-			if bucket == "" && prefix == "" {
+			switch buckets := bucket == "" && prefix == ""; {
+			case versions && !o.At.IsZero():
+				return usagef("--versions and --at cannot be combined: --at selects one version of each key")
+			case buckets && (versions || !o.At.IsZero()):
+				return usagef("--versions and --at apply to keys: name a BUCKET")
+			case buckets:
 				return r.session(c.Context(), a, func(s *client.Session) error { return a.buckets(c.Context(), s) })
 			}
 			if err := foci.ValidateBucket(bucket); err != nil {
 				return usage(err)
 			}
-			if limit < 0 {
-				return usagef("--limit %d: want 0 or more", limit)
+			if o.Limit < 0 {
+				return usagef("--limit %d: want 0 or more", o.Limit)
 			}
-			o := client.ListOptions{Prefix: prefix, After: after, Limit: limit}
-			if !recursive {
+			if o.Prefix = prefix; !recursive {
 				o.Delimiter = "/"
 			}
-			return r.session(c.Context(), a, func(s *client.Session) error { return a.list(c.Context(), s, bucket, o) })
+			list := a.list
+			if versions {
+				list = a.listVersions
+			}
+			return r.session(c.Context(), a, func(s *client.Session) error { return list(c.Context(), s, bucket, o) })
 		},
 	}
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "list every key instead of grouping keys into folders")
-	c.Flags().StringVar(&after, "after", "", "begin after this key")
-	c.Flags().IntVar(&limit, "limit", 0, "maximum number of entries to list; 0 means no limit")
+	c.Flags().BoolVar(&versions, "versions", false, "list all versions and delete markers")
+	addAt(c, "list the keys as they were at this `TIME`")
+	c.Flags().StringVar(&o.After, "after", "", "begin after this key")
+	c.Flags().IntVar(&o.Limit, "limit", 0, "maximum number of entries to list; 0 means no limit")
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c
 }
 
-// list prints keys. An empty result is an error, because it usually means a mistyped name. The
-// exceptions are an empty bucket that exists and a listing with --after.
+// list prints keys. After an error that concerns a single key, it lists the other keys and then fails.
 func (a *app) list(ctx context.Context, s *client.Session, bucket string, o client.ListOptions) error {
-	found := false
+	found, failed := false, false
+	versioned := isVersioned(s, bucket)
 	for item, err := range s.List(ctx, bucket, o) {
-		if err != nil {
+		switch found = true; {
+		case err != nil && item.Key == "":
 			return err
+		case err != nil:
+			a.printError(err, statusFailed)
+			failed = true
+			continue
+		case !versioned:
+			item.VersionID = ""
 		}
-		found = true
 		if err := a.printItem(item); err != nil {
 			return err
 		}
 	}
-	if found || o.After != "" || o.Prefix == "" && s.Client().HasBucket(bucket) {
+	switch {
+	case failed:
+		return errReported
+	case found:
 		return nil
+	}
+	return emptyListing(s, bucket, o)
+}
+
+// emptyListing returns the error for a listing without results, which usually means a mistyped
+// name. It returns nil for an empty bucket that exists and for a listing with --after.
+func emptyListing(s *client.Session, bucket string, o client.ListOptions) error {
+	switch {
+	case o.After != "" || o.Prefix == "" && s.Client().HasBucket(bucket):
+		return nil
+	case !o.At.IsZero():
+		return foci.Errorf(foci.NotFound, "there was no object below %s at %s", printable(bucket+"/"+o.Prefix), formatTime(o.At))
 	}
 	return noneBelow(bucket + "/" + o.Prefix)
 }
@@ -93,7 +140,7 @@ func noneBelow(prefix string) error {
 }
 
 func (a *app) printItem(i client.Item) error {
-	l := listLine{Key: i.Key, Folder: i.Prefix, Size: i.Size}
+	l := listLine{Key: i.Key, Folder: i.Prefix, Size: i.Size, VersionID: i.VersionID}
 	if !i.Prefix {
 		at := i.Modified.UTC()
 		l.Version, l.Modified = i.Version.String(), &at

@@ -18,9 +18,10 @@ func putCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "put KEY [FILE|-]",
 		Short: "Upload a file or standard input as an object",
-		Long: `Store a file or standard input as the object KEY (bucket/key), and print the new version. Any
-previous content is replaced, but stays in the object's history. The bucket is created
-automatically.
+		Long: `Store a file or standard input as the object KEY (bucket/key), and print the new version. The bucket
+is created automatically. In a versioned bucket, the command prints the new version's ID, and the
+previous version is kept. In other buckets, the previous content stays in the object's history
+until its retention ends.
 
 With --if-absent, the put succeeds only if the object does not exist. With --if-version, it succeeds
 only if the object still has that version, which foci stat prints. If several such puts race, one
@@ -69,7 +70,8 @@ func appendCommand(a *app) *cobra.Command {
 		Short: "Append a file or standard input to an object",
 		Long: `Append a file or standard input to the object KEY (bucket/key), and print the version of the append.
 A missing object is created. Concurrent appends are never lost or duplicated, but appends that
-overlap in time may be applied in either order.
+overlap in time may be applied in either order. In a versioned bucket, an append changes the current
+version, which keeps its ID.
 
 --fence, --if-absent and --if-version make the append conditional, as they do for foci put. A
 conditional append rewrites the whole content as one record with the printed version, so the content
@@ -103,6 +105,8 @@ type writeResult struct {
 	Version string `json:"version"`
 	Size    int64  `json:"size"`
 	Chunks  int    `json:"chunks"`
+
+	VersionID client.VersionID `json:"version_id,omitempty"` // VersionID is empty in an unversioned bucket.
 }
 
 // write implements the common part of put and append. It opens the input, calls do with a progress
@@ -127,7 +131,10 @@ func (a *app) write(c *cobra.Command, r *remoteFlags, args []string, do func(*cl
 		if err != nil {
 			return err
 		}
-		return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks}, func() error {
+		return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks, res.VersionID}, func() error {
+			if res.VersionID != "" && c.Name() != "append" { // An append keeps the version ID.
+				return a.line("%s", res.VersionID)
+			}
 			return a.line("%v", res.Version)
 		})
 	})

@@ -16,93 +16,128 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-// removeResult is the output of foci rm --json. Version is the version of the removal itself.
+// removeResult is the output of foci rm --json. Version is the version of the removal itself, except
+// for --version in a versioned bucket, where it identifies the deleted version.
 type removeResult struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
+
+	// VersionID names the new delete marker, or the version that --version deleted. It is empty for a
+	// plain removal in an unversioned bucket.
+	VersionID    client.VersionID `json:"version_id,omitempty"`
+	DeleteMarker bool             `json:"delete_marker,omitempty"` // DeleteMarker reports whether VersionID names a delete marker.
 }
 
-const rmHelp = `Remove each object KEY (bucket/key), and print the version of each removal. The content stays in the
-object's history until its retention ends. Removing a missing object prints a warning but is not an
-error. Patterns such as *.css are not expanded.
+func (a *app) printRemoval(r removeResult) error {
+	return a.print(r, func() error { return a.line("%s", cmp.Or(string(r.VersionID), r.Version)) })
+}
 
-With --version, only that version of one object is removed. If it was the current version, the
-previous content becomes current, or the object is removed if there is none. Removing a put also
-removes the appends that build on it. Removing a version twice is not an error.
+const rmHelp = `Remove each object KEY (bucket/key), and print the version of each removal. Removing a missing object
+prints a warning but is not an error. Patterns such as *.css are not expanded.
+
+In a versioned bucket, the command adds a delete marker and prints the marker's ID. The versions are
+kept, and foci undelete brings the object back. In other buckets, the content stays in the object's
+history until its retention ends.
+
+With --version, one version of one object is deleted permanently. If it was the current version, the
+previous version becomes current, or the object is removed if there is none. In an unversioned
+bucket, removing a put also removes the appends that build on it.
 
 With --if-version, one object is removed only if it still has that version, which foci stat prints.
 With --fence, it is removed only if it has not seen a newer token of that lock. See foci lock.
 
-With -r, each KEY is a bucket or bucket/prefix. The command counts the objects below it, asks for
-confirmation, and removes them all.
+With -r, each KEY is a bucket or bucket/prefix, and all objects below it are removed. With
+--versions, all versions and delete markers are deleted permanently. Both flags make the command
+count the objects first and ask for confirmation.
 
   # Remove two objects
   foci rm docs/hello.txt docs/old.txt
   # Remove everything below a prefix
   foci rm -r pictures/2026
-  # Remove one version, as listed by foci history
-  foci rm docs/hello.txt --version 01k9...`
+  # Delete one version, as listed by foci history
+  foci rm docs/hello.txt --version 01k9...
+  # Empty a versioned bucket, so that foci bucket rm can remove it
+  foci rm -r --versions pictures`
 
 func rmCommand(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
 	var version string
 	var when conditionFlags
-	var recursive, yes bool
+	var recursive, versions, yes bool
 	c := &cobra.Command{
 		Use:   "rm KEY…",
-		Short: "Remove objects, or one version of an object",
+		Short: "Remove objects, or delete their versions",
 		Long:  rmHelp,
 		Args:  usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			only, err := when.parse(c)
+			oneVersion := c.Flags().Changed("version")
+			switch many := recursive || versions || len(args) > 1; {
+			case err != nil:
+				return err
+			case only != client.Condition{} && (many || oneVersion):
+				return usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version or --versions")
+			case oneVersion && many:
+				return usagef("--version applies to a single object: name one KEY, without -r and --versions")
+			}
+			places, err := parsePlaces(args, recursive, "remove")
 			switch {
 			case err != nil:
 				return err
-			case only != client.Condition{} && (recursive || len(args) > 1 || version != ""):
-				return usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version")
+			case recursive || versions:
+				return a.removeMany(c.Context(), &r, places, recursive, versions, yes)
+			case oneVersion:
+				return a.removeVersion(c.Context(), &r, foci.Name{Bucket: places[0].Bucket, Key: places[0].Key}, version)
 			}
-			if recursive {
-				return a.removeBelow(c.Context(), &r, args, yes)
-			}
-			names := make([]foci.Name, len(args))
-			for i, arg := range args {
-				var err error
-				if names[i], err = parseName(arg); err != nil {
-					return usagef("%w; use -r to remove all objects below a bucket or prefix", err) // All keys are validated before any is removed.
-				}
-			}
-			if c.Flags().Changed("version") {
-				return a.removeVersion(c.Context(), &r, names, version)
-			}
-			return a.remove(c.Context(), &r, names, only)
+			return a.remove(c.Context(), &r, places, only)
 		},
 	}
 	r.add(a, c)
 	r.addLevels(c, true)
 	when.add(c, "remove", false)
-	c.Flags().StringVar(&version, "version", "", "remove only this version of the object")
+	c.Flags().StringVar(&version, "version", "", "permanently delete only the version with this `ID`")
+	c.Flags().BoolVar(&versions, "versions", false, "permanently delete all versions and delete markers")
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove all objects below each KEY")
-	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt of -r")
+	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt of -r and --versions")
 	return c
 }
 
+// parsePlaces validates all arguments of a command before it changes anything. The arguments are
+// keys or, if recursive is set, prefixes. verb names the command's action in an error.
+func parsePlaces(args []string, recursive bool, verb string) ([]transfer.Place, error) {
+	places := make([]transfer.Place, len(args))
+	for i, arg := range args {
+		if !recursive {
+			if _, err := parseName(arg); err != nil {
+				return nil, usagef("%w; use -r to %s all objects below a bucket or prefix", err, verb)
+			}
+		}
+		var err error
+		if places[i], err = transfer.ParsePlace(remotePlace(arg)); err != nil {
+			return nil, err
+		}
+	}
+	return places, nil
+}
+
 // remove removes objects, one after the other.
-func (a *app) remove(ctx context.Context, r *remoteFlags, names []foci.Name, when client.Condition) error {
+func (a *app) remove(ctx context.Context, r *remoteFlags, objects []transfer.Place, when client.Condition) error {
 	return r.session(ctx, a, func(s *client.Session) error {
 		var probe existenceProbe
-		for _, name := range names {
+		for _, p := range objects {
+			name := foci.Name{Bucket: p.Bucket, Key: p.Key}
 			if err := rejectFolder(ctx, s, name); err != nil {
 				return err
 			}
 			missing := probe.missing(ctx, s, name)
-			v, err := s.RemoveIf(ctx, name, when)
+			res, err := s.Delete(ctx, name, when)
 			if err != nil {
 				return err
 			}
 			if missing {
 				a.message("%s: no such object, so nothing was removed; foci rm -r removes the objects below a prefix%s", printable(name.String()), patternHint(name.Key))
 			}
-			err = a.print(removeResult{name.String(), v.String()}, func() error { return a.line("%v", v) })
+			err = a.printRemoval(removeResult{name.String(), res.Version.String(), res.VersionID, res.VersionID != ""})
 			if err != nil {
 				return err
 			}
@@ -154,51 +189,33 @@ func rejectFolder(ctx context.Context, s *client.Session, n foci.Name) error {
 	return err
 }
 
-// removeVersion removes one version of an object.
-func (a *app) removeVersion(ctx context.Context, r *remoteFlags, names []foci.Name, version string) error {
-	if len(names) != 1 {
-		return usagef("--version applies to a single object: name one KEY")
-	}
-	of, err := parseVersion(version)
-	if err != nil {
-		return err
-	}
-	name := names[0]
-	return r.session(ctx, a, func(s *client.Session) error {
-		v, err := s.Void(ctx, name, of)
-		if err != nil {
-			return err
-		}
-		return a.print(removeResult{name.String(), v.String()}, func() error { return a.line("%v", v) })
-	})
-}
-
-// maxRemovals is how many objects rm -r removes at a time.
+// maxRemovals is how many objects a recursive rm or undelete changes at a time.
 const maxRemovals = 64
 
-// removePrefixResult is the output of foci rm -r --json for one prefix.
-type removePrefixResult struct {
+// prefixResult is the output of foci rm -r and foci undelete -r with --json, for one prefix.
+type prefixResult struct {
 	Prefix  string `json:"prefix"`
 	Objects int64  `json:"objects"`
 	Bytes   int64  `json:"bytes"`
 }
 
-// removeBelow removes all objects below prefixes.
-func (a *app) removeBelow(ctx context.Context, r *remoteFlags, args []string, yes bool) error {
-	var all []transfer.Place
-	for _, arg := range args {
-		p, err := transfer.ParsePlace(remotePlace(arg))
-		if err != nil {
-			return err
-		}
-		all = append(all, p)
-	}
+// removeMany removes all objects below prefixes, or all versions of objects, after a confirmation.
+func (a *app) removeMany(ctx context.Context, r *remoteFlags, places []transfer.Place, recursive, versions, yes bool) error {
 	if !yes && !a.interactive() {
-		return usagef("rm -r needs confirmation: pass --yes when not running in a terminal")
+		flag := "-r"
+		if versions {
+			flag = "--versions"
+		}
+		return usagef("rm %s needs confirmation: pass --yes when not running in a terminal", flag)
 	}
-	return r.session(ctx, a, func(s *client.Session) error {
-		for _, p := range all {
-			if err := a.removeAll(ctx, s, p, yes); err != nil {
+	return r.session(ctx, a, func(s *client.Session) (err error) {
+		for _, p := range places {
+			if versions {
+				err = a.purge(ctx, s, p, recursive, yes)
+			} else {
+				err = a.removeAll(ctx, s, p, yes)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -207,7 +224,7 @@ func (a *app) removeBelow(ctx context.Context, r *remoteFlags, args []string, ye
 }
 
 func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place, yes bool) error {
-	below := removePrefixResult{Prefix: p.Bucket + "/" + p.Prefix()}
+	below := prefixResult{Prefix: p.Bucket + "/" + p.Prefix()}
 	o := client.ListOptions{Prefix: p.Prefix()}
 	for item, err := range s.List(ctx, p.Bucket, o) {
 		if err != nil {

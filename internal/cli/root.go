@@ -128,7 +128,7 @@ var commandGroups = []struct {
 	commands []func(*app) *cobra.Command
 }{
 	{"Objects", []func(*app) *cobra.Command{
-		putCommand, getCommand, appendCommand, updateCommand, rmCommand,
+		putCommand, getCommand, appendCommand, updateCommand, rmCommand, undeleteCommand,
 		lsCommand, statCommand, historyCommand, duCommand,
 		cpCommand, mvCommand, syncCommand, watchCommand, lockCommand,
 	}},

@@ -7,25 +7,36 @@ import (
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
-func syncCommand(a *app) *cobra.Command {
-	r := remoteFlags{timeoutPerOperation: true}
-	o := transfer.Options{Sync: true}
-	c := &cobra.Command{
-		Use:   "sync SRC DST",
-		Short: "Copy new and changed files between a folder and a prefix",
-		Long: `Copy the files below SRC that are missing or different in DST. One side is foci://bucket/prefix, and
-the other is a local folder.
+const syncHelp = `Copy the files below SRC that are missing or different in DST. One side is foci://bucket/prefix, and
+the other is a local folder or another prefix.
 
 Files are compared by size and hash. Files over 4 MiB and objects with appends are compared by size
-and time instead: they count as equal if the sizes match and DST is not older.
+and time instead: they count as equal if the sizes match and DST is not older. Large objects in the
+same bucket are compared by hash.
 
 With --delete, files that exist only in DST are removed. Nothing is removed once a folder cannot be
 read or a listing fails. Links and devices are left untouched.
 
+With --at, SRC is read as it was at that time, and a newer DST does not count as equal. DST may then
+be the same prefix as SRC. A key whose retained history does not reach back that far is an error,
+and is neither copied nor removed.
+
+` + atHelp + `
+
   # Preview what would be uploaded
   foci sync ~/pictures foci://pictures/2026 --dry-run
   # Make the prefix mirror the folder
-  foci sync ~/pictures foci://pictures/2026 --delete`,
+  foci sync ~/pictures foci://pictures/2026 --delete
+  # Undo all changes to a bucket in the last two hours
+  foci sync foci://www foci://www --at "2h ago" --delete`
+
+func syncCommand(a *app) *cobra.Command {
+	r := remoteFlags{timeoutPerOperation: true}
+	o := transfer.Options{Sync: true}
+	c := &cobra.Command{
+		Use:               "sync SRC DST",
+		Short:             "Copy new and changed files to, from or within the store",
+		Long:              syncHelp,
 		Args:              usageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: r.completePlaces,
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -35,14 +46,22 @@ read or a listing fails. Links and devices are left untouched.
 			if o.From, o.To, err = transfer.ParseSides(args[0], args[1]); err != nil {
 				return err
 			}
+			at, err := parseAt(c)
+			if err != nil {
+				return err
+			}
+			if o.Past = !at.IsZero(); o.Past && !o.From.Remote {
+				return usagef("--at: SRC is a local path, and local files have no versions")
+			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				o.Objects = transfer.ForSession(s)
+				o.Objects = transfer.WithSource(transfer.ForSession(s), client.OpenOptions{At: at})
 				return a.copy(c.Context(), o)
 			})
 		},
 	}
 	c.Flags().BoolVar(&o.Delete, "delete", false, "remove files and objects that exist only in DST")
 	c.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be copied and removed, and change nothing")
+	addAt(c, "read SRC as it was at this `TIME`")
 	addParallel(c, &o.Parallel)
 	r.add(a, c)
 	r.addLevels(c, true)
@@ -57,9 +76,12 @@ func mvCommand(a *app) *cobra.Command {
 		Short: "Rename an object, or all objects below a prefix",
 		Long: `Rename the object SRC to DST. With -r, move all objects below the prefix SRC to the prefix DST.
 
-A move is not atomic. Each object is copied through this machine with its metadata, and then the
-original is removed. Both keys exist for a moment, and a write to SRC during the move may be lost.
-The history stays with SRC.
+A move is not atomic. Each object is copied with its metadata, and then the original is removed, so
+both keys exist for a moment. If the original changes in between, it is not removed, and the exit
+status is 1. Earlier versions stay with SRC.
+
+Inside one bucket, the content of a large object is not copied. Between buckets, the content passes
+through this machine.
 
   # Rename one object
   foci mv docs/draft.txt docs/final.txt

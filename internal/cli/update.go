@@ -50,7 +50,7 @@ on the new content. If COMMAND fails, nothing is stored, and foci exits with COM
 				if err != nil {
 					return err
 				}
-				return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks}, func() error {
+				return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks, res.VersionID}, func() error {
 					return a.line("%v", res.Version)
 				})
 			})

@@ -19,10 +19,11 @@ type job struct {
 	skip string // reason for skipping the file, or ""
 	err  error  // reason why the file cannot be copied, or nil
 
-	item  *Listed     // the object's listing entry, or nil
-	file  fs.FileInfo // the local file, or nil
-	to    foci.Name   // destination of a copy within the store
-	extra bool        // the file exists only in the target and is to be removed
+	item   *Listed     // the object's listing entry, or nil
+	target *Listed     // the listing entry of an existing destination in the store, or nil
+	file   fs.FileInfo // the local file, or nil
+	to     foci.Name   // destination of a copy within the store
+	extra  bool        // the file exists only in the target and is to be removed
 }
 
 // uploads yields a job for each file below root, in key order. Links, devices and sockets are
@@ -58,17 +59,18 @@ func (j *job) fill(root string, to Place, d fs.DirEntry) {
 }
 
 // listed yields a job for each key below a prefix. If the listing fails, the last job carries
-// the error, and the earlier jobs are still copied.
+// the error, and the earlier jobs are still copied. An error of a single key fails only its own job.
 func listed(ctx context.Context, o Objects, from Place) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		prefix := from.Prefix()
 		for item, err := range o.List(ctx, from.Bucket, prefix) {
 			j := job{name: foci.Name{Bucket: from.Bucket, Key: item.Key}, rel: strings.TrimPrefix(item.Key, prefix), size: item.Size, item: &item, err: err}
 			j.path = quoted(j.name.String())
-			if err != nil {
+			ended := err != nil && item.Key == ""
+			if ended {
 				j.path = Scheme + from.Bucket + "/" + prefix
 			}
-			if !yield(j) || err != nil {
+			if !yield(j) || ended {
 				return
 			}
 		}
@@ -95,12 +97,16 @@ func downloads(jobs iter.Seq[job]) iter.Seq[job] {
 // requireNonEmpty fails with NotFound if jobs is empty, because the prefix is then probably
 // wrong. Otherwise it returns the same jobs.
 // The caller must either iterate over the result or call stop.
-func requireNonEmpty(jobs iter.Seq[job], from Place) (all iter.Seq[job], stop func(), err error) {
+func requireNonEmpty(jobs iter.Seq[job], o *Options) (all iter.Seq[job], stop func(), err error) {
 	next, stop := iter.Pull(jobs)
 	first, found := next()
 	if !found {
 		stop()
-		return nil, nil, &foci.Error{Kind: foci.NotFound, Op: "cp", Where: Scheme + from.Bucket + "/" + from.Prefix(), Msg: "no key begins with this prefix", Fix: "run foci ls to list the keys"}
+		e := &foci.Error{Kind: foci.NotFound, Op: "cp", Where: Scheme + o.From.Bucket + "/" + o.From.Prefix(), Msg: "no key begins with this prefix", Fix: "run foci ls to list the keys"}
+		if o.Past {
+			e.Msg, e.Fix = "no key began with this prefix at that time", "run foci ls --versions to list the versions"
+		}
+		return nil, nil, e
 	}
 	return func(yield func(job) bool) {
 		defer stop()

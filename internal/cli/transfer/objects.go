@@ -2,24 +2,30 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"os"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // Objects is the interface through which a copy accesses the store.
 type Objects interface {
 	Put(ctx context.Context, name foci.Name, f *os.File, size int64) (int64, error)
 	Get(ctx context.Context, name foci.Name, w *os.File) (int64, error)
+	// List yields the keys below a prefix, in order. An error with a key concerns only that key. An
+	// error without a key ends the listing.
 	List(ctx context.Context, bucket, prefix string) iter.Seq2[Listed, error]
 	// Copy stores the content and the metadata of an object under another name.
 	Copy(ctx context.Context, from, to foci.Name) (int64, error)
+	// Move is like Copy, and then removes the source unless it has changed meanwhile.
+	Move(ctx context.Context, from, to foci.Name) (int64, error)
 	Remove(ctx context.Context, name foci.Name) error
 	Meta(ctx context.Context, name foci.Name) ([]byte, error)
+	// Current returns a view that reads the current versions, even if this view reads earlier ones.
+	Current() Objects
 }
 
 // Listed is one key of a listing.
@@ -36,6 +42,14 @@ func ForSession(s *client.Session) Objects { return session{s: s} }
 // WithMeta is like [ForSession], but stores meta with each object unless meta is nil.
 func WithMeta(s *client.Session, meta []byte) Objects { return session{s: s, meta: meta} }
 
+// WithSource returns a copy of o that reads the versions that source selects. The argument o must
+// come from [ForSession] or [WithMeta].
+func WithSource(o Objects, source client.OpenOptions) Objects {
+	s := o.(session)
+	s.source = source
+	return s
+}
+
 // PutOptionsFor returns the options for a put with the given metadata. With nil metadata, the put
 // reads the content only once.
 func PutOptionsFor(meta []byte) client.PutOptions {
@@ -48,6 +62,8 @@ func PutOptionsFor(meta []byte) client.PutOptions {
 type session struct {
 	s    *client.Session
 	meta []byte // metadata to store; if nil, uploads get none and copies keep the source's
+
+	source client.OpenOptions // the versions that Get, List and Copy read
 
 	progress *Progress // nil if progress is not tracked
 }
@@ -64,7 +80,7 @@ func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64) (
 }
 
 func (o session) Get(ctx context.Context, n foci.Name, w *os.File) (int64, error) {
-	obj, err := o.s.Get(ctx, n, client.GetOptions{Length: -1})
+	obj, err := o.s.Get(ctx, n, client.GetOptions{Version: o.source.Version, VersionID: o.source.VersionID, At: o.source.At})
 	if err != nil {
 		return 0, err
 	}
@@ -80,29 +96,78 @@ func (o session) Get(ctx context.Context, n foci.Name, w *os.File) (int64, error
 
 func (o session) List(ctx context.Context, bucket, prefix string) iter.Seq2[Listed, error] {
 	return func(yield func(Listed, error) bool) {
-		for item, err := range o.s.List(ctx, bucket, client.ListOptions{Prefix: prefix}) {
-			if !yield(Listed{item.Key, item.Size, item.Modified, item.Hash}, err) || err != nil {
+		for item, err := range o.s.List(ctx, bucket, client.ListOptions{Prefix: prefix, At: o.source.At}) {
+			if !yield(Listed{item.Key, item.Size, item.Modified, item.Hash}, err) {
 				return
 			}
 		}
 	}
 }
 
+func (o session) Current() Objects {
+	o.source = client.OpenOptions{}
+	return o
+}
+
 func (o session) Copy(ctx context.Context, from, to foci.Name) (int64, error) {
-	obj, err := o.s.Get(ctx, from, client.GetOptions{Length: -1})
+	obj, err := o.s.Open(ctx, from, o.source)
 	if err != nil {
 		return 0, err
 	}
 	defer obj.Close()
-	meta := reserved.CopiedMeta(obj.Meta)
-	if o.meta != nil {
-		meta = o.meta
+	if from == to && o.meta == nil {
+		switch current, err := o.s.Stat(ctx, to); {
+		case err == nil && current.Written == obj.Info().Written:
+			return 0, errSame
+		case err != nil && foci.KindOf(err) != foci.NotFound:
+			return 0, err
+		}
 	}
-	res, err := o.s.Put(ctx, to, obj, obj.Size, PutOptionsFor(meta))
+	return o.copyTo(ctx, obj, to)
+}
+
+func (o session) copyTo(ctx context.Context, obj *client.Object, to foci.Name) (int64, error) {
+	res, err := obj.CopyTo(ctx, to, PutOptionsFor(o.meta))
 	if err == nil && o.progress != nil {
 		o.progress.begin(nil, res.Size).reach(res.Size)
 	}
 	return res.Size, err
+}
+
+func (o session) Move(ctx context.Context, from, to foci.Name) (int64, error) {
+	obj, err := o.s.Open(ctx, from, client.OpenOptions{})
+	if err != nil {
+		return 0, err
+	}
+	defer obj.Close()
+	size, err := o.copyTo(ctx, obj, to)
+	if err != nil {
+		return 0, err
+	}
+	return size, removeMoved(ctx, obj, to)
+}
+
+// removeMoved removes an object that was copied to another name, unless the object has changed. It
+// repeats the removal after a transient error, because repeating the whole move would fail if the
+// first removal took effect.
+func removeMoved(ctx context.Context, obj *client.Object, to foci.Name) (err error) {
+	for range maxAttempts {
+		if _, err = obj.RemoveIfUnchanged(ctx); !isTransient(err) {
+			break
+		}
+	}
+	var found foci.Found
+	switch {
+	case !errors.As(err, &found):
+		return err
+	case found.Version.IsZero(): // The source is already removed.
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.PreconditionFailed, Op: "mv", Where: quoted(obj.Info().Name.String()),
+		Msg: "the object changed during the move, so it was not removed, and " + quoted(to.String()) + " has its earlier content",
+		Fix: "run the command again to move the new content",
+	}
 }
 
 func (o session) Remove(ctx context.Context, n foci.Name) error {
@@ -111,6 +176,19 @@ func (o session) Remove(ctx context.Context, n foci.Name) error {
 }
 
 func (o session) Meta(ctx context.Context, n foci.Name) ([]byte, error) {
-	info, err := o.s.Stat(ctx, n)
+	info, err := Stat(ctx, o.s, n, o.source)
 	return info.Meta, err
+}
+
+// Stat describes the version of an object that the options select.
+func Stat(ctx context.Context, s *client.Session, n foci.Name, version client.OpenOptions) (client.Info, error) {
+	if version == (client.OpenOptions{}) {
+		return s.Stat(ctx, n)
+	}
+	obj, err := s.Open(ctx, n, version)
+	if err != nil {
+		return client.Info{}, err
+	}
+	defer obj.Close()
+	return obj.Info(), nil
 }

@@ -16,6 +16,7 @@ type Options struct {
 	Sync      bool  // copy only the files below From that differ
 	Delete    bool  // with Sync, remove the files that exist only in To
 	DryRun    bool  // with Sync, change nothing and only report the planned changes as events
+	Past      bool  // Objects reads earlier versions, which may be copied onto their own keys
 	Parallel  int   // number of files copied concurrently
 }
 
@@ -35,6 +36,8 @@ func New(ctx context.Context, o Options) (*Copy, error) {
 	c := &Copy{parallel: o.Parallel}
 	var err error
 	switch {
+	case o.Sync && o.From.Remote && o.To.Remote:
+		err = c.planSyncWithin(ctx, &o)
 	case o.Sync:
 		err = c.planSync(ctx, &o)
 	case o.From.Remote && o.To.Remote:
@@ -88,7 +91,7 @@ func (c *Copy) planDownload(o *Options) error {
 
 // planFolder plans the download of all keys below a prefix.
 func (c *Copy) planFolder(ctx context.Context, o *Options) error {
-	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o.From)
+	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o)
 	if err != nil {
 		return err
 	}

@@ -20,8 +20,8 @@ var errSame = errors.New("nothing to copy")
 // in the target. Both sides are streamed in key order, so memory use does not grow with the
 // listing.
 func (c *Copy) planSync(ctx context.Context, o *Options) error {
-	if o.From.Remote == o.To.Remote {
-		return badArgument("one of SRC and DST must be %sbucket/prefix, the other a local folder", Scheme)
+	if !o.From.Remote && !o.To.Remote {
+		return badArgument("SRC or DST must be %sbucket/prefix", Scheme)
 	}
 	if o.To.Remote {
 		info, err := os.Stat(o.From.Path)
@@ -35,7 +35,7 @@ func (c *Copy) planSync(ctx context.Context, o *Options) error {
 		c.do = unlessSame(o, func(j job) string { return j.path }, upload(o.Objects), func(ctx context.Context, j job) error { return o.Objects.Remove(ctx, j.name) })
 		return nil
 	}
-	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o.From)
+	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func merge(source, target iter.Seq[job], includeTargetOnly bool) iter.Seq[job] {
 				if j.item == nil {
 					j.item = other.item
 				} else {
-					j.file = other.file
+					j.file, j.target = other.file, other.item
 				}
 				other, more = next()
 			}
@@ -150,7 +150,8 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 
 // sameContent reports whether a file and an object have the same content. The sizes must match. An
 // object that fits in one record is then compared by hash. If the object is larger or has no
-// hash, the two count as equal unless the target is older.
+// hash, the two count as equal unless the target is older. An earlier version is always older
+// than the file that it should replace, so it counts as different.
 func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	if j.file.Size() != j.item.Size {
 		return false, nil
@@ -159,7 +160,7 @@ func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, er
 		if o.To.Remote {
 			return !j.item.Modified.Before(j.file.ModTime()), nil
 		}
-		return !j.file.ModTime().Before(j.item.Modified), nil
+		return !o.Past && !j.file.ModTime().Before(j.item.Modified), nil
 	}
 	content, err := readFile(path)
 	if err != nil {

@@ -172,7 +172,9 @@ func TestWithin(t *testing.T) {
 		{From: place("bkt/c/1"), To: place("bkt/c/")},
 		{From: place("bkt/c"), To: Place{Path: "x"}, Move: true},
 		{From: Place{Path: "x"}, To: Place{Path: "y"}},
-		{From: place("bkt/c"), To: place("bkt/d"), Sync: true},
+		{From: place("bkt/c"), To: place("bkt/c"), Sync: true},
+		{From: place("bkt/c"), To: place("bkt/c/d"), Sync: true, Past: true},
+		{From: place("bkt/c/d"), To: place("bkt/c"), Sync: true},
 	} {
 		o.Objects = store
 		var bad *ArgumentError

@@ -75,6 +75,16 @@ func (m *memory) Copy(_ context.Context, from, to foci.Name) (int64, error) {
 	return int64(len(m.content[to])), m.failure(from)
 }
 
+func (m *memory) Move(ctx context.Context, from, to foci.Name) (int64, error) {
+	n, err := m.Copy(ctx, from, to)
+	if err != nil {
+		return n, err
+	}
+	return n, m.Remove(ctx, from)
+}
+
+func (m *memory) Current() Objects { return m }
+
 func (m *memory) Remove(_ context.Context, n foci.Name) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

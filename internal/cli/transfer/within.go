@@ -9,38 +9,84 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// planWithin plans a copy within the store. The data passes through this process.
+// planWithin plans a copy or move within the store.
 func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 	c.do = func(ctx context.Context, j job) (int64, error) {
-		n, err := o.Objects.Copy(ctx, j.name, j.to)
-		if err == nil && o.Move {
-			err = o.Objects.Remove(ctx, j.name)
+		if o.Move {
+			return o.Objects.Move(ctx, j.name, j.to)
 		}
-		return n, err
+		return o.Objects.Copy(ctx, j.name, j.to)
 	}
 	if !o.Recursive {
 		j := job{name: foci.Name{Bucket: o.From.Bucket, Key: o.From.Key}, to: foci.Name{Bucket: o.To.Bucket, Key: o.To.keyFor(path.Base(o.From.Key))}, size: -1}
-		if err := checkWithin(&j); err != nil {
+		if err := o.checkWithin(&j); err != nil {
 			return &ArgumentError{err}
 		}
 		c.jobs = single(j)
 		return nil
 	}
-	if o.From.Bucket == o.To.Bucket && strings.HasPrefix(o.To.Prefix(), o.From.Prefix()) {
+	if o.From.contains(o.To) && !o.inPlace() {
 		return badArgument("DST is inside SRC, so the copy would never end: choose a DST outside SRC")
 	}
-	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o.From)
-	c.jobs = renamed(jobs, o.To)
+	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o)
+	c.jobs = o.renamed(jobs)
 	return err
 }
 
-// renamed sets the destination of each job to the job's relative name below destination.
-func renamed(jobs iter.Seq[job], destination Place) iter.Seq[job] {
+// planSyncWithin plans a sync between two prefixes.
+func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
+	if (o.From.contains(o.To) || o.To.contains(o.From)) && !o.inPlace() {
+		return badArgument("SRC and DST overlap: choose two separate prefixes, or restore one prefix in place with --at")
+	}
+	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o)
+	c.jobs = merge(o.renamed(jobs), listed(ctx, o.Objects.Current(), o.To), o.Delete)
+	c.do = func(ctx context.Context, j job) (int64, error) {
+		switch {
+		case j.target != nil && o.sameObject(j.item, j.target):
+			return 0, errSame
+		case o.DryRun:
+			return j.size, nil
+		case j.extra:
+			return 0, o.Objects.Remove(ctx, j.name)
+		}
+		return o.Objects.Copy(ctx, j.name, j.to)
+	}
+	return err
+}
+
+// sameObject reports whether a sync may skip an object. Equal hashes prove equal content. Without
+// that proof, the times decide for the objects whose copies have another hash or no hash: large
+// objects in different buckets, and objects with appends.
+func (o *Options) sameObject(source, target *Listed) bool {
+	hashed := source.Hash != [16]byte{}
+	switch {
+	case source.Size != target.Size:
+		return false
+	case hashed && source.Hash == target.Hash:
+		return true
+	case o.inPlace():
+		return source.Modified.Equal(target.Modified)
+	case o.Past, hashed && (source.Size <= foci.MaxPayload || o.From.Bucket == o.To.Bucket):
+		return false
+	}
+	return !target.Modified.Before(source.Modified)
+}
+
+// inPlace reports whether the copy restores a prefix onto itself.
+func (o *Options) inPlace() bool { return o.Past && o.From.contains(o.To) && o.To.contains(o.From) }
+
+// contains reports whether every key below the prefix other is also below the prefix p.
+func (p Place) contains(other Place) bool {
+	return p.Bucket == other.Bucket && strings.HasPrefix(other.Prefix(), p.Prefix())
+}
+
+// renamed sets the destination of each job to the job's relative name below o.To.
+func (o *Options) renamed(jobs iter.Seq[job]) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
 			if j.err == nil {
-				j.to = foci.Name{Bucket: destination.Bucket, Key: destination.Prefix() + j.rel}
-				j.err = checkWithin(&j)
+				j.to = foci.Name{Bucket: o.To.Bucket, Key: o.To.Prefix() + j.rel}
+				j.err = o.checkWithin(&j)
 			}
 			if !yield(j) {
 				return
@@ -50,10 +96,14 @@ func renamed(jobs iter.Seq[job], destination Place) iter.Seq[job] {
 }
 
 // checkWithin sets j.path and validates the source and destination of a copy within the store.
-func checkWithin(j *job) error {
+func (o *Options) checkWithin(j *job) error {
 	j.path = quoted(j.name.String())
-	if j.name == j.to {
+	switch {
+	case j.name == j.to && !o.Past:
 		return foci.Errorf(foci.Invalid, "%s is both the source and the target", j.path)
+	case j.name != j.to && o.Recursive && j.to.Bucket == o.From.Bucket && strings.HasPrefix(j.to.Key, o.From.Prefix()):
+		// The copy could replace another source object before that object is read.
+		return foci.Errorf(foci.Invalid, "its target %s is inside SRC; handle this object with a separate command", quoted(j.to.String()))
 	}
 	if err := j.name.Validate(); err != nil {
 		return err
