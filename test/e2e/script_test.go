@@ -29,6 +29,7 @@ import (
 //	join NAME [SETTING]  starts a new node, which is in no layout, and sets $NAME to its host:port
 //	fill, whole      store many objects, and get them all
 //	backend NAME DIR sets $NAME to the id of the backend in that directory
+//	remember NAME    sets $NAME to what the last command printed
 //	exits N foci …   runs foci and wants that exit status
 //	goldenup FILE    does the same for foci up, until it is ready
 //	soon TEXT foci … runs foci until what it prints matches a regular expression
@@ -55,6 +56,9 @@ func TestScripts(t *testing.T) {
 			"said":     positive(scriptSaid),
 			"hangup": positive(func(ts *testscript.TestScript, args []string) {
 				ts.Check(scriptCluster(ts).signal(only(ts, args), syscall.SIGHUP))
+			}),
+			"remember": positive(func(ts *testscript.TestScript, args []string) {
+				ts.Setenv(only(ts, args), strings.TrimSpace(ts.ReadFile("stdout")))
 			}),
 			"join":    positive(scriptJoin),
 			"fill":    positive(scriptFill),
@@ -163,7 +167,7 @@ func positive(do func(*testscript.TestScript, []string)) func(*testscript.TestSc
 
 func only(ts *testscript.TestScript, args []string) string {
 	if len(args) != 1 {
-		ts.Fatalf("want one node's name")
+		ts.Fatalf("want one name")
 	}
 	return args[0]
 }
