@@ -115,7 +115,7 @@ func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte,
 		return err
 	}
 	return r.session(c.Context(), a, func(s *client.Session) error {
-		_, err := a.copyObject(c.Context(), s, name, getOptions(source), a.stdout)
+		_, err := a.copyObject(c.Context(), s, name, transfer.GetOptionsFor(source), a.stdout)
 		return err
 	})
 }

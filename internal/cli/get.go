@@ -49,7 +49,7 @@ not reach back that far.
 			if err != nil {
 				return err
 			}
-			o := getOptions(version)
+			o := transfer.GetOptionsFor(version)
 			if span.set {
 				o.Offset, o.Length = span.offset, span.length
 			}
@@ -68,11 +68,6 @@ not reach back that far.
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c
-}
-
-// getOptions returns the options that read all of the selected version.
-func getOptions(o client.OpenOptions) client.GetOptions {
-	return client.GetOptions{Version: o.Version, VersionID: o.VersionID, At: o.At, Length: -1}
 }
 
 // copyObject writes an object's content and returns the number of bytes.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"time"
@@ -10,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
 // modified returns the timestamp of a version.
@@ -57,7 +57,7 @@ the value for --if-version, and also changes with an append or new tags.
 				return err
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				info, err := transfer.Stat(c.Context(), s, name, version)
+				info, err := statVersion(c.Context(), s, name, version)
 				if err != nil {
 					return err
 				}
@@ -72,6 +72,19 @@ the value for --if-version, and also changes with an append or new tags.
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c
+}
+
+// statVersion describes the version of an object that the options select.
+func statVersion(ctx context.Context, s *client.Session, n foci.Name, version client.OpenOptions) (client.Info, error) {
+	if version == (client.OpenOptions{}) {
+		return s.Stat(ctx, n)
+	}
+	obj, err := s.Open(ctx, n, version)
+	if err != nil {
+		return client.Info{}, err
+	}
+	defer obj.Close()
+	return obj.Info(), nil
 }
 
 func (a *app) printInfo(name foci.Name, info client.Info) error {

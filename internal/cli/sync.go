@@ -11,8 +11,8 @@ const syncHelp = `Copy the files below SRC that are missing or different in DST.
 the other is a local folder or another prefix.
 
 Files are compared by size and hash. Files over 4 MiB and objects with appends are compared by size
-and time instead: they count as equal if the sizes match and DST is not older. Large objects in the
-same bucket are compared by hash.
+and time instead: they count as equal if the sizes match and DST is not older. In a versioned bucket,
+objects of up to 4 MiB are read and compared byte by byte.
 
 With --delete, files that exist only in DST are removed. Nothing is removed once a folder cannot be
 read or a listing fails. Links and devices are left untouched.

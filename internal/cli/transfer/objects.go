@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"io"
 	"iter"
 	"os"
 	"time"
@@ -24,6 +25,8 @@ type Objects interface {
 	Move(ctx context.Context, from, to foci.Name) (int64, error)
 	Remove(ctx context.Context, name foci.Name) error
 	Meta(ctx context.Context, name foci.Name) ([]byte, error)
+	// Read returns the metadata and up to foci.MaxPayload+1 bytes of content.
+	Read(ctx context.Context, name foci.Name) (content, meta []byte, err error)
 	// Current returns a view that reads the current versions, even if this view reads earlier ones.
 	Current() Objects
 }
@@ -34,6 +37,9 @@ type Listed struct {
 	Size     int64
 	Modified time.Time
 	Hash     [16]byte // hash of content and metadata; zero if unknown
+	// Versioned reports that the entry is from a versioned bucket or from an earlier time. Its Hash is
+	// then missing or specific to one version, so different hashes do not imply different content.
+	Versioned bool
 }
 
 // ForSession returns an Objects that uses the session s.
@@ -59,6 +65,11 @@ func PutOptionsFor(meta []byte) client.PutOptions {
 	return client.PutOptions{Meta: client.Meta(meta)}
 }
 
+// GetOptionsFor returns the options that read all of the selected version.
+func GetOptionsFor(o client.OpenOptions) client.GetOptions {
+	return client.GetOptions{Version: o.Version, VersionID: o.VersionID, At: o.At, Length: -1}
+}
+
 type session struct {
 	s    *client.Session
 	meta []byte // metadata to store; if nil, uploads get none and copies keep the source's
@@ -80,7 +91,7 @@ func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64) (
 }
 
 func (o session) Get(ctx context.Context, n foci.Name, w *os.File) (int64, error) {
-	obj, err := o.s.Get(ctx, n, client.GetOptions{Version: o.source.Version, VersionID: o.source.VersionID, At: o.source.At})
+	obj, err := o.s.Get(ctx, n, GetOptionsFor(o.source))
 	if err != nil {
 		return 0, err
 	}
@@ -96,12 +107,23 @@ func (o session) Get(ctx context.Context, n foci.Name, w *os.File) (int64, error
 
 func (o session) List(ctx context.Context, bucket, prefix string) iter.Seq2[Listed, error] {
 	return func(yield func(Listed, error) bool) {
+		versioned := !o.source.At.IsZero() || o.s.Client().Bucket(bucket).Versioning != client.VersioningOff
 		for item, err := range o.s.List(ctx, bucket, client.ListOptions{Prefix: prefix, At: o.source.At}) {
-			if !yield(Listed{item.Key, item.Size, item.Modified, item.Hash}, err) {
+			if !yield(Listed{item.Key, item.Size, item.Modified, item.Hash, versioned}, err) {
 				return
 			}
 		}
 	}
+}
+
+func (o session) Read(ctx context.Context, n foci.Name) (content, meta []byte, err error) {
+	obj, err := o.s.Get(ctx, n, GetOptionsFor(o.source))
+	if err != nil {
+		return nil, nil, err
+	}
+	defer obj.Close()
+	content, err = io.ReadAll(io.LimitReader(obj, foci.MaxPayload+1))
+	return content, obj.Meta, err
 }
 
 func (o session) Current() Objects {
@@ -176,19 +198,6 @@ func (o session) Remove(ctx context.Context, n foci.Name) error {
 }
 
 func (o session) Meta(ctx context.Context, n foci.Name) ([]byte, error) {
-	info, err := Stat(ctx, o.s, n, o.source)
+	info, err := o.s.Stat(ctx, n)
 	return info.Meta, err
-}
-
-// Stat describes the version of an object that the options select.
-func Stat(ctx context.Context, s *client.Session, n foci.Name, version client.OpenOptions) (client.Info, error) {
-	if version == (client.OpenOptions{}) {
-		return s.Stat(ctx, n)
-	}
-	obj, err := s.Open(ctx, n, version)
-	if err != nil {
-		return client.Info{}, err
-	}
-	defer obj.Close()
-	return obj.Info(), nil
 }

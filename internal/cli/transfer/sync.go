@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -149,14 +150,14 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 }
 
 // sameContent reports whether a file and an object have the same content. The sizes must match. An
-// object that fits in one record is then compared by hash. If the object is larger or has no
-// hash, the two count as equal unless the target is older. An earlier version is always older
-// than the file that it should replace, so it counts as different.
+// object that fits in one record is then compared by hash, or byte by byte if it is versioned. If the
+// object is larger or has no hash, the two count as equal unless the target is older. The times say
+// nothing about an earlier version, so a large earlier version counts as different.
 func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	if j.file.Size() != j.item.Size {
 		return false, nil
 	}
-	if j.item.Size > foci.MaxPayload || j.item.Hash == ([16]byte{}) {
+	if j.item.Size > foci.MaxPayload || j.item.Hash == ([16]byte{}) && !j.item.Versioned {
 		if o.To.Remote {
 			return !j.item.Modified.Before(j.file.ModTime()), nil
 		}
@@ -170,6 +171,10 @@ func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, er
 		return true, nil
 	}
 	name := foci.Name{Bucket: j.name.Bucket, Key: j.item.Key}
+	if j.item.Versioned {
+		stored, _, err := o.Objects.Read(ctx, name)
+		return err == nil && bytes.Equal(stored, content), err
+	}
 	meta, err := o.Objects.Meta(ctx, name)
 	return err == nil && len(meta) > 0 && record.ContentHash(record.OpPut, false, meta, content) == j.item.Hash, err
 }

@@ -83,6 +83,12 @@ func (m *memory) Move(ctx context.Context, from, to foci.Name) (int64, error) {
 	return n, m.Remove(ctx, from)
 }
 
+func (m *memory) Read(_ context.Context, n foci.Name) (content, meta []byte, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return []byte(m.content[n]), nil, nil
+}
+
 func (m *memory) Current() Objects { return m }
 
 func (m *memory) Remove(_ context.Context, n foci.Name) error {

@@ -1,12 +1,14 @@
 package transfer
 
 import (
+	"bytes"
 	"context"
 	"iter"
 	"path"
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // planWithin plans a copy or move within the store.
@@ -41,8 +43,10 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o)
 	c.jobs = merge(o.renamed(jobs), listed(ctx, o.Objects.Current(), o.To), o.Delete)
 	c.do = func(ctx context.Context, j job) (int64, error) {
-		switch {
-		case j.target != nil && o.sameObject(j.item, j.target):
+		switch same, err := o.sameObject(ctx, &j); {
+		case err != nil:
+			return 0, err
+		case same:
 			return 0, errSame
 		case o.DryRun:
 			return j.size, nil
@@ -54,22 +58,28 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 	return err
 }
 
-// sameObject reports whether a sync may skip an object. Equal hashes prove equal content. Without
-// that proof, the times decide for the objects whose copies have another hash or no hash: large
-// objects in different buckets, and objects with appends.
-func (o *Options) sameObject(source, target *Listed) bool {
-	hashed := source.Hash != [16]byte{}
+// sameObject reports whether a sync within the store may skip an object. It applies the rules of
+// [sameContent], and also compares the metadata of small objects.
+func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
+	source, target := j.item, j.target
+	hashed, large := source.Hash != [16]byte{}, source.Size > foci.MaxPayload
 	switch {
-	case source.Size != target.Size:
-		return false
-	case hashed && source.Hash == target.Hash:
-		return true
-	case o.inPlace():
-		return source.Modified.Equal(target.Modified)
-	case o.Past, hashed && (source.Size <= foci.MaxPayload || o.From.Bucket == o.To.Bucket):
-		return false
+	case target == nil || source.Size != target.Size:
+		return false, nil
+	case hashed && source.Hash == target.Hash, o.inPlace() && source.Modified.Equal(target.Modified):
+		return true, nil
+	case large:
+		return !o.Past && !target.Modified.Before(source.Modified), nil
 	}
-	return !target.Modified.Before(source.Modified)
+	want, wantMeta, err := o.Objects.Read(ctx, j.name)
+	if err != nil {
+		return false, err
+	}
+	got, gotMeta, err := o.Objects.Current().Read(ctx, j.to)
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	return err == nil && bytes.Equal(got, want) && bytes.Equal(reserved.CopiedMeta(gotMeta), reserved.CopiedMeta(wantMeta)), err
 }
 
 // inPlace reports whether the copy restores a prefix onto itself.
