@@ -49,6 +49,7 @@ var codes = map[foci.Kind]gcerrors.ErrorCode{
 	foci.NotFound: gcerrors.NotFound, foci.Gone: gcerrors.NotFound,
 	foci.Busy: gcerrors.ResourceExhausted, foci.ReadOnly: gcerrors.ResourceExhausted,
 	foci.Canceled: gcerrors.Canceled, foci.Denied: gcerrors.PermissionDenied, foci.Conflict: gcerrors.FailedPrecondition,
+	foci.PreconditionFailed: gcerrors.FailedPrecondition,
 }
 
 // ErrorCode implements driver.Bucket.
@@ -103,7 +104,7 @@ func (b *store) Attributes(ctx context.Context, key string) (*driver.Attributes,
 	return &driver.Attributes{
 		CacheControl: a.CacheControl, ContentDisposition: a.ContentDisposition, ContentEncoding: a.ContentEncoding,
 		ContentLanguage: a.ContentLanguage, ContentType: a.ContentType, Metadata: a.Metadata,
-		ModTime: modified(&info), Size: info.Size, MD5: a.md5(&info), ETag: `"` + info.Version.String() + `"`,
+		ModTime: modified(&info), Size: info.Size, MD5: a.md5(&info), ETag: `"` + info.Written.String() + `"`,
 		AsFunc: func(i any) bool { return as(info, i) },
 	}, nil
 }
@@ -133,22 +134,26 @@ func (b *store) ListPaged(ctx context.Context, opts *driver.ListOptions) (*drive
 	return list, nil
 }
 
-// Copy implements driver.Bucket. The content is downloaded to this process and uploaded again.
+// Copy implements driver.Bucket. The copy shares the chunks of a large blob. A blob that was appended
+// to passes through this process, so that the copy gets a correct MD5.
 func (b *store) Copy(ctx context.Context, dstKey, srcKey string, opts *driver.CopyOptions) error {
-	r, err := b.s.Get(ctx, b.name(srcKey), client.GetOptions{})
+	source, err := b.s.Open(ctx, b.name(srcKey), client.OpenOptions{})
 	if err != nil {
 		return err
 	}
-	defer r.Close()
+	defer source.Close()
 	if err := before(opts.BeforeCopy); err != nil {
 		return err
 	}
-	from, meta := io.Reader(r), client.Meta(copiedMeta(r.Meta))
-	if a := attributesOf(r.Meta); a.MD5 != nil && a.md5(&r.Info) == nil {
-		sum := newDigest()
-		from, meta = io.TeeReader(r, sum), func() ([]byte, error) { return a.encode(sum) }
+	info := source.Info()
+	a := attributesOf(info.Meta)
+	if a.MD5 == nil || a.md5(&info) != nil {
+		_, err = source.CopyTo(ctx, b.name(dstKey), client.PutOptions{})
+		return err
 	}
-	_, err = b.s.Put(ctx, b.name(dstKey), from, r.Size, client.PutOptions{Meta: meta})
+	r, sum := source.Range(0, -1), newDigest()
+	defer r.Close()
+	_, err = b.s.Put(ctx, b.name(dstKey), io.TeeReader(r, sum), info.Size, client.PutOptions{Meta: func() ([]byte, error) { return a.encode(sum) }})
 	return err
 }
 

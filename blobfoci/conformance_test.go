@@ -59,9 +59,6 @@ func (h harness) Close()                   {}
 func TestConformance(t *testing.T) {
 	_, s := cluster(t)
 	drivertest.RunConformanceTests(t, func(_ context.Context, t *testing.T) (drivertest.Harness, error) {
-		if strings.HasSuffix(t.Name(), "/TestIfNotExist") {
-			t.Skip("to create a blob only where there is none needs compare-and-set, which Foci does not have yet")
-		}
 		return harness{s}, nil
 	}, []drivertest.AsTest{asTest{}})
 }
@@ -109,15 +106,14 @@ func want(is bool) error {
 	return nil
 }
 
-// TestIfNotExistIsRefused, and does not overwrite what is there.
-func TestIfNotExistIsRefused(t *testing.T) {
+func TestIfNotExistKeepsAnExistingBlob(t *testing.T) {
 	_, s := cluster(t)
 	b := OpenBucket(s, "photos")
 	if err := b.WriteAll(t.Context(), "k", []byte("before"), nil); err != nil {
 		t.Fatal(err)
 	}
 	err := b.WriteAll(t.Context(), "k", []byte("after"), &blob.WriterOptions{IfNotExist: true})
-	if gcerrors.Code(err) != gcerrors.Unimplemented {
+	if gcerrors.Code(err) != gcerrors.FailedPrecondition {
 		t.Errorf("code %v: %v", gcerrors.Code(err), err)
 	}
 	if got, err := b.ReadAll(t.Context(), "k"); err != nil || string(got) != "before" {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/json"
-	"fmt"
 	"hash"
 	"io"
 	"time"
@@ -42,20 +41,6 @@ func attributesOf(meta []byte) attributes {
 	return a
 }
 
-// copiedMeta returns the metadata for a copy, without the S3 version ID and the age that the
-// S3 gateway may have stored for the source.
-func copiedMeta(meta []byte) []byte {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(meta, &fields) != nil || fields["md5"] == nil && fields["etag"] == nil && fields["written_for"] == nil {
-		return meta
-	}
-	for _, name := range []string{"version", "written", "written_for"} {
-		delete(fields, name)
-	}
-	rest, _ := json.Marshal(fields) // the fields were valid JSON
-	return rest
-}
-
 // digest computes the MD5 and the size of the bytes that are written to it.
 type digest struct {
 	hash.Hash
@@ -84,7 +69,7 @@ func (a *attributes) md5(info *client.Info) []byte {
 	return a.MD5
 }
 
-func modified(info *client.Info) time.Time { return time.Unix(0, info.Version.Time) }
+func modified(info *client.Info) time.Time { return time.Unix(0, info.Written.Time) }
 
 // NewRangeReader implements driver.Bucket.
 func (b *store) NewRangeReader(ctx context.Context, key string, offset, length int64, opts *driver.ReaderOptions) (driver.Reader, error) {
@@ -133,9 +118,6 @@ func (r *reader) Download(w io.Writer) error {
 
 // NewTypedWriter implements driver.Bucket.
 func (b *store) NewTypedWriter(ctx context.Context, key, contentType string, opts *driver.WriterOptions) (driver.Writer, error) {
-	if opts.IfNotExist {
-		return nil, fmt.Errorf("IfNotExist is %w through blobfoci: use a conditional put of the Go client", errUnsupported)
-	}
 	name := b.name(key)
 	if err := name.Validate(); err != nil {
 		return nil, err
@@ -144,7 +126,7 @@ func (b *store) NewTypedWriter(ctx context.Context, key, contentType string, opt
 		return nil, err
 	}
 	return &writer{
-		ctx: ctx, s: b.s, name: name, sum: newDigest(),
+		ctx: ctx, s: b.s, name: name, sum: newDigest(), ifAbsent: opts.IfNotExist,
 		a: attributes{
 			ContentType: contentType, CacheControl: opts.CacheControl, ContentDisposition: opts.ContentDisposition,
 			ContentEncoding: opts.ContentEncoding, ContentLanguage: opts.ContentLanguage, Metadata: opts.Metadata,
@@ -160,6 +142,8 @@ type writer struct {
 	a    attributes
 	sum  *digest
 
+	ifAbsent bool // ifAbsent makes the put fail if the blob exists.
+
 	feed *io.PipeWriter // nil: nothing was written
 	put  chan error     // put receives the result of the put.
 	done bool           // done reports whether Upload was called.
@@ -168,7 +152,7 @@ type writer struct {
 // Upload implements driver.Uploader.
 func (w *writer) Upload(r io.Reader) error {
 	w.done = true
-	_, err := w.s.Put(w.ctx, w.name, io.TeeReader(r, w.sum), -1, client.PutOptions{Meta: w.meta})
+	_, err := w.s.Put(w.ctx, w.name, io.TeeReader(r, w.sum), -1, client.PutOptions{Meta: w.meta, IfAbsent: w.ifAbsent})
 	return err
 }
 

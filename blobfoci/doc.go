@@ -15,7 +15,7 @@
 // U+0000 is stored as U+0001 U+0001, and U+0001 as U+0001 U+0002. The escapes preserve the order of
 // keys.
 //
-// The driver does not support SignedURL, IfNotExist, or delimiters that contain U+0001 or U+0002.
+// The driver does not support SignedURL or delimiters that contain U+0001 or U+0002.
 // These fail with gcerrors.Unimplemented.
 //
 // Each writer has one goroutine, which ends with Close. The package takes no locks. It is a

@@ -89,7 +89,7 @@ func (s *Session) sharing() *Session {
 // that a copy of the content may avoid: too many keys share the chunks, some node does not support
 // sharing, or the chunks are being freed.
 func sharingRefused(err error) bool {
-	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed {
+	if kind := foci.KindOf(err); err == nil || kind == foci.OutcomeUnknown || kind == foci.PreconditionFailed || errors.Is(err, foci.ErrQuotaExceeded) {
 		return false
 	}
 	return errors.Is(err, foci.TooLarge) || errors.Is(err, foci.Conflict) || errors.Is(err, foci.Invalid) || errors.Is(err, foci.Gone)
@@ -120,7 +120,7 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 		}
 		head = completeParts(all, uint64(off), uint64(length))
 	}
-	if len(head) == 0 || len(head) > maxSharedParts || u.s.hold(ctx, u.name, head) != nil {
+	if len(head) == 0 || len(head) > maxSharedParts || !u.canShare(ctx, head) {
 		r := from.Range(off, length)
 		defer r.Close()
 		p, err := u.Part(ctx, number, r, length)
@@ -134,6 +134,17 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 		return Part{}, errComplete
 	}
 	return p, nil
+}
+
+// gateTimeout limits how long a part waits for the cluster to allow sharing.
+const gateTimeout = 2 * time.Second
+
+// canShare claims the chunks of a head for the upload, and reports whether that succeeded. The first
+// shared part of a cluster asks the nodes to allow sharing, which they do once all are upgraded.
+func (u *Upload) canShare(ctx context.Context, head record.Head) bool {
+	gate, cancel := context.WithTimeout(ctx, gateTimeout)
+	defer cancel()
+	return u.s.client.peer.EnableObjectModel(gate, "share chunks between objects") == nil && u.s.hold(ctx, u.name, head) == nil
 }
 
 // completeParts returns the parts that make up exactly the given range, or nil.

@@ -97,7 +97,10 @@ func historyGone(format string, args ...any) error {
 // versionAt returns the version that was current at time t, or nil if the object had none. It fails
 // with Gone if the remaining versions do not prove which content was current.
 func (s *Session) versionAt(ctx context.Context, n foci.Name, c *versioning.Current, t int64) (*versioning.Version, error) {
-	if !c.ID.IsZero() && c.State.BaseOp.IsVersioned() && c.Revision.Time <= t {
+	if c.State.BaseOp.IsVersioned() && c.Revision.Time <= t {
+		if c.ID.IsZero() {
+			return nil, nil
+		}
 		return &c.Version, nil
 	}
 	var pick *versioning.Version
@@ -125,10 +128,34 @@ func (s *Session) versionAt(ctx context.Context, n foci.Name, c *versioning.Curr
 			break
 		}
 	}
+	if pick == nil && erased.IsZero() && !floor.IsZero() && floor.Time <= t {
+		if empty, err := s.emptySince(ctx, n, c, floor); err != nil || empty {
+			return nil, err
+		}
+	}
 	if erased.Less(floor) {
 		erased = floor
 	}
 	return pick, checkPick(pick, erased, t)
+}
+
+// emptySince reports whether the object had no version between the floor and its oldest remaining
+// version. The first version of a new or emptied object sets the floor and has no predecessor.
+func (s *Session) emptySince(ctx context.Context, n foci.Name, c *versioning.Current, floor foci.Version) (bool, error) {
+	oldest := c.Header
+	for r, more := (versioning.Range{}), c.Header.Older; more; more = !r.Before.IsZero() {
+		page, err := s.scanVersions(ctx, n, r)
+		if err != nil {
+			return false, err
+		}
+		for i := range page.Versions {
+			if v := &page.Versions[i]; !v.Erased && !c.Hides(v.ID) {
+				oldest = v.Header
+			}
+		}
+		r.Before = page.Next
+	}
+	return oldest.PrevID.IsZero() && oldest.Erased.ID == floor, nil
 }
 
 // checkPick fails if the newest remaining version up to time t may differ from the content at t.

@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -83,8 +84,10 @@ func (m *mutation) proposed(p *paxos.Proposer, r *Result, err error) error {
 	if !m.s.isVersioned(m.rec.Name) {
 		return err
 	}
-	r.sent = m.earlier.with(p)
-	r.needsHead = r.unsent && !r.needsCopy && m.rec.Op == record.OpAppend && foci.KindOf(err) == foci.TooLarge
+	if r.sent = m.earlier.with(p); foci.KindOf(err) == foci.PreconditionFailed {
+		r.sent = &attempts{} // None of the records can take effect.
+	}
+	r.needsHead = !r.needsCopy && m.rec.Op == record.OpAppend && errors.Is(err, foci.TooLarge) && !errors.Is(err, foci.ErrQuotaExceeded)
 	if foci.KindOf(err) == foci.Denied {
 		return &foci.Error{Kind: foci.Denied, Msg: err.Error(), Err: foci.Cause(err), Fix: "use a credential with the rights to read and to write: a write to a versioned bucket needs both"}
 	}
@@ -108,7 +111,7 @@ func (m *mutation) writeInSteps(r Result) {
 		case try == maxTries:
 			r, err = Result{unsent: true}, errContention
 		case r.needsHead:
-			r, err = s.extend(ctx, &rec, m.condition)
+			r, err = s.extend(ctx, &rec, m.condition, sent)
 		case r.needsCopy:
 			if r, err = (Result{unsent: true}), s.convert(ctx, rec.Name); err == nil {
 				r, err = s.propose(ctx, &mutation{rec: rec, condition: m.condition, earlier: sent, isStep: true})
@@ -118,8 +121,8 @@ func (m *mutation) writeInSteps(r Result) {
 			sent = r.sent
 		}
 	}
-	if err != nil && !unsent && m.earlier != nil && foci.KindOf(err) != foci.OutcomeUnknown {
-		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect", Err: err}
+	if err != nil && sent != nil && len(sent.headers) > 0 && foci.KindOf(err) != foci.OutcomeUnknown {
+		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect", Fix: "read the object to check", Err: err}
 	}
 	m.finish(Result{Version: r.Version, VersionID: r.VersionID, Size: int64(rec.Size), unsent: unsent && err != nil, sent: sent}, err)
 }
@@ -198,7 +201,7 @@ func (s *Session) convert(ctx context.Context, n foci.Name) error {
 
 // extend appends the content of rec to the current version by writing a new head. If another client
 // changed the object first, the result asks the caller to try again.
-func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxos.Condition) (Result, error) {
+func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxos.Condition, earlier *attempts) (Result, error) {
 	again := Result{unsent: true, needsCopy: true} // The caller converts the object if necessary, and repeats the append.
 	o, unchanged, err := s.openUnchanged(ctx, rec.Name)
 	if err != nil {
@@ -226,17 +229,17 @@ func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxo
 		err = foci.Errorf(foci.TooLarge, "the content needs more than %d chunks", foci.MaxChunks)
 	}
 	if err != nil {
-		return Result{unsent: true}, err
+		return Result{unsent: true, needsHead: errors.Is(err, foci.Gone)}, err // Gone: another append replaced the last part.
 	}
 	own := condition.Version.IsZero() && !condition.Absent
 	if own { // Otherwise the caller's condition identifies the opened content.
 		condition.Version = unchanged.Version
 	}
-	r, err := s.propose(ctx, &mutation{rec: headRecord(rec.Name, head, o.info.Meta), condition: condition, edit: paxos.Edit{Kind: paxos.Extend}, isStep: true})
+	r, err := s.propose(ctx, &mutation{rec: headRecord(rec.Name, head, o.info.Meta), condition: condition, edit: paxos.Edit{Kind: paxos.Extend}, earlier: earlier, isStep: true})
 	if r.unsent {
 		_ = s.free(ctx, rec.Name, merged) // Otherwise garbage collection frees the chunks later.
 	}
-	r.sent, r.needsHead = nil, own && changedFirst(err)
+	r.needsHead = own && changedFirst(err)
 	return r, err
 }
 
