@@ -36,7 +36,7 @@ const ambushes = 4 // number of ambushes per run
 // newAmbush returns the run's ambush, or nil if it has none. It uses a separate random source.
 func newAmbush(seed uint64) *ambush {
 	r := rand.New(rand.NewPCG(seed, 0x616d6273))
-	if seed < Swaps || r.IntN(4) > 0 {
+	if seed < Swaps || seed >= Versions || r.IntN(4) > 0 {
 		return nil
 	}
 	return &ambush{rand: r, quiet: rand.New(rand.NewPCG(seed, 0x64696573)).IntN(2) == 0, onlyGroup: map[foci.Version]foci.Group{}}

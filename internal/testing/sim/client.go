@@ -17,11 +17,12 @@ import (
 
 // workload describes the operations that the clients of a run perform.
 type workload struct {
-	keys    []string
-	actions map[string][]check.Action // by key; repeating an action makes it more likely
-	swaps   bool                      // clients use compare-and-set
-	fenced  bool                      // some changes carry fencing tokens
-	strict  bool                      // after its first compare-and-set, an object accepts no plain changes
+	keys      []string
+	actions   map[string][]check.Action // by key; repeating an action makes it more likely
+	swaps     bool                      // clients use compare-and-set
+	fenced    bool                      // some changes carry fencing tokens
+	versioned bool                      // the bucket's versioning is enabled during the run
+	strict    bool                      // after its first compare-and-set, an object accepts no plain changes
 }
 
 // Swaps is the first seed of the runs in which clients change objects by compare-and-set.
@@ -37,6 +38,8 @@ const Voids = 3 * Swaps
 func workloadOf(seed uint64) *workload {
 	w := plain
 	switch {
+	case seed >= Versions:
+		return &versioned
 	case seed >= Voids:
 		return &voided
 	case seed >= Fences:
@@ -136,7 +139,7 @@ func (c *client) nonce() uint64 {
 
 // plan lists the groups in random order.
 func (c *client) plan() quorum.Plan {
-	p := quorum.Plan{Epoch: c.epoch}
+	p := quorum.Plan{Epoch: c.epoch, Versioning: c.layouts[c.epoch].versioning, Migrating: c.layouts[c.epoch].migrating}
 	for _, g := range c.Rand.Perm(c.groups) {
 		p.Groups = append(p.Groups, foci.Group(g+1))
 	}
@@ -162,6 +165,9 @@ func (c *client) next() {
 	key := c.keys[c.Rand.IntN(len(c.keys))]
 	if c.ambush.reserves(key) {
 		c.After(10*time.Millisecond, c.proc.During(c.next))
+		return
+	}
+	if c.actOnVersions(key) {
 		return
 	}
 	action := c.actions[key][c.Rand.IntN(len(c.actions[key]))]
@@ -243,7 +249,11 @@ func (c *client) act(a check.Action, key string, level foci.Level, then func()) 
 	rec.Payload = []byte(c.history[i].Value)
 	rec.Size = uint64(len(rec.Payload))
 	rec.Seal()
-	cfg := c.config(level)
+	cfg := c.writeConfig(i, level)
+	if cfg.Plan.Versioning != record.VersioningOff && (c.faultsEnded || c.Chance(0.9)) { // replicas must refuse the other writes
+		c.retryWithPaxos(i, rec, foci.Version{}, &cfg, then)
+		return
+	}
 	w := quorum.NewWrite(cfg, rec)
 	c.run(w, cfg.Deadline, func() {
 		if w.Outbid() && c.swaps {
@@ -251,6 +261,7 @@ func (c *client) act(a check.Action, key string, level foci.Level, then func()) 
 			return
 		}
 		v, err := w.Result()
+		c.wrote(i, record.VersionHeader{})
 		c.finish(i, v, err)
 		then()
 	})

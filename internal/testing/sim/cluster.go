@@ -45,6 +45,7 @@ type cluster struct {
 	// requests whose sender was told that they had no effect and never will.
 	appliedStores  map[*wire.Store]bool
 	rejectedStores []*wire.Store
+	versions       versionState
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -80,6 +81,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
 		states:             map[string]content{},
+		versions:           newVersionState(),
 		appliedStores:      map[*wire.Store]bool{},
 	}
 	first := &layout{groups: c.groups, changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
@@ -127,6 +129,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),
+		Direct:  c.versioned,
 		Linked:  c.Rand.IntN(5) == 0,
 		Eager:   c.Rand.IntN(2) == 0,
 		Alike:   drawAlike(seed),

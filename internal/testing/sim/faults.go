@@ -218,7 +218,7 @@ func (c *cluster) destroyTombstones() {
 		if i == 0 {
 			first, voids = v, n.disk.voids(id)
 		}
-		if n.mayDestroy(tokenRange, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.hasSeparateFence(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
+		if n.mayDestroy(tokenRange, since) && v.BaseOp.IsTombstone() && (!v.BaseOp.IsFenced() || n.disk.isEmptied(id) || c.mutant == FenceDestroyed) && v.Count == 1 && !n.disk.hasSeparateFence(id) && v.Same(&first) && slices.Equal(voids, n.disk.voids(id)) {
 			agree++
 		}
 	}

@@ -44,12 +44,13 @@ func (c *client) fence(i int, level foci.Level, then func()) {
 	if o.Action == check.Remove {
 		op = record.OpRemove
 	}
-	cfg := c.config(level)
+	cfg := c.writeConfig(i, level)
 	change := paxos.Change{Record: c.record(op, o), If: paxos.Condition{Fence: record.Fence{Lock: c.lockOf(o.Key), Token: c.token}}}
 	c.reusePromises(i, &change)
 	p := c.propose(&cfg, change)
 	c.run(p, cfg.Deadline, func() {
 		v, err := p.Result()
+		c.wrote(i, p.Header())
 		c.saveSwapResult(&c.history[i], &change, p)
 		switch foci.KindOf(err) {
 		case foci.PreconditionFailed:
@@ -65,7 +66,7 @@ func (c *client) fence(i int, level foci.Level, then func()) {
 
 // usesFence reports whether a change should carry a fencing token.
 func (c *client) usesFence(a check.Action, key string) bool {
-	if !c.fenced || c.faultsEnded || a == check.Append {
+	if !c.fenced && (!c.versioned || key != "guarded") || c.faultsEnded || a == check.Append {
 		return false
 	}
 	if c.ambush != nil && c.ambush.key == key {

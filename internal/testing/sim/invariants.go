@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
@@ -117,7 +116,7 @@ func (n *node) checkNoResurrection(batch []*pending) {
 			continue
 		}
 		for _, r := range log.From(log.ReplicaState().Base) {
-			invariant.Check(r.Op.IsTombstone() || r.Op == record.OpVoid || gone.Less(r.Version), "node %d serves version %v of %q, although the object was removed at version %v", n.at, r.Version, r.Name.Key, gone)
+			invariant.Check(r.Op.IsTombstone() || r.Op.IsAnnotation() || gone.Less(r.Version), "node %d serves version %v of %q, although the object was removed at version %v", n.at, r.Version, r.Name.Key, gone)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
@@ -39,6 +40,8 @@ type layout struct {
 	changedAt   [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
 	moves       []move
 	generations [maxGroups + spares]int // disk generation of each node
+	versioning  record.Versioning
+	migrating   bool // versions may be imported
 }
 
 // move is the transfer of one group's token range to a node.

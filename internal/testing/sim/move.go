@@ -204,6 +204,9 @@ func (p *pull) page() {
 			if p.mutant == MergeNewestOnly && e.Version.Less(p.disk.newest(id)) || p.mutant == TombstonesLeft && e.Op.IsTombstone() {
 				continue
 			}
+			if p.mutant == MovesCurrentOnly && e.Version.Less(p.nodes[nodeOf(foci.NodeID(p.from.Backend))].disk.replicaState(id).Base) {
+				continue
+			}
 			if p.write(&pending{rec: rec}) {
 				p.takeover.RecordArrived(id, &e.Entry)
 				p.moved++

@@ -101,6 +101,20 @@ const (
 	FenceHistory   Mutant = "fence-history"   // a replica reports only the tokens of its base
 	FenceReclaimed Mutant = "fence-reclaimed" // compaction drops tokens below a plain base
 
+	// Mutants of versions, for runs from seed [Versions] on.
+
+	DigestOfCurrent     Mutant = "digest-of-current"    // anti-entropy compares only the current version
+	VersionsUndelivered Mutant = "versions-undelivered" // a repair copies only the current version
+	MovesCurrentOnly    Mutant = "moves-current-only"   // a transfer copies only the current version
+	DeleteUnsettled     Mutant = "delete-unsettled"     // the deletion of a noncurrent version ignores that the version may be becoming current
+	RefusedKept         Mutant = "refused-kept"         // a replica counts every versioned record as a version
+	UnconfirmedKept     Mutant = "unconfirmed-kept"     // a change builds on a record that only a minority holds
+	ErasurePurged       Mutant = "erasure-purged"       // a replica drops an erasure that another replica may lack
+	UndecidedDropped    Mutant = "undecided-dropped"    // a replica drops a record whose Keep fact it has missed
+	UnversionedAccepted Mutant = "unversioned-accepted" // a versioned bucket accepts plain writes
+	LostRepaired        Mutant = "lost-repaired"        // a repair copies records that lost to another ballot
+	FloorForgotten      Mutant = "floor-forgotten"      // an object that was destroyed and written again accepts its former versions
+
 	LateReply     Mutant = "late-reply"      // a lost channel still delivers responses
 	LoseWaiting   Mutant = "lose-waiting"    // a failed dial forgets the requests that waited for it
 	MoveHandedOut Mutant = "move-handed-out" // a request is resent after the caller began to read its response
@@ -134,6 +148,12 @@ var SwapMutants = []Mutant{
 
 // FenceMutants lists the mutants of fencing tokens.
 var FenceMutants = []Mutant{FenceOfOne, FenceDestroyed, FenceRemoved, FenceHistory, FenceReclaimed}
+
+// VersionMutants lists the mutants of versions.
+var VersionMutants = []Mutant{
+	DigestOfCurrent, VersionsUndelivered, MovesCurrentOnly, DeleteUnsettled, RefusedKept, UnconfirmedKept, ErasurePurged, UndecidedDropped,
+	UnversionedAccepted, FloorForgotten, LostRepaired,
+}
 
 // inCore maps each mutant that changes a state machine of internal/core to the rules that it
 // switches off. These mutants need the build tag "mutants". The other mutants change only
@@ -170,6 +190,15 @@ var inCore = map[Mutant][]mutant.Name{
 	TwoEpochs:           {mutant.KeepVotes},
 	UnsettledWatermarks: {mutant.UnsettledWatermarks},
 	UnverifiedListing:   {mutant.UnverifiedListing},
+
+	DeleteUnsettled:     {mutant.DeleteUnsettled},
+	ErasurePurged:       {mutant.ErasurePurged},
+	FloorForgotten:      {mutant.FloorForgotten},
+	LostRepaired:        {mutant.LostRepaired},
+	UnconfirmedKept:     {mutant.UnconfirmedKept},
+	UndecidedDropped:    {mutant.UndecidedDropped},
+	UnversionedAccepted: {mutant.UnversionedAccepted},
+	VersionsUndelivered: {mutant.VersionsUndelivered},
 
 	// The states that these two reads resolve do not describe the holders' logs, so
 	// their listings cannot be verified.

@@ -130,6 +130,8 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 		n.queue(m, reply)
 	case *wire.Prepare:
 		n.prepare(m, reply)
+	case *wire.VersionSet:
+		reply(quorum.Answer{Msg: n.disk.versionSet(m.ID).Answer(m)})
 	case *wire.Sums:
 		reply(n.handoffState(m))
 	}
@@ -274,7 +276,10 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 		reply(quorum.Answer{Msg: &wire.StoreReply{Epoch: m.Epoch, Clock: n.wall(), Dup: dup}})
 	}
 	before := len(n.disk.unsynced)
-	n.disk.put(m, evidence, n.wall(), ack)
+	if m.Record.Op.HoldsVersion() {
+		n.versions.payloads[m.Record.Version] = string(m.Record.Payload)
+	}
+	n.disk.put(m, evidence, n.layouts[n.disk.logged].versioning, n.wall(), ack)
 	if len(n.disk.unsynced) > before {
 		n.appliedStores[m] = true
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/check"
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
@@ -48,6 +47,10 @@ type Counts struct {
 	Outbid, Confirmed    int // plain changes blocked by a Paxos promise; reads blocked by one
 	Paged, Reread        int // Paged counts page requests after the listing. Reread counts downloads whose records changed.
 	ClockSkewed          int // requests refused by clock-skewed nodes
+	Listed, Deleted      int // versions in listings; versions deleted
+	Tagged, Imported     int // versions that got new metadata; versions imported
+	Compared, Reclaimed  int // repairs by anti-entropy; records of versioned objects dropped
+	Undecided            int // records that are not versions, and that a replica cannot drop in the end
 	Steps                int
 	Links                simmesh.Counts
 }
@@ -92,11 +95,19 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 		c.After(0, c.scheduleAmbushes)
 	}
 	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
+	if c.versioned {
+		c.beginVersions()
+	}
 	c.beginAhead()
 	c.beginTimestampFaults()
-	c.mesh.Plan(runTime)
+	if !c.mesh.Direct {
+		c.mesh.Plan(runTime)
+	}
 	c.Run(func() bool {
 		short := c.Now < runTime || (len(c.history) < minOps || c.Acked < minAcked) && c.Now < maxRunTime
+		if c.versioned {
+			short = (c.Now < runTime || c.Acked < minAcked) && c.Now < maxRunTime && (len(c.history)+len(c.versions.ops) < versionOps || c.Acked < minAcked)
+		}
 		return short && c.Ran < maxSteps
 	})
 	c.heal()
@@ -148,7 +159,7 @@ func (c *cluster) heal() {
 	c.mesh.Heal()
 	for _, n := range c.nodes {
 		n.clock, n.ahead, n.readyAt = 0, 0, 0
-		if c.fenced || c.strict { // plain puts need Paxos promises here, which time out sooner than writes
+		if c.fenced || c.strict || c.versioned { // plain puts need Paxos promises here, which time out sooner than writes
 			n.slowSyncRate = 0
 		}
 		if !n.up {
@@ -200,7 +211,10 @@ func (c *cluster) readBack() error {
 	if err := c.drain(); err != nil {
 		return err
 	}
-	return c.must(check.Get, check.Get)
+	if err := c.must(check.Get, check.Get); err != nil || !c.versioned {
+		return err
+	}
+	return c.verifyVersions()
 }
 
 // usable puts, gets and removes every key, to check that no clock fault or forged record has
@@ -245,13 +259,13 @@ func (c *cluster) verify() error {
 		}
 	}
 	least := minAcked
-	if c.fenced { // fenced changes take more round trips
+	if c.fenced || c.versioned { // these changes take more round trips
 		least /= 2
 	}
 	if r.Acked < least && c.ambush == nil { // ambushes may leave little time for other operations
 		return fmt.Errorf("too little traffic: %d of %d operations acknowledged", r.Acked, r.Ops)
 	}
-	if err := check.Appends(c.history); err != nil {
+	if err := check.Appends(c.unprunedHistory()); err != nil {
 		return err
 	}
 	if err := check.Voids(c.history, c.destroyed); err != nil {
@@ -266,7 +280,7 @@ func (c *cluster) verify() error {
 	if err := check.Converged(c.contents()); err != nil {
 		return err
 	}
-	return check.Register(c.history, 20*time.Second)
+	return check.Register(c.unprunedHistory(), 20*time.Second)
 }
 
 // logged reports whether any replica still holds the transaction, or whether the transaction may
@@ -295,7 +309,7 @@ func (c *cluster) contents() map[string][][]string {
 			l := n.disk.log(objectID(key))
 			var content []string
 			for _, r := range l.From(l.ReplicaState().Base) {
-				if !r.Op.IsTombstone() && r.Op != record.OpVoid {
+				if !r.Op.IsTombstone() && !r.Op.IsAnnotation() {
 					content = append(content, string(r.Payload))
 				}
 			}

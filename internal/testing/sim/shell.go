@@ -88,11 +88,18 @@ func (s *shell) start(m quorum.Machine, deadline time.Duration, r *call) {
 	s.do(out)
 }
 
+var errDown = foci.Errorf(foci.NoRoute, "the node is down")
+
 // route finds the owner of a group in the layout that the client knows now.
 func (s *shell) route(t txn.Target, class foci.Class) (txn.Path, error) {
 	to := s.layouts[s.epoch].owners[rangeOf(t.ID)][t.Group]
 	if !t.Backend.IsZero() {
 		to = nodeOf(foci.NodeID(t.Backend))
+	}
+	if s.mesh.Direct && !s.nodes[to].up {
+		return txn.Path{Peer: idOf(to)}, errDown
+	} else if s.mesh.Direct {
+		return txn.Path{Peer: idOf(to)}, nil
 	}
 	p, err := s.paths.Find(s.nodes[to].id(), s.Now)
 	return txn.Path{Peer: p.Node, Relay: p.Relay}, err

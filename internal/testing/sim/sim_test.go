@@ -126,6 +126,11 @@ func TestFaultsHappen(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum.Add(&fences)
+	versions, err := runSeeds(Versions, 30, Correct)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum.Add(&versions)
 	for name, n := range numbers(&sum) {
 		if n.Int() == 0 {
 			t.Errorf("no %s in 100 runs", name)

@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -85,28 +86,14 @@ func (s *store) withUnsynced(id foci.ID) record.ReplicaState {
 
 // put writes a record. It calls the done callback once the record is durable, or immediately on
 // error. The evidence argument is used to validate the record's timestamp.
-func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done func(dup bool, err error)) {
-	admit, watermark := *m, s.watermark[rangeOf(m.Record.ID)]
-	admit.Evidence = evidence
-	admit.Evidence.Held = max(evidence.Held, s.promises.Of(m.Record.ID).Time) // a promised ballot's time was already validated
-	switch {
-	case s.mutant == SeenBelieved && !m.Repair:
-		admit.Evidence.Held = max(evidence.Held, m.Seen)
-	case s.mutant == RepairUnchecked && m.Repair:
-		admit.Evidence.Held = m.Record.Version.Time
-	}
-	if s.mutant == RepairPastWatermark {
-		admit.Watermark = watermark
-	}
-	if s.mutant == BelowWatermark {
-		watermark = record.Watermark{}
-	}
-	if err := object.Admit(&admit, s.newest(m.Record.ID), watermark, now); err != nil {
+func (s *store) put(m *wire.Store, evidence version.Evidence, bucket record.Versioning, now int64, done func(dup bool, err error)) {
+	exempt, refusal := versionset.Admit(m, s.base(m.Record.ID), bucket)
+	if err := s.admit(m, evidence, exempt, now); err != nil {
 		done(false, err)
 		return
 	}
 	rec := m.Record
-	if s.has(&rec) && s.disowns(rec.ID, rec.Op, rec.Version) && !m.Held {
+	if !exempt && s.has(&rec) && s.disowns(rec.ID, rec.Op, rec.Version) && !m.Held {
 		done(false, promise.Outbid(rec.Version, s.promises.Of(rec.ID)))
 		return
 	}
@@ -124,9 +111,12 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done fu
 			return
 		}
 	}
-	note, err := s.promised(m, now)
-	if err == nil && !s.skipsStrictCheck(rec.Op) {
-		err = promise.Fenced(m, s.base(rec.ID))
+	var note promise.Update
+	err := refusal
+	if err == nil && !exempt {
+		if note, err = s.promised(m, now); err == nil && !s.skipsStrictCheck(rec.Op) {
+			err = promise.Fenced(m, s.base(rec.ID))
+		}
 	}
 	if err != nil {
 		done(false, err)
@@ -135,7 +125,28 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, now int64, done fu
 	if !note.IsZero() {
 		s.unsynced = append(s.unsynced, &pending{note: note})
 	}
+	s.writeFacts(&rec)
 	s.unsynced = append(s.unsynced, &pending{rec: rec, requestEpoch: m.Epoch, synced: []func(bool, error){done}})
+}
+
+// admit validates a record's timestamp, and checks the record against the watermark unless it is exempt.
+func (s *store) admit(m *wire.Store, evidence version.Evidence, exempt bool, now int64) error {
+	admit, watermark := *m, s.watermark[rangeOf(m.Record.ID)]
+	admit.Evidence = evidence
+	admit.Evidence.Held = max(evidence.Held, s.promises.Of(m.Record.ID).Time) // a promised ballot's time was already validated
+	switch {
+	case s.mutant == SeenBelieved && !m.Repair:
+		admit.Evidence.Held = max(evidence.Held, m.Seen)
+	case s.mutant == RepairUnchecked && m.Repair:
+		admit.Evidence.Held = m.Record.Version.Time
+	}
+	if s.mutant == RepairPastWatermark {
+		admit.Watermark = watermark
+	}
+	if s.mutant == BelowWatermark || exempt {
+		watermark = record.Watermark{}
+	}
+	return object.Admit(&admit, s.newest(m.Record.ID), watermark, now)
 }
 
 // newest returns the newest version of an object in the log, synced or not. A crash
@@ -282,6 +293,7 @@ func (s *store) write(p *pending) bool {
 	} else if p.note.IsZero() && s.has(&p.rec) {
 		return false
 	}
+	s.writeFacts(&p.rec)
 	s.unsynced = append(s.unsynced, p)
 	return true
 }

@@ -47,10 +47,11 @@ func (c *client) swap(i int, level foci.Level, then func()) {
 		op, o.Value = record.OpRemove, ""
 	}
 	change.Record = c.record(op, o)
-	cfg := c.config(level)
+	cfg := c.writeConfig(i, level)
 	p := c.propose(&cfg, change)
 	c.run(p, cfg.Deadline, func() {
 		v, err := p.Result()
+		c.wrote(i, p.Header())
 		c.saveSwapResult(&c.history[i], &change, p)
 		switch {
 		case err == nil:
@@ -115,6 +116,7 @@ func (c *client) retryWithPaxos(i int, rec record.Record, tried foci.Version, cf
 	p := c.propose(cfg, change)
 	c.run(p, cfg.Deadline, func() {
 		v, err := p.Result()
+		c.wrote(i, p.Header())
 		c.finish(i, v, err)
 		then()
 	})

@@ -11,6 +11,9 @@ func TestVoidsAmongSwaps(t *testing.T) { runWorkload(t, Voids, (budget()+3)/4) }
 // TestFences is the promise of fencing tokens: nothing is found.
 func TestFences(t *testing.T) { runWorkload(t, Fences, budget()) }
 
+// TestVersions checks the guarantees of versioned objects.
+func TestVersions(t *testing.T) { runWorkload(t, Versions, (budget()+1)/2) }
+
 // runWorkload runs n seeds of a workload. -seed counts from its first one, unless it is one of them.
 func runWorkload(t *testing.T, least uint64, n int) {
 	first := *from

@@ -38,6 +38,10 @@ func (p *Process) Start() {
 	p.Inc++
 	p.Up, p.alive = true, true
 	p.links = nil
+	if p.Direct {
+		p.announce()
+		return
+	}
 	for _, to := range p.procs {
 		if shared := p.Shared(p.At, to.At); to.listens && to != p && len(shared) > 0 {
 			p.links = append(p.links, p.newLink(to, shared))
@@ -61,6 +65,9 @@ func (p *Process) Link(to engine.Endpoint) *Link {
 func (p *Process) Crash() {
 	p.Restarts += count(p.listens)
 	p.Up, p.alive = false, false
+	if p.Direct {
+		p.announce()
+	}
 	for _, l := range p.links {
 		l.dead = true
 	}

@@ -69,6 +69,10 @@ func (p *Process) Send(to engine.Endpoint, q *Request) {
 		p.local(q)
 		return
 	}
+	if p.Direct {
+		p.sendDirect(to, q)
+		return
+	}
 	l := p.Link(to)
 	if l == nil {
 		q.end(nil, errNoLink)
