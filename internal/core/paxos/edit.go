@@ -63,9 +63,8 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	}
 	switch e := &c.Edit; {
 	case e.Kind == Clear:
-		h.NullID, h.Older = foci.Version{}, p.migrating
-		if !p.migrating { // versions with lower IDs may still be imported
-			h.Erased = record.Erasure{ID: h.Prev, AndOlder: true}
+		if h.Older = p.migrating; !p.migrating { // otherwise versions with lower IDs may still be imported
+			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		}
 		op = record.OpEmpty
 	case e.Kind == Reinstate:

@@ -22,6 +22,7 @@ type workload struct {
 	swaps     bool                      // clients use compare-and-set
 	fenced    bool                      // some changes carry fencing tokens
 	versioned bool                      // the bucket's versioning is enabled during the run
+	shares    bool                      // objects share uploads
 	strict    bool                      // after its first compare-and-set, an object accepts no plain changes
 }
 
@@ -38,6 +39,8 @@ const Voids = 3 * Swaps
 func workloadOf(seed uint64) *workload {
 	w := plain
 	switch {
+	case seed >= Copies:
+		return &copies
 	case seed >= Versions:
 		return &versioned
 	case seed >= Voids:
@@ -77,7 +80,7 @@ var plain = workload{keys: []string{"register", "journal", "mixed", "brief", "lo
 
 const bucket = "sim"
 
-func objectID(key string) foci.ID { return foci.ObjectID(foci.Name{Bucket: bucket, Key: key}) }
+func objectID(key string) foci.ID { return foci.ObjectID(nameOf(key)) }
 
 // client is a caller that runs operations in sequence. Occasionally its process dies during an
 // operation and restarts.
@@ -160,6 +163,10 @@ func (c *client) adopt(e foci.Epoch) {
 // next runs one random operation or a burst of appends, and schedules itself again after a pause.
 func (c *client) next() {
 	if c.faultsEnded {
+		return
+	}
+	if c.shares {
+		c.actOnCopies()
 		return
 	}
 	key := c.keys[c.Rand.IntN(len(c.keys))]

@@ -81,7 +81,7 @@ func (c *cluster) forgeRecord() {
 		at = wallStart + int64(c.Now+twoDays+twoDays)
 	}
 	key := c.keys[c.clockRand.IntN(len(c.keys))]
-	rec := record.Record{ID: objectID(key), Name: foci.Name{Bucket: bucket, Key: key}}
+	rec := record.Record{ID: objectID(key), Name: nameOf(key)}
 	rec.Version, rec.Op = foci.Version{Time: at, Nonce: c.clockRand.Uint64() | 1}, record.OpRemove
 	repair := c.clockRand.IntN(2) == 0
 	if repair {

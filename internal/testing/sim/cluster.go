@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/check"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
@@ -46,6 +48,7 @@ type cluster struct {
 	appliedStores  map[*wire.Store]bool
 	rejectedStores []*wire.Store
 	versions       versionState
+	uploads        uploadState
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -82,6 +85,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		destroyedTombstone: map[foci.ID]foci.Version{},
 		states:             map[string]content{},
 		versions:           newVersionState(),
+		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},
 		appliedStores:      map[*wire.Store]bool{},
 	}
 	first := &layout{groups: c.groups, changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
@@ -102,7 +106,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	c.mesh = simmesh.New(c.Network, c.drawLinks(seed))
 	for i := range c.groups + spares {
 		at := engine.Endpoint(i)
-		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v)})
+		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v), flights: &claims.Flights{}})
 		c.nodes[i].disk.epoch, c.nodes[i].disk.logged = 1, 1
 		for tokenRange := range ranges {
 			if c.nodes[i].inSync[tokenRange] = i < c.groups; i < c.groups {

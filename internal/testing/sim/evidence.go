@@ -16,7 +16,7 @@ import (
 // node's clock. The node can still accept the request if another owner provides evidence, which
 // means that the owner already holds such a timestamp.
 func (n *node) needsEvidence(e version.Evidence, err error) bool {
-	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked
+	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked && (n.groups > 1 || !n.versioned)
 }
 
 // inquire looks for evidence for the timestamp of a record or ballot that is ahead of the node's

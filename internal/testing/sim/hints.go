@@ -26,6 +26,7 @@ type hintService struct {
 	stored      map[hint]object.Missed // the keys survive a crash; the missed versions do not
 	delivering  hint                   // hint being delivered; zero if none
 	storedAgain bool                   // the same hint arrived again during delivery
+	repairing   bool                   // a reader's repair is running
 	scheduled   bool                   // a delivery is scheduled
 }
 
@@ -73,8 +74,16 @@ func (k *hintService) repairNow(m *wire.Hint, reply func(quorum.Answer)) {
 
 // storeHint serves Hint. It replies when the hint is on disk.
 func (k *hintService) storeHint(m *wire.Hint, reply func(quorum.Answer)) {
-	if m.Now {
-		k.repairNow(m, reply)
+	switch {
+	case m.Now && k.repairing:
+		reply(quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "too many read repairs", RetryAfter: k.UpTo(50 * time.Millisecond)}})
+		return
+	case m.Now:
+		k.repairing = k.shares // as in production, a limit keeps confirmations from outbidding each other without end
+		k.repairNow(m, func(a quorum.Answer) {
+			k.repairing = false
+			reply(a)
+		})
 		return
 	}
 	incarnation := k.incarnation
@@ -149,6 +158,6 @@ func (k *hintService) crash() {
 	}
 	k.client.shell.kill()
 	k.client.shell = newShell(k.client)
-	k.delivering = hint{}
+	k.delivering, k.repairing = hint{}, false
 	k.scheduleDelivery()
 }

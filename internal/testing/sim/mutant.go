@@ -115,6 +115,15 @@ const (
 	LostRepaired        Mutant = "lost-repaired"        // a repair copies records that lost to another ballot
 	FloorForgotten      Mutant = "floor-forgotten"      // an object that was destroyed and written again accepts its former versions
 
+	// Mutants of shared uploads, for runs from seed [Copies] on.
+
+	HeadUnadmitted  Mutant = "head-unadmitted"  // a head is stored without a claim
+	FlightUnnoticed Mutant = "flight-unnoticed" // a replica denies a reference while it is admitting a head
+	QuorumAsked     Mutant = "quorum-asked"     // a claim is removed after asking only a quorum
+	DeadClaimed     Mutant = "dead-claimed"     // a dead reference record accepts a claim
+	ClosingAdmits   Mutant = "closing-admits"   // a head is stored under a claim that a collector is removing
+	BasesUncompared Mutant = "bases-uncompared" // a claim is removed although a replica lacks the base that replaced the head
+
 	LateReply     Mutant = "late-reply"      // a lost channel still delivers responses
 	LoseWaiting   Mutant = "lose-waiting"    // a failed dial forgets the requests that waited for it
 	MoveHandedOut Mutant = "move-handed-out" // a request is resent after the caller began to read its response
@@ -154,6 +163,9 @@ var VersionMutants = []Mutant{
 	DigestOfCurrent, VersionsUndelivered, MovesCurrentOnly, DeleteUnsettled, RefusedKept, UnconfirmedKept, ErasurePurged, UndecidedDropped,
 	UnversionedAccepted, FloorForgotten, LostRepaired,
 }
+
+// CopyMutants lists the mutants of shared uploads.
+var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadClaimed, ClosingAdmits, BasesUncompared}
 
 // inCore maps each mutant that changes a state machine of internal/core to the rules that it
 // switches off. These mutants need the build tag "mutants". The other mutants change only
@@ -199,6 +211,13 @@ var inCore = map[Mutant][]mutant.Name{
 	UndecidedDropped:    {mutant.UndecidedDropped},
 	UnversionedAccepted: {mutant.UnversionedAccepted},
 	VersionsUndelivered: {mutant.VersionsUndelivered},
+
+	HeadUnadmitted:  {mutant.HeadUnadmitted},
+	FlightUnnoticed: {mutant.FlightUnnoticed},
+	QuorumAsked:     {mutant.QuorumAsked},
+	DeadClaimed:     {mutant.DeadClaimed},
+	ClosingAdmits:   {mutant.ClosingAdmits},
+	BasesUncompared: {mutant.BasesUncompared},
 
 	// The states that these two reads resolve do not describe the holders' logs, so
 	// their listings cannot be verified.

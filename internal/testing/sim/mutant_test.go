@@ -115,7 +115,7 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -142,7 +142,7 @@ func TestMutantsSearch(t *testing.T) {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
 	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -156,6 +156,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Fences
 			case slices.Contains(VersionMutants, v):
 				first = Versions
+			case slices.Contains(CopyMutants, v):
+				first = Copies
 			}
 			for seed := first; seed < first+searchSeeds && len(found) < enough; seed++ {
 				if _, err := Run(seed, v); broken(err) {

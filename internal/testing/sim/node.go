@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -30,6 +31,9 @@ type node struct {
 	readyAt     time.Duration // the node is out of quorum until this time
 	hints       *hintService
 	held        []func() // queries that wait until the node destroys a tombstone
+
+	flights    *claims.Flights
+	collecting bool // the node is trying to remove a claim on an upload
 
 	claiming bool           // the node has proposed registering its new directory
 	movers   [ranges]*mover // incoming transfers, by token range
@@ -64,7 +68,7 @@ func (n *node) crash(keep int) {
 	if n.dropUnowned(); n.mutant == SealForgotten {
 		n.epoch, n.disk.epoch, n.disk.logged = 1, 1, 1
 	}
-	n.claiming = false
+	n.claiming, n.collecting, n.flights = false, false, &claims.Flights{}
 	n.Crashes++
 	n.hints.crash()
 }
@@ -127,7 +131,9 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 	case *wire.Hint:
 		n.hints.storeHint(m, reply)
 	case *wire.Store:
-		n.queue(m, reply)
+		n.admitHead(m, reply)
+	case *wire.Referenced:
+		reply(n.referenced(m))
 	case *wire.Prepare:
 		n.prepare(m, reply)
 	case *wire.VersionSet:
@@ -277,9 +283,13 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 	}
 	before := len(n.disk.unsynced)
 	if m.Record.Op.HoldsVersion() {
-		n.versions.payloads[m.Record.Version] = string(m.Record.Payload)
+		n.versions.payloads[m.Record.Version] = contentOf(&m.Record)
 	}
-	n.disk.put(m, evidence, n.layouts[n.disk.logged].versioning, n.wall(), ack)
+	versioning := record.VersioningOff
+	if m.Record.Name.Bucket == bucket {
+		versioning = n.layouts[n.disk.logged].versioning
+	}
+	n.disk.put(m, evidence, versioning, n.wall(), ack)
 	if len(n.disk.unsynced) > before {
 		n.appliedStores[m] = true
 	}
@@ -320,6 +330,7 @@ func (n *node) scheduleSync() {
 		n.checkEpochOrder(batch)
 		n.disk.sync(len(batch))
 		n.checkNoResurrection(batch)
+		n.checkFreed()
 		if len(n.disk.unsynced) > 0 {
 			n.scheduleSync()
 		}

@@ -126,11 +126,13 @@ func TestFaultsHappen(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum.Add(&fences)
-	versions, err := runSeeds(Versions, 30, Correct)
-	if err != nil {
-		t.Fatal(err)
+	for _, first := range []uint64{Versions, Copies} {
+		more, err := runSeeds(first, 100, Correct)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum.Add(&more)
 	}
-	sum.Add(&versions)
 	for name, n := range numbers(&sum) {
 		if n.Int() == 0 {
 			t.Errorf("no %s in 100 runs", name)

@@ -144,9 +144,15 @@ func (k *hintService) read(id foci.ID, level foci.Level, preferred []foci.Group,
 	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
 	cfg := k.client.config(level)
 	cfg.Plan.Ask(preferred)
-	rec := record.Record{ID: id, Name: foci.Name{Bucket: bucket, Key: k.keys[at]}}
+	rec := record.Record{ID: id, Name: nameOf(k.keys[at])}
 	p := k.client.propose(&cfg, paxos.Change{Record: rec})
-	k.client.run(p, cfg.Deadline, func() {
+	var m quorum.Machine = p
+	if rec.Name.Bucket != bucket {
+		cfg.Plan.Versioning = record.VersioningOff
+		p = paxos.New(cfg, paxos.Change{Record: rec})
+		m = unversioned{p}
+	}
+	k.client.run(m, cfg.Deadline, func() {
 		_, err := p.Result()
 		done(err)
 	})

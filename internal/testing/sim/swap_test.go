@@ -14,6 +14,9 @@ func TestFences(t *testing.T) { runWorkload(t, Fences, budget()) }
 // TestVersions checks the guarantees of versioned objects.
 func TestVersions(t *testing.T) { runWorkload(t, Versions, (budget()+1)/2) }
 
+// TestCopies checks that collectors free exactly the uploads that no object needs.
+func TestCopies(t *testing.T) { runWorkload(t, Copies, (budget()+1)/2) }
+
 // runWorkload runs n seeds of a workload. -seed counts from its first one, unless it is one of them.
 func runWorkload(t *testing.T, least uint64, n int) {
 	first := *from

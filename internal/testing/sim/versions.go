@@ -30,12 +30,12 @@ const versionOps = 90
 
 // versionState holds what a run records about versions.
 type versionState struct {
-	ops      []check.VersionOp            // the operations that cluster.history does not have
-	writes   map[int]*write               // by index in cluster.history
-	names    map[uint64]string            // by nonce: the operation that drew the nonce
-	payloads map[foci.Version]string      // the content of every versioned record
-	targets  map[string][]check.Version   // by key: the versions that clients know
-	imports  map[string]versioning.Import // by name
+	ops      []check.VersionOp          // the operations that cluster.history does not have
+	writes   map[int]*write             // by index in cluster.history
+	names    map[uint64]string          // by nonce: the operation that drew the nonce
+	payloads map[foci.Version]string    // the content of every versioned record
+	targets  map[string][]check.Version // by key: the versions that clients know
+	imports  map[string]bool            // the names of the imported versions
 }
 
 // write describes a put, append or remove.
@@ -47,7 +47,7 @@ type write struct {
 func newVersionState() versionState {
 	return versionState{
 		writes: map[int]*write{}, names: map[uint64]string{}, payloads: map[foci.Version]string{},
-		targets: map[string][]check.Version{}, imports: map[string]versioning.Import{},
+		targets: map[string][]check.Version{}, imports: map[string]bool{},
 	}
 }
 
@@ -74,7 +74,12 @@ func (c *cluster) beginVersions() {
 			c.After(c.UpTo(time.Second), func() { set(record.VersioningEnabled + record.VersioningSuspended - v) })
 		}
 	}
-	c.After(max(0, c.Between(-200*time.Millisecond, 800*time.Millisecond)), func() { set(record.VersioningEnabled) })
+	if c.shares {
+		c.After(0, c.collect)
+	}
+	if !c.shares || c.Chance(0.5) {
+		c.After(max(0, c.Between(-200*time.Millisecond, 800*time.Millisecond)), func() { set(record.VersioningEnabled) })
+	}
 	c.After(0, c.maintainVersions)
 }
 
@@ -169,8 +174,6 @@ func (c *client) beginVersionOp(o check.VersionOp) (end func(err error) *check.V
 	}
 }
 
-func nameOf(key string) foci.Name { return foci.Name{Bucket: bucket, Key: key} }
-
 // runMachine runs a machine of package versioning, and passes its result to the done callback.
 func runMachine[T any](c *client, cfg *quorum.Config, m *versioning.Machine[T], done func(T, error)) {
 	c.run(m, cfg.Deadline, func() { done(m.Result()) })
@@ -179,7 +182,7 @@ func runMachine[T any](c *client, cfg *quorum.Config, m *versioning.Machine[T], 
 // versionOf describes a version for the checker.
 func (c *cluster) versionOf(v *versioning.Version, content string) check.Version {
 	seen := check.Version{ID: v.ID, Null: v.Header.Null, Content: c.values(content), Meta: string(v.Meta)}
-	if _, imported := c.versions.imports[content]; imported {
+	if c.versions.imports[content] {
 		seen.Content = []string{content}
 	}
 	if seen.Name = seen.Content[0]; seen.Name == "" {
@@ -257,7 +260,7 @@ func (c *client) findVersion(key string, target check.Version, then func()) {
 			if recs, err := g.Result(); err != nil {
 				finish(err)
 			} else {
-				finish(nil, c.versionOf(v, string(recs[0].Payload)))
+				finish(nil, c.versionOf(v, contentOf(&recs[0])))
 			}
 		})
 	}
@@ -324,16 +327,21 @@ func (c *client) importVersion(key string, then func()) {
 	if c.Chance(0.3) {
 		v.ID.Time = wallStart + int64(c.Now-c.UpTo(time.Second))
 	}
+	v.Null = c.Chance(0.25)
+	o.Null = v.Null
 	op := record.OpRemove
 	if c.Chance(0.8) {
 		op, o.Value = record.OpPut, o.Name
 	}
 	v.Record, v.Written = c.record(op, &check.Op{Key: key, Value: o.Value}), v.ID
-	c.versions.imports[o.Name], c.versions.names[v.ID.Nonce] = v, o.Name
+	c.versions.imports[o.Name], c.versions.names[v.ID.Nonce] = true, o.Name
 	end, cfg := c.beginVersionOp(o), c.config(foci.Quorum)
-	runMachine(c, &cfg, versioning.NewImport(cfg, nameOf(key), v), func(_ bool, err error) {
-		if end(err); err == nil {
+	runMachine(c, &cfg, versioning.NewImport(cfg, nameOf(key), v), func(used bool, err error) {
+		switch o := end(err); {
+		case used:
 			c.Imported++
+		case err == nil: // the object has another null version
+			o.Outcome = check.Failed
 		}
 		then()
 	})

@@ -35,7 +35,7 @@ func (s *store) writeFacts(r *record.Record) {
 func (n *node) compactVersions(id foci.ID) {
 	l := n.disk.log(id)
 	state := l.ReplicaState()
-	if !state.BaseOp.IsVersioned() || n.disk.inFlight(id) { // a write in flight may rely on a fact in the log
+	if !state.BaseOp.IsVersioned() {
 		return
 	}
 	set := n.disk.versionSet(id)
@@ -57,7 +57,7 @@ func (c *cluster) maintainVersions() {
 	if c.faultsEnded {
 		return
 	}
-	id := objectID(c.keys[c.Rand.IntN(len(c.keys))])
+	id := objectID(c.keys[c.Rand.IntN(len(c.objectKeys()))])
 	for _, n := range c.nodes {
 		if n.up && c.Chance(0.6) {
 			n.compactVersions(id)
@@ -114,18 +114,18 @@ func (c *cluster) convergeVersions(key string) error {
 // verifyVersions lists the versions of every key once more, compares the list with each replica, and
 // checks the history.
 func (c *cluster) verifyVersions() error {
-	for _, key := range c.keys {
+	for _, key := range c.objectKeys() {
 		if err := c.convergeVersions(key); err != nil {
 			return err
+		}
+		if state := c.owners(rangeOf(objectID(key)))[0].disk.replicaState(objectID(key)); state.Exists() && !state.BaseOp.IsVersioned() {
+			continue
 		}
 		c.clients[0].listVersions(key, func() {})
 		if err := c.drain(); err != nil {
 			return err
 		}
 		last := &c.versions.ops[len(c.versions.ops)-1]
-		if state := c.owners(rangeOf(objectID(key)))[0].disk.replicaState(objectID(key)); !state.BaseOp.IsVersioned() {
-			continue
-		}
 		if last.Outcome != check.Acknowledged {
 			return &check.Broken{Promise: "O", Key: key, What: "the versions cannot be listed after all faults were healed"}
 		}
@@ -135,7 +135,18 @@ func (c *cluster) verifyVersions() error {
 			}
 		}
 	}
+	if c.shares {
+		return c.verifyUploads()
+	}
 	return check.Versions(c.versionHistory())
+}
+
+// objectKeys returns the keys of the objects, without those of reference records.
+func (w *workload) objectKeys() []string {
+	if w.shares {
+		return w.keys[:copyKeys]
+	}
+	return w.keys
 }
 
 // differsFrom compacts an object, and describes how its records then differ from the listed

@@ -1,0 +1,205 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/check"
+)
+
+// uploadState holds what a run records about uploads.
+type uploadState struct {
+	origins    []string                        // by upload: the key that it was uploaded to
+	heads      map[foci.Version]*record.Record // every head that was sent to a replica
+	candidates []candidate                     // the claims that collectors try to remove
+	freedAt    map[string]time.Duration        // by name of the upload
+	err        error                           // the first freed upload that a replica would serve
+}
+
+// candidate is a claim that an object may have on an upload.
+type candidate struct {
+	upload int
+	key    string
+}
+
+// suspect makes the collectors consider the claim that a head needs.
+func (c *cluster) suspect(head *record.Record) {
+	h, _ := record.DecodeHead(head.Payload) // the record is valid
+	if claim := (candidate{int(h[0].Upload[0]) - 1, head.Name.Key}); !slices.Contains(c.uploads.candidates, claim) {
+		c.uploads.candidates = append(c.uploads.candidates, claim)
+	}
+}
+
+// admitHead stores a record. For a head, it first takes the steps that package claims lists.
+func (n *node) admitHead(m *wire.Store, reply func(quorum.Answer)) {
+	if m.Record.Manifest {
+		n.uploads.heads[m.Record.Version] = &m.Record
+		n.suspect(&m.Record)
+	}
+	if !claims.NeedsAdmission(m) {
+		n.queue(m, reply)
+		return
+	}
+	head, _ := record.DecodeHead(m.Record.Payload) // the record is valid
+	flights, cl := n.flights, n.hints.client
+	flights.Begin(m.Record.ID, head)
+	end := func(a quorum.Answer) {
+		flights.End(m.Record.ID, head)
+		reply(a)
+	}
+	cl.adopt(n.epoch)
+	cfg := cl.config(foci.Quorum)
+	admit := claims.NewAdmit(cfg, claims.Upload{Bucket: bucket, ID: head[0].Upload}, claims.Admission{Object: m.Record.ID, Shared: m.Shared, Repair: m.Repair})
+	cl.runAmong(admit, cfg.Deadline, nil, func() {
+		switch _, err := admit.Result(); {
+		case err != nil:
+			end(quorum.Answer{Err: err})
+		case n.Chance(0.1) && !n.faultsEnded: // the write waits for the disk
+			n.After(n.UpTo(500*time.Millisecond), n.proc.During(func() { n.queue(m, end) }))
+		default:
+			n.queue(m, end)
+		}
+	})
+}
+
+// referenced serves a Referenced request.
+func (n *node) referenced(m *wire.Referenced) quorum.Answer {
+	if m.Epoch != n.epoch || n.layouts[n.epoch].moving(rangeOf(m.Object)) || n.flights.Has(m.Object, m.Upload) {
+		return quorum.Answer{Err: foci.Errorf(foci.NotReady, "the object's records may be about to change")}
+	}
+	return quorum.Answer{Msg: &wire.ReferencedReply{Epoch: m.Epoch, Base: n.disk.replicaState(m.Object).Base, Referenced: n.disk.keeps(m.Object, m.Upload)}}
+}
+
+// keeps reports whether a kept record of an object names an upload, if all history has expired.
+func (s *store) keeps(id foci.ID, upload foci.UploadID) bool {
+	name, base := uploadName(upload), s.log(id).ReplicaState().Base
+	return slices.ContainsFunc(s.log(id).From(foci.Version{}), func(r record.Record) bool {
+		switch {
+		case !r.Manifest || contentOf(&r) != name:
+			return false
+		case !r.Op.IsVersioned():
+			return !r.Version.Less(base)
+		}
+		need, _ := versionset.Classify(&r, s.versionSet(id)) // the records are valid
+		return need < versionset.Superseded || r.Version == s.lastVersioned(id)
+	})
+}
+
+// lastVersioned returns the version of an object's newest versioned record. That record is the
+// content even below an unversioned base.
+func (s *store) lastVersioned(id foci.ID) foci.Version {
+	for _, r := range slices.Backward(s.log(id).From(foci.Version{})) {
+		if r.Op.IsVersioned() {
+			return r.Version
+		}
+	}
+	return foci.Version{}
+}
+
+// collect repeatedly lets an owner try to remove a claim that its own records do not need.
+func (c *cluster) collect() {
+	if c.faultsEnded {
+		return
+	}
+	c.After(c.UpTo(60*time.Millisecond), c.collect)
+	for _, i := range c.Rand.Perm(len(c.uploads.candidates)) {
+		claim := c.uploads.candidates[i]
+		id := objectID(claim.key)
+		if n := c.owners(rangeOf(id))[c.Rand.IntN(c.groups)]; n.up && !n.collecting && !n.disk.keeps(id, uploadOf(claim.upload).ID) {
+			n.releaseClaim(claim)
+			return
+		}
+	}
+}
+
+// releaseClaim tries to remove a claim, and frees the upload if it is then dead.
+func (n *node) releaseClaim(claim candidate) {
+	cl, u := n.hints.client, uploadOf(claim.upload)
+	cl.adoptNewest()
+	cfg := cl.config(foci.Quorum)
+	m := claims.NewRelease(cfg, u, claims.Release{Object: objectID(claim.key), Origin: n.uploads.origins[claim.upload] == claim.key})
+	n.collecting = true
+	cl.runAmong(m, cfg.Deadline, nil, func() {
+		n.collecting = false
+		outcome, err := m.Result()
+		if err != nil || outcome == claims.Kept {
+			return
+		}
+		n.Released++
+		n.uploads.candidates = slices.DeleteFunc(n.uploads.candidates, func(have candidate) bool { return have == claim })
+		if _, freed := n.uploads.freedAt[uploadName(u.ID)]; outcome == claims.Dead && !freed {
+			n.uploads.freedAt[uploadName(u.ID)] = n.Now
+			for _, owner := range n.nodes {
+				owner.checkFreed()
+			}
+		}
+	})
+}
+
+// checkFreed checks that the current content of no object on a serving replica was freed.
+func (n *node) checkFreed() {
+	if len(n.uploads.freedAt) == 0 || n.uploads.err != nil || n.directoryLost() {
+		return
+	}
+	l := n.layouts[n.cluster.epoch]
+	for _, key := range n.keys[:copyKeys] {
+		id := objectID(key)
+		r, _ := n.disk.log(id).Get(n.disk.log(id).ReplicaState().Base)
+		if _, freed := n.uploads.freedAt[contentOf(&r)]; freed && n.inSync[rangeOf(id)] && l.groupOf(n.at, rangeOf(id)) != 0 && !l.isMerging(n.at, rangeOf(id)) {
+			n.uploads.err = &check.Broken{Promise: "G", Key: key, What: fmt.Sprintf("at %v, the current record %v on node %d names the freed %s", n.Now, r.Version, n.at, contentOf(&r))}
+		}
+	}
+}
+
+// verifyUploads removes all claims that can be removed after the faults are healed. Exactly the
+// uploads that no replica names must then be freed, and no reader may have seen a freed upload.
+func (c *cluster) verifyUploads() error {
+	for i := range c.uploads.origins {
+		u, named := uploadOf(i), false
+		for _, key := range c.keys[:copyKeys] {
+			owners := c.owners(rangeOf(objectID(key)))
+			if slices.ContainsFunc(owners, func(n *node) bool { return n.disk.keeps(objectID(key), u.ID) }) {
+				named = true
+			} else if _, freed := c.uploads.freedAt[uploadName(u.ID)]; !freed {
+				owners[0].releaseClaim(candidate{i, key})
+			}
+			if err := c.drain(); err != nil {
+				return err
+			}
+		}
+		if _, freed := c.uploads.freedAt[uploadName(u.ID)]; !freed && !named {
+			return &check.Broken{Promise: "G", Key: uploadName(u.ID), What: "no replica names the upload, but it was not freed"}
+		}
+	}
+	c.Freed = len(c.uploads.freedAt)
+	for _, key := range c.keys[:copyKeys] {
+		c.clients[0].listVersions(key, func() {})
+	}
+	if err := c.drain(); err != nil {
+		return err
+	}
+	for i := range c.versions.ops {
+		o := &c.versions.ops[i]
+		for _, v := range o.Seen {
+			if at, freed := c.uploads.freedAt[v.Name]; freed && int64(at) < o.Call {
+				return &check.Broken{Promise: "G", Key: o.Key, What: fmt.Sprintf("a reader saw %s, which was freed at %v: %v", v.Name, at, o)}
+			}
+		}
+	}
+	return c.uploads.err
+}
+
+// unversioned runs a machine on a reference record, which has no versions in any layout.
+type unversioned struct{ quorum.Machine }
+
+// Replan implements [quorum.Machine].
+func (u unversioned) Replan(now time.Duration, p quorum.Plan) quorum.Out {
+	return u.Machine.Replan(now, quorum.Plan{Epoch: p.Epoch, Groups: p.Groups})
+}
