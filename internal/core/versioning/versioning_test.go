@@ -1,0 +1,181 @@
+package versioning
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+var name = foci.Name{Bucket: "photos", Key: "cat"}
+
+// replica is the only replica of an object. The simulator tests several replicas and their faults.
+type replica struct {
+	*testing.T
+	log   object.Log
+	clock int64
+	plan  quorum.Plan
+	// before, if not nil, runs once before the next versioned record is stored.
+	before func()
+}
+
+func newReplica(t *testing.T) *replica {
+	return &replica{T: t, clock: 1000, plan: quorum.Plan{Epoch: 1, Groups: []foci.Group{1}, Versioning: record.VersioningEnabled}}
+}
+
+func (r *replica) config() quorum.Config {
+	tick := func() int64 { r.clock += 10; return r.clock }
+	return quorum.Config{Plan: r.plan, Level: foci.Quorum, Deadline: time.Minute, Clock: tick, Nonce: func() uint64 { return uint64(tick()) }}
+}
+
+func (r *replica) run(m quorum.Machine) {
+	out := m.Start(0)
+	for asks := slices.Clone(out.Asks); !out.Done; asks = append(asks[1:], out.Asks...) {
+		out = m.Answer(0, asks[0].RequestID, r.answer(asks[0].Msg))
+	}
+}
+
+func (r *replica) answer(m codec.Message) quorum.Answer {
+	state := r.log.ReplicaState()
+	switch m := m.(type) {
+	case *wire.Query:
+		return quorum.Answer{Msg: &wire.QueryReply{Epoch: 1, ReplicaState: state}}
+	case *wire.Prepare:
+		reply := &wire.PrepareReply{Epoch: 1, ReplicaState: state}
+		if base, ok := r.log.Get(state.Base); ok {
+			reply.Entries = []wire.FetchedEntry{{Entry: base.Entry, Meta: base.Meta}}
+		}
+		return quorum.Answer{Msg: reply}
+	case *wire.Fetch:
+		rec, _ := r.log.Get(m.From)
+		n := min(rec.Length, m.MaxBytes)
+		return quorum.Answer{Msg: &wire.FetchReply{Epoch: 1, Name: name, Entries: []wire.FetchedEntry{{Entry: rec.Entry, Meta: rec.Meta, Bytes: n}}}, Body: rec.Payload[:n]}
+	case *wire.VersionSet:
+		return quorum.Answer{Msg: versionset.Of(r.log.From(foci.Version{})).Answer(m)}
+	}
+	return r.store(m.(*wire.Store))
+}
+
+func (r *replica) store(m *wire.Store) quorum.Answer {
+	if f := r.before; f != nil && m.Record.Op.IsVersioned() {
+		r.before = nil
+		f()
+	}
+	state := r.log.ReplicaState()
+	if exempt, _ := versionset.Admit(m, &state, r.plan.Versioning); !exempt && m.Record.Version.Less(state.Base) {
+		return quorum.Answer{Err: foci.Errorf(foci.Outbid, "the replica has a newer base")}
+	}
+	for _, rec := range append(m.Record.Facts(), m.Record) {
+		if _, err := r.log.Add(rec); err != nil || rec.Check() != nil {
+			r.Fatalf("storing a %v: %v, %v", rec.Op, err, rec.Check())
+		}
+	}
+	return quorum.Answer{Msg: &wire.StoreReply{Epoch: 1}}
+}
+
+func result[T any](r *replica, m *Machine[T]) T {
+	r.Helper()
+	r.run(m)
+	v, err := m.Result()
+	if err != nil {
+		r.Fatal(err)
+	}
+	return v
+}
+
+// labeled returns an empty put that its metadata identifies.
+func labeled(label string) record.Record {
+	return record.Record{Entry: record.Entry{Op: record.OpPut}, ID: foci.ObjectID(name), Name: name, Meta: []byte(label)}
+}
+
+func (r *replica) put(label string) Selector {
+	p := paxos.New(r.config(), paxos.Change{Record: labeled(label)})
+	r.run(p)
+	return Selector{ID: p.Header().ID}
+}
+
+func (r *replica) delete(s Selector) { result(r, NewDelete(r.config(), name, s)) }
+
+// want checks the labels of the versions, newest first.
+func (r *replica) want(labels ...string) {
+	r.Helper()
+	var got []string
+	c := result(r, NewCurrent(r.config(), name))
+	if !c.ID.IsZero() {
+		got = append(got, string(c.Meta))
+		for _, v := range result(r, NewScan(r.config(), name, Range{})).Versions {
+			if !v.Erased && !c.Hides(v.ID) {
+				got = append(got, string(v.Meta))
+			}
+		}
+	}
+	if !slices.Equal(got, labels) {
+		r.Fatalf("the versions are %q, want %q", got, labels)
+	}
+}
+
+func TestDeletingTheCurrentVersionReinstatesTheNext(t *testing.T) {
+	r := newReplica(t)
+	a, b := r.put("a"), r.put("b")
+	r.delete(b)
+	r.want("a")
+	if c := result(r, NewCurrent(r.config(), name)); c.ID != a.ID {
+		t.Errorf("the reinstated version has the ID %v, want %v", c.ID, a.ID)
+	}
+	r.delete(a)
+	r.want()
+	again := NewDelete(r.config(), name, a)
+	r.run(again)
+	if _, err := again.Result(); foci.KindOf(err) != foci.NotFound {
+		t.Errorf("deleting a deleted version: got %v, want NotFound", err)
+	}
+}
+
+func TestDeletingAVersionThatIsBecomingCurrent(t *testing.T) {
+	r := newReplica(t)
+	r.put("a")
+	b, c := r.put("b"), r.put("c")
+	r.before = func() { r.delete(b) }
+	r.delete(c)
+	r.want("a")
+}
+
+func TestSuspendedPutsReplaceTheNullVersion(t *testing.T) {
+	r := newReplica(t)
+	r.plan.Versioning = record.VersioningOff
+	r.put("unversioned")
+	r.plan.Versioning = record.VersioningEnabled
+	r.put("a")
+	r.want("a", "unversioned")
+	r.plan.Versioning = record.VersioningSuspended
+	r.put("b")
+	r.put("c")
+	r.want("c", "a")
+	r.delete(Selector{Null: true})
+	r.want("a")
+}
+
+func TestDescribeKeepsTheOrder(t *testing.T) {
+	r := newReplica(t)
+	for _, s := range []Selector{r.put("a"), r.put("b")} {
+		result(r, NewDescribe(r.config(), name, s, func(old []byte) ([]byte, error) { return []byte(string(old) + "+"), nil }))
+	}
+	r.want("b+", "a+")
+}
+
+func TestImportDuringTheDeletionOfTheLastVersion(t *testing.T) {
+	r := newReplica(t)
+	r.plan.Migrating = true
+	a, id := r.put("a"), foci.Version{Time: 5, Nonce: 1}
+	r.before = func() { r.delete(a) }
+	result(r, NewImport(r.config(), name, Import{Record: labeled("imported"), ID: id, Written: id}))
+	r.want("imported")
+}
