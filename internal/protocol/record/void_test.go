@@ -40,15 +40,15 @@ func FuzzVoid(f *testing.F) {
 // by its number; as an entry of a log it is malformed.
 func TestUnknownOperation(t *testing.T) {
 	name := foci.Name{Bucket: "books", Key: "emma"}
-	r := Record{Entry: Entry{Op: OpStrictClear + 1, Version: foci.Version{Time: 1, Nonce: 1}}, ID: foci.ObjectID(name), Name: name}
+	r := Record{Entry: Entry{Op: OpErase + 1, Version: foci.Version{Time: 1, Nonce: 1}}, ID: foci.ObjectID(name), Name: name}
 	r.Seal()
 	var back Record
 	if err := codec.Unmarshal(r.Append(nil), &back); err != nil {
 		t.Fatal(err)
 	}
 	err := back.Check()
-	if err == nil || foci.KindOf(err) != foci.Invalid || !bytes.Contains([]byte(err.Error()), []byte("operation 14")) {
-		t.Errorf("%v, want Invalid that names operation 14", err)
+	if err == nil || foci.KindOf(err) != foci.Invalid || !bytes.Contains([]byte(err.Error()), []byte("operation 20")) {
+		t.Errorf("%v, want Invalid that names operation 20", err)
 	}
 	if err := codec.Unmarshal(r.Entry.Append(nil), new(Entry)); err == nil {
 		t.Error("an entry of an unknown operation was decoded")

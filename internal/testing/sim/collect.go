@@ -153,7 +153,7 @@ func (n *node) checkFreed() {
 		id := objectID(key)
 		r, _ := n.disk.log(id).Get(n.disk.log(id).ReplicaState().Base)
 		if _, freed := n.uploads.freedAt[contentOf(&r)]; freed && n.inSync[rangeOf(id)] && l.groupOf(n.at, rangeOf(id)) != 0 && !l.isMerging(n.at, rangeOf(id)) {
-			n.uploads.err = &check.Broken{Promise: "G", Key: key, What: fmt.Sprintf("at %v, the current record %v on node %d names the freed %s", n.Now, r.Version, n.at, contentOf(&r))}
+			n.uploads.err = &check.Broken{Promise: "Uf", Key: key, What: fmt.Sprintf("at %v, the current record %v on node %d names the freed %s", n.Now, r.Version, n.at, contentOf(&r))}
 		}
 	}
 }
@@ -175,7 +175,7 @@ func (c *cluster) verifyUploads() error {
 			}
 		}
 		if _, freed := c.uploads.freedAt[uploadName(u.ID)]; !freed && !named {
-			return &check.Broken{Promise: "G", Key: uploadName(u.ID), What: "no replica names the upload, but it was not freed"}
+			return &check.Broken{Promise: "Uf", Key: uploadName(u.ID), What: "no replica names the upload, but it was not freed"}
 		}
 	}
 	c.Freed = len(c.uploads.freedAt)
@@ -189,7 +189,7 @@ func (c *cluster) verifyUploads() error {
 		o := &c.versions.ops[i]
 		for _, v := range o.Seen {
 			if at, freed := c.uploads.freedAt[v.Name]; freed && int64(at) < o.Call {
-				return &check.Broken{Promise: "G", Key: o.Key, What: fmt.Sprintf("a reader saw %s, which was freed at %v: %v", v.Name, at, o)}
+				return &check.Broken{Promise: "Uf", Key: o.Key, What: fmt.Sprintf("a reader saw %s, which was freed at %v: %v", v.Name, at, o)}
 			}
 		}
 	}
