@@ -27,6 +27,12 @@
 // compare-and-set. A quarter of these runs script an "ambush", in which an object moves
 // between a Paxos promise and the write that it covers.
 //
+// From seed [Versions] on, versioning is enabled and suspended during the run, and clients
+// list, delete, tag and import versions (core/versioning). Replicas drop records as early as
+// core/versionset allows, and run anti-entropy. From [Copies] on, objects share uploads while
+// collectors free them (core/claims). These runs have no links or relays, which makes them
+// several times faster.
+//
 // # Reproducibility
 //
 // The seed determines every event, so a failing run can be replayed. A [Mutant] disables one

@@ -135,7 +135,7 @@ const (
 	NoRedial      Mutant = "no-redial"       // a peer that is down is not dialled again
 )
 
-// Mutants lists the mutants for runs without compare-and-set. See also SwapMutants and FenceMutants.
+// Mutants lists the mutants for runs without compare-and-set. The other lists follow.
 var Mutants = []Mutant{
 	AckBeforeSync, ReadBeforeSync, NoWriteBack, OneRound, SharedVersions, NewestOnly, TwoEpochs, NoContentHash, RepairPastWatermark,
 	UnsettledWatermarks, ForgetAttempts, HintIsVote, RelayAcks, LossIsRefusal, MovedIsOnce,

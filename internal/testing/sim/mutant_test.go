@@ -98,6 +98,23 @@ var caughtBy = map[Mutant]uint64{
 	FenceRemoved:          Fences,
 	FenceHistory:          Fences + 513,
 	FenceReclaimed:        Fences + 513,
+	DigestOfCurrent:       Versions + 13,
+	VersionsUndelivered:   Versions + 2,
+	MovesCurrentOnly:      Versions + 14,
+	DeleteUnsettled:       Versions + 160,
+	RefusedKept:           Versions + 2,
+	UnconfirmedKept:       Versions + 28,
+	ErasurePurged:         Versions + 2,
+	UndecidedDropped:      Versions + 39,
+	UnversionedAccepted:   Versions + 40,
+	FloorForgotten:        Versions + 452,
+	LostRepaired:          Versions + 1177,
+	HeadUnadmitted:        Copies + 1,
+	FlightUnnoticed:       Copies + 17,
+	QuorumAsked:           Copies + 12,
+	DeadClaimed:           Copies + 3,
+	ClosingAdmits:         Copies + 208,
+	BasesUncompared:       Copies + 861,
 }
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
