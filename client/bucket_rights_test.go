@@ -35,3 +35,14 @@ func TestBucketRemovalNeedsOnlyAdminAndRead(t *testing.T) {
 		t.Errorf("the upload after the removal: %v, want %v", err, foci.NotFound)
 	}
 }
+
+func TestVersionedWritesNeedTheReadRight(t *testing.T) {
+	t.Parallel()
+	c := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
+	keepVersions(t, c.dialWith(client.Config{Credential: credential(t, "*=rw,admin")}).Session(client.SessionOptions{}), client.VersioningEnabled)
+	writer := c.dialWith(client.Config{Credential: credential(t, "*=w")}).Session(client.SessionOptions{})
+	_, err := writer.Put(t.Context(), name("k"), strings.NewReader("x"), 1, client.PutOptions{})
+	if wantKind(t, foci.Denied, err); !strings.Contains(err.Error(), "versioned bucket needs both") {
+		t.Errorf("the error does not name the cause: %v", err)
+	}
+}

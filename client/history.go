@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -87,8 +86,11 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 		}
 		if slices.ContainsFunc(page.Entries, func(e quorum.SurveyedEntry) bool { return e.Op.IsVersioned() || e.Op.IsFact() }) {
 			c, err := s.current(ctx, n)
-			if err != nil || c.State.BaseOp.IsVersioned() {
-				return cmp.Or(err, s.versionHistory(ctx, n, &c, yield))
+			if err != nil {
+				return err
+			}
+			if c.State.BaseOp.IsVersioned() {
+				return s.versionHistory(ctx, n, &c, yield)
 			}
 		}
 		for i := range page.Entries {

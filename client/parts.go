@@ -42,6 +42,7 @@ type Upload struct {
 	sent      *attempts         // sent holds the records that Complete has sent to a versioned bucket.
 	shared    bool              // shared reports that the head lists chunks of another object.
 	result    *Result           // result is the result of a successful Complete, or nil.
+	named     record.Head       // named lists the chunks in heads that lost a compare-and-set. A replica may hold such a head, so only the nodes may free them.
 	unfreed   []record.Manifest // unfreed lists the unused chunks that remain to be freed after Complete.
 }
 
@@ -218,10 +219,13 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 	case err == nil:
 		head, _ := record.DecodeHead(rec.Payload) // nil when there is no chunk
 		res.Chunks, res.Shared = head.Chunks(), u.shared
-		u.head, u.result, u.unfreed = rec, &res, u.unused(head)
+		u.head, u.result, u.unfreed = rec, &res, u.unnamed(u.unused(head))
 		u.freeUnused(ctx)
 	case repeat && kind != foci.OutcomeUnknown:
 		err = &foci.Error{Kind: foci.OutcomeUnknown, Msg: "an earlier attempt may have taken effect; this attempt failed: " + err.Error(), Err: foci.Cause(err), Fix: "call Complete again"}
+	case kind == foci.PreconditionFailed && !res.unsent:
+		head, _ := record.DecodeHead(rec.Payload) // nil when there is no chunk
+		u.named = append(u.named, head...)
 	case kind == foci.OutcomeUnknown:
 		if u.condition == (paxos.Condition{}) && !res.Version.IsZero() { // Only an unconditional write repeats its version. A conditional write picks a new version on each attempt.
 			rec.Version = res.Version
@@ -293,6 +297,15 @@ func (u *Upload) unused(head record.Head) []record.Manifest {
 	return slices.DeleteFunc(u.stored(), func(m record.Manifest) bool { return used[m.Upload] })
 }
 
+// unnamed removes the chunks in u.named from a list.
+func (u *Upload) unnamed(all []record.Manifest) []record.Manifest {
+	named := make(map[foci.UploadID]bool, len(u.named))
+	for i := range u.named {
+		named[u.named[i].Upload] = true
+	}
+	return slices.DeleteFunc(all, func(m record.Manifest) bool { return named[m.Upload] })
+}
+
 // stored returns the chunks of all parts, including failed and replaced parts. The caller holds mu.
 func (u *Upload) stored() []record.Manifest {
 	all := slices.Clone(u.discarded)
@@ -337,7 +350,7 @@ func (u *Upload) Abort(ctx context.Context, parts ...Part) error {
 	for i := range parts {
 		all = append(all, parts[i].manifest)
 	}
-	return annotate("abort", u.name, u.s.free(ctx, u.name, all))
+	return annotate("abort", u.name, u.s.free(ctx, u.name, u.unnamed(all)))
 }
 
 var errAborted = foci.Errorf(foci.Closed, "the upload was aborted")

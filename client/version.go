@@ -106,9 +106,9 @@ func nullVersionOf(state *record.ReplicaState, meta []byte) versioning.Version {
 
 // runVersioning runs a machine of package versioning. It also reports whether the machine failed
 // because the object's unversioned content must be copied first.
-func runVersioning[T any](ctx context.Context, s *Session, n foci.Name, build func(quorum.Config) *versioning.Machine[T]) (result T, needsCopy bool, err error) {
+func runVersioning[T any](ctx context.Context, s *Session, n foci.Name, level foci.Level, build func(quorum.Config) *versioning.Machine[T]) (result T, needsCopy bool, err error) {
 	id := foci.ObjectID(n)
-	cfg, err := s.config(ctx, n, id, max(s.opts.Ack, s.opts.Read))
+	cfg, err := s.config(ctx, n, id, level)
 	if err != nil {
 		return result, false, err
 	}
@@ -129,7 +129,7 @@ func (s *Session) isVersioned(n foci.Name) bool {
 // version. The ID of the result is zero if the object has no version.
 func (s *Session) current(ctx context.Context, n foci.Name) (versioning.Current, error) {
 	for range maxTries {
-		c, _, err := runVersioning(ctx, s, n, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewCurrent(cfg, n) })
+		c, _, err := runVersioning(ctx, s, n, s.opts.Read, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewCurrent(cfg, n) })
 		if err != nil || c.State.BaseOp.IsVersioned() || !c.State.Exists() {
 			return c, err
 		}
@@ -155,7 +155,7 @@ var errContention = &foci.Error{Kind: foci.Busy, Msg: "too much contention: othe
 
 // scanVersions reads one page of an object's noncurrent versions.
 func (s *Session) scanVersions(ctx context.Context, n foci.Name, r versioning.Range) (versioning.Page, error) {
-	page, _, err := runVersioning(ctx, s, n, func(cfg quorum.Config) *versioning.Machine[versioning.Page] { return versioning.NewScan(cfg, n, r) })
+	page, _, err := runVersioning(ctx, s, n, s.opts.Read, func(cfg quorum.Config) *versioning.Machine[versioning.Page] { return versioning.NewScan(cfg, n, r) })
 	return page, err
 }
 

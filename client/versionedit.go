@@ -38,7 +38,7 @@ func (s *Session) inOrder(ctx context.Context, verb string, n foci.Name, edit fu
 // editVersions runs a machine that changes versions. If necessary, it first copies unversioned content.
 func editVersions[T any](ctx context.Context, s *Session, n foci.Name, build func(quorum.Config) *versioning.Machine[T]) (result T, err error) {
 	for range maxTries {
-		result, needsCopy, err := runVersioning(ctx, s, n, build)
+		result, needsCopy, err := runVersioning(ctx, s, n, s.opts.Ack, build)
 		if !needsCopy {
 			return result, err
 		}

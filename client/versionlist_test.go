@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 func listVersions(t *testing.T, s *client.Session, o client.ListVersionsOptions) (all []client.ObjectVersion, text []string) {
@@ -62,6 +63,25 @@ func TestListVersions(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Fatalf("the pages have %v, want %v", got, want)
 	}
+}
+
+// TestVersionsSpanPages gives one key more versions than a replica returns at a time.
+func TestVersionsSpanPages(t *testing.T) {
+	t.Parallel()
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
+	keepVersions(t, s, client.VersioningEnabled)
+	var ids, history []client.VersionID
+	for range wire.MaxVersionRows + 80 {
+		ids = append(ids, put(t, s, "k", nil).VersionID)
+	}
+	for e, err := range s.History(t.Context(), name("k")) {
+		history = append(history, client.VersionID(checked(e, err)(t).Version.String()))
+	}
+	if !slices.Equal(history, ids) {
+		t.Errorf("the history has %d entries, want the %d versions in order", len(history), len(ids))
+	}
+	slices.Reverse(ids)
+	wantVersions(t, s, "k", ids...)
 }
 
 // listAt returns each item as "key=size", or "key?" if its state is not kept.
