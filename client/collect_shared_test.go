@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/node"
 )
 
@@ -18,12 +19,6 @@ func (c *collected) shares(to, from string) {
 	if r, err := c.s.Copy(c.t.Context(), name(to), name(from), client.CopyOptions{}); err != nil || !r.Shared {
 		c.t.Fatalf("copy %s to %s: %+v, %v", from, to, r, err)
 	}
-}
-
-// allowSharing makes the cluster and the client use reference records.
-func (c *collected) allowSharing() {
-	c.t.Helper()
-	c.enableVersioning("other-bucket")
 }
 
 func (c *collected) enableVersioning(bucket string) {
@@ -42,7 +37,6 @@ func TestSharedChunksOutliveEitherObject(t *testing.T) {
 	if err := c.conn.CreateBucket(t.Context(), name("").Bucket, client.BucketOptions{Groups: []foci.Group{2, 3}}); err != nil {
 		t.Fatal(err)
 	}
-	c.allowSharing()
 	for i, keys := range [][2]string{{"source", "copy"}, {"copy", "source"}} {
 		content := random(twoChunks, uint64(i))
 		put(t, c.s, "source", content)
@@ -60,12 +54,11 @@ func TestSharedChunksOutliveEitherObject(t *testing.T) {
 func TestCopyOfFreedContentFails(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, nil)
-	c.allowSharing()
 	put(t, c.s, "source", random(twoChunks, 1))
 	source := open(t, c.s, "source", client.OpenOptions{})
 	c.remove("source")
 	c.collectAll(client.CollectOptions{})
-	if _, err := source.CopyTo(t.Context(), name("copy"), client.PutOptions{}); !errors.Is(err, foci.Gone) {
+	if _, err := source.CopyTo(t.Context(), name("copy"), client.PutOptions{}); !errors.Is(err, foci.NotFound) {
 		t.Errorf("copying freed content: %v", err)
 	}
 	if _, err := c.s.Stat(t.Context(), name("copy")); !errors.Is(err, foci.NotFound) {
@@ -77,7 +70,6 @@ func TestCopyOfFreedContentFails(t *testing.T) {
 func TestCopyRacesWithDeletion(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, nil)
-	c.allowSharing()
 	c.s = c.conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
 	content := random(foci.MaxPayload+1, 1)
 	for range 6 {
@@ -95,7 +87,7 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 		for i, err := range errs {
 			if err == nil {
 				c.has(fmt.Sprint("copy", i), content)
-			} else if !errors.Is(err, foci.Gone) {
+			} else if !errors.Is(err, foci.NotFound) {
 				t.Fatalf("copy %d: %v", i, err)
 			}
 			c.remove(fmt.Sprint("copy", i))
@@ -109,7 +101,6 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 func TestCopyOutlivesTheUploadAge(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, func(cfg *node.Config) { cfg.UploadAge = 3 * time.Second })
-	c.allowSharing()
 	early, late := random(twoChunks, 1), random(twoChunks, 2)
 	put(t, c.s, "early", early)
 	c.shares("early copy", "early")
@@ -148,4 +139,43 @@ func TestErasedVersionIsFreed(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.awaitLogs(0, true)
+}
+
+// TestCopiesBeyondTheLimitAreStreamed: the reference record stays bounded, and all copies are readable.
+func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("a thousand copies take long under the race detector")
+	}
+	c := newCollected(t, nil)
+	content := []byte("one small chunk")
+	u := beginUpload(t, c.s, "source")
+	if _, err := u.Complete(t.Context(), []client.Part{putPart(t, u, 1, content)}, client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	source := open(t, c.s, "source", client.OpenOptions{})
+	for i := 1; i <= claims.MaxClaims+1; i++ { // the source has the first claim
+		if r, err := source.CopyTo(t.Context(), name(fmt.Sprint(i)), client.PutOptions{}); err != nil || r.Shared != (i < claims.MaxClaims) {
+			t.Fatalf("copy %d: %+v, %v", i, r, err)
+		}
+	}
+	c.remove("source")
+	c.collectAll(client.CollectOptions{AbortUploads: true})
+	c.has("1", content)
+	c.has(fmt.Sprint(claims.MaxClaims), content)
+}
+
+// TestSharingWaitsForAllNodes: while a node cannot confirm that it supports reference records, a copy
+// transfers its content.
+func TestSharingWaitsForAllNodes(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, nil)
+	c.stop(2)
+	c.s = c.conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	content := random(twoChunks, 1)
+	put(t, c.s, "source", content)
+	if r, err := c.s.Copy(t.Context(), name("copy"), name("source"), client.CopyOptions{}); err != nil || r.Shared {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	c.has("copy", content)
 }

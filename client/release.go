@@ -28,16 +28,16 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 	if err := (&Upload{name: n}).check(parts); err != nil {
 		return annotate("release", n, err)
 	}
-	if !s.client.layout.Load().ObjectModel {
+	if len(parts) == 0 || !s.client.peer.CanShare(ctx, n.Bucket) {
 		return nil
 	}
 	uploads := s.client.peer.Uploads(foci.Recovery)
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(claimWindow)
 	for i := range parts {
-		if m := &parts[i].manifest; m.Size > 0 {
+		for _, m := range parts[i].manifests() {
 			eg.Go(func() error {
-				_, _, err := uploads.Reclaim(ctx, n, m, math.MaxInt64)
+				_, _, err := uploads.Reclaim(ctx, n, &m, math.MaxInt64)
 				return err
 			})
 		}
@@ -48,6 +48,9 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 // hold claims the chunks of a head for an unfinished upload to another object, so that they outlive
 // their source. It needs a node client. It fails with Gone if the chunks were freed.
 func (s *Session) hold(ctx context.Context, to foci.Name, head record.Head) error {
+	if !s.client.peer.CanShare(ctx, to.Bucket) {
+		return claims.ErrSharingOff
+	}
 	uploads := s.client.peer.Uploads(foci.Reg)
 	a := claims.Admission{Object: foci.ObjectID(to), Shared: true, HeldSince: time.Now().UnixNano()}
 	eg, ctx := errgroup.WithContext(ctx)

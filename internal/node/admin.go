@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/rebalance"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -35,6 +36,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 			return nil, foci.Errorf(foci.Invalid, "events after %.40q: want nanoseconds since 1970", after)
 		}
 		return ad.cfg.Events.Since(time.Unix(0, ns)), nil
+	}
+	if strings.HasPrefix(name, wire.AskSharing) {
+		return ad.enableSharing()
 	}
 	if text, is := strings.CutPrefix(name, status.AskCollect); is {
 		return ad.collect(text, start)

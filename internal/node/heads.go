@@ -65,6 +65,14 @@ func (ad *adminService) collect(text string, start bool) (any, error) {
 	return ad.collector.Report(), nil
 }
 
+// enableSharing returns the epoch of a layout that allows shared chunks.
+func (ad *adminService) enableSharing() (any, error) {
+	if err := ad.layouts.requireObjectModel(ad.running); err != nil {
+		return nil, err
+	}
+	return ad.layout.Load().Epoch, nil
+}
+
 func (h gcHost) Uploads(class foci.Class) peer.Uploads { return h.n.peer.Load().Uploads(class) }
 
 func (h gcHost) RequireObjectModel(ctx context.Context) error {

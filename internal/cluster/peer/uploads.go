@@ -132,3 +132,22 @@ func (us Uploads) free(ctx context.Context, origin foci.Name, m *record.Manifest
 	}
 	return err == nil, err
 }
+
+// sharingTimeout limits how long a copy waits for the layout change that allows shared chunks.
+const sharingTimeout = 3 * time.Second
+
+// CanShare reports whether the layout allows a head to be sent as shared. If it does not, CanShare asks a
+// node to change the layout, which needs the right to write to the bucket. A shared head must never reach
+// an old replica, which would store the head without a claim.
+func (p *Peer) CanShare(ctx context.Context, bucket string) bool {
+	if p.Layout().ObjectModel {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, sharingTimeout)
+	defer cancel()
+	var epoch foci.Epoch
+	if p.AnyNode(func(n foci.NodeID) error { return p.Ask(ctx, n, wire.AskSharing+bucket, &epoch) }) == nil {
+		_ = p.AwaitLayout(ctx, epoch, p.Now()+sharingTimeout) // the result is in the layout
+	}
+	return p.Layout().ObjectModel
+}

@@ -14,6 +14,10 @@ const AskNode = "node"
 // it responds.
 const Do = "do "
 
+// AskSharing, followed by a bucket's name, asks a node to enable shared chunks if all nodes support them.
+// The response is the epoch of a layout that allows them. The prefix is short so that any name fits.
+const AskSharing = "+"
+
 // Ask requests a named status report from a process; see package status. The
 // response is JSON in the body.
 type Ask struct{ What string }
@@ -32,6 +36,8 @@ func (a *Ask) needs() Need {
 	switch {
 	case a.What == AskNode:
 		return Need{Anyone: true}
+	case strings.HasPrefix(a.What, AskSharing):
+		return Need{Op: rights.Write, Verb: "write", Bucket: a.What[len(AskSharing):]}
 	case strings.HasPrefix(a.What, Do):
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	}
