@@ -60,7 +60,7 @@ func (k Kind) String() string {
 // on disk after a restart.
 func (k Kind) NotApplied() bool {
 	switch k {
-	case Invalid, TooLarge, Busy, NoRoute, StaleLayout, NotReady, ClockAhead, BelowWatermark, Conflict, Denied, Outbid, PreconditionFailed:
+	case Invalid, TooLarge, Busy, NoRoute, StaleLayout, NotReady, ClockAhead, BelowWatermark, Conflict, Gone, Denied, Outbid, PreconditionFailed:
 		return true
 	}
 	return false

@@ -58,6 +58,7 @@ func TestCopyOfFreedContentFails(t *testing.T) {
 	source := open(t, c.s, "source", client.OpenOptions{})
 	c.remove("source")
 	c.collectAll(client.CollectOptions{})
+	c.awaitLogs(0, true)
 	if _, err := source.CopyTo(t.Context(), name("copy"), client.PutOptions{}); !errors.Is(err, foci.NotFound) {
 		t.Errorf("copying freed content: %v", err)
 	}

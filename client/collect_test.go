@@ -50,9 +50,10 @@ func (c *collected) collect(o client.CollectOptions) (sum client.CollectionRepor
 	return sum
 }
 
-// collectAll runs a collection that must not be blocked.
+// collectAll runs a collection that must not be blocked, after the retention has passed.
 func (c *collected) collectAll(o client.CollectOptions) client.CollectionReport {
 	c.t.Helper()
+	o.AwaitRetention = true
 	r := c.collect(o)
 	if r.Blocked > 0 {
 		c.t.Fatalf("the collection is blocked: %s", r.Why)
@@ -144,7 +145,7 @@ func TestCollectHonorsTheRetention(t *testing.T) {
 	content := random(twoChunks, 1)
 	put(t, c.s, "large", content)
 	later := put(t, c.s, "large", []byte("small")).Version
-	if r := c.collectAll(client.CollectOptions{AbortUploads: true, AwaitRetention: true}); r.Retained != 1 || r.Released > 0 || r.Abandoned > 0 {
+	if r := c.collectAll(client.CollectOptions{AbortUploads: true}); r.Retained != 1 || r.Released > 0 || r.Abandoned > 0 {
 		t.Errorf("within the retention: %+v", r)
 	}
 	if _, err := c.s.Void(t.Context(), name("large"), later); err != nil {
@@ -158,7 +159,7 @@ func TestCollectAwaitsAShortRetention(t *testing.T) {
 	c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = 2 * time.Second })
 	put(t, c.s, "large", random(twoChunks, 1))
 	c.remove("large")
-	if r := c.collectAll(client.CollectOptions{AwaitRetention: true}); r.Retained > 0 {
+	if r := c.collectAll(client.CollectOptions{}); r.Retained > 0 {
 		t.Errorf("after waiting: %+v", r)
 	}
 	c.awaitLogs(0, true)

@@ -235,7 +235,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		if w.outbid == 0 && w.outbids(foci.KindOf(a.Err)) {
 			w.outbid = now + w.outbidWait()
 		}
-		if kind := foci.KindOf(a.Err); (kind.NotApplied() || kind == foci.Gone) && !a.Stray { // Gone refuses a head whose chunks were freed
+		if foci.KindOf(a.Err).NotApplied() && !a.Stray {
 			s.refused++
 		} else {
 			s.unknown++
