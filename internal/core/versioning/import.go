@@ -25,12 +25,15 @@ type Import struct {
 // false if the object has or had a version with that ID, or has another null version.
 func NewImport(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 	m := newMachine[bool](cfg, n)
-	skipped := func(now time.Duration) quorum.Out { return m.finish(now, m.changed) }
+	skipped := func(now time.Duration) quorum.Out { return m.finish(now, m.offered) }
 	imported := func(now time.Duration) quorum.Out { return m.finish(now, true) }
 	m.start = func(now time.Duration) quorum.Out {
 		return m.versioned(now, v.ID, func(now time.Duration, c Current) quorum.Out {
-			if c.ID == v.ID || v.Null && !c.Header.NullID.IsZero() && c.Header.NullID != v.ID {
+			switch {
+			case c.ID == v.ID:
 				return skipped(now)
+			case v.Null && !c.Header.NullID.IsZero() && c.Header.NullID != v.ID:
+				return m.finish(now, false)
 			}
 			return m.scan(now, Range{Only: v.ID}, func(now time.Duration, page Page) quorum.Out {
 				switch live := page.Live(); {

@@ -47,6 +47,7 @@ type operation struct {
 	id   foci.ID
 
 	changed   bool // a change was sent, so a failure leaves the outcome unknown
+	offered   bool // an import has sent its record as the current version
 	needsCopy bool
 	restarts  int
 	err       error
@@ -117,6 +118,7 @@ func (o *operation) propose(now time.Duration, c paxos.Change, next, again step)
 	return o.Begin(now, p, func(now time.Duration) quorum.Out {
 		_, err := p.Result()
 		o.changed = o.changed || !p.Untouched()
+		o.offered = o.offered || c.If.NoVersion && !p.Untouched()
 		switch kind := foci.KindOf(err); {
 		case err == nil:
 			return next(now)
