@@ -31,7 +31,7 @@ create a bucket explicitly only to choose its groups or its history retention.
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketSet(a), bucketRemove(a))
+	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketSet(a), bucketLifecycle(a), bucketRemove(a))
 	return c
 }
 

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ func (c *call) getObjectACL() error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := c.stat(c.name(), id); err != nil {
+	if _, _, err := c.stat(id); err != nil {
 		return err
 	}
 	return c.answer(http.StatusOK, s3xml.NewACL(owner, nil))
@@ -45,7 +46,7 @@ func (c *call) getObjectAttributes() error {
 			return s3err.Argument("x-amz-object-attributes", name, "Invalid attribute name specified.")
 		}
 	}
-	info, a, err := c.stat(c.name(), id)
+	info, a, err := c.stat(id)
 	if s3err.Of(err).Code == s3err.MethodNotAllowed.Code {
 		return s3err.NoSuchKey // The version is a delete marker.
 	}
@@ -76,7 +77,6 @@ func (c *call) getObjectAttributes() error {
 			}
 		}
 	}
-	showVersion(c.w.Header(), a)
 	c.w.Header().Set("Last-Modified", a.Modified(&info).UTC().Format(http.TimeFormat))
 	return c.answer(http.StatusOK, out)
 }
@@ -87,7 +87,7 @@ func (c *call) getObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	_, a, err := c.stat(c.name(), id)
+	_, a, err := c.stat(id)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,6 @@ func (c *call) getObjectTagging() error {
 	if err != nil {
 		return err
 	}
-	showVersion(c.w.Header(), a)
 	return c.answer(http.StatusOK, s3xml.NewTagging(tags))
 }
 
@@ -132,38 +131,73 @@ func (c *call) tag(tags string, status int) error {
 		return err
 	}
 	defer ticket.Release()
-	for range readTries {
-		o, a, err := c.open(c.name(), id)
-		if err != nil {
-			return c.missing(err)
-		}
-		a.Tags = tags
-		info := o.Info()
-		a.KeepAge(&info)
-		when := client.PutOptions{}
-		if info.Appends == 0 {
-			when.IfVersion = info.Version // Otherwise tagging could overwrite a concurrent put.
-		}
-		_, err = c.describe(o, a, when)
-		_ = o.Close() // never fails
-		switch {
-		case err == nil:
-			showVersion(c.w.Header(), a)
-			c.w.WriteHeader(status)
-			return nil
-		case foci.KindOf(err) != foci.PreconditionFailed:
-			return err
-		}
+	tagged, err := c.setTags(id, tags)
+	if err != nil {
+		return c.missing(id, err)
 	}
-	return s3err.SlowDown
+	c.showVersion(tagged)
+	c.w.WriteHeader(status)
+	return nil
 }
 
-// describe writes the content of an open object again with new attributes.
-func (c *call) describe(o *client.Object, a *objmeta.Attributes, options client.PutOptions) (client.Result, error) {
-	meta, err := a.EncodeCopy()
-	if err != nil {
-		return client.Result{}, err
+// setTags replaces the tags of a version, and returns its ID. An empty text selects the current
+// version.
+func (c *call) setTags(text, tags string) (client.VersionID, error) {
+	if err := c.requireMigrated(c.r.Context(), versionScope{bucket: c.bucket, key: c.key}); err != nil {
+		return "", err
 	}
-	options.Meta = client.Meta(meta)
-	return o.Redescribe(c.r.Context(), options)
+	for range writeAttempts {
+		if c.versioned(c.bucket) {
+			return c.tagVersion(text, tags)
+		}
+		if err := c.tagUnversioned(text, tags); !errors.Is(err, errChanged) {
+			return client.NullVersion, err
+		}
+	}
+	return "", errContended
+}
+
+// tagVersion replaces tags in a versioned bucket. The version keeps its ID and its write time.
+func (c *call) tagVersion(text, tags string) (client.VersionID, error) {
+	var id client.VersionID
+	if text != "" { // A delete marker has its own error.
+		info, err := c.lookUp(c.name(), text)
+		if err != nil {
+			return "", err
+		}
+		id = info.VersionID
+	}
+	v, err := c.s.SetMeta(c.r.Context(), c.name(), id, func(old []byte) ([]byte, error) {
+		a := objmeta.Decode(old)
+		a.Tags = tags
+		return a.EncodeChanged()
+	})
+	return v.ID, err
+}
+
+var errChanged = errors.New("the object or the versioning of its bucket changed during the request")
+
+// tagUnversioned replaces tags in an unversioned bucket. The store has no write time for such an
+// object other than its version, so the age is saved in the metadata. The write is conditional,
+// because that age must not be applied to newer content.
+func (c *call) tagUnversioned(id, tags string) error {
+	o, a, err := c.open(c.name(), id)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	if c.versioned(c.bucket) { // The read has brought a newer layout.
+		return errChanged
+	}
+	info := o.Info()
+	a.Tags = tags
+	a.KeepAge(&info)
+	options := client.PutOptions{Meta: a.EncodeChanged}
+	if info.Appends == 0 {
+		options.IfVersion = info.Version
+	}
+	if _, err = o.Redescribe(c.r.Context(), options); foci.KindOf(err) == foci.PreconditionFailed {
+		return errChanged
+	}
+	return err
 }

@@ -249,8 +249,8 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 	if err != nil {
 		return err
 	}
-	showVersion(c.w.Header(), a)
-	return c.answerPost(a.ETag(&client.Info{Version: res.Version}), fields)
+	showNewVersion(c.w.Header(), res.VersionID)
+	return c.answerPost(a.ETag(&client.Info{Written: res.Version}), fields)
 }
 
 // answerPost sends the redirect or status that the form asks for.

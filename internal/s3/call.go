@@ -40,10 +40,8 @@ type call struct {
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
 	placeholder checksum.Algorithm
 	// committed reports whether a long copy has already sent the status and the XML declaration;
-	// see [keepAliveReader].
+	// see [call.keepAlive].
 	committed bool
-	// announced is the version whose ID a long copy has already sent in the headers, or zero.
-	announced foci.Version
 }
 
 // ServeHTTP implements http.Handler.

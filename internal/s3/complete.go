@@ -22,6 +22,14 @@ import (
 // minPart is the minimum size of every part except the last.
 const minPart = 5 << 20
 
+// completion describes the object that an upload created.
+type completion struct {
+	*objmeta.Attributes
+	id client.VersionID
+	// used lists the numbers of the object's parts. It is nil if another request completed the upload.
+	used []int
+}
+
 // completeUpload handles CompleteMultipartUpload by writing one record that references the chunks
 // of the parts. A repeated or concurrent completion succeeds as long as the current object is the
 // one that this upload created.
@@ -45,6 +53,9 @@ func (c *call) completeUpload() error {
 	if err := in.rest(); err != nil {
 		return err
 	}
+	if err := c.requireMigrated(c.r.Context(), versionScope{bucket: c.bucket, key: c.key}); err != nil {
+		return err
+	}
 	u, err := c.upload()
 	if err != nil {
 		if done, ok := c.completed(); ok {
@@ -52,13 +63,13 @@ func (c *call) completeUpload() error {
 		}
 		return err
 	}
-	return c.completeOnce(u, func() (*objmeta.Attributes, error) { return c.complete(u, named, when, kind, sum) })
+	return c.completeOnce(u, func() (*completion, error) { return c.complete(u, named, when, kind, sum) })
 }
 
 // completeOnce completes an upload and sends the response. A concurrent request may complete the
 // same upload and remove its records, so that the complete callback fails with InvalidPart or
 // NoSuchUpload. completeOnce then sends the same response as that request.
-func (c *call) completeOnce(u *upload.Upload, complete func() (*objmeta.Attributes, error)) error {
+func (c *call) completeOnce(u *upload.Upload, complete func() (*completion, error)) error {
 	a, ok := c.completed()
 	if !ok {
 		var err error
@@ -69,12 +80,12 @@ func (c *call) completeOnce(u *upload.Upload, complete func() (*objmeta.Attribut
 			return c.answerCompleted(a)
 		}
 	}
-	c.end(u)
+	c.end(u, a.used)
 	return c.answerCompleted(a)
 }
 
 // complete validates the parts that the client listed and makes them the object's content.
-func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, kind checksum.Algorithm, sum string) (*objmeta.Attributes, error) {
+func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, kind checksum.Algorithm, sum string) (*completion, error) {
 	if err := c.checkPrivate(u.ACL); err != nil {
 		return nil, err
 	}
@@ -86,33 +97,39 @@ func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expe
 	if err == nil {
 		err = c.checkObjectSum(u, a, parts, kind, sum)
 	}
-	if err == nil {
-		err = c.join(u, parts, a, when)
+	if err != nil {
+		return nil, err
 	}
-	return a, err
+	res, err := c.join(u, parts, a, when)
+	done := &completion{Attributes: a, id: res.VersionID}
+	for _, p := range parts {
+		done.used = append(done.used, p.Number)
+	}
+	return done, err
 }
 
-// completed returns the attributes of the object if this upload created the object.
-func (c *call) completed() (*objmeta.Attributes, bool) {
+// completed describes the current object if this upload created it.
+func (c *call) completed() (*completion, bool) {
 	info, err := c.s.Stat(c.r.Context(), c.name())
 	if err != nil {
 		return nil, false
 	}
 	a := objmeta.Of(&info)
-	return a, a.Upload != "" && a.Upload == c.query.Get("uploadId")
+	return &completion{Attributes: a, id: info.VersionID}, a.Upload != "" && a.Upload == c.query.Get("uploadId")
 }
 
-// end removes the records of a completed upload. Records that remain after a failure are harmless.
-func (c *call) end(u *upload.Upload) {
+// end removes the records of a completed upload and frees its unused parts. Records that remain after a
+// failure are harmless.
+func (c *call) end(u *upload.Upload, used []int) {
 	if err := c.uploads().End(c.r.Context(), u.Name, u.ID); err != nil {
 		c.cfg.Log.Debug("cannot delete the record of a completed multipart upload", "upload", u.ID, "err", err)
 		return
 	}
-	c.removePartRecords(u.ID)
+	c.discardParts(u, used)
 }
 
-func (c *call) answerCompleted(a *objmeta.Attributes) error {
-	showVersion(c.w.Header(), a)
+func (c *call) answerCompleted(a *completion) error {
+	showNewVersion(c.w.Header(), a.id)
 	out := &s3xml.Completed{Location: c.base() + c.r.URL.EscapedPath(), Bucket: c.bucket, Key: c.key, ETag: objmeta.Quoted(a.Joined)}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
 		*at, out.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
@@ -208,7 +225,7 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	switch {
 	case u.Algorithm == "" && !slices.ContainsFunc(sums, func(p checksum.Part) bool { return p.Sum == "" }):
 		a.Algorithm, a.Sum = checksum.Default, checksum.Default.Whole(sums)
-	case u.Algorithm == "": // Parts that an older release stored have no checksum.
+	case u.Algorithm == "": // Shared parts, and parts that an older release stored, may have no checksum.
 	case u.Whole:
 		a.Algorithm, a.Sum = u.Algorithm, u.Algorithm.Whole(sums)
 	default:
@@ -266,16 +283,16 @@ func (c *call) checkObjectSum(u *upload.Upload, a *objmeta.Attributes, parts []*
 
 // join makes the parts the content of the object. It fails if the upload has ended, because another
 // request may have completed it, and later writes must not be overwritten.
-func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attributes, when *objmeta.Expected) error {
+func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attributes, when *objmeta.Expected) (client.Result, error) {
 	one, err := c.s.Upload(u.Name)
 	if err != nil {
-		return err
+		return client.Result{}, err
 	}
 	all := make([]client.Part, len(parts))
 	for i, p := range parts {
 		all[i] = p.Part
 	}
-	_, err = c.commit(func(info *client.Info, now *objmeta.Attributes) error {
+	return c.commit(func(info *client.Info, now *objmeta.Attributes) error {
 		if info != nil && now.Upload == u.ID {
 			return s3err.NoSuchUpload
 		}
@@ -290,5 +307,4 @@ func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attribute
 		}
 		return res, err
 	})
-	return err
 }

@@ -2,9 +2,9 @@ package s3
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
@@ -77,17 +77,14 @@ func (c *call) openSource() (*source, error) {
 	}
 	o, a, err := c.open(n, id)
 	if err != nil {
-		if foci.KindOf(err) == foci.NotFound {
-			if err := c.requireBucket(n.Bucket); err != nil {
-				return nil, err
-			}
+		if _, marker := deleteMarkerIn(err); marker && id != "" {
+			return nil, s3err.InvalidRequest.With("The source of a copy request may not specifically refer to a delete marker by version id.")
 		}
-		return nil, err
+		return nil, c.notFound(n, id, err)
 	}
 	s := &source{Object: o, info: o.Info(), a: a, version: id}
-	s.info.Name = n // A noncurrent version is stored under another name.
-	if id != "" {
-		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", id)
+	if id != "" || s.info.VersionID != client.NullVersion {
+		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", string(s.info.VersionID))
 	}
 	if err := objmeta.CheckConditions(c.r.Header, copySource+"-", &s.info, s.a); err != nil {
 		_ = o.Close() // never fails
@@ -121,9 +118,9 @@ func parseSource(text string) (n foci.Name, id string, err error) {
 	return n, id, nil
 }
 
-// copyObject handles CopyObject. The content is read and stored again, in constant memory:
-// objects of different keys never share content.
+// copyObject handles CopyObject.
 func (c *call) copyObject() error {
+	began := c.cfg.Now()
 	when, err := objmeta.ExpectedBy(c.r.Header)
 	if err != nil {
 		return err
@@ -145,42 +142,53 @@ func (c *call) copyObject() error {
 	if err := c.inherit(a, from); err != nil {
 		return err
 	}
-	if name == "" {
-		kind = cmp.Or(from.a.Algorithm, checksum.Default)
-	}
-	if from.Info().Name == c.name() && kind == from.a.Algorithm {
-		return c.redescribe(from, a, when)
-	}
-	r := from.Range(0, -1)
-	defer r.Close()
-	status, err := c.versioning(c.bucket)
-	if err != nil {
-		return err
-	}
-	d := checksum.NewDigest(c.keepAlive(r, status == s3xml.Enabled), kind)
-	res, err := c.store(d, from.info.Size, when.Condition(), a, func() error {
-		a.Content = objmeta.ContentOf(d)
-		return nil
+	var res client.Result
+	err = c.keepAlive(began, func() (err error) {
+		if from.info.Name.Bucket == c.bucket && (name == "" || kind == from.a.Algorithm) {
+			res, err = c.shareObject(from, a, when.Condition())
+		} else {
+			res, err = c.streamObject(from, a, when.Condition(), cmp.Or(kind, from.a.Algorithm, checksum.Default))
+		}
+		return sourceError(err)
 	})
 	if err != nil {
 		return err
 	}
-	return c.answerCopied(res.Version, a)
+	return c.answerCopied(res, a)
 }
 
-// redescribe handles a copy of an object onto itself. The content and its checksums are kept.
-func (c *call) redescribe(from *source, a *objmeta.Attributes, when *objmeta.Expected) error {
+// shareObject copies an object within its bucket. The copy shares the source's chunks, and has the
+// source's ETag and checksum.
+func (c *call) shareObject(from *source, a *objmeta.Attributes, when precondition) (client.Result, error) {
 	a.Content = from.a.Content
-	res, err := c.commit(when.Condition(), a, func(o client.PutOptions) (client.Result, error) { return c.describe(from.Object, a, o) })
-	if err != nil {
-		return err
-	}
-	return c.answerCopied(res.Version, a)
+	a.Upload = "" // A repeated CompleteMultipartUpload must not mistake the copy for its own result.
+	return c.commit(when, a, func(o client.PutOptions) (client.Result, error) { return from.CopyTo(c.r.Context(), c.name(), o) })
 }
 
-func (c *call) answerCopied(v foci.Version, a *objmeta.Attributes) error {
-	showVersion(c.w.Header(), a)
-	out := &s3xml.Copied{CopyResult: copied(v, a.ETag(&client.Info{Version: v}))}
+// streamObject reads the source and stores its content again, in constant memory. It computes the MD5
+// and a checksum of the given kind.
+func (c *call) streamObject(from *source, a *objmeta.Attributes, when precondition, kind checksum.Algorithm) (client.Result, error) {
+	r := from.Range(0, -1)
+	defer r.Close()
+	d := checksum.NewDigest(r, kind)
+	return c.store(d, from.info.Size, when, a, func() error {
+		a.Content = objmeta.ContentOf(d)
+		return nil
+	})
+}
+
+// sourceError converts the error of a copy whose source lost its content after it was opened. The
+// AWS SDKs retry SlowDown, and the retry finds either newer content or no source.
+func sourceError(err error) error {
+	if errors.Is(err, foci.Gone) && foci.KindOf(err) != foci.OutcomeUnknown {
+		return s3err.SlowDown.With("The source was deleted or replaced during the copy. Nothing was copied. Send the request again.").Because(err)
+	}
+	return err
+}
+
+func (c *call) answerCopied(res client.Result, a *objmeta.Attributes) error {
+	showNewVersion(c.w.Header(), res.VersionID)
+	out := &s3xml.Copied{CopyResult: copied(res.Version, a.ETag(&client.Info{Written: res.Version}))}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
 		*at, out.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
 	}
@@ -197,7 +205,8 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 		}
 	}
 	replace, tags := h.Get("X-Amz-Metadata-Directive") == "REPLACE", h.Get("X-Amz-Tagging-Directive") == "REPLACE"
-	if !replace && !tags && from.info.Name == c.name() {
+	restores := from.version != "" && c.versioned(c.bucket)
+	if !replace && !tags && !restores && from.info.Name == c.name() {
 		return s3err.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
 	given, redirect := a.Tags, a.Redirect
@@ -217,59 +226,6 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 		return err
 	}
 	return c.notDenied("PutObjectTagging", "", c.bucket, c.key)
-}
-
-// uploadPartCopy handles UploadPartCopy.
-func (c *call) uploadPartCopy() error {
-	number, err := c.partNumber()
-	if err != nil {
-		return err
-	}
-	if err := c.requireBucket(c.bucket); err != nil {
-		return err
-	}
-	if _, _, err := parseSource(c.r.Header.Get(copySource)); err != nil {
-		return err
-	}
-	u, err := c.upload()
-	if err != nil {
-		return err
-	}
-	from, err := c.source()
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	at, length := int64(0), from.info.Size
-	if text := c.r.Header.Get(copySource + "-Range"); text != "" {
-		want, err := objmeta.ParseRange(text)
-		if err != nil || !want.Bounded() {
-			return s3err.Argument("x-amz-copy-source-range", text, "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy")
-		}
-		var ok bool
-		if at, length, ok = want.Exactly(from.info.Size); !ok {
-			return s3err.Argument("x-amz-copy-source-range", strconv.FormatInt(from.info.Size, 10), "Range specified is not valid for source object of size: %d", from.info.Size)
-		}
-	}
-	if length > maxContent {
-		return s3err.EntityTooLarge
-	}
-	r := from.Range(at, length)
-	defer r.Close()
-	d := checksum.NewDigest(c.keepAlive(r, false), cmp.Or(u.Algorithm, checksum.Default))
-	p, err := c.storePart(u, number, d, length, func() error { return nil })
-	if err != nil {
-		return err
-	}
-	p.MD5, p.Sum = d.MD5(), d.Sum()
-	if err := c.uploads().AddPart(c.r.Context(), u.ID, p); err != nil {
-		return err
-	}
-	out := &s3xml.CopiedPart{CopyResult: copied(foci.Version{Time: c.cfg.Now().UnixNano()}, p.ETag())}
-	if at := out.At(string(u.Algorithm)); at != nil {
-		*at = p.Sum
-	}
-	return c.answer(http.StatusOK, out)
 }
 
 func copied(v foci.Version, etag string) s3xml.CopyResult {

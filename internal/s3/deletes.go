@@ -3,10 +3,13 @@ package s3
 import (
 	"cmp"
 	"net/http"
+	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -32,17 +35,15 @@ func (c *call) deleteObjects() error {
 	if err := in.rest(); err != nil {
 		return err
 	}
-	status, err := c.versioning(c.bucket)
-	if err != nil {
-		return err
-	}
 	faults, done := make([]*s3err.Fault, len(asked.Objects)), make([]s3xml.DeletedKey, len(asked.Objects))
 	var eg errgroup.Group
 	eg.SetLimit(deletesAtOnce)
-	for i := range asked.Objects {
+	for _, indexes := range deletionOrder(asked.Objects) {
 		eg.Go(func() error {
-			if err := c.removeOne(&asked.Objects[i], status, &done[i]); err != nil {
-				faults[i] = s3err.Of(err)
+			for _, i := range indexes {
+				if err := c.removeOne(&asked.Objects[i], &done[i]); err != nil {
+					faults[i] = s3err.Of(err)
+				}
 			}
 			return nil
 		})
@@ -60,7 +61,32 @@ func (c *call) deleteObjects() error {
 	return c.answer(http.StatusOK, out)
 }
 
-func (c *call) removeOne(v *s3xml.ObjectIdentifier, status string, done *s3xml.DeletedKey) error {
+// deletionOrder groups the indexes of a request's entries by key. The entries of one key are deleted
+// in sequence, because concurrent changes of a key conflict. Its versions come oldest first, so that no
+// version is made current only to be deleted next. The null version is usually the oldest. Entries
+// without a version ID come last.
+func deletionOrder(entries []s3xml.ObjectIdentifier) map[string][]int {
+	rank := func(i int) string {
+		switch id := entries[i].VersionID; id {
+		case string(client.NullVersion):
+			return ""
+		case "":
+			return last
+		default:
+			return id // Version IDs sort by time.
+		}
+	}
+	byKey := map[string][]int{}
+	for i := range entries {
+		byKey[entries[i].Key] = append(byKey[entries[i].Key], i)
+	}
+	for _, indexes := range byKey {
+		slices.SortStableFunc(indexes, func(a, b int) int { return strings.Compare(rank(a), rank(b)) })
+	}
+	return byKey
+}
+
+func (c *call) removeOne(v *s3xml.ObjectIdentifier, done *s3xml.DeletedKey) error {
 	if err := foci.ValidateKey(v.Key); err != nil {
 		return err
 	}
@@ -71,7 +97,7 @@ func (c *call) removeOne(v *s3xml.ObjectIdentifier, status string, done *s3xml.D
 	if err != nil {
 		return err
 	}
-	return c.remove(v.Key, v.VersionID, status, when, done)
+	return c.remove(v.Key, v.VersionID, when, done)
 }
 
 // deleteObject handles DeleteObject. Deleting a missing key succeeds.
@@ -88,12 +114,8 @@ func (c *call) deleteObject() error {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return err
 	}
-	status, err := c.versioning(c.bucket)
-	if err != nil {
-		return err
-	}
 	var done s3xml.DeletedKey
-	if err := c.remove(c.key, id, status, when, &done); err != nil {
+	if err := c.remove(c.key, id, when, &done); err != nil {
 		return err
 	}
 	if done.DeleteMarker != nil && *done.DeleteMarker {
@@ -107,33 +129,79 @@ func (c *call) deleteObject() error {
 }
 
 // remove deletes an object or, if id is not empty, permanently deletes that version.
-func (c *call) remove(key, id, status string, when *objmeta.Expected, done *s3xml.DeletedKey) error {
+func (c *call) remove(key, id string, when *objmeta.Expected, done *s3xml.DeletedKey) error {
 	n := foci.Name{Bucket: c.bucket, Key: key}
 	done.Key, done.VersionID = key, id
-	var err error
-	if id == "" || id == objmeta.Null && status == "" {
-		done.MarkerVersionID, err = c.versions().Remove(c.r.Context(), n, status, when.Condition())
-		if done.MarkerVersionID != "" {
-			done.DeleteMarker = new(bool)
+	if err := c.requireMigrated(c.r.Context(), versionScope{bucket: c.bucket, key: key}); err != nil {
+		return err
+	}
+	// In an unversioned bucket, "null" names whichever content is current, so a condition needs a
+	// compare-and-set.
+	if id == "" || id == string(client.NullVersion) && when != nil && !c.versioned(c.bucket) {
+		marker, err := c.removeCurrent(n, when)
+		if marker != "" {
+			done.DeleteMarker, done.MarkerVersionID = new(bool), string(marker)
 			*done.DeleteMarker = true
 		}
 		return err
 	}
-	if !validVersion(id) {
-		return s3err.Argument("versionId", id, "Invalid version id specified")
-	}
-	if when != nil {
-		info, a, err := c.stat(n, id)
-		if err != nil {
-			return err
-		}
-		if err := when.Validate(&info, a); err != nil { // a version never changes
-			return err
-		}
-	}
-	wasMarker, err := c.versions().Drop(c.r.Context(), n, id)
+	wasMarker, err := c.removeVersion(n, id, when)
 	if done.DeleteMarker = &wasMarker; wasMarker {
 		done.MarkerVersionID = id
 	}
+	if err != nil && foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
 	return err
+}
+
+// removeCurrent deletes the current object. In a versioned bucket, it adds a delete marker and returns
+// the marker's ID. In an unversioned bucket, it writes a tombstone only if the object exists, because
+// tombstones for arbitrary keys would waste space.
+func (c *call) removeCurrent(n foci.Name, when *objmeta.Expected) (marker client.VersionID, err error) {
+	ctx := c.r.Context()
+	if when == nil && !c.versioned(n.Bucket) {
+		// The read may bring a newer layout, in which the bucket is versioned.
+		switch _, err := c.s.Stat(ctx, n); {
+		case err == nil:
+		case foci.KindOf(err) != foci.NotFound:
+			return "", err
+		case !c.versioned(n.Bucket):
+			return "", nil
+		}
+	}
+	err = c.writeIf(ctx, n, when.Condition(), func(unchanged client.Condition) error {
+		if unchanged.IfAbsent { // A marker could hide an object that has just been written and fails the condition.
+			return nil
+		}
+		res, err := c.s.Delete(ctx, n, unchanged)
+		marker = res.VersionID
+		return err
+	})
+	return marker, err
+}
+
+// removeVersion permanently deletes a version, and reports whether it was a delete marker. It fails
+// with NotFound if the version does not exist.
+func (c *call) removeVersion(n foci.Name, text string, when *objmeta.Expected) (wasMarker bool, err error) {
+	id, err := parseVersionID(text)
+	if err != nil {
+		return false, err
+	}
+	if when != nil {
+		v, err := c.s.StatVersion(c.r.Context(), n, id)
+		if err != nil {
+			return false, err
+		}
+		if v.DeleteMarker {
+			return false, s3err.MethodNotAllowed
+		}
+		info := objmeta.VersionInfo(n.Bucket, &v)
+		if err := when.Validate(&info, objmeta.Of(&info)); err != nil {
+			return false, err
+		}
+		id = client.VersionID(v.Cursor.String()) // "null" could come to mean a newer version.
+	}
+	v, err := c.s.DeleteVersion(c.r.Context(), n, id)
+	return v.DeleteMarker, err
 }

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -10,8 +9,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/objmeta"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
 // getObject handles GetObject.
@@ -30,9 +27,10 @@ func (c *call) getObject() error {
 	}
 	r, err := c.s.Get(c.r.Context(), c.name(), client.GetOptions{})
 	if err != nil {
-		return c.missing(err)
+		return c.missing("", err)
 	}
 	defer r.Close()
+	c.showVersion(r.VersionID)
 	a := objmeta.Of(&r.Info)
 	if err := objmeta.CheckConditions(c.r.Header, "", &r.Info, a); err != nil {
 		return err
@@ -71,50 +69,65 @@ func (c *call) wanted() (*objmeta.Range, string, error) {
 	return want, id, err
 }
 
-// open opens a version of an object. An empty id selects the current version.
-func (c *call) open(n foci.Name, id string) (*client.Object, *objmeta.Attributes, error) {
-	var o *client.Object
-	var a *objmeta.Attributes
-	err := c.at(n, id, func(n foci.Name) (*objmeta.Attributes, error) {
-		if o != nil {
-			_ = o.Close() // never fails
-		}
-		var err error
-		if o, err = c.s.Open(c.r.Context(), n, client.OpenOptions{}); err != nil {
-			return nil, err
-		}
-		info := o.Info()
-		a = objmeta.Of(&info)
-		return a, nil
-	})
-	if err != nil && o != nil {
-		_ = o.Close() // never fails
+// open opens a version of an object. An empty text selects the current version.
+func (c *call) open(n foci.Name, text string) (*client.Object, *objmeta.Attributes, error) {
+	id, err := c.selectVersion(n, text)
+	if err != nil {
+		return nil, nil, err
 	}
-	return o, a, err
+	o, err := c.s.Open(c.r.Context(), n, client.OpenOptions{VersionID: id})
+	if err != nil {
+		return nil, nil, err
+	}
+	info := o.Info()
+	if id != "" && info.VersionID != id {
+		_ = o.Close() // never fails
+		return nil, nil, errOtherVersion
+	}
+	return o, objmeta.Of(&info), nil
 }
 
-// stat describes a version of an object. An empty id selects the current version.
-func (c *call) stat(n foci.Name, id string) (info client.Info, a *objmeta.Attributes, err error) {
-	err = c.at(n, id, func(n foci.Name) (*objmeta.Attributes, error) {
-		var err error
-		if info, err = c.s.Stat(c.r.Context(), n); err != nil {
-			return nil, err
-		}
-		a = objmeta.Of(&info)
-		return a, nil
-	})
-	return info, a, c.missing(err)
+// lookUp describes a version of an object. An empty text selects the current version.
+func (c *call) lookUp(n foci.Name, text string) (client.Info, error) {
+	id, err := c.selectVersion(n, text)
+	if err != nil {
+		return client.Info{}, err
+	}
+	if id == "" {
+		return c.s.Stat(c.r.Context(), n)
+	}
+	v, err := c.s.StatVersion(c.r.Context(), n, id)
+	switch {
+	case err != nil:
+	case v.ID != id:
+		err = errOtherVersion
+	case v.DeleteMarker:
+		err = errDeleteMarker(&v)
+	}
+	return objmeta.VersionInfo(n.Bucket, &v), err
+}
+
+// stat describes a version of the request's object, and sets the response headers that identify the
+// version. An empty id selects the current version.
+func (c *call) stat(id string) (client.Info, *objmeta.Attributes, error) {
+	info, err := c.lookUp(c.name(), id)
+	if err != nil {
+		return info, nil, c.missing(id, err)
+	}
+	c.showVersion(info.VersionID)
+	return info, objmeta.Of(&info), nil
 }
 
 // getRange handles a GetObject for a range or for a specific version.
 func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
 	o, a, err := c.open(c.name(), id)
 	if err != nil {
-		return c.missing(err)
+		return c.missing(id, err)
 	}
 	defer o.Close()
 	info := o.Info()
 	shrink(info.Size)
+	c.showVersion(info.VersionID)
 	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
 		return err
 	}
@@ -150,7 +163,7 @@ func (c *call) headObject() error {
 	if err != nil {
 		return err
 	}
-	info, a, err := c.stat(c.name(), id)
+	info, a, err := c.stat(id)
 	if err != nil {
 		return err
 	}
@@ -173,28 +186,4 @@ func (c *call) headObject() error {
 	c.w.Header().Set("Content-Length", strconv.FormatInt(length, 10))
 	c.w.WriteHeader(status)
 	return nil
-}
-
-// missing converts NotFound to NoSuchBucket or NoSuchKey, and sets the response headers if a delete
-// marker hides the object. It returns other errors unchanged.
-func (c *call) missing(err error) error {
-	var known *s3err.Fault
-	if err == nil || errors.As(err, &known) || foci.KindOf(err) != foci.NotFound {
-		return err
-	}
-	if err := c.requireBucket(c.bucket); err != nil {
-		return err
-	}
-	status, err := c.versioning(c.bucket)
-	if err == nil && status != "" {
-		var e *versionstore.Entry
-		if e, err = c.versions().Newest(c.r.Context(), c.name()); e != nil && e.Marker {
-			c.w.Header().Set("X-Amz-Delete-Marker", "true")
-			c.w.Header().Set("X-Amz-Version-Id", e.ID())
-		}
-	}
-	if err != nil {
-		return err
-	}
-	return s3err.NoSuchKey
 }

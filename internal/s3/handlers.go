@@ -31,7 +31,7 @@ func unsupportedSetting(fault *s3err.Fault) func(*call) error {
 
 // noLock handles requests for an object's lock state. Foci does not support object lock.
 func (c *call) noLock() error {
-	if _, _, err := c.stat(c.name(), ""); err != nil {
+	if _, _, err := c.stat(""); err != nil {
 		return err
 	}
 	return s3err.InvalidRequest.With("Bucket is missing Object Lock Configuration")

@@ -4,63 +4,49 @@ import (
 	"encoding/xml"
 	"io"
 	"net/http"
+	"sync"
 	"time"
-
-	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // keepAliveEvery is the interval at which a long copy sends keep-alive bytes to its client.
 const keepAliveEvery = 10 * time.Second
 
-// errOvertaken fails a copy if the version ID that was already sent in the response headers is not the
-// ID that the new object would get. The AWS SDKs retry SlowDown.
-var errOvertaken = s3err.SlowDown.With("The object was written or the versioning of its bucket was changed during the copy. Nothing was copied. Send the request again.")
-
-// keepAliveReader is the source of a copy. Clients give up on a connection that is silent for
-// about a minute. Like Amazon S3, a long copy therefore sends status 200 early, then spaces, and
-// finally the result or the error document.
-type keepAliveReader struct {
-	io.Reader
-	c         *call
-	last      time.Time
-	versioned bool // versioned reports whether the headers must carry a new version ID.
-}
-
-// keepAlive wraps the source of a copy. The result must be read by the goroutine of the handler.
-func (c *call) keepAlive(source io.Reader, versioned bool) io.Reader {
-	return &keepAliveReader{source, c, c.cfg.Now(), versioned}
-}
-
-// Read implements io.Reader.
-func (k *keepAliveReader) Read(p []byte) (int, error) {
-	c := k.c
-	if now := c.cfg.Now(); now.Sub(k.last) >= keepAliveEvery {
-		k.last = now
-		if !c.committed {
-			if err := k.begin(); err != nil {
-				return 0, err
+// keepAlive runs work, which must not use the response. Clients give up on a connection that is
+// silent for about a minute. Like Amazon S3, a long copy therefore sends status 200 early, then
+// spaces, and finally the result or the error document. The early headers have no version ID, because
+// the store assigns the ID when the copy ends. began is when the client started to wait.
+func (c *call) keepAlive(began time.Time, work func() error) error {
+	wait := keepAliveEvery - c.cfg.Now().Sub(began)
+	if wait <= 0 {
+		c.sendSpace()
+		wait = keepAliveEvery
+	}
+	done := make(chan struct{})
+	var sender sync.WaitGroup
+	defer sender.Wait()
+	defer close(done)
+	sender.Go(func() {
+		for ; ; wait = keepAliveEvery {
+			select {
+			case <-done:
+				return
+			case <-time.After(wait):
+				c.sendSpace()
 			}
 		}
-		_, _ = io.WriteString(c.w, " ")
-		_ = c.w.FlushError()
-	}
-	return k.Reader.Read(p)
+	})
+	return work()
 }
 
-// begin sends the status, the headers and the XML declaration.
-func (k *keepAliveReader) begin() error {
-	c := k.c
-	if k.versioned {
-		v, err := c.versions().Propose(c.r.Context(), c.name())
-		if err != nil {
-			return err
-		}
-		c.announced = v
-		c.w.Header().Set("X-Amz-Version-Id", v.String())
+// sendSpace sends one keep-alive byte. The first call also sends the status, the headers and the XML
+// declaration. It ignores errors, because a disconnect cancels the request.
+func (c *call) sendSpace() {
+	if !c.committed {
+		c.committed = true
+		c.w.Header().Set("Content-Type", "application/xml")
+		c.w.WriteHeader(http.StatusOK)
+		_, _ = io.WriteString(c.w, xml.Header)
 	}
-	c.committed = true
-	c.w.Header().Set("Content-Type", "application/xml")
-	c.w.WriteHeader(http.StatusOK)
-	_, _ = io.WriteString(c.w, xml.Header) // A disconnect cancels the request.
-	return nil
+	_, _ = io.WriteString(c.w, " ")
+	_ = c.w.FlushError()
 }

@@ -24,8 +24,8 @@ func (w flushWatcher) Flush() {
 }
 
 // longCopy copies the object "source" to "copy" on a gateway whose clock makes every copy a long
-// one. It calls meanwhile with that gateway between the early status and the end of the copy.
-func longCopy(d *door, bucket string, meanwhile func(*door)) answer {
+// one. It calls meanwhile between the early status and the end of the copy.
+func longCopy(d *door, bucket string, meanwhile func()) answer {
 	d.t.Helper()
 	var ticks atomic.Int64
 	now := func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * keepAliveEvery) }
@@ -33,7 +33,7 @@ func longCopy(d *door, bucket string, meanwhile func(*door)) answer {
 	r := slow.request("PUT", "/"+bucket+"/copy", "", "X-Amz-Copy-Source: "+bucket+"/source")
 	signed(slow, r)
 	r.Body = http.NoBody
-	w := flushWatcher{httptest.NewRecorder(), sync.OnceFunc(func() { meanwhile(slow) })}
+	w := flushWatcher{httptest.NewRecorder(), sync.OnceFunc(meanwhile)}
 	slow.s.ServeHTTP(w, r)
 	res := w.Result() // The result has the headers as they were when the status was written.
 	defer res.Body.Close()
@@ -43,37 +43,29 @@ func longCopy(d *door, bucket string, meanwhile func(*door)) answer {
 	return answer{res.StatusCode, res.Header, w.Body.String()}
 }
 
-func TestLongCopyAnnouncesItsVersion(t *testing.T) {
+// The store assigns the version ID when the copy ends, so the early headers must not have one.
+func TestLongCopyAnnouncesNoVersion(t *testing.T) {
 	d := newDoor(t)
 	d.versioned("announced")
 	d.want(d.do("PUT", "/announced/source", "new"), 200, "")
-	old := d.want(d.do("PUT", "/announced/copy", "old"), 200, "").header.Get("X-Amz-Version-Id")
-	id := d.want(longCopy(d, "announced", func(*door) {}), 200, "<CopyObjectResult").header.Get("X-Amz-Version-Id")
-	if got := d.want(d.do("GET", "/announced/copy", ""), 200, "new").header.Get("X-Amz-Version-Id"); got != id || id == "" {
-		t.Errorf("the current version is %q, and the copy announced %q", got, id)
+	var overtaken string
+	copied := longCopy(d, "announced", func() {
+		overtaken = versionOf(d.want(d.do("PUT", "/announced/copy", "meanwhile"), 200, ""))
+	})
+	if id := d.want(copied, 200, "<CopyObjectResult").header.Get("X-Amz-Version-Id"); id != "" {
+		t.Errorf("the copy announced version %q", id)
 	}
-	d.want(d.do("GET", "/announced/copy?versionId="+old, ""), 200, "old")
+	d.want(d.do("GET", "/announced/copy", ""), 200, "new")
+	d.want(d.do("GET", "/announced/copy?versionId="+overtaken, ""), 200, "meanwhile")
 }
 
-// A copy must not store another version than the one in its headers, or store that one out of order.
-func TestLongCopyFailsIfItsVersionIsOvertaken(t *testing.T) {
-	for method, status := range map[string]int{"PUT": 200, "DELETE": 404} {
-		d, bucket := newDoor(t), "overtaken-"+strings.ToLower(method)
-		d.versioned(bucket)
-		d.want(d.do("PUT", "/"+bucket+"/source", "copied"), 200, "")
-		d.want(longCopy(d, bucket, func(same *door) { same.do(method, "/"+bucket+"/copy", "") }), 200, "<Code>SlowDown</Code>")
-		if got := d.want(d.do("GET", "/"+bucket+"/copy", ""), status, ""); got.body == "copied" {
-			t.Errorf("the failed copy replaced the result of a %s", method)
-		}
-	}
-}
-
-func TestLongCopyFailsIfVersioningChanges(t *testing.T) {
+func TestLongCopyKeepsVersionsIfVersioningIsEnabled(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("enabled-meanwhile")
-	d.want(d.do("PUT", "/enabled-meanwhile/source", strings.Repeat("x", foci.MaxPayload+1)), 200, "")
-	d.want(longCopy(d, "enabled-meanwhile", func(same *door) {
-		d.want(same.do("PUT", "/enabled-meanwhile?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200, "")
-	}), 200, "<Code>SlowDown</Code>")
-	d.want(d.do("GET", "/enabled-meanwhile/copy", ""), 404, "NoSuchKey")
+	content := strings.Repeat("x", foci.MaxPayload+1)
+	d.want(d.do("PUT", "/enabled-meanwhile/source", content), 200, "")
+	d.want(d.do("PUT", "/enabled-meanwhile/copy", "old"), 200, "")
+	d.want(longCopy(d, "enabled-meanwhile", func() { d.versioning("enabled-meanwhile", "Enabled") }), 200, "<CopyObjectResult")
+	d.want(d.do("GET", "/enabled-meanwhile/copy", ""), 200, content)
+	d.want(d.do("GET", "/enabled-meanwhile/copy?versionId=null", ""), 200, "old")
 }

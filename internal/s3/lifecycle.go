@@ -29,9 +29,12 @@ func (s *Server) runRules(ctx context.Context, now time.Time) error {
 }
 
 func (s *Server) runBucketRules(ctx context.Context, bucket string, now time.Time) error {
-	b := lifecycle.Bucket{Name: bucket, Settings: lifecycleSettings{s}, Versions: s.versions(), Uploads: s.uploads(), Now: now}
+	b := lifecycle.Bucket{Name: bucket, Settings: lifecycleSettings{s}, Session: s.s, Now: now}
 	rules, err := b.Settings.Rules(ctx, bucket)
 	if err != nil {
+		return err
+	}
+	if err := s.requireMigrated(ctx, versionScope{bucket: bucket, prefix: true}); err != nil {
 		return err
 	}
 	for i, r := range rules {
@@ -51,11 +54,4 @@ func (l lifecycleSettings) Rules(ctx context.Context, bucket string) ([]s3xml.Li
 	v, err := l.server.setting(ctx, lifecycleDocument, bucket)
 	rules, _ := v.([]s3xml.LifecycleRule)
 	return rules, err
-}
-
-// Versioning implements [lifecycle.Settings].
-func (l lifecycleSettings) Versioning(ctx context.Context, bucket string) (string, error) {
-	v, err := l.server.setting(ctx, versioningDocument, bucket)
-	status, _ := v.(string)
-	return status, err
 }

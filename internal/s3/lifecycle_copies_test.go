@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/transfer"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 func sandboxName(key string) foci.Name { return foci.Name{Bucket: sandboxBucket, Key: key} }
@@ -65,29 +64,4 @@ func TestNativeCopyIsANewVersion(t *testing.T) {
 	s.must("PUT", "", "lifecycle", oneRule(expireNoncurrent))
 	s.runRulesAfter(1)
 	s.wantContent("target", "versionId="+id, "copied")
-}
-
-// Gateways of earlier releases store a second record when they replace a restored null version.
-func TestNullVersionWithTwoRecords(t *testing.T) {
-	s := newSandbox(t)
-	s.setVersioning("Enabled")
-	oldest := s.put("a", "oldest")
-	s.setVersioning("Suspended")
-	s.put("a", "null")
-	s.setVersioning("Enabled")
-	s.put("a", "x")
-	e, err := s.server.versions().Find(t.Context(), sandboxName("a"), "null")
-	s.check(err)
-	const nonceAndKind = 17
-	s.putWithMeta(foci.Name{Bucket: upload.Reserved, Key: e.Key[:len(e.Key)-nonceAndKind] + "0000000000000000n"}, "null", e.Meta)
-
-	s.must("PUT", "", "lifecycle", oneRule(strings.Replace(expireNoncurrent, "<NoncurrentDays>", "<NewerNoncurrentVersions>2</NewerNoncurrentVersions><NoncurrentDays>", 1)))
-	s.runRulesAfter(3)
-	s.wantContent("a", "versionId="+oldest, "oldest")
-
-	s.must("PUT", "", "lifecycle", oneRule(expireNoncurrent))
-	s.runRulesAfter(1)
-	if left := s.listAll("versions"); len(left) != 1 {
-		t.Errorf("%v are left, want only the current version", left)
-	}
 }

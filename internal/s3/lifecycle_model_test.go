@@ -159,7 +159,7 @@ func TestLifecycleMatchesModel(t *testing.T) {
 				text += rules[i].xml(t)
 			}
 			m.must("PUT", "", "lifecycle", xmlElement("LifecycleConfiguration", text))
-			m.runRulesAfter(rapid.IntRange(0, 3).Draw(t, "days"))
+			m.runRulesAsPreviewed(rapid.IntRange(0, 3).Draw(t, "days"), xmlElement("LifecycleConfiguration", text))
 			for i := range rules {
 				for _, key := range keys {
 					m.apply(&rules[i], key)

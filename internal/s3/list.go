@@ -93,7 +93,8 @@ func (c *call) list(out *s3xml.Listing, after string, owners bool, encode func(s
 		case item.Removed:
 			count--
 		default:
-			o := listed(item.Key, item, objmeta.OfItem(item), owners, encode)
+			info := objmeta.ItemInfo(c.bucket, item)
+			o := listed(&info, owners, encode)
 			o.Write(&contents)
 		}
 	}
@@ -161,11 +162,11 @@ func newToken(after string) string {
 	return after
 }
 
-// listed converts an item to the form that S3 listings use.
-func listed(key string, item *client.Item, a *objmeta.Attributes, owned bool, encode func(string) string) s3xml.Object {
-	info := client.Info{Version: item.Version}
+// listed describes an object or version in the form that S3 listings use.
+func listed(info *client.Info, owned bool, encode func(string) string) s3xml.Object {
+	a := objmeta.Of(info)
 	o := s3xml.Object{
-		Key: encode(key), LastModified: s3xml.Time(a.Modified(&info)), ETag: objmeta.Quoted(a.ETag(&info)), Size: item.Size, StorageClass: standard,
+		Key: encode(info.Name.Key), LastModified: s3xml.Time(a.Modified(info)), ETag: objmeta.Quoted(a.ETag(info)), Size: info.Size, StorageClass: standard,
 	}
 	if a.Sum != "" {
 		o.ChecksumAlgorithm, o.ChecksumType = string(a.Algorithm), objmeta.SumType(a.Sum)

@@ -129,7 +129,7 @@ func (c *call) uploadPart() error {
 	if u.Algorithm == "" {
 		p.Sum = in.Kept()
 	}
-	if err := c.uploads().AddPart(c.r.Context(), u.ID, p); err != nil {
+	if err := c.addPart(u, p); err != nil {
 		return err
 	}
 	h := c.w.Header()
@@ -138,6 +138,16 @@ func (c *call) uploadPart() error {
 	h.Set(kind.Header(), sum)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
+}
+
+// addPart records a stored part, and frees the parts that it replaces.
+func (c *call) addPart(u *upload.Upload, p *upload.Part) error {
+	replaced, err := c.uploads().AddPart(c.r.Context(), u.ID, p)
+	if len(replaced) > 0 {
+		session, n := c.s, u.Name
+		c.cleanUp(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, replaced...) })
+	}
+	return err
 }
 
 // storePart stores the content of a part. If storing or verification fails, it frees the stored
@@ -169,8 +179,7 @@ func (c *call) free(ctx context.Context, u *client.Upload) {
 
 const freeTimeout = 10 * time.Second
 
-// abortUpload handles AbortMultipartUpload. It leaves the chunks of the parts to garbage
-// collection, because another server may be completing the upload concurrently.
+// abortUpload handles AbortMultipartUpload. The parts are freed in the background.
 func (c *call) abortUpload() error {
 	u, err := c.upload()
 	if err != nil {
@@ -182,23 +191,32 @@ func (c *call) abortUpload() error {
 	if err := c.uploads().End(c.r.Context(), u.Name, u.ID); err != nil {
 		return err
 	}
-	c.removePartRecords(u.ID)
+	c.discardParts(u, nil)
 	c.w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// removePartRecords removes the records of an upload's parts in the background. This is best effort:
-// [Server.expire] removes any records that remain.
-func (s *Server) removePartRecords(id string) {
+// discardParts removes the part records of an ended upload in the background, and frees the parts whose
+// numbers are not in keep.
+func (s *Server) discardParts(u *upload.Upload, keep []int) {
+	n, id := u.Name, u.ID
+	s.cleanUp(id, func(ctx context.Context) error { return s.uploads().Discard(ctx, n, id, keep) })
+}
+
+// cleanUp runs a cleanup task of an upload in the background. This is best effort: [Server.expire]
+// removes any records that remain, and the nodes free unused parts by age.
+func (s *Server) cleanUp(id string, task func(context.Context) error) {
 	select {
-	case s.cleanupSlots <- struct{}{}:
+	case s.cleanupQueue <- struct{}{}:
 	default:
+		s.cfg.Log.Warn("too many multipart uploads await cleanup; the space of this upload returns later", "upload", id)
 		return
 	}
 	s.tasks.Go(func() {
-		defer func() { <-s.cleanupSlots }()
-		if err := s.uploads().Forget(s.running, id); err != nil {
-			s.cfg.Log.Debug("cannot delete the records of a multipart upload; cleanup is deferred", "upload", id, "err", err)
+		s.cleanupSlots <- struct{}{}
+		defer func() { <-s.cleanupSlots; <-s.cleanupQueue }()
+		if err := task(s.running); err != nil {
+			s.cfg.Log.Debug("cannot clean up after a multipart upload; its space returns later", "upload", id, "err", err)
 		}
 	})
 }

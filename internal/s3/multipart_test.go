@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
@@ -129,7 +128,7 @@ func TestLateCompletion(t *testing.T) {
 	}
 	d.want(d.do("POST", end, body), 200, "")
 	d.want(d.do("PUT", target, "newer"), 200, "")
-	if err := late.join(u, parts, a, nil); !errors.Is(err, s3err.NoSuchUpload) {
+	if _, err := late.join(u, parts, a, nil); !errors.Is(err, s3err.NoSuchUpload) {
 		t.Errorf("the late one: %v", err)
 	}
 	d.want(d.do("GET", target, ""), 200, "newer")
@@ -153,9 +152,9 @@ func TestPartsAreGoneDuringCompletion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = late.completeOnce(u, func() (*objmeta.Attributes, error) {
+	err = late.completeOnce(u, func() (*completion, error) {
 		d.want(d.do("POST", end, body), 200, "")
-		if err := d.s.uploads().Forget(t.Context(), id); err != nil {
+		if err := d.s.uploads().Discard(t.Context(), u.Name, id, nil); err != nil {
 			t.Fatal(err)
 		}
 		a, err := late.complete(u, named, nil, "", "")

@@ -13,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/versionstore"
 )
 
 func validMD5(text string) bool {
@@ -56,19 +55,12 @@ func (c *call) putObject() error {
 	}
 	c.seen.Set(c.bucket, strings.Clone(c.key), c.cfg.Now())
 	h := c.w.Header()
-	h.Set("ETag", objmeta.Quoted(a.ETag(&client.Info{Version: res.Version})))
+	h.Set("ETag", objmeta.Quoted(a.ETag(&client.Info{Written: res.Version})))
 	h.Set("X-Amz-Object-Size", strconv.FormatInt(in.size, 10))
-	showVersion(h, a)
+	showNewVersion(h, res.VersionID)
 	a.ShowSum(h)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
-}
-
-// showVersion sets the version ID header, unless the version is null.
-func showVersion(h http.Header, a *objmeta.Attributes) {
-	if a.Version != "" {
-		h.Set("X-Amz-Version-Id", a.Version)
-	}
 }
 
 // newObject validates the request's headers and returns the attributes of the new object.
@@ -88,6 +80,9 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	if err := c.requireBucket(c.bucket); err != nil {
 		return nil, err
 	}
+	if err := c.requireMigrated(c.r.Context(), versionScope{bucket: c.bucket, key: c.key}); err != nil {
+		return nil, err
+	}
 	if c.r.Header.Get("X-Amz-Tagging") != "" {
 		if err := c.may(rights.Write, "PutObjectTagging", "", c.bucket, c.key); err != nil {
 			return nil, err
@@ -102,7 +97,7 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 // store writes the content of r to the object if the current object meets the given condition. size
 // is -1 if unknown. After the content is read, store calls the complete callback to fill in the
 // attributes. If the callback fails, nothing is stored.
-func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
+func (c *call) store(r io.Reader, size int64, when precondition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
 	ctx := c.r.Context()
 	if size < 0 { // unknown
 		b, err := io.ReadAll(io.LimitReader(r, foci.MaxPayload+1))
@@ -131,11 +126,7 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 		}
 		return res, err
 	}
-	status, err := c.versioning(c.bucket)
-	if err != nil {
-		return client.Result{}, err
-	}
-	if status == "" && when == nil { // The put is never repeated, so the content need not be buffered.
+	if when == nil { // The put is never repeated, so the content need not be buffered.
 		return c.s.Put(ctx, c.name(), r, size, client.PutOptions{Meta: func() ([]byte, error) {
 			if err := complete(); err != nil {
 				return nil, err
@@ -144,7 +135,7 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 		}})
 	}
 	b := make([]byte, size)
-	_, err = io.ReadFull(r, b)
+	_, err := io.ReadFull(r, b)
 	if err == nil {
 		err = complete()
 	}
@@ -156,27 +147,19 @@ func (c *call) store(r io.Reader, size int64, when versionstore.Condition, a *ob
 	})
 }
 
-// commit calls the put callback to write the object, subject to the bucket's versioning status and
-// to the given condition. After a conflict, commit calls the callback again, so the callback must
-// be repeatable.
-func (c *call) commit(when versionstore.Condition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (client.Result, error) {
-	status, err := c.versioning(c.bucket)
+// commit calls the put callback to write the object with the given attributes, if the current object
+// meets the precondition. After a conflict, commit calls the callback again, so the callback must be
+// repeatable.
+func (c *call) commit(when precondition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (res client.Result, err error) {
+	meta, err := a.Encode()
 	if err != nil {
-		return client.Result{}, err
+		return res, err
 	}
-	versions := c.versions()
-	versions.Proposed = c.announced
-	return versions.Put(c.r.Context(), c.name(), status, when, func(id string, o client.Condition) (client.Result, error) {
-		if c.committed && id != c.w.Header().Get("X-Amz-Version-Id") {
-			return client.Result{}, errOvertaken
-		}
-		a.Version = id
-		meta, err := a.Encode()
-		if err != nil {
-			return client.Result{}, err
-		}
-		return put(client.PutOptions{Meta: client.Meta(meta), IfAbsent: o.IfAbsent, IfVersion: o.IfVersion})
+	err = c.writeIf(c.r.Context(), c.name(), when, func(o client.Condition) (err error) {
+		res, err = put(client.PutOptions{Meta: client.Meta(meta), IfAbsent: o.IfAbsent, IfVersion: o.IfVersion})
+		return err
 	})
+	return res, err
 }
 
 // refused lists the header prefixes of unsupported features that would change the meaning of a

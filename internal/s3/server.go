@@ -25,13 +25,14 @@ import (
 
 // Limits of the listener.
 const (
-	maxConns      = 4096     // concurrent connections; more wait to be accepted
-	maxHeader     = 64 << 10 // bytes of a request's line and headers
-	headerTimeout = 10 * time.Second
-	idleTimeout   = 2 * time.Minute
-	closeTimeout  = 3 * time.Second // grace period for running requests in Close
-	maxSettings   = 20_000          // size of the cache of bucket settings
-	maxCleanups   = 4               // number of uploads whose records are removed concurrently
+	maxConns        = 4096     // concurrent connections; more wait to be accepted
+	maxHeader       = 64 << 10 // bytes of a request's line and headers
+	headerTimeout   = 10 * time.Second
+	idleTimeout     = 2 * time.Minute
+	closeTimeout    = 3 * time.Second // grace period for running requests in Close
+	maxSettings     = 20_000          // size of the cache of bucket settings
+	maxCleanups     = 4               // number of uploads that are cleaned up concurrently
+	maxCleanupQueue = 1024            // number of running and waiting cleanups
 )
 
 // Config sets the address on which a Server listens and the cluster that it serves.
@@ -71,7 +72,8 @@ type Server struct {
 	running      context.Context // canceled by Close
 	stop         context.CancelFunc
 	tasks        sync.WaitGroup
-	cleanupSlots chan struct{} // cleanupSlots is a semaphore for the background removals that Server.removePartRecords starts.
+	cleanupSlots chan struct{} // cleanupSlots is a semaphore for the running tasks of Server.cleanUp.
+	cleanupQueue chan struct{} // cleanupQueue also counts the waiting tasks.
 
 	http  *http.Server
 	addr  net.Addr
@@ -87,6 +89,7 @@ func New(cfg Config) *Server {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketCacheTime), seen: ttlcache.New[string](maxBuckets, seenCacheTime), settings: ttlcache.New[any](maxSettings, bucketCacheTime), cleanupSlots: make(chan struct{}, maxCleanups)}
+	s.cleanupQueue = make(chan struct{}, maxCleanupQueue)
 	s.running, s.stop = context.WithCancel(context.Background())
 	return s
 }

@@ -63,9 +63,6 @@ var (
 	aclDocument = &document{kind: reserved.ACL, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return s3xml.ReadACL(bytes.NewReader(text))
 	}}
-	versioningDocument = &document{kind: reserved.Versioning, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
-		return s3xml.ReadVersioning(bytes.NewReader(text))
-	}}
 )
 
 func checkBucketTags(tags url.Values) error {

@@ -2,7 +2,6 @@ package limit
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -16,15 +15,13 @@ const (
 	MaxSmall = 1 << 20
 
 	// MaxStoring is the maximum number of bytes that admitted requests store at one time.
-	MaxStoring = largeMemory + largeSlow + smallMemory + smallSlow + largeVersionMemory + smallVersionMemory
+	MaxStoring = largeMemory + largeSlow + smallMemory + smallSlow
 
-	largeMemory        = 128 << 20
-	largeSlow          = 384 << 20
-	smallMemory        = 32 << 20
-	smallSlow          = 32 << 20
-	readMemory         = 512 << 20
-	largeVersionMemory = 64 << 20
-	smallVersionMemory = 16 << 20
+	largeMemory = 128 << 20
+	largeSlow   = 384 << 20
+	smallMemory = 32 << 20
+	smallSlow   = 32 << 20
+	readMemory  = 512 << 20
 
 	// maxQueue leaves a quarter of the gateway's connections free when all three queues are full.
 	maxQueue = 1024
@@ -41,9 +38,6 @@ type Budget struct {
 	Large *Gate // Large admits uploads and copies of more than MaxSmall bytes.
 	Small *Gate // Small admits other uploads and copies, and XML documents.
 	Reads *Gate // Reads admits requests that read the content of an object.
-
-	// largeVersions and smallVersions admit the copies that preserve earlier versions.
-	largeVersions, smallVersions *Gate
 }
 
 // NewBudget returns a budget with the default limits.
@@ -52,9 +46,6 @@ func NewBudget() *Budget {
 		Large: NewGate(GateConfig{Memory: largeMemory, Slow: largeSlow, Queue: maxQueue, Timeout: queueTimeout}),
 		Small: NewGate(GateConfig{Memory: smallMemory, Slow: smallSlow, Queue: maxQueue, Timeout: queueTimeout}),
 		Reads: NewGate(GateConfig{Memory: readMemory, Queue: maxQueue, Timeout: queueTimeout}),
-
-		largeVersions: NewGate(GateConfig{Memory: largeVersionMemory, Queue: math.MaxInt, Timeout: math.MaxInt64}),
-		smallVersions: NewGate(GateConfig{Memory: smallVersionMemory, Queue: math.MaxInt, Timeout: math.MaxInt64}),
 	}
 }
 
@@ -96,21 +87,6 @@ func (b *Budget) Document(ctx context.Context, body *Body) (release func(), err 
 		return func() {}, nil
 	}
 	t, err := b.Small.Admit(ctx, memory, body)
-	if err != nil {
-		return nil, err
-	}
-	return t.Release, nil
-}
-
-// Version reserves the memory for copying an earlier version of size bytes. It waits until ctx
-// ends, because the caller may be an upload whose body has been read. The wait cannot deadlock:
-// these copies wait for neither a client nor another gate.
-func (b *Budget) Version(ctx context.Context, size int64) (release func(), err error) {
-	gate := b.smallVersions
-	if size > MaxSmall {
-		gate = b.largeVersions
-	}
-	t, err := gate.Admit(ctx, min(size, MaxRequest), nil)
 	if err != nil {
 		return nil, err
 	}

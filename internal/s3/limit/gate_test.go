@@ -133,25 +133,6 @@ func TestBusyUploadIsNotDisplaced(t *testing.T) {
 	})
 }
 
-func TestVersionCopyOutwaitsOverload(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := NewBudget()
-		ticket := <-request(t.Context(), t, b.largeVersions, b.largeVersions.cfg.Memory)
-		time.AfterFunc(time.Hour, ticket.Release)
-		began := time.Now()
-		for _, c := range []struct {
-			size int64
-			wait time.Duration
-		}{{MaxSmall, 0}, {5 << 30, time.Hour}} {
-			release, err := b.Version(t.Context(), c.size)
-			if err != nil || time.Since(began) != c.wait {
-				t.Fatalf("%d bytes: %v after %v", c.size, err, time.Since(began))
-			}
-			release()
-		}
-	})
-}
-
 // A sender that was slow only at first must not raise the load on the cluster for good.
 func TestBusyUploadInSlowPoolDelaysAdmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// KeepAge prepares the attributes for storing the same S3 version again, so that the version
+// KeepAge prepares the attributes for storing unversioned content again, so that the object
 // keeps its modification time.
 func (a *Attributes) KeepAge(info *client.Info) {
 	if a.Written == 0 {
-		a.Written, a.WrittenFor = info.Version.Time, nameSum(info.Name)
+		a.Written, a.WrittenFor = info.Written.Time, nameSum(info.Name)
 	}
 }
 
@@ -21,7 +21,7 @@ func (a *Attributes) KeepAge(info *client.Info) {
 // set it for this object's name.
 func (a *Attributes) Created(info *client.Info) time.Time {
 	if a.WrittenFor != nameSum(info.Name) {
-		return time.Unix(0, info.Version.Time)
+		return time.Unix(0, info.Written.Time)
 	}
 	return a.Modified(info)
 }

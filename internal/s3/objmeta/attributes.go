@@ -30,12 +30,16 @@ type Attributes struct {
 	Expires            string            `json:"expires,omitempty"`
 	Tags               string            `json:"tags,omitempty"` // URL-encoded like a query string: a=1&b=2
 	Redirect           string            `json:"redirect,omitempty"`
-	Version            string            `json:"version,omitempty"`  // the S3 version ID; empty for the null version
-	Written            int64             `json:"written,omitempty"`  // original write time in ns since 1970, if the content was stored again; otherwise 0
-	Key                []byte            `json:"long_key,omitempty"` // the object's key, if it is too long for the name of its version record
 
+	// Written is the original write time in ns since 1970 if unversioned content was stored again,
+	// and otherwise 0. Earlier releases also set it for versions.
+	Written int64 `json:"written,omitempty"`
 	// WrittenFor is a checksum of the name of the object for which Written was set, or zero.
 	WrittenFor uint32 `json:"written_for,omitempty"`
+
+	// Only earlier releases set Version and Key; see package oldversions.
+	Version string `json:"version,omitempty"`  // the S3 version ID; empty for the null version
+	Key     []byte `json:"long_key,omitempty"` // the object's key, if it is too long for the name of its version record
 
 	Content
 }
@@ -62,33 +66,46 @@ func ContentOf(d *checksum.Digest) Content {
 // detected through info.Appends. A conditional append leaves a single record, so it is detected only
 // through the changed size.
 func Of(info *client.Info) *Attributes {
-	a := new(Attributes)
-	if len(info.Meta) == 0 || json.Unmarshal(info.Meta, a) != nil {
-		return new(Attributes)
-	}
+	a := Decode(info.Meta)
 	if info.Appends > 0 || a.Size != nil && *a.Size != info.Size {
 		a.Content = Content{Upload: a.Upload}
 	}
 	return a
 }
 
-// OfItem is like [Of] for an item of a listing.
-func OfItem(item *client.Item) *Attributes {
-	return Of(&client.Info{Size: item.Size, Appends: item.Appends, Meta: item.Meta})
+// Decode is like [Of], but does not check whether the Content fields are stale.
+func Decode(meta []byte) *Attributes {
+	a := new(Attributes)
+	if len(meta) == 0 || json.Unmarshal(meta, a) != nil {
+		return new(Attributes)
+	}
+	return a
 }
 
-// versionRecordReserve is how many bytes of metadata are reserved for the time and key that the
-// record of a noncurrent version adds.
-const versionRecordReserve = foci.MaxKeyLen*4/3 + 128
-
-// Encode encodes the attributes as object metadata. It leaves room for the fields that the record
-// of a noncurrent version adds.
-func (a *Attributes) Encode() ([]byte, error) {
-	return a.encode(foci.MaxMetaLen - versionRecordReserve)
+// ItemInfo converts an item of a listing of the given bucket.
+func ItemInfo(bucket string, item *client.Item) client.Info {
+	return client.Info{
+		Name: foci.Name{Bucket: bucket, Key: item.Key}, Version: item.Version, VersionID: item.VersionID, Written: item.Written,
+		Size: item.Size, Appends: item.Appends, Meta: item.Meta,
+	}
 }
 
-// EncodeCopy is like Encode, but may also use the versionRecordReserve bytes that Encode keeps free.
-func (a *Attributes) EncodeCopy() ([]byte, error) { return a.encode(foci.MaxMetaLen) }
+// VersionInfo converts a version of an object in the given bucket. The result has no Version, so it
+// cannot serve as the condition of a write.
+func VersionInfo(bucket string, v *client.ObjectVersion) client.Info {
+	return client.Info{Name: foci.Name{Bucket: bucket, Key: v.Key}, VersionID: v.ID, Written: v.Written, Size: v.Size, Meta: v.Meta}
+}
+
+// metaReserve is how many bytes of metadata a new object leaves free. Tagging adds the object's age,
+// and the record of an open upload adds its key.
+const metaReserve = foci.MaxKeyLen*4/3 + 128
+
+// Encode encodes the attributes as the metadata of a new object.
+func (a *Attributes) Encode() ([]byte, error) { return a.encode(foci.MaxMetaLen - metaReserve) }
+
+// EncodeChanged encodes the changed attributes of an existing object. It may use the bytes that Encode
+// leaves free.
+func (a *Attributes) EncodeChanged() ([]byte, error) { return a.encode(foci.MaxMetaLen) }
 
 func (a *Attributes) encode(maxBytes int) ([]byte, error) {
 	b, err := json.Marshal(a)
@@ -97,12 +114,6 @@ func (a *Attributes) encode(maxBytes int) ([]byte, error) {
 	}
 	return b, err
 }
-
-// ID returns the S3 version ID.
-func (a *Attributes) ID() string { return cmp.Or(a.Version, Null) }
-
-// Null is the version ID of an object that was written while versioning was not enabled.
-const Null = "null"
 
 // maxMetadata limits the total size of the names and values of user-defined metadata, in bytes.
 const maxMetadata = 2 << 10
@@ -160,11 +171,11 @@ func checkTagging(text string) error {
 }
 
 // ETag returns the object's ETag. Content that a native client wrote or appended to has no MD5. Its
-// ETag is derived from the version and does not look like an MD5.
+// ETag is derived from info.Written and does not look like an MD5.
 func (a *Attributes) ETag(info *client.Info) string {
 	switch {
 	case a.MD5 == nil && a.Joined == "":
-		return fmt.Sprintf("%x-1", info.Version.Bytes())
+		return fmt.Sprintf("%x-1", info.Written.Bytes())
 	case a.Joined != "":
 		return a.Joined
 	}
@@ -173,7 +184,7 @@ func (a *Attributes) ETag(info *client.Info) string {
 
 // Modified returns the time at which the object was written.
 func (a *Attributes) Modified(info *client.Info) time.Time {
-	return time.Unix(0, cmp.Or(a.Written, info.Version.Time))
+	return time.Unix(0, cmp.Or(a.Written, info.Written.Time))
 }
 
 // ShowSum sets the response headers for the checksum of the whole content.

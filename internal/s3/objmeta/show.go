@@ -31,7 +31,6 @@ func (a *Attributes) Show(h http.Header, info *client.Info, query url.Values) {
 	set("Content-Language", a.ContentLanguage)
 	set("Expires", a.Expires)
 	set("X-Amz-Website-Redirect-Location", a.Redirect)
-	set("X-Amz-Version-Id", a.Version)
 	for name, value := range a.Metadata {
 		h[metaPrefix+name] = []string{value}
 	}

@@ -73,3 +73,15 @@ func (p Sizes) Find(number int) (from, length int64, ok bool) {
 	}
 	return 0, 0, false
 }
+
+// IsBoundary reports whether a part begins or ends at the given offset.
+func (p Sizes) IsBoundary(offset int64) bool {
+	for _, s := range p {
+		run := s.size * int64(s.times)
+		if offset < run && s.size > 0 {
+			return offset%s.size == 0
+		}
+		offset -= run
+	}
+	return offset == 0
+}

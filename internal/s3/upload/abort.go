@@ -3,8 +3,12 @@ package upload
 import (
 	"context"
 	"iter"
+	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 )
 
@@ -44,5 +48,35 @@ func (s Store) Abort(ctx context.Context, u *Upload) error {
 	if err := s.End(ctx, u.Name, u.ID); err != nil {
 		return err
 	}
-	return s.Forget(ctx, u.ID)
+	return s.Discard(ctx, u.Name, u.ID, nil)
+}
+
+// Discard removes the part records of an ended upload to n. It frees the content of the parts whose
+// numbers are not in keep, which must be sorted. It is safe if another server is completing the
+// upload: that completion either keeps its parts or fails. After an error, the nodes free the remaining
+// parts by age.
+func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) error {
+	prefix := parts + id + "/"
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(removesAtOnce)
+	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: prefix}) {
+		if err != nil {
+			eg.Go(func() error { return err })
+			break
+		}
+		eg.Go(func() error {
+			p, err := parsePart(item.Key[len(prefix):])
+			if err != nil {
+				return err
+			}
+			if _, kept := slices.BinarySearch(keep, p.Number); !kept {
+				if err := s.Release(ctx, n, p.Part); err != nil {
+					return err
+				}
+			}
+			_, err = s.Remove(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
+			return err
+		})
+	}
+	return eg.Wait()
 }

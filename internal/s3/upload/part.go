@@ -35,6 +35,13 @@ func partName(id string, p *Part) (foci.Name, error) {
 	return foci.Name{Bucket: Reserved, Key: key}, err
 }
 
+// FitsRecord reports whether the part can be recorded for the upload with the given ID. The record's
+// key lists all chunk manifests of the part, and a shared part can have many.
+func (p *Part) FitsRecord(id string) bool {
+	n, err := partName(id, p)
+	return err == nil && len(n.Key) <= foci.MaxKeyLen
+}
+
 // parsePart parses the portion of a part record's key that follows the upload ID.
 func parsePart(text string) (*Part, error) {
 	fields := strings.Split(text, "/")

@@ -72,27 +72,31 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error
 
 // AddPart records a stored part and removes the earlier records with the same number. Timestamps
 // alone cannot identify the newest record, because they may come from nodes whose clocks differ.
-func (s Store) AddPart(ctx context.Context, id string, p *Part) error {
+// AddPart returns the replaced parts, which the caller should release.
+func (s Store) AddPart(ctx context.Context, id string, p *Part) (replaced []client.Part, err error) {
 	n, err := partName(id, p)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	before, err := s.ListPage(ctx, Reserved, client.ListOptions{Prefix: fmt.Sprintf("%s%s/%05d/", parts, id, p.Number)})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if _, err = s.Put(ctx, n, strings.NewReader(""), 0, client.PutOptions{}); err != nil {
-		return err
+		return nil, err
 	}
-	for _, old := range before.Items {
-		if old.Key == n.Key { // an empty part that was sent again
+	for _, item := range before.Items {
+		if item.Key == n.Key { // an empty or shared part that was sent again
 			continue
 		}
-		if _, err := s.Remove(ctx, foci.Name{Bucket: Reserved, Key: old.Key}); err != nil {
-			return err
+		if _, err := s.Remove(ctx, foci.Name{Bucket: Reserved, Key: item.Key}); err != nil {
+			return replaced, err
+		}
+		if old, err := parsePart(strings.TrimPrefix(item.Key, parts+id+"/")); err == nil {
+			replaced = append(replaced, old.Part)
 		}
 	}
-	return nil
+	return replaced, nil
 }
 
 // Parts yields, in order, the parts of an upload whose numbers are greater than the given number.
@@ -134,11 +138,6 @@ func (s Store) End(ctx context.Context, n foci.Name, id string) error {
 // removesAtOnce is how many records are removed at a time.
 const removesAtOnce = 16
 
-// Forget removes the records of an upload's parts.
-func (s Store) Forget(ctx context.Context, id string) error {
-	return s.removeAll(ctx, parts+id+"/", time.Time{})
-}
-
 // ForgetBefore removes the records of all parts that are older than the given time. The uploads stay
 // open.
 func (s Store) ForgetBefore(ctx context.Context, before time.Time) error {
@@ -155,8 +154,7 @@ func (s Store) Expire(ctx context.Context, before time.Time) error {
 	return nil
 }
 
-// removeAll removes the records that have the given prefix and are older than the given time. If that
-// time is zero, it removes all records with the prefix.
+// removeAll removes the records that have the given prefix and are older than the given time.
 func (s Store) removeAll(ctx context.Context, prefix string, before time.Time) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)
@@ -165,7 +163,7 @@ func (s Store) removeAll(ctx context.Context, prefix string, before time.Time) e
 			eg.Go(func() error { return err })
 			break
 		}
-		if before.IsZero() || item.Modified.Before(before) {
+		if item.Modified.Before(before) {
 			eg.Go(func() error {
 				_, err := s.Remove(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
 				return err

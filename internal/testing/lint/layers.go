@@ -92,7 +92,7 @@ var sideways = map[string]string{
 	"internal/node -> internal/node/*":                           "a node wires its background services",
 	"internal/s3 -> internal/s3/*":                               "the gateway uses its parts",
 	"internal/s3/account -> internal/s3/*":                       "users are stored as the gateway's records",
-	"internal/s3/versionstore -> internal/s3/*":                  "earlier versions are stored as objects and records",
+	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/cli -> internal/cli/*":                             "commands use their support packages",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",

@@ -1,4 +1,4 @@
-package versionstore
+package oldversions
 
 import (
 	"context"
@@ -16,9 +16,8 @@ import (
 
 const records = reserved.Versions
 
-// The kinds of records, stored as the last character of a record's name.
+// The kinds of records, stored as the last character of a record's name. Other content has "v".
 const (
-	content    = "v"
 	null       = "n" // content that was written without versioning
 	marker     = "m"
 	nullMarker = "z"
@@ -39,7 +38,7 @@ type Entry struct {
 // ID returns the S3 version ID.
 func (e *Entry) ID() string {
 	if e.Null {
-		return objmeta.Null
+		return string(client.NullVersion)
 	}
 	return e.Version.String()
 }
@@ -49,19 +48,6 @@ func (e *Entry) Written() time.Time { return time.Unix(0, e.Version.Time) }
 
 // Record returns the name of the record that holds the version's content.
 func (e *Entry) Record() foci.Name { return foci.Name{Bucket: upload.Reserved, Key: e.Key} }
-
-// inverted encodes a version so that newer versions sort first.
-func inverted(v foci.Version) string {
-	b := v.Bytes()
-	for i := range b {
-		b[i] = ^b[i]
-	}
-	return hex.EncodeToString(b[:])
-}
-
-func recordOf(n foci.Name, v foci.Version, kind string) foci.Name {
-	return upload.Record(records, n, inverted(v)+kind)
-}
 
 // parse reads the name of a record.
 func parse(bucket string, item client.Item) (*Entry, error) {
@@ -85,42 +71,17 @@ func parse(bucket string, item client.Item) (*Entry, error) {
 }
 
 // List yields the records of objects whose keys begin with prefix, by key and newest first. It starts
-// after the given key. If id is not empty, it starts after the key's version with that ID.
-func (s Store) List(ctx context.Context, bucket, prefix, key, id string) iter.Seq2[*Entry, error] {
-	from, err := s.position(ctx, foci.Name{Bucket: bucket, Key: key}, id)
-	if err != nil {
-		return func(yield func(*Entry, error) bool) { yield(nil, err) }
+// after all records of the given key, or at the beginning if that key is empty.
+func (s Store) List(ctx context.Context, bucket, prefix, after string) iter.Seq2[*Entry, error] {
+	var from upload.Position
+	if n := (foci.Name{Bucket: bucket, Key: after}); after != "" {
+		from = upload.Position{Object: n, Record: upload.Record(records, n, "").Key + last}
 	}
 	return upload.InKeyOrder(records, from,
 		func(after string) iter.Seq2[*Entry, error] {
 			return s.list(ctx, bucket, prefix, upload.From(records, bucket, prefix), after)
 		},
 		func(e *Entry) upload.Position { return upload.Position{Object: e.Object, Record: e.Key} })
-}
-
-// position returns where a listing resumes after a version. If the null version is current or
-// has been deleted, the listing resumes at the key's newest record, so that it misses nothing.
-func (s Store) position(ctx context.Context, n foci.Name, id string) (upload.Position, error) {
-	if n.Key == "" {
-		return upload.Position{}, nil
-	}
-	p := upload.Position{Object: n, Record: upload.Record(records, n, "").Key}
-	if id == "" {
-		p.Record += last
-		return p, nil
-	}
-	if v, err := foci.ParseVersion(id); err == nil {
-		p.Record += inverted(v) + last
-		return p, nil
-	}
-	if c, err := s.now(ctx, n); err != nil || c != nil && c.a.ID() == id {
-		return p, err
-	}
-	e, err := s.Find(ctx, n, id)
-	if e != nil {
-		p.Record = e.Key
-	}
-	return p, err
 }
 
 // Of yields the recorded versions and delete markers of an object, newest first.
@@ -145,7 +106,7 @@ func (s Store) list(ctx context.Context, bucket, prefix, records, after string) 
 				e, err = parse(bucket, item)
 			}
 			if err == nil && e.Object.Key == "" { // The key was truncated in the record's name.
-				e.Object.Key = string(objmeta.OfItem(&item).Key)
+				e.Object.Key = string(objmeta.Decode(item.Meta).Key)
 			}
 			if err != nil {
 				yield(nil, err)
@@ -156,38 +117,4 @@ func (s Store) list(ctx context.Context, bucket, prefix, records, after string) 
 			}
 		}
 	}
-}
-
-// Find returns the recorded version or delete marker with the given ID, or nil if there is none.
-func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Entry, error) {
-	v, err := foci.ParseVersion(id)
-	if err == nil {
-		page, err := s.ListPage(ctx, upload.Reserved, client.ListOptions{Prefix: recordOf(n, v, "").Key, Limit: 1})
-		if err != nil || len(page.Items) == 0 {
-			return nil, err
-		}
-		e, err := parse(n.Bucket, page.Items[0])
-		if err != nil || e.Null {
-			return nil, err
-		}
-		e.Object = n
-		return e, nil
-	}
-	for e, err := range s.Of(ctx, n) {
-		if err != nil {
-			return nil, err
-		}
-		if e.ID() == id {
-			return e, nil
-		}
-	}
-	return nil, nil
-}
-
-// Newest returns the object's newest recorded version or delete marker, or nil if there is none.
-func (s Store) Newest(ctx context.Context, n foci.Name) (*Entry, error) {
-	for e, err := range s.Of(ctx, n) {
-		return e, err
-	}
-	return nil, nil
 }

@@ -1,0 +1,36 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestBucketLifecycleDryRun(t *testing.T) {
+	startNodes(t, 1, nil)
+	rules := filepath.Join(t.TempDir(), "rules.xml")
+	const text = "<LifecycleConfiguration><Rule><ID>short</ID><Status>Enabled</Status><Prefix>tmp/</Prefix><Expiration><Days>5</Days></Expiration></Rule></LifecycleConfiguration>"
+	if err := os.WriteFile(rules, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	mustRun(t, "put", "logs/tmp/a", rules)
+	mustRun(t, "put", "logs/kept", rules)
+	if status, _, errs := fociCommand(t, "bucket", "lifecycle", "logs", "--dry-run"); status == statusDone || !strings.Contains(errs, "no lifecycle rules") {
+		t.Errorf("without rules: status %d, %q", status, errs)
+	}
+	mustRun(t, "put", "foci.s3/lifecycle/logs", rules)
+	if status, _, errs := fociCommand(t, "bucket", "lifecycle", "logs"); status == statusDone || !strings.Contains(errs, "add --dry-run") {
+		t.Errorf("without --dry-run: status %d, %q", status, errs)
+	}
+	if out, _ := mustRun(t, "bucket", "lifecycle", "logs", "--dry-run"); out != "" {
+		t.Errorf("today the rules would delete %q", out)
+	}
+	out, _ := mustRun(t, "bucket", "lifecycle", "logs", "--dry-run", "--at", "in 7 days")
+	if !strings.HasPrefix(out, "delete ") || !strings.HasSuffix(out, " tmp/a\n") || strings.Count(out, "\n") != 1 {
+		t.Errorf("in 7 days the rules would delete %q", out)
+	}
+	if out, _ := mustRun(t, "get", "logs/tmp/a"); out != text {
+		t.Errorf("after the dry run, the object holds %q", out)
+	}
+}

@@ -1,0 +1,155 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/upload"
+)
+
+// uploadPartCopy handles UploadPartCopy.
+func (c *call) uploadPartCopy() error {
+	began := c.cfg.Now()
+	number, err := c.partNumber()
+	if err != nil {
+		return err
+	}
+	if err := c.requireBucket(c.bucket); err != nil {
+		return err
+	}
+	if _, _, err := parseSource(c.r.Header.Get(copySource)); err != nil {
+		return err
+	}
+	u, err := c.upload()
+	if err != nil {
+		return err
+	}
+	from, err := c.source()
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	at, length, err := copyRange(c.r.Header, from.info.Size)
+	if err != nil {
+		return err
+	}
+	copyPart := c.streamPart
+	if from.info.Name.Bucket == c.bucket && from.hasWholeParts(at, length) {
+		copyPart = c.sharePart
+	}
+	var p *upload.Part
+	err = c.keepAlive(began, func() (err error) {
+		if p, err = copyPart(u, number, from, at, length); err != nil {
+			return sourceError(err)
+		}
+		return c.addPart(u, p)
+	})
+	if err != nil {
+		return err
+	}
+	out := &s3xml.CopiedPart{CopyResult: copied(foci.Version{Time: c.cfg.Now().UnixNano()}, p.ETag())}
+	if at := out.At(string(u.Algorithm)); at != nil {
+		*at = p.Sum
+	}
+	return c.answer(http.StatusOK, out)
+}
+
+// copyRange returns the range to copy from a source of the given size.
+func copyRange(h http.Header, size int64) (at, length int64, err error) {
+	length = size
+	if text := h.Get(copySource + "-Range"); text != "" {
+		want, err := objmeta.ParseRange(text)
+		if err != nil || !want.Bounded() {
+			return 0, 0, s3err.Argument("x-amz-copy-source-range", text, "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy")
+		}
+		var ok bool
+		if at, length, ok = want.Exactly(size); !ok {
+			return 0, 0, s3err.Argument("x-amz-copy-source-range", strconv.FormatInt(size, 10), "Range specified is not valid for source object of size: %d", size)
+		}
+	}
+	if length > maxContent {
+		return 0, 0, s3err.EntityTooLarge
+	}
+	return at, length, nil
+}
+
+// hasWholeParts reports whether a range consists of whole parts of the source, whose chunks a copy can
+// share. A large object that was stored in one request counts as one part.
+func (s *source) hasWholeParts(at, length int64) bool {
+	if length == s.info.Size {
+		return length > foci.MaxPayload
+	}
+	sizes, err := objmeta.ParseSizes(s.a.Parts)
+	return err == nil && sizes.IsBoundary(at) && sizes.IsBoundary(at+length)
+}
+
+// streamPart reads a range of the source and stores it as a part.
+func (c *call) streamPart(u *upload.Upload, number int, from *source, at, length int64) (*upload.Part, error) {
+	r := from.Range(at, length)
+	defer r.Close()
+	d := checksum.NewDigest(r, cmp.Or(u.Algorithm, checksum.Default))
+	p, err := c.storePart(u, number, d, length, func() error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	p.MD5, p.Sum = d.MD5(), d.Sum()
+	return p, nil
+}
+
+// sharePart makes a part that shares the chunks of a range of the source.
+func (c *call) sharePart(u *upload.Upload, number int, from *source, at, length int64) (*upload.Part, error) {
+	p := new(upload.Part)
+	if err := from.describeRange(p, u.Algorithm, at, length); err != nil {
+		return nil, err
+	}
+	one, err := c.s.Upload(u.Name)
+	if err != nil {
+		return nil, err
+	}
+	if p.Part, err = one.CopyPart(c.r.Context(), number, from.Object, at, length); err != nil {
+		c.free(c.r.Context(), one)
+		return nil, err
+	}
+	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source.
+		session, n := c.s, u.Name
+		c.cleanUp(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, p.Part) })
+		return c.streamPart(u, number, from, at, length)
+	}
+	return p, nil
+}
+
+// describeRange sets the ETag and the checksum of a part that is a range of the source. required is
+// the upload's checksum algorithm, or "". The range is read only if the upload requires a checksum
+// that the source's attributes do not have.
+func (s *source) describeRange(p *upload.Part, required checksum.Algorithm, at, length int64) error {
+	if length == s.info.Size {
+		p.MD5 = s.a.MD5
+		if s.a.Algorithm == cmp.Or(required, checksum.Default) && objmeta.SumType(s.a.Sum) == objmeta.FullObject {
+			p.Sum = s.a.Sum
+		}
+	}
+	if required != "" && p.Sum == "" {
+		r := s.Range(at, length)
+		defer r.Close()
+		d := checksum.NewDigest(r, required)
+		if _, err := io.Copy(io.Discard, d); err != nil {
+			return err
+		}
+		p.MD5, p.Sum = d.MD5(), d.Sum()
+	}
+	if p.MD5 == nil { // The MD5 of the range is unknown, so the ETag only identifies the range.
+		tag := md5.Sum(fmt.Appendf(nil, "%s %d %d", s.a.ETag(&s.info), at, length))
+		p.MD5 = tag[:]
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package lifecycle
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// maxBatch is how many expired versions of one key a run holds in memory, at 32 bytes each.
+const maxBatch = 1 << 16
+
+// expiry names an expired version and its successor, which is zero for a delete marker that is the
+// only version of its key. Both are IDs of the store, because "null" may come to mean a newer version.
+type expiry struct{ version, successor foci.Version }
+
+// batch holds the oldest expired versions of one key. Listings yield the newest version first, so a
+// full batch overwrites its earliest entry.
+type batch struct {
+	limit int
+	ring  []expiry
+	added int
+}
+
+func (b *batch) add(v, successor *client.ObjectVersion) {
+	e := expiry{version: v.Cursor}
+	if successor != nil {
+		e.successor = successor.Cursor
+	}
+	if len(b.ring) < b.limit {
+		b.ring = append(b.ring, e)
+	} else {
+		b.ring[b.added%b.limit] = e
+	}
+	b.added++
+}
+
+// take empties the batch and returns its entries, oldest first. more reports whether newer entries
+// were overwritten.
+func (b *batch) take() (oldest []expiry, more bool) {
+	for i := range len(b.ring) {
+		oldest = append(oldest, b.ring[(b.added-1-i)%b.limit])
+	}
+	more = b.added > b.limit
+	b.ring, b.added = b.ring[:0], 0
+	return oldest, more
+}
+
+// expireVersions applies NoncurrentVersionExpiration and ExpiredObjectDeleteMarker.
+func (b *Bucket) expireVersions(ctx context.Context, r rule) error {
+	if !r.expiresVersions() {
+		return nil
+	}
+	expired := &batch{limit: maxBatch}
+	s := &sieve{rule: r, drop: expired.add, keep: func(*client.ObjectVersion) {}}
+	n := foci.Name{Bucket: b.Name}
+	for v, err := range b.Session.ListVersions(ctx, b.Name, client.ListVersionsOptions{Prefix: r.Filter.Prefix}) {
+		if err == nil && v.Key != n.Key {
+			err = b.finishKey(ctx, n, s, expired)
+			n.Key = v.Key
+		}
+		if err != nil {
+			return err
+		}
+		s.add(&v)
+	}
+	return b.finishKey(ctx, n, s, expired)
+}
+
+// finishKey deletes the expired versions of a key whose versions the sieve has received. It deletes
+// the oldest version first, so that every version that remains after an interrupted run still has its
+// successor. If the versions did not fit into one batch, finishKey lists the key again.
+func (b *Bucket) finishKey(ctx context.Context, n foci.Name, s *sieve, expired *batch) error {
+	for {
+		s.endKey()
+		oldest, more := expired.take()
+		for _, e := range oldest {
+			if err := b.deleteVersion(ctx, s.rule, n, e); err != nil {
+				return err
+			}
+		}
+		if !more {
+			return nil
+		}
+		for v, err := range b.Session.Versions(ctx, n) {
+			if err != nil {
+				return ignoreNotFound(err)
+			}
+			s.add(&v)
+		}
+	}
+}
+
+// deleteVersion deletes an expired version, unless its tags have changed or its successor has been
+// deleted since the listing. Without its successor, the version may be current again.
+func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expiry) error {
+	if err := b.inForce(ctx, r); err != nil {
+		return err
+	}
+	id := client.VersionID(e.version.String())
+	if len(r.Filter.Tags) > 0 {
+		if v, err := b.Session.StatVersion(ctx, n, id); err != nil || !r.selects(v.Size, v.Meta) {
+			return ignoreNotFound(err)
+		}
+	}
+	if !e.successor.IsZero() {
+		if _, err := b.Session.StatVersion(ctx, n, client.VersionID(e.successor.String())); err != nil {
+			return ignoreNotFound(err)
+		}
+	}
+	_, err := b.Session.DeleteVersion(ctx, n, id)
+	return ignoreNotFound(err)
+}
+
+func ignoreNotFound(err error) error {
+	if foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
+	return err
+}
