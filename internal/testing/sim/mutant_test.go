@@ -113,8 +113,8 @@ var caughtBy = map[Mutant]uint64{
 	FlightUnnoticed:       Copies + 17,
 	QuorumAsked:           Copies + 12,
 	DeadClaimed:           Copies + 3,
-	ClosingAdmits:         Copies + 208,
-	BasesUncompared:       Copies + 861,
+	ClosingAdmits:         Copies + 291,
+	BasesUncompared:       Copies + 2471,
 }
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.

@@ -149,7 +149,8 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	for seed := uint64(1); seed <= 10; seed++ {
+	for i := range uint64(30) {
+		seed := []uint64{1, Versions, Copies}[i%3] + i/3
 		a, errA := Run(seed, Correct)
 		b, errB := Run(seed, Correct)
 		if errA != nil || errB != nil {
