@@ -35,11 +35,18 @@ type outlineEntry struct {
 // If the object is replaced while it is read, compaction may drop records that have not been
 // saved yet, and the backup would hold only part of the old content. In that case the new content
 // is saved too.
+//
+// A versioned object's pass reads to the end of the log, so its last page is a consistent state. The
+// backup must not continue after that page. The Keep fact of the page's last version would lie in the
+// part that was already saved, and without that fact a restore would lose the version.
 func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error {
 	for {
 		p := pass{id: id, from: from}
 		if err := s.pass(ctx, &p); err != nil || p.listings == 1 || p.newest.IsZero() {
 			return err
+		}
+		if p.versioned && !s.skipping { // the current version of the last page was saved
+			return nil
 		}
 		var now record.ReplicaState
 		err := s.read(ctx, p.String, func() (err error) {
@@ -56,7 +63,8 @@ func (s *saver) object(ctx context.Context, id foci.ID, from foci.Version) error
 }
 
 // pass is the state of one scan through an object's log. The pass ends at the record that was the
-// newest when the pass started, because an object may be written faster than it is read.
+// newest when the pass started, because an object may be written faster than it is read. The pass of a
+// versioned object ends with the first page that reaches the end of the log.
 type pass struct {
 	id   foci.ID
 	name foci.Name
@@ -65,6 +73,8 @@ type pass struct {
 	newest foci.Version
 	// listings counts the parts of the log that were listed.
 	listings int
+	// versioned reports that the object's base was a versioned record when the pass started.
+	versioned bool
 }
 
 // String names the object in messages.
@@ -76,7 +86,7 @@ func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
 	if err == nil && p.newest.IsZero() && len(o.entries) > 0 {
 		var now record.ReplicaState
 		now, err = s.current(ctx, p.id, o.name)
-		p.name, p.newest = o.name, now.Newest
+		p.name, p.newest, p.versioned = o.name, now.Newest, now.BaseOp.IsVersioned()
 		if err == nil && o.more {
 			// A delayed append may have arrived in this part after the part was listed. Later parts
 			// may hold records that were written after that append, so list this part again.
@@ -85,7 +95,11 @@ func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
 		}
 	}
 	p.listings++
-	o.truncateAfter(p.newest, false)
+	if !p.versioned {
+		o.truncateAfter(p.newest, false)
+	} else if n := len(o.entries); n > 0 {
+		p.newest = o.entries[n-1].Version
+	}
 	return o, err
 }
 

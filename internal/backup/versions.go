@@ -14,23 +14,26 @@ import (
 
 // versionedLog follows the records of one object during a restore.
 //
-// A backup reads an object's log while the object changes, so the saved records can show a change in
-// part: a fact about a version that was deleted before its record was read, the erasure of the
-// version that is still current, or a version's new metadata without its fact. The loader completes
-// these changes after it has stored the object's records.
+// A backup reads an object's log while the object changes, so it may hold only part of a change:
+//
+//   - a Keep fact without its record, because the version was deleted before the record was read;
+//   - the erasure of the current version, without the record that replaces that version;
+//   - an imported record, which holds a version's new metadata, without its Keep fact.
+//
+// The loader completes these changes after it has stored the object's records.
 type versionedLog struct {
 	id   foci.ID
 	name foci.Name
 
 	current foci.Version                  // ID of the newest version
 	saved   map[foci.Version]bool         // the records that hold versions; nil until there is a versioned record
-	awaited map[foci.Version]foci.Version // version IDs by the record that a fact names, if that record has not come
+	awaited map[foci.Version]foci.Version // for each record that a Keep fact names but the backup has not yielded yet, the version ID
 	erased  []record.Erasure
 	keeps   []record.Keep // the facts for imported records
 }
 
-// add notes the object's next record, and reports whether to store it. An unversioned record above
-// a versioned one comes from a single replica and never took effect.
+// add notes the object's next record, and reports whether to store the record. It leaves out an
+// unversioned record above a versioned record, because such a record never took effect.
 func (v *versionedLog) add(r *record.Record) (store bool) {
 	if !r.Op.IsVersioned() && !r.Op.IsFact() {
 		return len(v.saved) == 0
@@ -80,7 +83,7 @@ func (v *versionedLog) unfinished() (doubtful []foci.Version, currentErased bool
 	return slices.Compact(doubtful), !v.current.IsZero() && isErased(v.current)
 }
 
-// completeObject completes the changes that the backup of the last object caught in part.
+// completeObject completes the partly saved changes of the object that was stored last; see [versionedLog].
 func (l *loader) completeObject() error {
 	v := &l.object
 	doubtful, currentErased := v.unfinished()

@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A versioned object can be a ghost in part. If all its versions were deleted, its tombstone was
-// destroyed and the key was then written again, a backend with an old copy of the range has the
-// deleted versions below the new ones. Each version is therefore checked on its own.
+// Some versions of an object can be ghosts while others are not. Suppose that all versions were deleted,
+// the tombstone was destroyed, and the key was written again. A backend with an old copy of the range
+// then has the deleted versions below the new versions. Each version is therefore checked separately.
 
 // versionedSuspect returns the suspect for a versioned object. ok is false if the object has no
 // record as old as the watermark.

@@ -1,0 +1,67 @@
+package backup
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// TestSaveWhileVersionsChange replaces the current version while the last page of the object's log is
+// being saved, and then deletes the successor. The Keep fact of the replaced version now lies in the
+// part of the log that was already read, and no remaining record implies that fact.
+func TestSaveWhileVersionsChange(t *testing.T) {
+	_, from := start(t, 1, 1)
+	ctx, s, n := t.Context(), from.Session(client.SessionOptions{}), key("many")
+	put(t, s, n, nil)
+	if err := from.SetBucket(ctx, n.Bucket, client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
+		t.Fatal(err)
+	}
+	for range wire.MaxFetchEntries/2 + 10 { // with their facts, these versions fill more than one page
+		put(t, s, n, nil)
+	}
+	last := put(t, s, n, bytes.Repeat([]byte("last"), 1<<19))
+
+	var progress Progress
+	var once sync.Once
+	reached, changed := make(chan struct{}), make(chan struct{})
+	fs := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+		if op.Kind == errorfs.OpFileWrite && progress.Bytes.Load() >= 2<<20 {
+			once.Do(func() { close(reached) })
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+		return nil
+	})
+	dir, saved := t.TempDir(), make(chan error, 1)
+	go func() {
+		_, err := Save(ctx, from, dir, Options{fs: fs, Progress: &progress})
+		saved <- err
+	}()
+	testwait.Receive(t, time.Minute, "the last version is being saved", reached)
+	successor := put(t, s, n, []byte("deleted"))
+	put(t, s, n, []byte("current"))
+	check[client.ObjectVersion](t)(s.DeleteVersion(ctx, n, successor.VersionID))
+	close(changed)
+	if err := <-saved; err != nil {
+		t.Fatal(err)
+	}
+
+	_, to := start(t, 1, 1)
+	check[Report](t)(Restore(ctx, to, dir, Options{}))
+	restored := versionsOf(t, to.Session(client.SessionOptions{}), n.Bucket)
+	if !slices.ContainsFunc(restored, func(v string) bool { return strings.Contains(v, string(last.VersionID)) }) {
+		t.Errorf("version %s was acknowledged before the backup, but is not among the %d restored versions", last.VersionID, len(restored))
+	}
+}
