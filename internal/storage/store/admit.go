@@ -124,7 +124,9 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		return
 	}
 	if it.drop {
-		at.batch = batch
+		if at.batch = batch; at.live {
+			c.advanceLog(batch)
+		}
 		err = c.plan.remove(batch.rows, o, r, at, &batch.totals)
 	} else {
 		loc := c.log.Append(it.rec)

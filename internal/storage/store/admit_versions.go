@@ -15,8 +15,8 @@ import (
 
 // admitVersions applies [versionset.Admit] with the versioning state of the record's bucket.
 //
-// A layout that is older than the request may lack the change that enabled versioning, so the
-// request has to wait. A newer layout is safe, because versioning is never turned off.
+// If this node's layout is older than the request's, the node may not know yet that versioning is
+// enabled, so the result is Busy. A newer layout is safe, because versioning is never turned off.
 func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (exempt bool, err error) {
 	buckets := c.opts.Buckets()
 	if buckets.AsOf() < s.Epoch && !s.Inherited {
@@ -47,7 +47,9 @@ func (c *committer) appendItem(batch *commitBatch, o *pendingObject, it *item) {
 		batch.items = append(batch.items, *it)
 	case len(batch.ids) == before:
 		c.refuse(it, err)
-	default: // a fact cannot be taken out again, and a batch without items would not be committed
+	default:
+		// A fact is already in the batch and cannot be removed. A batch without items is not
+		// committed, so add the item, and report the error after the commit.
 		failed, done, cause := *it, it.done, err
 		failed.done = func(_ bool, err error) { done(false, cmp.Or(err, cause)) }
 		batch.items = append(batch.items, failed)
@@ -59,7 +61,7 @@ func (c *committer) appendItem(batch *commitBatch, o *pendingObject, it *item) {
 func (c *committer) appendFacts(batch *commitBatch, o *pendingObject, s *wire.Store) error {
 	for _, fact := range s.Record.Facts() {
 		e := c.plan.editSet(o, &s.Record.ID)
-		_, _, _, adds := e.judge(&fact)
+		_, _, _, adds := e.effectOf(&fact)
 		at, found := e.find(fact.Version)
 		err := e.err
 		switch {

@@ -25,7 +25,7 @@ type commitBatch struct {
 	totals     index.Totals
 	live       []segmentLive    // new live counts of the segments that the batch changes
 	changes    []digest.Change  // changes to the digest sums
-	erases     bool             // the batch erases objects
+	erases     bool             // the batch has a Mark record; see [committer.advanceLog]
 	erasesData bool             // the batch erases at least one object that is more than a tombstone covered by the watermark
 	watermarks index.Watermarks // the watermarks after this batch
 	epoch      foci.Epoch

@@ -152,6 +152,9 @@ func (c *committer) prepare(batch *commitBatch) error {
 		}
 		need = spaceOf(batch.taken)
 	}
+	if err := c.applier.dir.markVersions(batch.taken); err != nil {
+		return err
+	}
 	if c.writer != nil && c.writer.Len() > segment.HeaderSize && (c.writer.Len()+need > c.opts.SegmentBytes || wantsNewSegment(batch.taken)) {
 		c.sealSegment()
 		c.compaction.wake()

@@ -30,10 +30,17 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	if err := c.plan.erase(batch, o, r); err != nil {
 		panic(err) // as in admit
 	}
-	if !batch.erases { // saved digest sums are matched by log position, so an erase must advance that position
+	c.advanceLog(batch)
+	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
+}
+
+// advanceLog writes one Mark record for a batch that changes the digest without adding a record. Saved
+// digest sums are matched by log position, so every change of the digest must advance that position.
+func (c *committer) advanceLog(batch *commitBatch) {
+	if !batch.erases {
 		c.log.Append(&segment.Record{Kind: segment.Mark})
 	}
-	batch.items, batch.ids, batch.erases = append(batch.items, *it), append(batch.ids, r.ID), true
+	batch.erases = true
 }
 
 // collectAll collects every transaction of an object in p.stale, and its live records and set rows

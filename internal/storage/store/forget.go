@@ -18,7 +18,8 @@ const forgetStep = 256
 // tombstones and raises no watermark. Compaction reclaims the space later.
 //
 // Forget works in steps. After each step it calls afterStep, which may block, with the number of
-// objects deleted in that step. An object that receives a record during its deletion is kept.
+// objects deleted in that step. An object that receives a record during its deletion is kept, but may
+// lack noncurrent versions.
 //
 // After a successful call, neither a restart nor an index rebuild brings the objects back, because
 // replay ignores the records in these ranges whose epoch is lower than cutoffEpoch. A layout of
@@ -124,6 +125,11 @@ func (f *forgetRun) step(ids []foci.ID) (n int, err error) {
 		}
 		if r == nil { // the object is already gone
 			continue
+		}
+		if seen.sum.Total > maxErasedRecords && seen.sum.HasVersions() {
+			if seen, err = f.shrink(r, &seen.sum); err != nil {
+				break
+			}
 		}
 		if err = f.send(eraseItem(r, seen, func(stays bool, err error) { ended <- outcome{stays, err} })); err != nil {
 			break

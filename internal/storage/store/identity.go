@@ -24,6 +24,7 @@ const (
 const (
 	dirFormat         = 2
 	keepHistoryFormat = 3 // dirFormat with KeepHistory set
+	versionsFormat    = 4 // dirFormat with Versions set, and possibly KeepHistory
 	maxIdentityBytes  = 4 << 10
 )
 
@@ -37,6 +38,8 @@ type identity struct {
 
 	// KeepHistory is the durable form of [Directory.KeepsHistory].
 	KeepHistory bool `json:"keep_history,omitempty"`
+	// Versions reports that the log may hold versioned records and facts. It is never cleared.
+	Versions bool `json:"versions,omitempty"`
 }
 
 // lock creates the directory if needed and locks it against other processes.

@@ -52,6 +52,9 @@ func (id identity) withKeepHistory(history bool) identity {
 	if id.Format, id.KeepHistory = dirFormat, history; history {
 		id.Format = keepHistoryFormat
 	}
+	if id.Versions {
+		id.Format = versionsFormat
+	}
 	return id
 }
 

@@ -13,7 +13,8 @@ import (
 )
 
 // liveCounter counts the live records of each segment as the plan changes. Chunks and records at or
-// above their object's base are live, and so are the records that the version set refers to. It is not safe for concurrent use.
+// above their object's base are live, and so are the records that the version set refers to. A
+// liveCounter is not safe for concurrent use.
 type liveCounter struct {
 	bySegment map[uint64]index.Live
 	changed   []uint64 // segment numbers, possibly with duplicates
@@ -129,9 +130,11 @@ func (p *plan) remove(rows *index.Rows, o *pendingObject, r *record.Record, targ
 	t.Bytes -= uint64(r.Length)
 	countDropped(rows, r.Name.Bucket, &target.Entry)
 	if target.live {
-		p.dropReferenced(rows, o, r, &target.Placed)
+		if err := p.dropReferenced(rows, o, r, &target.Placed); err != nil {
+			return err
+		}
 	}
-	target.dropped, target.row = true, versionset.Row{}
+	target.dropped, target.setsRow, target.row = true, target.live && r.Op.IsFact(), versionset.Row{}
 	o.entries = append(o.entries, target)
 	if o.first.Entry.Version == r.Version {
 		o.first = placed{}

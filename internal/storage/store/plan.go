@@ -50,8 +50,14 @@ type placed struct {
 	erased  bool // marks an erase of the object and all earlier entries; not a transaction
 	live    bool // the result of plan.isLive, which plan.move and plan.remove need
 
-	row versionset.Row // the set row that this fact wrote; zero if there is none
+	// setsRow reports that this entry replaced the set row of the version ID About with row. A zero
+	// row means that the set row was deleted.
+	setsRow bool
+	row     versionset.Row
 }
+
+// maxReusedEntries is the capacity up to which the entries of a pendingObject are reused.
+const maxReusedEntries = 16
 
 // newPlan returns a plan for an index with the given per-segment live counts.
 func newPlan(x *index.Index, live map[uint64]index.Live, setOf func(bucket string) uint32) *plan {
@@ -90,7 +96,11 @@ func (p *plan) release(id *foci.ID) {
 	if o == nil {
 		return
 	}
-	o.entries = slices.Delete(o.entries, 0, 1) // keeps the backing array for reuse
+	if len(o.entries) > maxReusedEntries {
+		o.entries = o.entries[1:] // moving the other entries every time would take quadratic time
+	} else {
+		o.entries = slices.Delete(o.entries, 0, 1) // keeps the backing array for reuse
+	}
 	p.close(id, o)
 }
 
@@ -104,7 +114,7 @@ func (p *plan) close(id *foci.ID, o *pendingObject) {
 func (p *plan) drop(id *foci.ID, o *pendingObject) {
 	delete(p.objects, *id)
 	clear(o.entries)
-	if len(p.spare) < 1024 && cap(o.entries) <= 16 {
+	if len(p.spare) < 1024 && cap(o.entries) <= maxReusedEntries {
 		p.spare = append(p.spare, o)
 	}
 }
@@ -181,9 +191,9 @@ func (p *plan) superseded(o *pendingObject, id *foci.ID, v foci.Version) (err er
 	return err
 }
 
-// rebased returns the same state as [object.Applied] for a new base e, given the records that e
-// supersedes. It does not need the records above e. During an index rebuild, any number of facts may lie
-// above each base, and reading them every time would take quadratic time.
+// rebased returns the state after the new base e has replaced the superseded records. The result equals
+// that of [object.Applied], but rebased does not read the records above e. During an index rebuild,
+// many facts may lie above each base, and reading them for every base would take quadratic time.
 func rebased(v record.ReplicaState, e *record.Entry, superseded []index.Placed) record.ReplicaState {
 	var gone record.ReplicaState
 	for i := range superseded {
@@ -251,7 +261,7 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated
 	if !r.Version.Less(updated.ReplicaState.Base) || p.setChange.live {
 		p.live.add(at.Loc)
 	}
-	at.row = p.setChange.row
+	at.setsRow, at.row = p.setChange.row != versionset.Row{}, p.setChange.row
 	if err := p.applySetChange(rows, &r.ID, at.About); err != nil {
 		return err
 	}

@@ -14,8 +14,11 @@ import (
 // The index holds an object's version set as one set row per version ID and an [index.VersionSet] in
 // the object row. Both follow from the records in the log, whatever their order.
 //
-// A record below the base is live while the set refers to it: the record that a set row names, the
-// fact that the row comes from, and the erasure that set the floor.
+// A record below the base is live while the set refers to the record. The set refers to:
+//
+//   - the record that a set row names;
+//   - the fact from which a set row was derived;
+//   - the erasure that set the floor.
 
 // setChange is the effect of a record on the set rows and the live counts. [plan.next] computes it
 // and [plan.add] applies it, so that all index reads precede the write to the log.
@@ -62,7 +65,7 @@ func (e *setEditor) row(v foci.Version) versionset.Row {
 		switch at := &e.o.entries[i]; {
 		case at.erased:
 			return versionset.Row{}
-		case at.About == v && at.row != versionset.Row{}:
+		case at.setsRow && at.About == v:
 			return at.row
 		}
 	}
@@ -79,9 +82,10 @@ func (e *setEditor) rowsUpTo(newest foci.Version, fn func(foci.Version, versions
 		if at.erased {
 			return
 		}
-		if v := at.About; at.row != (versionset.Row{}) && floor.Less(v) && !newest.Less(v) && !pending[v] {
-			pending[v] = true
-			fn(v, at.row)
+		if v := at.About; at.setsRow && floor.Less(v) && !newest.Less(v) && !pending[v] {
+			if pending[v] = true; at.row != (versionset.Row{}) {
+				fn(v, at.row)
+			}
 		}
 	}
 	err := e.p.index.SetRows(e.id, floor, newest, func(v foci.Version, row versionset.Row) bool {
@@ -131,7 +135,7 @@ func isDead(at *index.Placed, floor foci.Version, row versionset.Row) bool {
 	case !floor.Less(at.About) || row.Erased:
 		return true
 	case at.Entry.Op == record.OpKeep:
-		return !row.At.IsZero() && v != rowFact(at.About, row)
+		return row.At.IsZero() || v != rowFact(at.About, row)
 	}
 	return false
 }
@@ -183,8 +187,8 @@ func (e *setEditor) countNoncurrent(holder *index.Placed, sign int64) {
 	e.set.NoncurrentBytes += uint64(sign) * holder.Entry.Size
 }
 
-// countRow is like count, but looks up the record and appends its location to locs if the record is
-// below the base.
+// countRow looks up the record that a row names, and calls count. If that record is below the base,
+// countRow appends the record's location to locs.
 func (e *setEditor) countRow(v foci.Version, row versionset.Row, sign int64, locs *[]segment.Loc) {
 	at, present := e.holder(v, row)
 	if !present {
@@ -205,15 +209,17 @@ func (e *setEditor) retire(v foci.Version, row versionset.Row) {
 	}
 }
 
+// retireFact removes the fact with version v from the live counts, if the fact is below the base.
 func (e *setEditor) retireFact(v foci.Version) {
 	if at, ok := e.find(v); ok && v.Less(e.o.sum.ReplicaState.Base) {
 		e.p.setChange.lost = append(e.p.setChange.lost, at.Loc)
 	}
 }
 
-// judge reports whether a fact adds anything to the set. It also returns the fact's version ID, and
-// that ID's row without and with the fact. updated is zero if the fact raises the floor.
-func (e *setEditor) judge(fact *record.Record) (v foci.Version, old, updated versionset.Row, adds bool) {
+// effectOf computes the effect of a fact without applying the fact. v is the fact's version ID, and old
+// and updated are the row of v before and after the fact. adds reports whether the fact changes the
+// set. If the fact raises the floor, adds is true and updated is zero.
+func (e *setEditor) effectOf(fact *record.Record) (v foci.Version, old, updated versionset.Row, adds bool) {
 	if fact.Op == record.OpKeep {
 		k, _ := record.KeepOf(fact.Meta) // the record is valid
 		old = e.row(k.ID)
@@ -232,7 +238,7 @@ func (e *setEditor) judge(fact *record.Record) (v foci.Version, old, updated ver
 
 func (e *setEditor) addFact(fact *record.Record) {
 	c := &e.p.setChange
-	v, old, updated, adds := e.judge(fact)
+	v, old, updated, adds := e.effectOf(fact)
 	switch c.live = adds; {
 	case !adds:
 	case updated != versionset.Row{}:
@@ -240,16 +246,22 @@ func (e *setEditor) addFact(fact *record.Record) {
 		e.countRow(v, updated, 1, &c.gained)
 		c.row = updated
 	default:
-		e.rowsUpTo(v, func(v foci.Version, row versionset.Row) {
-			e.retire(v, row)
-			c.deleted = append(c.deleted, v)
-		})
-		if !e.set.Floor.IsZero() {
-			e.retireFact(floorFact(e.set.Floor))
-		}
-		e.set.Sum = e.set.Sum.Sub(versionset.FloorSum(e.set.Floor)).Add(versionset.FloorSum(v))
-		e.set.Floor = v
+		e.raiseFloor(v)
 	}
+}
+
+// raiseFloor deletes the rows up to the new floor. Callers limit their number; see [floorStep].
+func (e *setEditor) raiseFloor(floor foci.Version) {
+	c := &e.p.setChange
+	e.rowsUpTo(floor, func(v foci.Version, row versionset.Row) {
+		e.retire(v, row)
+		c.deleted = append(c.deleted, v)
+	})
+	if !e.set.Floor.IsZero() {
+		e.retireFact(floorFact(e.set.Floor))
+	}
+	e.set.Sum = e.set.Sum.Sub(versionset.FloorSum(e.set.Floor)).Add(versionset.FloorSum(floor))
+	e.set.Floor = floor
 }
 
 // addRecord adds a record that is not a fact. isBase reports whether the record becomes the base.
@@ -309,21 +321,27 @@ func (p *plan) applySetChange(rows *index.Rows, id *foci.ID, v foci.Version) err
 }
 
 // dropReferenced updates the summary and the live counts for the removal of a record that the set
-// refers to. That happens only if a Keep fact arrives after compaction has judged the record as
-// lost. The digest then shows the record as missing, so that anti-entropy restores it.
-func (p *plan) dropReferenced(rows *index.Rows, o *pendingObject, r *record.Record, at *index.Placed) {
+// refers to. Removing a fact also deletes its row. The digest changes, so that anti-entropy restores
+// the record. There are two causes:
+//
+//   - A Keep fact arrived after compaction had classified the record as superseded.
+//   - Forget deletes an object with many versions in steps.
+func (p *plan) dropReferenced(rows *index.Rows, o *pendingObject, r *record.Record, at *index.Placed) error {
 	id := &r.ID
-	p.live.subtract(at.Loc)
-	if !at.Entry.Op.HoldsVersion() {
-		return
-	}
 	before, e := o.sum, p.editSet(o, id)
-	row := versionset.Row{At: at.Entry.Version}
-	e.count(at.About, row, at, -1)
-	e.count(at.About, row, nil, 1)
+	p.setChange = setChange{lost: []segment.Loc{at.Loc}}
+	if c := &p.setChange; at.Entry.Op.HoldsVersion() {
+		row := versionset.Row{At: at.Entry.Version}
+		e.count(at.About, row, at, -1)
+		e.count(at.About, row, nil, 1)
+	} else if row := e.row(at.About); row != (versionset.Row{}) {
+		e.countRow(at.About, row, -1, &c.lost)
+		c.deleted = append(c.deleted, at.About)
+	}
 	o.sum.Versions = e.set
 	rows.AddUsage(r.Name.Bucket, o.sum.Usage().Minus(before.Usage()))
 	if p.changes != nil {
 		*p.changes = p.change(*p.changes, id, &before, &o.sum)
 	}
+	return p.applySetChange(rows, id, at.About)
 }

@@ -13,7 +13,7 @@ import (
 // Put reads the index and may block on the disk. The caller must have validated the record with
 // [record.Record.Check]. Setting s.Checked saves Put from recomputing the id.
 //
-// Kinds of errors: Busy (the queue is full), StaleLayout (see [Backend.Adopt]),
+// Kinds of errors: Busy (the queue is full, or many versions are being deleted), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 	err := b.health.writeRefusal()
@@ -41,13 +41,13 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	// plan holds only the last few batches, so use the row only if it is recent.
 	if seen, ok := b.rowCache.get(&s.Record.ID, visible-min(visible, retainedBatches/2)); ok {
 		it.cached = seen
-		return b.queue.put(it)
+		return b.queueWrite(&it)
 	}
 	var err error
 	if it.cached, err = b.lookupRow(&s.Record.ID, true); err != nil {
 		return err
 	}
-	return b.queue.put(it)
+	return b.queueWrite(&it)
 }
 
 // checkShape validates the properties that the log and the index rely on, without reading the

@@ -270,6 +270,11 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 		}
 		return nil
 	}
+	if rec.Op == record.OpErase {
+		if err := r.raiseFloorInSteps(&rec.Record); err != nil {
+			return err
+		}
+	}
 	o, err := r.plan.open(&rec.ID, &cachedRow{})
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -48,6 +49,8 @@ type Backend struct {
 	syncs   latency.Histogram
 	closing chan struct{} // closed by Close
 	close   sync.Once
+
+	raisingFloor atomic.Bool // raisingFloor is set while [Backend.storeFloorSteps] runs
 }
 
 // maxOpenSegments is how many segments are kept open for reading.

@@ -18,7 +18,7 @@ func inVersionSet(op record.Op) bool { return op.IsVersioned() || op.IsFact() }
 // keepsVersioned reports whether compaction must keep a versioned record or a fact at the time now.
 // s is the row of the record's object. The record's metadata may be cut off as by [record.Standing].
 func (hp *historyPolicy) keepsVersioned(r *record.Record, s *index.Summary, now int64) (bool, error) {
-	if r.Version == s.Versions.Last { // this record is the content even below an unversioned base
+	if r.Version == s.Versions.Last { // Prepare needs the newest versioned record even below an unversioned base
 		return true, nil
 	}
 	log := &logView{hp.reader, &r.ID, s}
@@ -59,8 +59,8 @@ func (l *logView) following(v foci.Version, yield func(*index.Placed) bool) erro
 	})
 }
 
-// Next implements [versionset.View]. It returns nil if the next record is too far away or unreadable,
-// which makes the caller keep its record.
+// Next implements [versionset.View]. It also returns nil if the next record is unreadable or beyond
+// maxLookahead. [versionset.Classify] then keeps the record with version v.
 func (l *logView) Next(v foci.Version) (next *record.Record, err error) {
 	failed := l.following(v, func(at *index.Placed) bool {
 		if !at.Entry.Op.IsVersioned() {
@@ -99,9 +99,9 @@ func (l *logView) replacedAt(r *record.Record) (int64, error) {
 	return max(replaced, row.At.Time), err
 }
 
-// historyScan ends a scan for an object's unversioned history once the scan has passed more versioned
-// records than any retention can keep. Unversioned history precedes the versions, so the cost of the
-// scan does not grow with their number.
+// historyScan limits a scan of an object's unversioned history, which precedes the versioned records.
+// The scan may stop once it has seen more versioned records than any retention keeps, because all
+// older history has expired by count. The cost therefore does not grow with the number of versions.
 type historyScan struct{ passed int }
 
 // continues counts an entry and reports whether the scan must go on.

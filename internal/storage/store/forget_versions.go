@@ -1,0 +1,77 @@
+package store
+
+import (
+	"cmp"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// maxErasedRecords is the number of records above which Forget deletes an object's versions in steps.
+// Erasing an object takes one batch, whose memory grows with the number of records.
+const maxErasedRecords = 1024
+
+// shrink calls [forgetRun.dropVersions], and returns the row that the object's erase must still find. r is
+// any record of the object, and s is the object's row.
+func (f *forgetRun) shrink(r *record.Record, s *index.Summary) (cachedRow, error) {
+	if err := f.dropVersions(r, s); err != nil {
+		return cachedRow{}, err
+	}
+	_, now, err := f.ranges.reader.anyRecord(&r.ID)
+	if now.sum.ReplicaState != s.ReplicaState { // the object has received a record, so the erase must fail
+		return cachedRow{sum: *s}, err
+	}
+	return now, err
+}
+
+// dropVersions deletes the rows of an object's older versioned records and facts, oldest first. If
+// Forget is interrupted, the backend looks like a replica that has missed those records.
+func (f *forgetRun) dropVersions(r *record.Record, s *index.Summary) error {
+	for from := (foci.Version{}); ; {
+		places, err := f.ranges.droppableVersions(&r.ID, s, from)
+		if err != nil || len(places) == 0 {
+			return err
+		}
+		ended, sent := make(chan error, len(places)), 0
+		for sent < len(places) && err == nil {
+			rec := &segment.Record{Kind: segment.Object}
+			rec.ID, rec.Name, rec.Entry = r.ID, r.Name, places[sent].Entry
+			err = f.send(item{rec: rec, from: places[sent].Loc, drop: true, reserved: true, done: func(_ bool, err error) { ended <- err }})
+			if err == nil {
+				sent++
+			}
+		}
+		for range sent {
+			err = cmp.Or(err, <-ended)
+		}
+		if err != nil {
+			return err
+		}
+		f.afterStep(0)
+		from = places[len(places)-1].Entry.Version.Next()
+	}
+}
+
+// droppableVersions returns the next versioned records and facts below the base, starting at the given
+// version. It leaves out the two records that the object's row names: the newest versioned record and
+// the erasure that sets the floor.
+func (r *Ranges) droppableVersions(id *foci.ID, s *index.Summary, from foci.Version) (places []index.Placed, err error) {
+	if err := r.reader.enterUse(); err != nil {
+		return nil, err
+	}
+	defer r.reader.leaveUse()
+	floor := floorFact(s.Versions.Floor)
+	err = r.reader.index.Versions(id, from, func(at index.Placed) bool {
+		v := at.Entry.Version
+		if !v.Less(s.ReplicaState.Base) {
+			return false
+		}
+		if inVersionSet(at.Entry.Op) && v != s.Versions.Last && v != floor {
+			places = append(places, at)
+		}
+		return len(places) < forgetStep
+	})
+	return places, err
+}
