@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
@@ -18,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -27,6 +30,8 @@ type listeners struct {
 	s3      *s3.Server      // nil if S3 is not served
 
 	traces *otlp.Exporter // nil if traces are not exported
+
+	stopMigration func() // stopMigration ends the background migration of old S3 versions, and waits for it.
 
 	certificate *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
 }
@@ -72,6 +77,9 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 			return f, err
 		}
 	}
+	if f.stopMigration, err = startMigration(served, log); err != nil {
+		return f, errors.Join(err, f.Close())
+	}
 	at := *c
 	if at.S3.Listen == "" {
 		at.S3.Listen = fallbackS3Addr
@@ -89,6 +97,25 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 		err = errors.Join(err, f.Close())
 	}
 	return f, err
+}
+
+// startMigration migrates the S3 versions of earlier releases in the background. Every node does so,
+// because a native client can start a migration in a cluster that no longer serves S3.
+func startMigration(n *node.Node, log *slog.Logger) (stop func(), err error) {
+	own, err := peerclient.New(n.Peer())
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		migrate.Migrator{Session: own.Session(client.SessionOptions{})}.Run(ctx, n.ID(), event.Of(log, event.S3))
+	})
+	return func() {
+		cancel()
+		running.Wait()
+		_ = own.Close() // leaves the node's peer open, and cannot fail
+	}, nil
 }
 
 // serveS3 starts the S3 gateway. The gateway sends its requests through the node's own peer.
@@ -133,6 +160,9 @@ func (f *listeners) s3Addr() string {
 // Close closes the listeners.
 func (f *listeners) Close() error {
 	var errs []error
+	if f.stopMigration != nil {
+		f.stopMigration()
+	}
 	if f.s3 != nil {
 		errs = append(errs, f.s3.Close())
 	}

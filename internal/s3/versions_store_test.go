@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
@@ -149,12 +150,14 @@ func TestDeletionOrder(t *testing.T) {
 
 func TestUnmigratedBucketServesOnlyCurrentVersions(t *testing.T) {
 	s := newSandbox(t)
-	const id = "01BX5ZZKBKACTAV9WEVGEMMVRZ"
+	const id = "0ryk90mcwcdkh0000000000007"
 	s.putWithMeta(sandboxName("a"), "x", []byte(`{"version":"`+id+`","written":1500000000000000000}`))
 	s.putWithMeta(reserved.Name(reserved.Versioning, sandboxBucket), "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", nil)
 	if a := s.must("GET", "a", "", ""); a.body != "x" || a.header.Get("Last-Modified") != "Fri, 14 Jul 2017 02:40:00 GMT" {
 		t.Errorf("%v %q", a.header, a.body)
 	}
+	// The migration cannot begin during a restore.
+	s.putWithMeta(rights.Restoring, "{}", nil)
 	for _, r := range [][3]string{
 		{"PUT", "a", ""},
 		{"DELETE", "a", ""},

@@ -1,6 +1,7 @@
 package versioning
 
 import (
+	"encoding/binary"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,10 +12,21 @@ import (
 
 // Import is a version that the S3 gateway of release 4d0204f6 stored outside the object's log.
 type Import struct {
-	Record  record.Record // a put with the content and metadata, or a remove for a delete marker
+	Record  record.Record // a sealed put with the content and metadata, or a remove for a delete marker
 	ID      foci.Version
 	Written foci.Version
 	Null    bool
+}
+
+// recordVersion returns the version of the record that holds v as a noncurrent version. It depends on
+// the record's hash, because two importers of large content upload different chunks, and different
+// records must not share a version.
+func (v *Import) recordVersion() foci.Version {
+	at := v.ID
+	if at.Nonce += uint64(binary.LittleEndian.Uint32(v.Record.Hash[:])); at.Less(v.ID) {
+		at.Time++
+	}
+	return at
 }
 
 // NewImport returns a machine that adds a version with a given ID to an object. The bucket must be
@@ -53,12 +65,13 @@ func NewImport(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 
 // add stores a version that the object does not have.
 func (o *operation) add(now time.Duration, c *Current, v *Import, next, again step) quorum.Out {
-	edit := paxos.Edit{Above: v.ID}
+	at := v.recordVersion()
+	edit := paxos.Edit{Above: at}
 	switch {
 	case c.ID.IsZero():
 		edit.Kind, edit.ID, edit.Written, edit.Null = paxos.Reinstate, v.ID, v.Written, v.Null
 		return o.propose(now, paxos.Change{Record: v.Record, If: paxos.Condition{NoVersion: true}, Edit: edit}, next, again)
-	case !v.ID.Less(c.State.Base), !c.Header.Older, v.Null && c.Header.NullID.IsZero():
+	case !at.Less(c.State.Base), !c.Header.Older, v.Null && c.Header.NullID.IsZero():
 		// The current version must lie above the imported one, and its header must account for it.
 		if v.Null {
 			edit.NullID = v.ID
@@ -66,7 +79,7 @@ func (o *operation) add(now time.Duration, c *Current, v *Import, next, again st
 		described := func(now time.Duration) quorum.Out { return o.restart(now, again) }
 		return o.describeCurrent(now, c, c.Meta, edit, described, again)
 	}
-	return o.storeOlder(now, v.Record, v.ID, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, o.settled(next))
+	return o.storeOlder(now, v.Record, at, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, o.settled(next))
 }
 
 // settled returns a step that settles the object first. A concurrent deleter may have missed the
@@ -75,4 +88,13 @@ func (o *operation) settled(next step) step {
 	return func(now time.Duration) quorum.Out {
 		return o.settle(now, func(now time.Duration, _ Current) quorum.Out { return next(now) })
 	}
+}
+
+// NewConvert returns a machine that turns an object's unversioned content into a version. While the
+// bucket is migrating, the version gets the ID in the content's metadata, which the caller passes as
+// id. The result is the current version.
+func NewConvert(cfg quorum.Config, n foci.Name, id foci.Version) *Machine[Current] {
+	m := newMachine[Current](cfg, n)
+	m.start = func(now time.Duration) quorum.Out { return m.versioned(now, id, m.finish) }
+	return m
 }

@@ -24,8 +24,11 @@ func (s Store) Pending(ctx context.Context, bucket string) (bool, error) {
 		return b.Migrating, nil
 	}
 	_, err := s.Session.Stat(ctx, reserved.Name(reserved.Versioning, bucket))
-	if err != nil && foci.KindOf(err) == foci.NotFound {
+	if err == nil { // the setting may be left over from a bucket that was removed
+		return s.Session.BucketExists(ctx, bucket)
+	}
+	if foci.KindOf(err) == foci.NotFound {
 		return false, nil
 	}
-	return err == nil, err
+	return false, err
 }

@@ -93,6 +93,7 @@ var sideways = map[string]string{
 	"internal/s3 -> internal/s3/*":                               "the gateway uses its parts",
 	"internal/s3/account -> internal/s3/*":                       "users are stored as the gateway's records",
 	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
+	"internal/s3/migrate -> internal/s3/*":                       "the migration reads the records of earlier releases",
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/cli -> internal/cli/*":                             "commands use their support packages",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",

@@ -23,6 +23,8 @@ type cluster struct {
 	credential string
 	s3         string // host:port
 	restored   bool   // the data comes from a backup, which omits chunks that no record names
+	// halfUpgraded reports that the gateway runs the current build, and some node does not.
+	halfUpgraded bool
 }
 
 // startRelease starts a cluster whose layout, key and credentials the release has made.

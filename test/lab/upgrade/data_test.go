@@ -159,6 +159,9 @@ func (d *data) compare(c *cluster, binary string) {
 	c.t.Helper()
 	got := d.observe(c, binary)
 	for _, what := range slices.Sorted(maps.Keys(d.seen)) {
+		if c.halfUpgraded && (strings.Contains(what, "?versions") || strings.Contains(what, "?versionId")) {
+			continue
+		}
 		if got[what] != d.seen[what] {
 			c.t.Errorf("%s:\n got %s\nwant %s", what, got[what], d.seen[what])
 		}

@@ -119,18 +119,22 @@ func opensData(t *testing.T, old release, current string, end func(*cluster)) {
 	d.resume(c, current)
 }
 
-// runsMixed upgrades one node after the other and reads with the clients of both builds. At the
-// end it takes a node back to the release, if that can open the current formats.
+// runsMixed upgrades one node after the other and reads with the clients of both builds. Before
+// the last node, it takes the first node back to the release, if that can open the current formats.
 func runsMixed(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	d := store(c, old)
-	for _, n := range c.Nodes {
+	for i, n := range c.Nodes {
+		last := i == len(c.Nodes)-1
+		if last && old.has >= s3 {
+			c.halfUpgraded = false
+			c.restart(c.Nodes[0], old.binary) // this node serves S3
+			d.compare(c, current)
+			c.restart(c.Nodes[0], current)
+		}
+		c.halfUpgraded = !last
 		c.restart(n, current)
 		d.compare(c, old.binary)
-		d.compare(c, current)
-	}
-	if old.has >= s3 {
-		c.restart(c.Nodes[0], old.binary) // this node serves S3
 		d.compare(c, current)
 	}
 	d.resume(c, old.binary)

@@ -169,6 +169,14 @@ func (g *gatewayData) observe(c *cluster, seen map[string]string) {
 		list(target)
 	}
 	seen["GET /photos?policy"] = string(g.call(c, "GET", "/photos?policy", nil).body)
+	if c.halfUpgraded { // the gateway is upgraded, but cannot migrate the versions yet
+		if r := c.send(g.alice, "GET", "/photos?versions", nil); r.status != http.StatusServiceUnavailable {
+			c.t.Errorf("a listing of versions gets the status %d, want 503", r.status)
+		}
+		seen["GET /photos/cat"] = digest(g.call(c, "GET", "/photos/cat", nil).body)
+		return
+	}
+	seen["GET /photos/cat"] = digest(g.call(c, "GET", "/photos/cat", nil).body)
 	all := list("/photos?versions")
 	if len(all.Version) != 9 || len(all.DeleteMarker) != 2 {
 		c.t.Errorf("%d versions and %d delete markers are listed, want 9 and 2", len(all.Version), len(all.DeleteMarker))

@@ -1,0 +1,221 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const bucket = "photos"
+
+// oldBucket writes a bucket as the gateway of release 4d0204f6 did.
+type oldBucket struct {
+	*testing.T
+	s     *client.Session
+	began int64
+}
+
+func newOldBucket(t *testing.T) *oldBucket {
+	t.Helper()
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &oldBucket{T: t, began: time.Now().Add(-time.Hour).UnixNano()}
+	t.Cleanup(func() { b.must(c.Close()) })
+	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
+	b.must(err)
+	t.Cleanup(func() { _ = conn.Close() })
+	b.s = conn.Session(client.SessionOptions{})
+	b.put(reserved.Name(reserved.Marker, bucket), "", "")
+	b.put(reserved.Name(reserved.Versioning, bucket), "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>", "")
+	return b
+}
+
+func (b *oldBucket) must(err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+func name(key string) foci.Name { return foci.Name{Bucket: bucket, Key: key} }
+
+// id returns the ID of the version that was written in the given second.
+func (b *oldBucket) id(second int) foci.Version {
+	return foci.Version{Time: b.began + int64(second)*int64(time.Second), Nonce: 7}
+}
+
+func (b *oldBucket) put(n foci.Name, content, meta string) {
+	b.Helper()
+	_, err := b.s.Put(b.Context(), n, strings.NewReader(content), int64(len(content)), client.PutOptions{Meta: client.Meta([]byte(meta))})
+	b.must(err)
+}
+
+func (b *oldBucket) current(key string, second int, content string) {
+	b.put(name(key), content, fmt.Sprintf(`{"version":%q}`, b.id(second)))
+}
+
+// record writes an old record. The kind is v, n, m or z; see package oldversions.
+func (b *oldBucket) record(key string, second int, kind, content string) {
+	inverted := b.id(second).Bytes()
+	for i := range inverted {
+		inverted[i] = ^inverted[i]
+	}
+	b.put(upload.Record(reserved.Versions, name(key), hex.EncodeToString(inverted[:])+kind), content, "")
+}
+
+// versions describes the versions of a key, newest first, as "second:content" or "null:content".
+func (b *oldBucket) versions(key string) (all []string) {
+	b.Helper()
+	for v, err := range b.s.Versions(b.Context(), name(key)) {
+		b.must(err)
+		id, content := fmt.Sprint((v.Cursor.Time-b.began)/int64(time.Second)), []byte("marker")
+		if v.ID == client.NullVersion {
+			id = "null"
+		}
+		if !v.DeleteMarker {
+			r, err := b.s.Get(b.Context(), name(key), client.GetOptions{VersionID: v.ID})
+			b.must(err)
+			content, err = io.ReadAll(r)
+			b.must(errors.Join(err, r.Close()))
+		}
+		if bytes.Equal(content, []byte(large)) {
+			content = []byte("large")
+		}
+		all = append(all, id+":"+string(content))
+	}
+	return all
+}
+
+var large = strings.Repeat("0123456789", 500_000)
+
+// fill writes histories of all kinds, and returns the versions that each key must have afterwards.
+func (b *oldBucket) fill() map[string][]string {
+	b.current("plain", 3, "c")
+	b.record("plain", 2, "v", large)
+	b.record("plain", 1, "n", "a")
+
+	b.current("alone", 1, "a")
+
+	b.record("deleted", 2, "m", "")
+	b.record("deleted", 1, "v", "a")
+
+	b.record("removed natively", 1, "v", "a")
+
+	b.current("restored", 2, "b")
+	b.record("restored", 2, "v", "b")
+	b.record("restored", 1, "v", "a")
+
+	b.put(name("restored null"), "a", fmt.Sprintf(`{"written":%d}`, b.id(1).Time))
+	b.record("restored null", 1, "n", "a")
+
+	b.put(name("several nulls"), "c", "")
+	b.record("several nulls", 2, "n", "b")
+	b.record("several nulls", 1, "n", "a")
+
+	b.current("appended", 2, large[:10])
+	_, err := b.s.Append(b.Context(), name("appended"), strings.NewReader(large[10:]), int64(len(large)-10))
+	b.must(err)
+	return map[string][]string{
+		"plain": {"3:c", "2:large", "null:a"}, "alone": {"1:a"}, "deleted": {"2:marker", "1:a"}, "removed natively": {"1:marker", "1:a"},
+		"restored": {"2:b", "1:a"}, "restored null": {"null:a"}, "several nulls": {"null:c", "2:b", "1:a"}, "appended": {"2:large"},
+	}
+}
+
+func (b *oldBucket) checkMigrated(want map[string][]string) {
+	b.Helper()
+	for key, versions := range want {
+		if got := b.versions(key); !slices.Equal(got, versions) {
+			b.Errorf("%s has the versions %q, want %q", key, got, versions)
+		}
+	}
+	left, err := Migrator{b.s}.old().Any(b.Context(), bucket)
+	if state := b.s.Client().Bucket(bucket); err != nil || left || state.Migrating || state.Versioning != client.VersioningEnabled {
+		b.Errorf("old records left: %v, error %v, bucket %+v", left, err, state)
+	}
+}
+
+func TestMigration(t *testing.T) {
+	t.Parallel()
+	b := newOldBucket(t)
+	want, m := b.fill(), Migrator{b.s}
+	b.must(m.Begin(t.Context(), bucket))
+	b.must(m.Prefix(t.Context(), bucket, ""))
+	b.checkMigrated(want)
+}
+
+// TestMigrationIsInterrupted cancels the migration each time that it has removed an old record, and
+// then lets several processes continue at once.
+func TestMigrationIsInterrupted(t *testing.T) {
+	t.Parallel()
+	b := newOldBucket(t)
+	want, m := b.fill(), Migrator{b.s}
+	b.must(m.Begin(t.Context(), bucket))
+	count := func() int {
+		page, err := b.s.ListPage(t.Context(), reserved.Bucket, client.ListOptions{Prefix: reserved.Versions})
+		b.must(err)
+		return len(page.Items)
+	}
+	for left := count(); left > 4; left = count() {
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- m.Prefix(ctx, bucket, "") }()
+		testwait.Until(t, time.Minute, "an old record is removed", func() error {
+			if count() == left {
+				return errors.New("none is removed yet")
+			}
+			return nil
+		})
+		cancel()
+		<-ended // any error is expected
+	}
+	var eg errgroup.Group
+	for range 3 {
+		eg.Go(func() error {
+			return Migrator{b.s.Client().Session(client.SessionOptions{})}.Prefix(t.Context(), bucket, "")
+		})
+	}
+	b.must(eg.Wait())
+	b.checkMigrated(want)
+}
+
+// TestWritesDuringMigration changes keys through the Go client before their old records are imported.
+func TestWritesDuringMigration(t *testing.T) {
+	t.Parallel()
+	b := newOldBucket(t)
+	want, m := b.fill(), Migrator{b.s}
+	b.must(m.Begin(t.Context(), bucket))
+	added, err := b.s.Put(t.Context(), name("plain"), strings.NewReader("d"), 1, client.PutOptions{})
+	b.must(err)
+	b.must(m.convert(t.Context(), name("restored")))
+	_, err = b.s.DeleteVersion(t.Context(), name("restored"), client.VersionID(b.id(2).String()))
+	b.must(err)
+	b.must(m.Prefix(t.Context(), bucket, ""))
+	if got := b.versions("plain"); len(got) != 4 || !strings.HasSuffix(got[0], ":d") {
+		t.Errorf("the versions are %q, want the new one first", got)
+	}
+	_, err = b.s.DeleteVersion(t.Context(), name("plain"), added.VersionID)
+	b.must(err)
+	want["restored"] = []string{"1:a"}
+	b.checkMigrated(want)
+}
