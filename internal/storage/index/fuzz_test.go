@@ -16,26 +16,7 @@ import (
 // written and read again.
 func FuzzRows(f *testing.F) {
 	e := record.Entry{Version: foci.Version{Time: 7, Nonce: 9}, Op: record.OpPut, Size: 5, Length: 5}
-	loc := segment.Loc{Segment: 1, Offset: 64, Length: 5}
-	s := Summary{ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: record.OpPut, Count: 1, Newest: e.Version}, Total: 1, Sole: true, Placed: Placed{Entry: e, Loc: loc}}
-	f.Add(s.append(nil))
-	s.Total, s.Sole = 3, false
-	f.Add(s.append(nil))
-	f.Add(appendPlaced(nil, &s.Placed))
-	f.Add(s.appendState(nil))
-	s.Total, s.Sole, s.ReplicaState.Newest.Time, s.Entry.Manifest, s.Entry.Size = 9, true, 8, true, 500
-	f.Add(s.append(nil))
-	f.Add(s.appendState(nil))
-	s.Entry.Version.Time = 3
-	f.Add(s.append(nil))
-	s.ReplicaState, _ = derived(&s.Entry)
-	f.Add(s.append(nil))
-	f.Add(s.appendState(nil))
-	s.Entry.Op, s.About, s.Versions = record.OpKeep, e.Version, VersionSet{Last: e.Version, Floor: e.Version, Kept: 300}
-	f.Add(s.append(nil))
-	f.Add(appendVersion(nil, e.Version))
-	f.Add(Watermarks(nil).append(nil))
-	f.Add(Watermarks(nil).Raise(3, 9, e.Version).append(nil))
+	addRowSeeds(f, e)
 	f.Fuzz(func(t *testing.T, row []byte) {
 		if s, err := parseSummary(row); err == nil {
 			again, err := parseSummary(s.append(nil))
@@ -75,4 +56,28 @@ func FuzzRows(f *testing.F) {
 			fs.Of(1 << 63)
 		}
 	})
+}
+
+// addRowSeeds adds valid rows of every kind to the corpus.
+func addRowSeeds(f *testing.F, e record.Entry) {
+	loc := segment.Loc{Segment: 1, Offset: 64, Length: 5}
+	s := Summary{ReplicaState: record.ReplicaState{Base: e.Version, BaseOp: record.OpPut, Count: 1, Newest: e.Version}, Total: 1, Sole: true, Placed: Placed{Entry: e, Loc: loc}}
+	f.Add(s.append(nil))
+	s.Total, s.Sole = 3, false
+	f.Add(s.append(nil))
+	f.Add(appendPlaced(nil, &s.Placed))
+	f.Add(s.appendState(nil))
+	s.Total, s.Sole, s.ReplicaState.Newest.Time, s.Entry.Manifest, s.Entry.Size = 9, true, 8, true, 500
+	f.Add(s.append(nil))
+	f.Add(s.appendState(nil))
+	s.Entry.Version.Time = 3
+	f.Add(s.append(nil))
+	s.ReplicaState, _ = derived(&s.Entry)
+	f.Add(s.append(nil))
+	f.Add(s.appendState(nil))
+	s.Entry.Op, s.About, s.Versions = record.OpKeep, e.Version, VersionSet{Last: e.Version, Floor: e.Version, Kept: 300}
+	f.Add(s.append(nil))
+	f.Add(appendVersion(nil, e.Version))
+	f.Add(Watermarks(nil).append(nil))
+	f.Add(Watermarks(nil).Raise(3, 9, e.Version).append(nil))
 }

@@ -100,8 +100,8 @@ func (l *logView) replacedAt(r *record.Record) (int64, error) {
 }
 
 // historyScan limits a scan of an object's unversioned history, which precedes the versioned records.
-// The scan may stop once it has seen more versioned records than any retention keeps, because all
-// older history has expired by count. The cost therefore does not grow with the number of versions.
+// The scan stops after more versioned records than any retention keeps, so its cost does not grow with
+// the number of versions. Stopping early is safe, because the retention then keeps more history.
 type historyScan struct{ passed int }
 
 // continues counts an entry and reports whether the scan must go on.
