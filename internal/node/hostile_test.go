@@ -65,6 +65,8 @@ func methodOf(m codec.Message) wire.Method {
 		return wire.MethodPull
 	case *wire.Uploads:
 		return wire.MethodUploads
+	case *wire.Ask:
+		return wire.MethodStatus
 	case *wire.Change:
 		return wire.MethodChange
 	default:

@@ -1,16 +1,21 @@
 package node_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -102,5 +107,39 @@ func TestLargeContentAheadOfTheClocks(t *testing.T) {
 	m := began(time.Minute)
 	if _, err := call(t, dialUploader(t, n), headOf(&cfg, m, time.Duration(old.Record.Version.Time+1-m.Version.Time))); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestFreedByAgeStaysSoWithReferenceRecords: an upload that was freed by age has no reference record.
+// Neither its own key nor a copy may reference it later, and collection by age must stop.
+func TestFreedByAgeStaysSoWithReferenceRecords(t *testing.T) {
+	only := layout.PlanNode{Name: "a", Addrs: []route.Address{address(t)}, Backends: []layout.PlanBackend{{Group: 1}}}
+	l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{only}}, rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, m := node.Config{Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable()}, began(8*24*time.Hour)
+	if err := node.MakeSettled(&cfg, l.Backends[0].ID); err != nil {
+		t.Fatal(err)
+	}
+	link := dialUploader(t, start(t, cfg))
+	denied(t, link, &cfg, m)
+	head := headOf(&cfg, m, 8*24*time.Hour)
+	head.Shared = true
+	if _, err := call(t, link, head); !errors.Is(err, foci.TooLarge) {
+		t.Errorf("a shared head before the layout allows it: %v", err)
+	}
+	testwait.Until(t, 20*time.Second, "sharing is enabled", func() error {
+		_, err := call(t, link, &wire.Ask{What: wire.AskSharing + head.Record.Name.Bucket})
+		return err
+	})
+	for _, head.Shared = range []bool{false, true} {
+		if _, err := call(t, link, head); !errors.Is(err, foci.Gone) {
+			t.Errorf("shared %v: %v, want %v", head.Shared, err, foci.Gone)
+		}
+	}
+	byAge := &wire.Uploads{Target: wire.Target{Epoch: cfg.Layout.Epoch, Group: 1, Backend: cfg.Layout.Backends[0].ID}, Refuse: true}
+	if _, err := call(t, link, byAge); !errors.Is(err, foci.Busy) {
+		t.Errorf("a collector with an old layout: %v, want %v", err, foci.Busy)
 	}
 }

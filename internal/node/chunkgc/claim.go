@@ -2,6 +2,7 @@ package chunkgc
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -145,7 +146,10 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 	// references the upload.
 	origin := r.Name
 	if s.Shared {
-		if origin, err = uploads.Origin(ctx, u); err != nil {
+		switch origin, err = uploads.Origin(ctx, u); {
+		case errors.Is(err, foci.NotFound):
+			return claims.ErrDead
+		case err != nil:
 			return err
 		}
 	}
