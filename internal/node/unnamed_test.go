@@ -139,7 +139,7 @@ func TestFreedByAgeStaysSoWithReferenceRecords(t *testing.T) {
 		}
 	}
 	byAge := &wire.Uploads{Target: wire.Target{Epoch: cfg.Layout.Epoch, Group: 1, Backend: cfg.Layout.Backends[0].ID}, Refuse: true}
-	if _, err := call(t, link, byAge); !errors.Is(err, foci.Busy) {
-		t.Errorf("a collector with an old layout: %v, want %v", err, foci.Busy)
+	if _, err := call(t, link, byAge); !errors.Is(err, foci.Conflict) {
+		t.Errorf("a collector with an old layout: %v, want %v", err, foci.Conflict)
 	}
 }

@@ -75,7 +75,7 @@ func putUnlessFull(t *testing.T, c *cluster, i, size int) error {
 	if status == 0 {
 		return nil
 	}
-	if !strings.Contains(stderr, "disk is full") {
+	if !strings.Contains(stderr, "disk is full") && !strings.Contains(stderr, "down or full") {
 		t.Fatalf("put %d: %s", i, stderr)
 	}
 	return errors.New(stderr)

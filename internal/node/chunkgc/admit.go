@@ -19,7 +19,7 @@ var errRestoring = &foci.Error{Kind: foci.Busy, Msg: "an earlier version of an o
 // Answer reports which of the uploads in m are old and unreferenced on backend b, under layout l. With
 // m.Refuse it first raises the watermarks, so that no later write can reference these uploads.
 //
-// It fails with Busy, or with the errors of [store.Garbage.ReferencesUpload] and
+// It fails with Busy, Conflict, or with the errors of [store.Garbage.ReferencesUpload] and
 // [store.Backend.RaiseWatermark].
 func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads) (*wire.Verdicts, error) {
 	reply := &wire.Verdicts{Epoch: m.Epoch, Yes: make([]bool, len(m.Uploads))}

@@ -24,8 +24,11 @@ const (
 
 var (
 	errManyHeads = &foci.Error{Kind: foci.Busy, Msg: "too many large objects are being completed on this node", RetryAfter: 50 * time.Millisecond}
-	errInFlight  = &foci.Error{Kind: foci.Busy, Msg: "an object that references the upload is being stored", RetryAfter: 100 * time.Millisecond}
-	errMoving    = &foci.Error{Kind: foci.Busy, Msg: "the layout is changing, or the object is moving to another backend", RetryAfter: time.Second}
+
+	// These refusals are not Busy, which would make the sender repeat the request until its deadline. The
+	// sender may be the admission that is in flight, or may have an outdated epoch.
+	errInFlight = foci.Errorf(foci.Conflict, "an object that references the upload is being stored")
+	errMoving   = foci.Errorf(foci.Conflict, "the layout is changing, or the object is moving to another backend")
 )
 
 // admissions tracks the heads that are in flight on the node's backends.
@@ -168,7 +171,7 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 
 // Referenced responds to a collector that wants to remove a claim, under layout l.
 //
-// It fails with Busy, or with the errors of [store.Garbage.References].
+// It fails with Conflict, or with the errors of [store.Garbage.References].
 func (c *Collector) Referenced(l *layout.Snapshot, b *store.Backend, m *wire.Referenced) (*wire.ReferencedReply, error) {
 	inFlight := c.admissions.has(m.Object, m.Upload) // before the log is read, because the head may land meanwhile
 	ref, err := b.Garbage().References(m.Object, m.Upload)
