@@ -15,7 +15,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
-func awsClient() *s3.Client {
+func awsClient() *s3.Client { return awsClientFor(endpoint, pair) }
+
+func awsClientFor(endpoint string, pair keys) *s3.Client {
 	return s3.New(s3.Options{
 		BaseEndpoint: aws.String("http://" + endpoint), Region: "eu-central-1", UsePathStyle: true,
 		Credentials: credentials.NewStaticCredentialsProvider(pair.AccessKey, pair.SecretKey, ""),
