@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"time"
@@ -172,7 +173,7 @@ func (p *pass) examine(ctx context.Context, id foci.ID, o watched) {
 	}
 	if err != nil {
 		p.cfg.Log.Debug("cannot free the chunks of a replaced object yet", "object", x.Name, "err", err)
-		p.blocked(p.requested, err)
+		p.blocked(p.requested, fmt.Errorf("%q: %w", x.Name.String(), err))
 		next.due = now + int64(min(retryAfter, p.interval()))
 	}
 	if x.Retained > 0 && lead && p.requested {
