@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/handshake"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
@@ -354,3 +355,14 @@ func (m *Mesh) Local(q *Request) error {
 	self := Identity{Node: m.cfg.Node, Incarnation: m.cfg.Incarnation, Role: m.cfg.Role, Addr: "local", Rights: rights.Full()}
 	return stream.Local(&m.streams, self, q)
 }
+
+// CallLocal is like [Link.Call] for a request to this process's own handler.
+func (m *Mesh) CallLocal(ctx context.Context, class foci.Class, method wire.Method, head []byte) (*Reply, error) {
+	return stream.Call(ctx, localSender{m}, class, method, head, nil)
+}
+
+// localSender implements [stream.Sender] with [Mesh.Local].
+type localSender struct{ m *Mesh }
+
+func (s localSender) Send(q *Request) error { return s.m.Local(q) }
+func (s localSender) Node() foci.NodeID     { return s.m.cfg.Node }
