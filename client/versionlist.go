@@ -127,7 +127,8 @@ func (s *Session) ListVersions(ctx context.Context, bucket string, o ListVersion
 	}
 }
 
-// resume validates the options and yields the remaining versions of o.AfterKey.
+// resume validates the options and yields the remaining versions of o.AfterKey. If they belong to a
+// common prefix, it yields that prefix instead and advances o.AfterKey to it.
 func (l *lister) resume(o *ListVersionsOptions, yield func(ObjectVersion) bool) (more bool, err error) {
 	after, err := o.AfterVersion.selector()
 	if err = cmp.Or(checkListing(l.bucket, o.Prefix), err); err != nil || o.AfterVersion == "" {
@@ -137,7 +138,8 @@ func (l *lister) resume(o *ListVersionsOptions, yield func(ObjectVersion) bool) 
 		return false, foci.Errorf(foci.Invalid, "AfterVersion needs AfterKey")
 	}
 	k := keyVersions{name: foci.Name{Bucket: l.bucket, Key: o.AfterKey}, before: after.ID}
-	if _, grouped := listing.CommonPrefix(o.AfterKey, o.Prefix, o.Delimiter); grouped || !strings.HasPrefix(o.AfterKey, o.Prefix) || k.name.Validate() != nil {
+	group, grouped := listing.CommonPrefix(o.AfterKey, o.Prefix, o.Delimiter)
+	if grouped && group == o.AfterKey || !strings.HasPrefix(o.AfterKey, o.Prefix) || k.name.Validate() != nil {
 		return true, nil
 	}
 	if k.current, err = l.s.current(l.ctx, k.name); err != nil {
@@ -146,7 +148,15 @@ func (l *lister) resume(o *ListVersionsOptions, yield func(ObjectVersion) bool) 
 	if after.Null {
 		k.before = k.current.Header.NullID
 	}
-	return k.each(l.ctx, l.s, yield)
+	if !grouped {
+		return k.each(l.ctx, l.s, yield)
+	}
+	more = true
+	_, err = k.each(l.ctx, l.s, func(ObjectVersion) bool { // Any remaining version stands for the common prefix.
+		o.AfterKey, more = group, yield(ObjectVersion{Key: group, Prefix: true})
+		return false
+	})
+	return more && err == nil, err
 }
 
 // keyWindow is how many keys of a listing are read at a time.

@@ -154,6 +154,17 @@ func TestListVersionsWithDelimiterAndNoPrefix(t *testing.T) {
 	})
 }
 
+// A common prefix counts if only the older versions of the marker's key are left in it.
+func TestVersionMarkerInsideCommonPrefix(t *testing.T) {
+	s := newSandbox(t)
+	s.setVersioning("Enabled")
+	older, newer, top := s.put("dir/f", "x"), s.put("dir/f", "x"), row{"Version", "top", s.put("top", "x"), true}
+	q := listQuery{call: listVersionsCall, delimiter: "/", marker: "dir/f", id: newer, limit: 1000}
+	q.verify(s, []row{{Kind: "CommonPrefixes", Key: "dir/"}, top})
+	q.id = older
+	q.verify(s, []row{top})
+}
+
 // SDK paginators repeat start-after beside the continuation token.
 func TestContinuationTokenOverridesStartAfter(t *testing.T) {
 	s := newSandbox(t)
