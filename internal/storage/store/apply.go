@@ -68,6 +68,7 @@ func (a *applier) answer(batch *commitBatch, err error) {
 	}
 	batch.mu.Unlock()
 	if !first {
+		a.heads.storedLate()
 		return
 	}
 	for i := range batch.items {

@@ -58,14 +58,15 @@ func (batch *commitBatch) answered() bool {
 }
 
 // claim finishes the batch with err and returns copies of the items whose callers still need an
-// answer. The copies stay valid when the batch is reused.
-func (batch *commitBatch) claim(err error) []item {
+// answer. The copies stay valid when the batch is reused. claim counts the batch in heads.late.
+func (batch *commitBatch) claim(err error, heads *headTracker) []item {
 	batch.mu.Lock()
 	defer batch.mu.Unlock()
 	if batch.finished {
 		return nil
 	}
 	batch.finished, batch.err = true, err
+	heads.late.Add(1)
 	return slices.Concat(batch.items, batch.duplicates)
 }
 

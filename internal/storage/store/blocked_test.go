@@ -70,10 +70,17 @@ func (d *slowDisk) ofLog(op vfs.Op) error {
 // them hears comes from heard.
 func blocked(t *testing.T, fs vfs.FS, records int) (b *Backend, d *slowDisk, heard chan error) {
 	t.Helper()
+	return blockedAfter(t, fs, records, func(*Backend) {})
+}
+
+// blockedAfter is like blocked, but calls prepare while the index still works.
+func blockedAfter(t *testing.T, fs vfs.FS, records int, prepare func(*Backend)) (b *Backend, d *slowDisk, heard chan error) {
+	t.Helper()
 	d = &slowDisk{letGo: make(chan struct{}), writing: make(chan struct{}), goOn: make(chan struct{})}
 	o := fullOptions(d.on(fs))
 	o.MaxBatchRecords = 60
 	b = open(t, o)
+	prepare(b)
 	d.held.Store(true)
 	var sets atomic.Int64
 	stop := make(chan struct{})

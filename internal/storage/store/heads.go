@@ -26,6 +26,7 @@ type headTracker struct {
 	writes      [headStripes]atomic.Uint64 // number of heads stored, by the last byte of the object's ID
 	lastRemoval atomic.Int64               // newest timestamp of a removal
 	freedSince  atomic.Int64               // time of the first chunk that was freed since the open segment was examined; 0: none
+	late        atomic.Int64               // number of batches whose callers got an error, but that will still be indexed
 
 	mu       sync.Mutex // guards the fields below
 	changed  map[foci.ID]struct{}
@@ -73,6 +74,18 @@ func (t *headTracker) stored(it *item) {
 	if it.mayExpire {
 		t.change(&r.ID)
 	}
+}
+
+// storedLate notes that a batch counted in t.late has been indexed or has failed. Its records are
+// unknown, because their memory was returned to the callers, so any object may have a new head.
+func (t *headTracker) storedLate() {
+	for i := range t.writes {
+		t.writes[i].Add(1)
+	}
+	t.mu.Lock()
+	t.overflow = true
+	t.mu.Unlock()
+	t.late.Add(-1)
 }
 
 func (t *headTracker) writesOf(id *foci.ID) *atomic.Uint64 { return &t.writes[id[len(id)-1]] }

@@ -27,12 +27,24 @@ func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (referenced
 		return false, err
 	}
 	defer g.reader.leaveUse()
-	ref, err := g.reference(&id, upload)
+	ref, err := g.reference(&id, upload, true)
 	return ref.Referenced, err
 }
 
-// References is like ReferencesUpload, but it does not deny a reference while the log may hold records
-// that the index lacks.
+// UsesUpload is like ReferencesUpload, but it ignores unversioned history.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (g *Garbage) UsesUpload(id foci.ID, upload foci.UploadID) (used bool, err error) {
+	if err := g.reader.enterUse(); err != nil {
+		return false, err
+	}
+	defer g.reader.leaveUse()
+	ref, err := g.reference(&id, upload, false)
+	return ref.Referenced, err
+}
+
+// References is like ReferencesUpload. If it finds no reference while the log may hold records that the
+// index lacks, it fails with ReadOnly.
 //
 // Kinds of errors: ReadOnly, NotReady, Corrupt, Closed.
 func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error) {
@@ -41,14 +53,17 @@ func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error
 	}
 	defer g.reader.leaveUse()
 	refusal := g.compaction.health.writeRefusal()
-	ref, err := g.reference(&id, upload)
+	if refusal == nil && g.heads.late.Load() > 0 {
+		refusal = g.compaction.health.noSpace(indexFullMessage)
+	}
+	ref, err := g.reference(&id, upload, true)
 	if err == nil && !ref.Referenced {
 		err = refusal
 	}
 	return ref, err
 }
 
-func (g *Garbage) reference(id *foci.ID, upload foci.UploadID) (ref Reference, err error) {
+func (g *Garbage) reference(id *foci.ID, upload foci.UploadID, withHistory bool) (ref Reference, err error) {
 	err = retryIfMoved(func() error {
 		s, ok, err := g.reader.index.Object(id)
 		if ref = (Reference{Base: s.ReplicaState.Base}); err != nil || !ok {
@@ -58,7 +73,10 @@ func (g *Garbage) reference(id *foci.ID, upload foci.UploadID) (ref Reference, e
 		if err != nil || len(versions) == 0 {
 			return err
 		}
-		cutoff, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+		cutoff := ref.Base
+		if withHistory {
+			cutoff, err = g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+		}
 		for i := len(versions) - 1; i >= 0 && err == nil && !ref.Referenced; i-- {
 			ref.Referenced, err = g.isKept(id, versions[i], cutoff)
 		}

@@ -99,7 +99,7 @@ func (c *committer) refuseIfStuck(previousOldest uint64) {
 	if trouble := c.reader.index.Trouble(); trouble != "" {
 		why = c.health.noSpace(trouble)
 	}
-	for _, it := range c.pending.claim(why) {
+	for _, it := range c.pending.claim(why, c.applier.heads) {
 		c.queue.finish(it)
 		it.done(false, why)
 	}
@@ -204,11 +204,11 @@ func (e *pendingBatches) none() bool {
 
 // claim finishes all pending batches with err and returns the items whose callers still need an
 // answer.
-func (e *pendingBatches) claim(err error) (all []item) {
+func (e *pendingBatches) claim(err error, heads *headTracker) (all []item) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, batch := range e.batches {
-		all = append(all, batch.claim(err)...)
+		all = append(all, batch.claim(err, heads)...)
 	}
 	return all
 }
