@@ -80,7 +80,8 @@ type Collector struct {
 	freed, destroyed atomic.Uint64 // number of chunks freed and of tombstones destroyed
 
 	// unreferenced holds the uploads that were unreferenced in the last round. They are freed one round
-	// later, so that a client can finish reading a replaced object. Only Run uses the map.
+	// later, so that a client can finish reading a replaced object. Only Run uses the map, and only
+	// until the layout allows reference records.
 	unreferenced map[foci.UploadID]bool
 
 	admissions admissions
@@ -219,20 +220,24 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 	return all
 }
 
-// collect frees the chunks of the uploads that no group referenced in this round or the previous
-// round.
+// collect frees the chunks of the uploads that nothing references. Without reference records, an upload
+// must also have been unreferenced in the previous round.
 func (c *Collector) collect(ctx context.Context, all []*upload, lastRound map[foci.UploadID]bool) {
 	all = c.ask(ctx, all, false)
+	if c.cfg.Host.Layout().ObjectModel {
+		// The origins do not reference these uploads, but copies may. Those uploads appear in every
+		// round, and would fill c.unreferenced. A restore may have begun since the round began.
+		if len(all) > 0 && c.checkReady(ctx) == nil {
+			c.sweep(ctx, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
+		}
+		return
+	}
 	for i := range all {
 		if len(c.unreferenced) < maxUnreferenced {
 			c.unreferenced[all[i].Upload.Upload] = true
 		}
 	}
 	all = slices.DeleteFunc(all, func(u *upload) bool { return !lastRound[u.Upload.Upload] })
-	if c.cfg.Host.Layout().ObjectModel { // the origin does not reference these uploads, but a copy may
-		c.sweep(ctx, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
-		return
-	}
 	for _, u := range c.ask(ctx, all, true) {
 		for i := range u.chunks {
 			if err := c.free(ctx, &u.chunks[i]); err != nil {
