@@ -13,6 +13,12 @@ import (
 
 // This file keeps processes of release 4d0204f6 away from records that they cannot decode.
 
+// errOldBackup refuses a backup by that release. It would save the reference records at other moments than
+// the heads, so a restored copy could lack its claim, and lose its chunks when the source is deleted.
+var errOldBackup = &foci.Error{
+	Kind: foci.Invalid, Msg: "the cluster may hold versions and shared copies, which this client's release cannot back up", Fix: "upgrade the client",
+}
+
 // isNewOp reports whether release 4d0204f6 does not know the operation.
 func isNewOp(op record.Op) bool { return op.IsVersioned() || op.IsFact() }
 
