@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // shares copies an object, and fails unless the copy shares the chunks.
@@ -178,5 +179,27 @@ func TestSharingWaitsForAllNodes(t *testing.T) {
 	if r, err := c.s.Copy(t.Context(), name("copy"), name("source"), client.CopyOptions{}); err != nil || r.Shared {
 		t.Fatalf("%+v, %v", r, err)
 	}
+	c.has("copy", content)
+}
+
+// TestReferenceRecordsCannotBeDeleted: without its record, an upload would count as unshared, and be
+// freed together with the source.
+func TestReferenceRecordsCannotBeDeleted(t *testing.T) {
+	t.Parallel()
+	c := newCollected(t, nil)
+	content := random(twoChunks, 1)
+	put(t, c.s, "source", content)
+	c.shares("copy", "source")
+	bucket := rights.ReferencesOf(name("").Bucket)
+	page := checked(c.s.ListPage(t.Context(), bucket, client.ListOptions{}))(t)
+	if len(page.Items) != 1 {
+		t.Fatalf("%d reference records, want 1", len(page.Items))
+	}
+	if _, err := c.s.Remove(t.Context(), foci.Name{Bucket: bucket, Key: page.Items[0].Key}); !errors.Is(err, foci.Denied) {
+		t.Errorf("removing the record: %v, want %v", err, foci.Denied)
+	}
+	c.remove("source")
+	c.collectAll(client.CollectOptions{})
+	c.awaitLogs(twoChunks, true)
 	c.has("copy", content)
 }

@@ -29,6 +29,10 @@ func (rs *replicaService) admitAndStore(in *mesh.Incoming, m *wire.Store) {
 		return
 	}
 	rs.tasks.Go(func() {
+		if err := rs.checkUploads(b, m); err != nil {
+			in.Fail(err)
+			return
+		}
 		end, err := rs.collector.Admit(rs.running, b, m)
 		if err != nil {
 			in.Fail(err)

@@ -38,9 +38,6 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			err = invalidIfCorrupt(m.Record.Check())
 			m.Checked = err == nil
 		}
-		if err == nil {
-			err = rs.checkUploads(m)
-		}
 		if err != nil {
 			in.Fail(err)
 			return

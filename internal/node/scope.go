@@ -35,12 +35,22 @@ func usesGroup(s *layout.Snapshot, bucket string, g foci.Group) bool {
 	return slices.Contains(s.GroupsOf(bucket), g)
 }
 
-// checkPlacement returns an error if a record's bucket is being created or does not use the target
-// group. It skips the group check for a sender with a newer layout; storeRecord validates the epoch later.
+// errReferenceRecord refuses an unconditional write to a reference record. Without its record, an upload
+// would be freed together with its origin, although copies still use it.
+var errReferenceRecord = &foci.Error{
+	Kind: foci.Denied, Msg: "this bucket records which objects share content, and only the cluster may change it", Fix: "leave the bucket as it is",
+}
+
+// checkPlacement returns an error if a record's bucket is being created, does not use the target
+// group or does not allow the operation. It skips the group check for a sender with a newer layout;
+// storeRecord validates the epoch later.
 func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	s, bucket := rs.layout.Load(), m.Record.Name.Bucket
 	if _, created := s.PlannedBy(bucket); !created {
 		return &foci.Error{Kind: foci.Busy, Msg: "bucket " + foci.Clip(bucket) + " is being created", RetryAfter: 100 * time.Millisecond}
+	}
+	if rights.IsReferences(bucket) && !m.Repair && !m.Record.Op.IsBallot() {
+		return errReferenceRecord
 	}
 	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) {
 		return wrongGroupError(bucket, m.Group)
@@ -50,7 +60,11 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 
 // checkUploads returns an error if a manifest references an upload that began before its bucket was
 // created. Some of that upload's chunks are in the groups that the bucket used earlier.
-func (rs *replicaService) checkUploads(m *wire.Store) error {
+//
+// An upload that was restored from a backup lacks the bucket's mark too, but its chunks are in the right
+// groups. The bucket was empty when it was created, so an upload that the object's content or one of its
+// versions already uses must have been restored.
+func (rs *replicaService) checkUploads(b *store.Backend, m *wire.Store) error {
 	r := &m.Record
 	if !r.Manifest || m.Repair {
 		return nil
@@ -61,7 +75,14 @@ func (rs *replicaService) checkUploads(m *wire.Store) error {
 	}
 	s := rs.layout.Load()
 	for i := range head {
-		if !s.HasUpload(r.Name.Bucket, head[i].Upload) {
+		if s.HasUpload(r.Name.Bucket, head[i].Upload) {
+			continue
+		}
+		restored, err := b.Garbage().UsesUpload(r.ID, head[i].Upload)
+		if err != nil {
+			return err
+		}
+		if !restored {
 			return &foci.Error{
 				Kind: foci.Gone, Msg: "bucket " + foci.Clip(r.Name.Bucket) + " was created after the upload had begun, so the uploaded chunks are in groups that the bucket does not use", Fix: "upload the object again",
 			}
