@@ -45,7 +45,7 @@ type Collection struct {
 	Ended        time.Time `json:"ended,omitzero"`         // when the collection finished
 	Released     int       `json:"released"`               // deleted or replaced large objects whose chunks were released
 	Abandoned    uint64    `json:"abandoned_bytes"`        // bytes of unfinished uploads that were freed
-	Retained     int       `json:"retained"`               // deleted or replaced large objects whose retention has not passed
+	Retained     int       `json:"retained"`               // deleted or replaced large objects that a retention or an upload still keeps
 	Blocked      int       `json:"blocked"`                // objects and uploads that could not be freed
 	Why          string    `json:"why,omitempty"`          // the error of one such object or upload
 }

@@ -173,7 +173,13 @@ func (p *pass) examine(ctx context.Context, id foci.ID, o watched) {
 	}
 	if err != nil {
 		p.cfg.Log.Debug("cannot free the chunks of a replaced object yet", "object", x.Name, "err", err)
-		p.blocked(p.requested, fmt.Errorf("%q: %w", x.Name.String(), err))
+		if errors.Is(err, errStillKept) {
+			// The content may be live: this replica can have missed a newer head with the same chunks.
+			x.Retained++
+			p.requests.disputed.Store(true)
+		} else {
+			p.blocked(p.requested, fmt.Errorf("%q: %w", x.Name.String(), err))
+		}
 		next.due = now + int64(min(retryAfter, p.interval()))
 	}
 	if x.Retained > 0 && lead && p.requested {
@@ -203,7 +209,9 @@ func (p *pass) release(ctx context.Context, id foci.ID, x *store.Expired, lead b
 			failed = p.releaseHead(ctx, id, x.Name, head)
 		}
 		if failed != nil {
-			err = failed
+			if err == nil || !errors.Is(failed, errStillKept) {
+				err = failed
+			}
 			continue
 		}
 		p.backend.Garbage().Release(id, v)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -32,6 +33,10 @@ type requests struct {
 	next   *status.CollectRequest // next is the request that has not started yet, or nil.
 	latest Report
 	wake   chan struct{}
+
+	// disputed reports that the current pass met an expired head whose content is still kept elsewhere.
+	// That is not a failure, but a short wait may resolve it.
+	disputed atomic.Bool
 }
 
 // Request starts a collection, or queues one if a collection is running. It does not wait.
@@ -95,6 +100,7 @@ func (c *Collector) serveRequest(ctx context.Context) {
 	for try := 1; ; try++ {
 		c.report(func(r *Report) { r.Blocked, r.Why, r.Retained, r.WaitingUntil = 0, "", 0, time.Time{} })
 		began := c.cfg.Now()
+		c.requests.disputed.Store(false)
 		c.releaseExpired(ctx, true)
 		if !q.HeadsOnly {
 			c.sweepNow(ctx, q)
@@ -103,7 +109,7 @@ func (c *Collector) serveRequest(ctx context.Context) {
 		if began < until {
 			pause += time.Duration(max(until-c.cfg.Now(), 0))
 			c.report(func(r *Report) { r.WaitingUntil = time.Unix(0, until).UTC() })
-		} else if try >= requestTries || c.Report().Blocked == 0 {
+		} else if try >= requestTries || c.Report().Blocked == 0 && !c.requests.disputed.Load() {
 			break
 		}
 		select {
