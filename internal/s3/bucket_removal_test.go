@@ -29,11 +29,12 @@ func (d *door) configure(bucket string) {
 	d.want(d.do("DELETE", target+"?ownershipControls", ""), 204, "")
 	d.want(d.do("PUT", target+"?acl", "", "X-Amz-Acl: public-read"), 200, "")
 	d.putPolicy(bucket, allowPublicRead)
-	d.plant("versioning/"+bucket, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	d.want(d.do("PUT", target+"?tagging", oneTag), 204, "")
 	d.want(d.do("PUT", target+"?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"), 200, "")
 	d.want(d.do("PUT", target+"?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"), 200, "")
 	d.begun(target + "/unfinished")
+	// This record comes after the upload, because a write would migrate the bucket into the layout.
+	d.plant("versioning/"+bucket, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
 	d.want(d.unsigned(target+"/missing"), 404, "NoSuchKey") // fills the gateway's cache
 }
 
