@@ -34,6 +34,9 @@ func TestJSONHasOneSpelling(t *testing.T) {
 		}
 	}
 	for _, i := range info.Instances { // what generic functions print
+		if n, ok := i.Type.(*types.Named); ok && n.Obj().Pkg().Path() == "iter" {
+			continue // An iterator is never printed.
+		}
 		for p := range i.TypeArgs.Types() {
 			if n, ok := types.Unalias(p).(*types.Named); ok && n.Obj().Pkg() != nil && n.Obj().Pkg().Name() == "client" {
 				w.value(p, "an argument of a generic function")
