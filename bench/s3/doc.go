@@ -9,5 +9,8 @@
 //	micromamba create -p ~/peers -c conda-forge minio-server garage seaweedfs
 //	PATH=$PATH:~/peers/bin go run . -time 3s -runs 5
 //
+// With -versions, the command instead measures the cost of versions and copies, in Foci and MinIO.
+// docs/reference/performance.md describes the workloads.
+//
 // The command is a separate module, so that Foci does not depend on an S3 client.
 package main

@@ -19,6 +19,8 @@ type options struct {
 	dir  string
 	time time.Duration
 	runs int
+	foci string
+	versionOptions
 }
 
 func main() {
@@ -26,8 +28,19 @@ func main() {
 	flag.DurationVar(&o.time, "time", 5*time.Second, "measuring time for each load and system")
 	flag.IntVar(&o.runs, "runs", 3, "number of runs; the reported figures are medians")
 	flag.StringVar(&o.dir, "dir", "", "where the systems keep their data; it must be on a disk, not in memory (default: a temporary directory)")
+	flag.StringVar(&o.foci, "foci", "", "the foci binary to measure (default: build it from this checkout)")
+	versions := flag.Bool("versions", false, "measure the cost of versions and copies, in Foci and MinIO")
+	flag.Int64Var(&o.largeMiB, "large", 1024, "with -versions: size of the large object in MiB")
+	flag.Int64Var(&o.older, "older", 100_000, "with -versions: number of older versions of one key")
+	flag.Int64Var(&o.folders, "folders", 300, "with -versions: number of folders to list")
+	flag.DurationVar(&o.fill, "fill", 10*time.Minute, "with -versions: time limit for Foci to write the older versions")
+	flag.DurationVar(&o.fillOthers, "fill-others", time.Minute, "with -versions: time limit for MinIO to write the older versions")
 	flag.Parse()
-	if err := compare(context.Background(), os.Stdout, o); err != nil {
+	run := compare
+	if *versions {
+		run = compareVersions
+	}
+	if err := run(context.Background(), os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -39,16 +52,12 @@ func compare(ctx context.Context, out io.Writer, o options) error {
 	if o.runs < 1 || o.time < time.Millisecond {
 		return fmt.Errorf("-runs is %d and -time is %v: -runs must be at least 1, and -time at least 1ms", o.runs, o.time)
 	}
-	dir, err := os.MkdirTemp(o.dir, "foci-s3-")
+	dir, foci, err := o.prepare()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	foci, err := process.Build(dir)
-	if err != nil {
-		return err
-	}
-	systems := append([]system{{"Foci", foci, startFoci(false)}, {"Foci-TLS", foci, startFoci(true)}}, installed()...)
+	systems := append([]system{{"Foci", foci, startFoci(false)}, {"Foci-TLS", foci, startFoci(true)}}, installed(others)...)
 	runs := make([][][]float64, len(systems))
 	for run := range o.runs {
 		for i, y := range systems {
@@ -63,9 +72,22 @@ func compare(ctx context.Context, out io.Writer, o options) error {
 	return table(out, systems, runs)
 }
 
-// installed returns the other systems whose binaries are in PATH.
-func installed() []system {
-	return slices.DeleteFunc(slices.Clone(others), func(y system) bool {
+// prepare returns a new data directory, which the caller must remove, and the foci binary.
+func (o options) prepare() (dir, foci string, err error) {
+	if dir, err = os.MkdirTemp(o.dir, "foci-s3-"); err != nil {
+		return "", "", err
+	}
+	if foci = o.foci; foci == "" {
+		if foci, err = process.Build(dir); err != nil {
+			_ = os.RemoveAll(dir)
+		}
+	}
+	return dir, foci, err
+}
+
+// installed returns the systems whose binaries are in PATH.
+func installed(systems []system) []system {
+	return slices.DeleteFunc(slices.Clone(systems), func(y system) bool {
 		_, err := exec.LookPath(y.binary)
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "skipping %s: %v\n", y.name, err)

@@ -13,9 +13,11 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
+var minioCluster = system{"MinIO", "minio", startMinIO}
+
 // others lists the systems that Foci is compared with, each with the name of its binary.
 var others = []system{
-	{"MinIO", "minio", startMinIO},
+	minioCluster,
 	{"MinIO-single", "minio", startSingleMinIO},
 	{"Garage", "garage", startGarage},
 	{"SeaweedFS", "weed", startSeaweedFS},
