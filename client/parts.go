@@ -53,7 +53,7 @@ type Part struct {
 	Size     int64 // bytes of content
 	object   foci.ID
 	manifest record.Manifest // manifest lists the chunks that the upload owns. It is zero for an empty or shared part.
-	shared   string          // shared is the encoded head of the chunks that the part shares with another object. They are never freed.
+	shared   string          // shared is the encoded head of the chunks that the part shares with another object. Abort and Complete never free them.
 }
 
 // Upload begins a multipart upload. It sends nothing, and fails if n is invalid.

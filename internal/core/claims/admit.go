@@ -23,7 +23,7 @@ type Admission struct {
 	Object foci.ID
 	// Shared and Repair are the fields of the [wire.Store] request.
 	Shared, Repair bool
-	// HeldSince, if not zero, claims the upload for a head that will come much later. See
+	// HeldSince, if not zero, claims the upload for a multipart upload that has no head yet. See
 	// [Claim.HeldSince]. Shared must be set too.
 	HeldSince int64
 	// Unproven reports that the upload is so old that its chunks may have been freed without a

@@ -18,7 +18,7 @@ import (
 
 const (
 	maxAdmitted = 1 << 17 // limit on the manifests of all heads that are in flight
-	headCost    = 64      // manifests that a head counts as in addition to its own, which limits the goroutines
+	headCost    = 64      // added to each head's number of manifests, to limit the number of goroutines
 	admitWindow = 16      // number of uploads of one head that are admitted at a time
 )
 
@@ -78,8 +78,8 @@ func (c *Collector) IsAdmitting(object foci.ID, v foci.Version) bool {
 	return c.admissions.heads[headKey{object, v}] > 0
 }
 
-// Admit makes sure that the chunks of a head are not freed, and stay so while the head is kept. Call it
-// for each record for which [claims.NeedsAdmission] is true. It waits for other nodes.
+// Admit checks that the chunks of a head have not been freed, and protects them while the head is kept.
+// Call it for each record for which [claims.NeedsAdmission] is true. It waits for other nodes.
 //
 // Unless Admit fails, the caller must call end when the write has succeeded or failed. Admit fails
 // with Gone if the chunks may have been freed, with TooLarge if they cannot be shared, and with Busy.
@@ -88,8 +88,8 @@ func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) 
 	if err != nil {
 		return nil, err
 	}
-	// The mark comes first. If the layout then lacks the object model, this replica has not yet
-	// responded to a collector that uses reference records, and that collector will see the mark.
+	// Mark the head as in flight before reading the layout. If the layout enables reference records
+	// right after that read, the head has no claim, but every collector will see the mark.
 	land, err := c.admissions.begin(&s.Record, head)
 	if err != nil {
 		return nil, err
@@ -112,7 +112,7 @@ func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) 
 	return end, nil
 }
 
-// claimAll admits every upload of a head. Each group starts at another upload, so that the replicas of
+// claimAll admits every upload of a head. Each group starts at a different upload, so that the replicas of
 // a copy seldom compete for the same reference record.
 func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Store, head record.Head) error {
 	eg, running := errgroup.WithContext(ctx)
@@ -129,7 +129,7 @@ func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Stor
 	if kind := foci.KindOf(err); err == nil || kind == foci.Gone || kind == foci.TooLarge {
 		return err
 	}
-	// Whatever became of the claims, the head is certainly not stored.
+	// The outcome of a claim may be unknown, but the head is not stored. Busy tells the client so.
 	return &foci.Error{Kind: foci.Busy, Msg: "cannot check that the object's chunks still exist: " + err.Error(), RetryAfter: 100 * time.Millisecond}
 }
 
@@ -163,7 +163,7 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 		return err
 	case !s.Shared:
 		return lateError(c.cfg.Host.AgeOf(m.Version.Time))
-	case askErr != nil && origin != r.Name: // the replicas of this head refuse to respond about it
+	case askErr != nil && origin != r.Name: // for the head's own key, an error is expected while the head is in flight
 		return askErr
 	}
 	return claims.ErrDead
@@ -173,7 +173,7 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 //
 // It fails with Conflict, or with the errors of [store.Garbage.References].
 func (c *Collector) Referenced(l *layout.Snapshot, b *store.Backend, m *wire.Referenced) (*wire.ReferencedReply, error) {
-	inFlight := c.admissions.has(m.Object, m.Upload) // before the log is read, because the head may land meanwhile
+	inFlight := c.admissions.has(m.Object, m.Upload) // before the log is read, because the head may be stored meanwhile
 	ref, err := b.Garbage().References(m.Object, m.Upload)
 	switch {
 	case err != nil:

@@ -44,7 +44,7 @@ type watchlist struct {
 // watched is an object on a watchlist. The times are in Unix nanoseconds.
 type watched struct {
 	due      int64 // when to examine the object
-	earliest int64 // no change makes the object due before this time
+	earliest int64 // a write cannot move due to before this time
 	deferred bool  // the lead group has had its head start
 }
 
@@ -105,8 +105,8 @@ func (c *Collector) releaseExpired(ctx context.Context, requested bool) {
 	c.lists = lists
 }
 
-// checkReady returns an error unless claims may be removed. A restore stores the heads that share an
-// upload one after the other, so the upload must outlive the first of them.
+// checkReady returns an error unless claims may be removed. They must not be removed during a restore,
+// because a head that uses the upload may still be waiting to be restored.
 func (c *Collector) checkReady(ctx context.Context) error {
 	if err := c.cfg.Host.RequireObjectModel(ctx); err != nil {
 		return err

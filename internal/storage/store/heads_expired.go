@@ -24,8 +24,9 @@ type Expired struct {
 	Due       int64          // Due is the earliest time at which another head expires without a write, or 0.
 }
 
-// retain counts a head that expires at the given time. A time in the past means that the retention keeps
-// the head as one of the newest versions.
+// retain counts a head that the retention keeps. The head was replaced at the given time, and is due when
+// it reaches the given age. If it is already older, it is kept as one of the newest versions, and only a
+// write can make it expire.
 func (x *Expired) retain(replaced int64, age time.Duration, now int64) {
 	x.Retained++
 	if replaced < math.MaxInt64-int64(age) && replaced+int64(age) >= now {
