@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 func bucketCommand(a *app) *cobra.Command {
@@ -161,7 +162,10 @@ This command needs an administrator credential, such as the admin.credential tha
 				ctx, cancel := context.WithTimeout(ctx, r.timeout)
 				defer cancel()
 				o.Why = commandLine()
-				return cl.RemoveBucket(ctx, name, o)
+				uploads := upload.Store{Session: cl.Session(client.SessionOptions{})}
+				aborted, err := uploads.RemoveBucket(ctx, name, o)
+				_ = uploads.DiscardAll(ctx, aborted) // If this fails, the nodes free the parts by age.
+				return err
 			})
 		},
 	}

@@ -205,8 +205,12 @@ func (c *call) deleteBucket() error {
 	if !found {
 		return s3err.NoSuchBucket
 	}
-	err = c.s.Client().RemoveBucket(ctx, c.bucket, client.BucketOptions{Why: "S3 DeleteBucket"})
+	uploads := c.uploads()
+	aborted, err := uploads.RemoveBucket(ctx, c.bucket, client.BucketOptions{Why: "S3 DeleteBucket"})
 	c.forgetBucket()
+	if len(aborted) > 0 {
+		c.cleanUp(aborted[0].ID, func(ctx context.Context) error { return uploads.DiscardAll(ctx, aborted) })
+	}
 	switch {
 	case foci.KindOf(err) == foci.NotFound:
 		return s3err.NoSuchBucket.Because(err)

@@ -130,3 +130,17 @@ func chunksOf(t *testing.T, p client.Part) string {
 	}
 	return string(b[1+4+len(foci.ID{}):][:record.ManifestSize])
 }
+
+func TestDeleteBucketFreesOpenUploads(t *testing.T) {
+	d := newDoor(t)
+	d.versioned("removed-parts")
+	const target = "/removed-parts/a"
+	id := d.begun(target)
+	d.part(target, id, 1, "open")
+	p := d.storedPart(id, 1)
+	d.want(d.do("DELETE", "/removed-parts", ""), 204, "")
+	d.awaitCleanup()
+	if err := d.completeWith(foci.Name{Bucket: "removed-parts", Key: "a"}, p); foci.KindOf(err) != foci.Gone {
+		t.Errorf("completing the part: %v, want Gone", err)
+	}
+}

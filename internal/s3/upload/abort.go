@@ -80,3 +80,34 @@ func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) 
 	}
 	return eg.Wait()
 }
+
+// maxRemovedUploads limits the uploads that RemoveBucket holds in memory.
+const maxRemovedUploads = 10_000
+
+// RemoveBucket calls [client.Client.RemoveBucket], and returns the uploads that the removal aborted.
+// The caller should pass them to [Store.DiscardAll]. The nodes free the parts of any other upload by age.
+func (s Store) RemoveBucket(ctx context.Context, bucket string, o client.BucketOptions) (aborted []*Upload, err error) {
+	// While a bucket is being created, its removal only cancels the creation.
+	if !o.DryRun && !s.Client().Bucket(bucket).Creating {
+		for u, err := range s.Open(ctx, bucket, "", "", "") {
+			if err != nil || len(aborted) == maxRemovedUploads {
+				break // The removal lists the uploads too, and reports the error.
+			}
+			aborted = append(aborted, &Upload{Name: u.Name, ID: u.ID})
+		}
+	}
+	if err := s.Client().RemoveBucket(ctx, bucket, o); err != nil {
+		return nil, err
+	}
+	return aborted, nil
+}
+
+// DiscardAll frees all parts of ended uploads.
+func (s Store) DiscardAll(ctx context.Context, ended []*Upload) error {
+	for _, u := range ended {
+		if err := s.Discard(ctx, u.Name, u.ID, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
