@@ -16,7 +16,7 @@ func Of(err error) *Fault {
 	switch {
 	case errors.As(err, &known):
 		return known
-	case errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) != foci.OutcomeUnknown:
+	case isOverQuota(err):
 		return QuotaExceeded.With("%s", err.Error())
 	case errors.As(err, &large):
 		return EntityTooLarge.Because(err)
@@ -42,4 +42,25 @@ func Of(err error) *Fault {
 		return ServiceUnavailable.Because(err)
 	}
 	return Internal.Because(err)
+}
+
+// isOverQuota reports whether a quota refused a write. While a group is down, such a write has an
+// unknown outcome, because that group did not respond. It still counts as refused if most groups
+// refused it and none acknowledged it.
+func isOverQuota(err error) bool {
+	if foci.KindOf(err) != foci.OutcomeUnknown {
+		return errors.Is(err, foci.ErrQuotaExceeded)
+	}
+	var replicas foci.Replicas
+	errors.As(err, &replicas)
+	refused := 0
+	for _, r := range replicas {
+		if r.Err == nil {
+			return false
+		}
+		if errors.Is(r.Err, foci.ErrQuotaExceeded) {
+			refused++
+		}
+	}
+	return 2*refused > len(replicas)
 }

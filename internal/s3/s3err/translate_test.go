@@ -1,0 +1,47 @@
+package s3err
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
+	must(err)
+	t.Cleanup(func() { must(c.Close()) })
+	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs[:2], Logger: testcluster.Logger()})
+	must(err)
+	t.Cleanup(func() { _ = conn.Close() })
+	s := conn.Session(client.SessionOptions{})
+	buckets := map[string]client.Versioning{"plain": client.VersioningOff, "versioned": client.VersioningEnabled}
+	for name, state := range buckets {
+		_, err := s.RegisterBucket(t.Context(), name)
+		must(err)
+		must(conn.SetBucket(t.Context(), name, client.BucketSettings{Versioning: state, Quota: &client.Quota{Bytes: 1}}))
+	}
+	must(c.Stop(2))
+	for name := range buckets {
+		_, err := s.Put(t.Context(), foci.Name{Bucket: name, Key: "k"}, strings.NewReader("ab"), 2, client.PutOptions{})
+		if err == nil || Of(err).Code != QuotaExceeded.Code {
+			t.Errorf("bucket %s: got %v, want QuotaExceeded", name, err)
+		}
+	}
+}
+
+func TestQuotaRefusalOfAStoredWrite(t *testing.T) {
+	over := foci.Replica{Err: foci.ErrQuotaExceeded}
+	err := &foci.Error{Kind: foci.OutcomeUnknown, Err: foci.Replicas{over, over, {}}}
+	if got := Of(err).Code; got != Internal.Code {
+		t.Errorf("got %s, want %s: a read may still return the write", got, Internal.Code)
+	}
+}
