@@ -221,6 +221,8 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, sel *selection, newQ
 		switch state := &found.ReplicaState; {
 		case err != nil && foci.KindOf(err) != foci.NotFound:
 			return found, err
+		case !sel.at.IsZero() && s.isMigrating(n.Bucket):
+			return found, errMigrating
 		case state.BaseOp != record.OpMarker && (sel.isCurrent() || !version.IsZero() && version == state.Newest):
 			return found, err
 		case state.BaseOp.IsVersioned():

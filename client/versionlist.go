@@ -203,6 +203,9 @@ func (l *lister) runAt(o ListOptions, yield func(Item, error) bool) error {
 	if time.Since(o.At) > tombstoneAge && !l.s.isVersioned(foci.Name{Bucket: l.bucket}) {
 		return foci.Errorf(foci.Gone, "the bucket is not versioned, so it can be listed only as of the last 24 hours")
 	}
+	if l.s.isMigrating(l.bucket) {
+		return errMigrating
+	}
 	count := 0
 	walk := listing.Options{Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.After, Removed: true, Describe: o.Meta}
 	return l.batches(walk, func(items []listing.Item) (bool, error) {

@@ -42,6 +42,13 @@ func nanos(t time.Time) int64 {
 	return t.UnixNano()
 }
 
+// errMigrating is the error of a read at a past time while the bucket's past is incomplete.
+var errMigrating = &foci.Error{Kind: foci.Busy, Msg: "the bucket's earlier versions are still being migrated", Fix: "try again when foci bucket stat no longer shows the migration"}
+
+func (s *Session) isMigrating(bucket string) bool {
+	return s.client.layout.Load().Buckets[bucket].Migrating
+}
+
 // resolveVersion finds the selected version of a versioned object, whose current state is found.
 func (s *Session) resolveVersion(ctx context.Context, n foci.Name, sel *selection, found *quorum.Found) (quorum.Found, error) {
 	want, err := sel.id.selector()
@@ -107,7 +114,7 @@ func (s *Session) versionAt(ctx context.Context, n foci.Name, c *versioning.Curr
 	if !c.ID.IsZero() && c.ID.Time <= t {
 		pick = &c.Version
 	}
-	var erased, floor foci.Version // erased is the newest erased ID up to t.
+	var erased, floor foci.Version // erased is the newest deleted ID that is not later than t.
 	if replaced := c.Header.Replaces; replaced.ID.Time <= t || replaced.AndOlder {
 		erased = replaced.ID
 	}
@@ -158,7 +165,8 @@ func (s *Session) emptySince(ctx context.Context, n foci.Name, c *versioning.Cur
 	return oldest.PrevID.IsZero() && oldest.Erased.ID == floor, nil
 }
 
-// checkPick fails if the newest remaining version up to time t may differ from the content at t.
+// checkPick fails if pick, the newest remaining version that existed at time t, may not be the content
+// that was current at t. The erased argument is the newest deleted ID that may have existed at t.
 func checkPick(pick *versioning.Version, erased foci.Version, t int64) error {
 	var since foci.Version // the last time before t at which the pick was certainly current
 	if pick != nil {

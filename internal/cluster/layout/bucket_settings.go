@@ -50,6 +50,8 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
 	case old.Creating != nil:
 		return nil, refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
+	case (!known || old.Removed) && c.Migrating != nil && !*c.Migrating:
+		return nil, refuse(foci.NotFound, where, "the bucket was removed during its migration", "")
 	case !known && len(next.Buckets) >= MaxBuckets-1: // Reduced needs one entry
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(len(next.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
 	case !known:
@@ -113,9 +115,9 @@ func (l *Layout) checkSettings(name string, b *Bucket) error {
 	return foci.Errorf(foci.Invalid, "bucket %s: %s", name, problem)
 }
 
-// Fenced reports whether every token range has so many owners that have adopted a layout that the
-// other owners among the groups cannot form a majority. The adopted function reports whether a node
-// has adopted that layout.
+// Fenced reports whether no write can reach a majority of the groups under an older layout. That is the
+// case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
+// function reports whether a node has adopted the new layout.
 func (s *Snapshot) Fenced(groups []foci.Group, adopted func(foci.NodeID) bool) bool {
 	fencedAt := func(prefix uint64) bool {
 		behind := 0

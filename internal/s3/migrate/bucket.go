@@ -124,7 +124,10 @@ func (m Migrator) finish(ctx context.Context, bucket string) error {
 		return err
 	}
 	done := false
-	return m.peer().SetBucket(ctx, &layout.BucketChange{Name: bucket, Migrating: &done}, why)
+	if err := m.peer().SetBucket(ctx, &layout.BucketChange{Name: bucket, Migrating: &done}, why); foci.KindOf(err) != foci.NotFound {
+		return err
+	}
+	return nil // the bucket was removed
 }
 
 // Run migrates all buckets until ctx ends. Every node calls Run, but only the first node of the layout

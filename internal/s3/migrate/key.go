@@ -127,7 +127,8 @@ func (m Migrator) chooseID(ctx context.Context, e *oldversions.Entry, v *client.
 		v.ID = client.NullVersion
 		return err == nil && has.Latest, nil
 	}
-	// A null version kept the time of its first write when it was restored or tagged.
+	// The object has a null version with another ID. It is the same version if the times match, because
+	// release 4d0204f6 kept the time of the first write when it restored or tagged a null version.
 	written := objmeta.Decode(has.Meta).Written
 	return has.DeleteMarker == e.Marker && (has.Cursor.Time == e.Version.Time || written == e.Version.Time), nil
 }

@@ -219,3 +219,37 @@ func TestWritesDuringMigration(t *testing.T) {
 	want["restored"] = []string{"1:a"}
 	b.checkMigrated(want)
 }
+
+// TestThePastIsRefusedDuringMigration reads an object as of a time whose version is not imported yet.
+func TestThePastIsRefusedDuringMigration(t *testing.T) {
+	t.Parallel()
+	b := newOldBucket(t)
+	b.record("k", 1, "v", "a")
+	b.current("k", 3, "b")
+	m, at := Migrator{b.s}, time.Unix(0, b.id(2).Time)
+	b.must(m.Begin(t.Context(), bucket))
+	if _, err := b.s.Get(t.Context(), name("k"), client.GetOptions{At: at}); foci.KindOf(err) != foci.Busy {
+		t.Errorf("get: %v, want Busy", err)
+	}
+	if page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at}); foci.KindOf(err) != foci.Busy {
+		t.Errorf("list: %v, %v, want Busy", page.Items, err)
+	}
+	b.must(m.Prefix(t.Context(), bucket, ""))
+	page, err := b.s.ListPage(t.Context(), bucket, client.ListOptions{At: at})
+	if err != nil || len(page.Items) != 1 || page.Items[0].VersionID != client.VersionID(b.id(1).String()) {
+		t.Errorf("after the migration: %+v, %v", page.Items, err)
+	}
+}
+
+// TestMigrationEndsAfterRemoval removes the bucket just before the last step of its migration.
+func TestMigrationEndsAfterRemoval(t *testing.T) {
+	t.Parallel()
+	b := newOldBucket(t)
+	m := Migrator{b.s}
+	b.must(m.Begin(t.Context(), bucket))
+	b.must(b.s.Client().RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
+	b.must(m.finish(t.Context(), bucket))
+	if found, err := b.s.BucketExists(t.Context(), bucket); err != nil || found {
+		t.Errorf("the removed bucket exists: %v, error %v", found, err)
+	}
+}
