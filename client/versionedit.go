@@ -64,6 +64,26 @@ func (s *Session) DeleteVersion(ctx context.Context, n foci.Name, id VersionID) 
 	return s.inOrder(ctx, "delete a version of", n, func(s *Session) (ObjectVersion, error) { return s.deleteVersion(ctx, n, sel) })
 }
 
+// ExpireVersion is like [Session.DeleteVersion], but does not change the object's current content. It
+// fails with PreconditionFailed if the version is that content, or is a current delete marker above
+// other versions. Lifecycle rules use it.
+//
+// ExpireVersion never deletes a version that a concurrent [Session.Undelete] has restored. It may delete
+// a version that becomes current because newer content is deleted by ID at the same moment.
+func (s *Session) ExpireVersion(ctx context.Context, n foci.Name, id VersionID) error {
+	if _, err := ParseVersionID(string(id)); err != nil {
+		return err
+	}
+	sel, _ := id.selector() // the ID is valid
+	_, err := s.inOrder(ctx, "expire a version of", n, func(s *Session) (ObjectVersion, error) {
+		_, _, err := runVersioning(ctx, s, n, s.opts.Ack, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
+			return versioning.NewExpire(cfg, n, sel)
+		})
+		return ObjectVersion{}, err
+	})
+	return err
+}
+
 func (s *Session) deleteVersion(ctx context.Context, n foci.Name, sel versioning.Selector) (ObjectVersion, error) {
 	for range maxTries {
 		c, err := s.current(ctx, n)
@@ -135,10 +155,11 @@ func (s *Session) Undelete(ctx context.Context, n foci.Name) (ObjectVersion, err
 		_, err = all.each(ctx, s, func(v ObjectVersion) bool {
 			return v.Latest || v.DeleteMarker && content.Cursor.Less(v.Cursor) && remove(v.Cursor)
 		})
-		if err == nil && failed == nil {
-			content.Latest = remove(c.ID)
+		if err != nil || failed != nil || !remove(c.ID) {
+			return ObjectVersion{}, cmp.Or(failed, err)
 		}
-		return content, cmp.Or(failed, err)
+		// The version may have expired in the meantime, or another write may have followed.
+		return s.StatVersion(ctx, n, VersionID(content.Cursor.String()))
 	})
 }
 

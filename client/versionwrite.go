@@ -231,8 +231,9 @@ func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxo
 	if err != nil {
 		return Result{unsent: true, needsHead: errors.Is(err, foci.Gone)}, err // Gone: another append replaced the last part.
 	}
+	// The new head is valid only for the opened content. Add that condition unless the caller has one.
 	own := condition.Version.IsZero() && !condition.Absent
-	if own { // Otherwise the caller's condition identifies the opened content.
+	if own {
 		condition.Version = unchanged.Version
 	}
 	r, err := s.propose(ctx, &mutation{rec: headRecord(rec.Name, head, o.info.Meta), condition: condition, edit: paxos.Edit{Kind: paxos.Extend}, earlier: earlier, isStep: true})

@@ -18,7 +18,15 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	p.resumes = false
 	blind := c.If.isNone() && !p.isVersioned() // a version that is overwritten must still be stored
 	for _, v := range p.sent {
-		switch p.union.outcomeOf(v, blind, mutant.On(mutant.BlindByBallot)) {
+		result := p.union.outcomeOf(v, blind, mutant.On(mutant.BlindByBallot))
+		if result == unknown && p.canLookUp(v) {
+			stated, done := p.lookedUp[v]
+			if !done {
+				return p.lookUp(now, v)
+			}
+			result = p.oldOutcome(v, stated)
+		}
+		switch result {
 		case applied:
 			p.version = v
 			return p.confirm(now)

@@ -17,6 +17,8 @@ type Edit struct {
 	Null        bool
 	// NullID, if not zero, makes Describe record that the object has this null version.
 	NullID foci.Version
+	// Erase, if not zero, makes Describe erase this noncurrent version, but only if the change takes effect.
+	Erase foci.Version
 	// Above is a version that the change's ballot must exceed.
 	Above foci.Version
 }
@@ -74,6 +76,7 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 		}
 	case e.Kind == Describe:
 		h.ID, h.Written, h.Null, op = prev.ID, prev.Written, prev.Null, u.replicaState.BaseOp
+		h.Replaces.ID = e.Erase
 		if !e.NullID.IsZero() {
 			h.NullID = e.NullID
 		}

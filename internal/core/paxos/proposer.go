@@ -56,6 +56,7 @@ type Proposer struct {
 	versioning record.Versioning
 	migrating  bool
 	headers    map[foci.Version]record.VersionHeader // the headers of the versioned records in sent
+	lookedUp   map[foci.Version]outcome              // the outcomes that the version set has shown; see [Proposer.lookUp]
 	resumes    bool                                  // the change is tried again once the current content is confirmed
 	confirmed  foci.Version                          // the last confirmation that this proposer stored on a quorum
 	needsCopy  bool

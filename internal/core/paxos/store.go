@@ -62,7 +62,7 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 	case c.Op == record.OpAppend:
 		recs = append(recs, *c)
 	}
-	if p.change.If.isNone() && isBlind(c.Op) && !p.isVersioned() { // a version that is overwritten must still be stored
+	if p.change.If.isNone() && isBlind(c.Op) && (!p.isVersioned() || p.addsNullVersion()) {
 		l.Blind = p.ballot
 	}
 	l.Fences = l.Fences.With(p.change.If.Fence)

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // A versioned object changes only by compare-and-set, so its records form one chain. These rules
@@ -98,6 +99,72 @@ func (p *Proposer) release(now time.Duration) quorum.Out {
 		return p.End()
 	}
 	return p.Begin(now, quorum.NewRepeat(p.cfg, fact), func(time.Duration) quorum.Out { return p.End() })
+}
+
+// canLookUp reports whether the version set can show the outcome of the record with version v. The
+// record must add a version, and the lineage must be full of later changes.
+func (p *Proposer) canLookUp(v foci.Version) bool {
+	u := p.union
+	return p.headers[v].ID == v && !p.migrating && u.replicaState.BaseOp.IsVersioned() && len(u.lineage.Done) == record.MaxDone && v.Less(u.lineage.Done[0])
+}
+
+// lookUp reads the outcome of the record with version v from the version set, and then decides again.
+func (p *Proposer) lookUp(now time.Duration, v foci.Version) quorum.Out {
+	poll := quorum.NewVersionPoll(p.cfg, wire.VersionSet{ID: p.change.Record.ID, Only: v})
+	epoch := p.cfg.Plan.Epoch
+	return p.Begin(now, poll, func(now time.Duration) quorum.Out {
+		replies, err := poll.Result()
+		if err != nil {
+			return p.fail(err)
+		}
+		if p.lookedUp == nil {
+			p.lookedUp = map[foci.Version]outcome{}
+		}
+		if p.lookedUp[v] = outcomeIn(replies, v); p.cfg.Plan.Epoch != epoch { // the promises belong to the earlier layout
+			return p.propose(now)
+		}
+		return p.decide(now)
+	})
+}
+
+// oldOutcome returns the outcome of a record that the lineage no longer lists. The stated argument is
+// the outcome according to the version set.
+//
+// If the record took effect, it is the base's version or predecessor, or else a quorum has stored its
+// successor and thus the Keep fact for v. Only an erasure replaces that fact.
+func (p *Proposer) oldOutcome(v foci.Version, stated outcome) outcome {
+	u := p.union
+	switch h := &u.header; {
+	case stated == applied, h.ID == v, h.PrevID == v:
+		return applied
+	case stated == lost && !h.Erased.Covers(v):
+		return lost
+	case u.outcomeOf(p.sent[len(p.sent)-1], false, false) == applied: // only one attempt can take effect
+		return lost
+	case p.change.If.isNone() && isBlind(p.change.Record.Op) && p.headers[v].Null && v.Less(u.lineage.Blind):
+		return applied // a later null version would have replaced it; see [union.outcomeOf]
+	}
+	return unknown
+}
+
+// addsNullVersion reports whether a put or remove replaces the null version instead of adding to the
+// object's versions.
+func (p *Proposer) addsNullVersion() bool {
+	return p.versioning != record.VersioningEnabled && p.change.Edit.Kind == Write
+}
+
+// outcomeIn returns the outcome of the record with version v, given a quorum's facts about ID v.
+func outcomeIn(replies []*wire.VersionSetReply, v foci.Version) outcome {
+	result := lost
+	for _, m := range replies {
+		switch {
+		case len(m.Rows) > 0 && m.Rows[0].ID == v: // only an ID that was a version is kept or erased by name
+			return applied
+		case !m.Floor.Less(v):
+			result = unknown
+		}
+	}
+	return result
 }
 
 // newestVersioned returns the newest versioned record in the promises, or zero if there is none.

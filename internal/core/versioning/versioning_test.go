@@ -179,3 +179,32 @@ func TestImportDuringTheDeletionOfTheLastVersion(t *testing.T) {
 	result(r, NewImport(r.config(), name, Import{Record: labeled("imported"), ID: id, Written: id}))
 	r.want("imported")
 }
+
+func (r *replica) mark() Selector {
+	rec := labeled("")
+	rec.Op = record.OpRemove
+	p := paxos.New(r.config(), paxos.Change{Record: rec})
+	r.run(p)
+	return Selector{ID: p.Header().ID}
+}
+
+func TestUndeleteDuringExpiry(t *testing.T) {
+	r := newReplica(t)
+	a, marker := r.put("a"), r.mark()
+	r.before = func() { r.delete(marker) }
+	m := NewExpire(r.config(), name, a)
+	r.run(m)
+	if _, err := m.Result(); foci.KindOf(err) != foci.PreconditionFailed {
+		t.Errorf("expiring a version that became current: got %v, want PreconditionFailed", err)
+	}
+	r.want("a")
+}
+
+func TestExpiryDuringUndelete(t *testing.T) {
+	r := newReplica(t)
+	r.put("a")
+	b, marker := r.put("b"), r.mark()
+	r.before = func() { result(r, NewExpire(r.config(), name, b)) }
+	r.delete(marker)
+	r.want("a")
+}

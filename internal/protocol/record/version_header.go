@@ -42,8 +42,8 @@ type VersionHeader struct {
 	Prev, PrevID foci.Version
 	// Erased is an erasure that had taken effect when this change was proposed.
 	Erased Erasure
-	// Replaces is the null version that this change replaces. It is erased only if the change takes
-	// effect.
+	// Replaces is the null version that this change replaces, or a version that expires below a delete
+	// marker. It is erased only if the change takes effect.
 	Replaces Erasure
 }
 

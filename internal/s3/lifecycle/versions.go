@@ -108,8 +108,10 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 			return ignoreNotFound(err)
 		}
 	}
-	_, err := b.Session.DeleteVersion(ctx, n, id)
-	return ignoreNotFound(err)
+	if err := b.Session.ExpireVersion(ctx, n, id); foci.KindOf(err) != foci.PreconditionFailed {
+		return ignoreNotFound(err)
+	}
+	return nil
 }
 
 func ignoreNotFound(err error) error {
