@@ -223,7 +223,9 @@ func (c *cluster) versionHistory() []check.VersionOp {
 			if v.Outcome == check.Acknowledged && !creators[v.Name] && (h.ID.IsZero() || h.ID != o.Version) {
 				continue
 			}
-			v.Value, v.Vanishes = "", h.ID.IsZero()
+			if v.Value = ""; v.Outcome == check.Acknowledged && h.ID.IsZero() {
+				v.Outcome = check.Unknown // a plain append may become the whole content later, when an older remove arrives
+			}
 		}
 		all = append(all, v)
 	}
