@@ -143,8 +143,8 @@ const layoutAttemptTimeout = 5 * time.Second
 // and Why. It fails with Invalid if the bucket has objects, versions or delete markers.
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
-// multipart uploads, whose parts the nodes free by age. It clears the versioning state and the quota.
-// If there were settings, it waits a second until no gateway has them cached.
+// multipart uploads, whose parts the nodes free by age. It clears the versioning state and the quota. If the bucket had S3 settings,
+// RemoveBucket waits one second, so that the settings expire from the gateways' caches.
 // It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket
 // and can be repeated.
 //

@@ -55,7 +55,7 @@ func (s *Session) StatBucket(ctx context.Context, name string) (Bucket, error) {
 	if err != nil {
 		return Bucket{}, err
 	}
-	b := s.client.Bucket(name) // after the reads, which replicas reject if the layout is outdated
+	b := s.client.Bucket(name) // The reads above have refreshed an outdated layout.
 	b.Created = created
 	if b.Versioning == VersioningOff {
 		b.Versioning = legacy

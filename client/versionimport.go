@@ -39,7 +39,7 @@ func (s *Session) ImportVersion(ctx context.Context, n foci.Name, v ObjectVersio
 }
 
 // importedRecord reads the content of a version into a record. Large content is stored as chunks,
-// which the head result lists.
+// and the returned head lists them.
 func (s *Session) importedRecord(ctx context.Context, n foci.Name, v *ObjectVersion, r io.Reader) (rec record.Record, head record.Head, err error) {
 	switch {
 	case v.DeleteMarker:

@@ -23,8 +23,8 @@ type ListVersionsOptions struct {
 	// AfterKey starts the listing after this key, as ListOptions.After does.
 	AfterKey string
 	// AfterVersion makes the listing begin with the versions of AfterKey that are older than this
-	// version, which may have been deleted. If it is NullVersion and the object no longer knows when
-	// that version was written, the listing begins with the newest version of AfterKey.
+	// version, which may have been deleted. If it is NullVersion and no record of the null version's
+	// position remains, the listing begins with the newest version of AfterKey.
 	AfterVersion VersionID
 	// Limit is the maximum number of versions and common prefixes. Zero means no limit.
 	Limit int

@@ -14,7 +14,7 @@ import (
 )
 
 // A change to a versioned object is one complete record. Two kinds of write need more than one
-// compare-and-set to get there:
+// compare-and-set to store that record:
 //
 //  1. Unversioned content with appends may not fit into one record. [Session.convert] stores a copy
 //     of it as the null version, and the write is then repeated.

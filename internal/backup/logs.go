@@ -18,7 +18,7 @@ type log struct {
 }
 
 // isReferences reports whether the log is that of an upload's reference record. A backup leaves these
-// records out, because it would save them at other moments than the heads that they describe.
+// records out, because a record and its heads are read at different times and could disagree.
 func (l *log) isReferences() bool {
 	return len(l.records) > 0 && rights.IsReferences(l.records[0].Name.Bucket)
 }

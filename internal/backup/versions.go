@@ -27,7 +27,7 @@ type versionedLog struct {
 
 	current foci.Version                  // ID of the newest version
 	saved   map[foci.Version]bool         // the records that hold versions; nil until there is a versioned record
-	awaited map[foci.Version]foci.Version // for each record that a Keep fact names but the backup has not yielded yet, the version ID
+	awaited map[foci.Version]foci.Version // maps a record that a Keep fact names, and that has not been read yet, to its version ID
 	erased  []record.Erasure
 	keeps   []record.Keep // the facts for imported records
 }

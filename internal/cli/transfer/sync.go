@@ -151,8 +151,8 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 
 // sameContent reports whether a file and an object have the same content. The sizes must match. An
 // object that fits in one record is then compared by hash, or byte by byte if it is versioned. If the
-// object is larger or has no hash, the two count as equal unless the target is older. The times say
-// nothing about an earlier version, so a large earlier version counts as different.
+// object is larger or has no hash, the two count as equal unless the target is older. With --at, a newer
+// target may well have other content, so the times are ignored and a large object counts as different.
 func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	if j.file.Size() != j.item.Size {
 		return false, nil

@@ -35,7 +35,7 @@ type BucketChange struct {
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
 // list is added, on the groups that it already uses. SetBucket also sets [Layout.ObjectModel], so the
-// caller must have checked that all nodes support the object model. The zero change does only that.
+// caller must have checked that all nodes support the object model. A zero change only sets that flag.
 //
 // If the versioning state or Migrating changes, every request with an older epoch becomes stale.
 func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {

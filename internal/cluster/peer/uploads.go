@@ -147,7 +147,7 @@ func (p *Peer) CanShare(ctx context.Context, bucket string) bool {
 	defer cancel()
 	var epoch foci.Epoch
 	if p.AnyNode(func(n foci.NodeID) error { return p.Ask(ctx, n, wire.AskSharing+bucket, &epoch) }) == nil {
-		_ = p.AwaitLayout(ctx, epoch, p.Now()+sharingTimeout) // the result is in the layout
+		_ = p.AwaitLayout(ctx, epoch, p.Now()+sharingTimeout) // on failure, the layout still lacks the flag
 	}
 	return p.Layout().ObjectModel
 }

@@ -25,7 +25,7 @@
 //  1. A claim is removed only if it was closing, without interruption, from before the first
 //     replica was asked until the removal.
 //  2. An admission that begins after a claim was closed makes the claim active again. An admission
-//     that began earlier is in flight or has stored its head, and the replica reports either.
+//     that began earlier is in flight or has stored its head. Both cases block the removal.
 //  3. A claim is removed only after every replica has the newest base that any replica reported.
 //     A repair, which needs no admission, can then only add a released head to the history.
 //

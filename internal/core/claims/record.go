@@ -42,7 +42,7 @@ type Claim struct {
 	// the object's replicas.
 	Closing uint64
 	// HeldSince, if not zero, is the time in Unix nanoseconds at which an unfinished upload to the
-	// object included these chunks. The head is still to come.
+	// object included these chunks. That upload has not stored its head yet.
 	HeldSince int64
 }
 
