@@ -95,8 +95,8 @@ func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) 
 	return err
 }
 
-// collectsPromptly reports whether the collector starts from expired heads, which must then outlive a
-// compaction.
+// collectsPromptly reports whether the collector finds unused chunks through expired heads. If so,
+// compaction must keep those heads until the collector has released them.
 func (bs *backendSet) collectsPromptly() bool {
 	l := bs.layout.Load()
 	return l != nil && l.ObjectModel && bs.cfg.UploadAge >= 0

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// gateRetry is how long requireObjectModel repeats its last error without asking the nodes again.
+// gateRetry is how long requireObjectModel returns its cached error without asking the nodes again.
 const gateRetry = 5 * time.Second
 
 // gateFailure is a failed attempt to enable the object model.

@@ -84,7 +84,7 @@ func (g *quotaGuard) admit(b *store.Backend, m *wire.Store) (quotaTicket, error)
 		return quotaTicket{}, err
 	}
 	t := quotaTicket{g, backendBucket{b.ID(), r.Name.Bucket}, quota.Cost(r, &state)}
-	// Reserve before reading the counters. A concurrent write is then in at least one of the two.
+	// Reserve before reading the counters. A concurrent write then counts as reserved, as stored, or both.
 	g.mu.Lock()
 	used := g.others[t.key].Plus(g.admitted[t.key])
 	g.admitted[t.key] = g.admitted[t.key].Plus(t.cost)

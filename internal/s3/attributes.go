@@ -186,7 +186,7 @@ func (c *call) tagUnversioned(id, tags string) error {
 		return err
 	}
 	defer o.Close()
-	if c.versioned(c.bucket) { // The read has brought a newer layout.
+	if c.versioned(c.bucket) { // The read fetched a layout in which the bucket is versioned.
 		return errChanged
 	}
 	info := o.Info()

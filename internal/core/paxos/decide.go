@@ -16,7 +16,7 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
 	p.resumes = false
-	blind := c.If.isNone() && !p.isVersioned() // a version that is overwritten must still be stored
+	blind := c.If.isNone() && !p.isVersioned() // a versioned put must be stored even if a newer put replaces it
 	for _, v := range p.sent {
 		result := p.union.outcomeOf(v, blind, mutant.On(mutant.BlindByBallot))
 		if result == unknown && p.canLookUp(v) {

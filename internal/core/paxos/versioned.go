@@ -13,7 +13,7 @@ import (
 // A versioned object changes only by compare-and-set, so its records form one chain. These rules
 // come on top of the usual ones:
 //
-//  1. A change is stored only on top of a record that the whole quorum holds. If the replicas
+//  1. A change is stored only on top of a record that a quorum holds. If the replicas
 //     differ, the proposer first confirms the newest record and then starts again. Every record that
 //     has a successor is therefore durable, and the successor's header may state that it is a version.
 //  2. Unversioned content is confirmed as a versioned record before it is replaced.

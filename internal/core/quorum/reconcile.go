@@ -30,7 +30,7 @@ type reconcile struct {
 	copies     int
 	effort     *Effort        // effort accumulates over the entire read.
 	lagging    bool           // lagging reports whether a replica lacked the base.
-	kept       []foci.Version // the records ahead in the logs that a Keep fact names
+	kept       []foci.Version // records that a Keep fact has named and that the merge has not reached yet
 	minCount   uint32         // the highest transaction count reported for the base
 }
 

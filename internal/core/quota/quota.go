@@ -33,8 +33,8 @@ func Exempt(s *wire.Store) bool {
 }
 
 // Cost returns how a record that is not exempt changes the usage of its bucket. The state argument
-// describes the record's object. A version that becomes noncurrent stays in Objects and Bytes, which
-// makes no difference to a quota.
+// describes the record's object. The cost does not move a replaced version from Objects to Versions,
+// because a quota applies to the sum of both.
 func Cost(r *record.Record, state *record.ReplicaState) (cost record.Usage) {
 	size := int64(min(r.Size, maxSize))
 	if r.Op == record.OpChunk {
@@ -47,7 +47,7 @@ func Cost(r *record.Record, state *record.ReplicaState) (cost record.Usage) {
 	case state.Exists() && r.Op == record.OpAppend:
 		cost.Bytes = size
 	case state.Exists() && r.Effect() == record.Replaces:
-		cost.Bytes = max(0, size-int64(min(state.Size, maxSize))) // space is free only once the write has succeeded
+		cost.Bytes = max(0, size-int64(min(state.Size, maxSize))) // a smaller object frees space only after the write has succeeded
 	default:
 		cost.Objects, cost.Bytes = 1, size
 	}

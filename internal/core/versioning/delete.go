@@ -33,7 +33,7 @@ const searchLimit = 64
 // The machine first stores an erasure on a quorum, and then settles the object: while the current
 // version is erased, it replaces that version by compare-and-set. A concurrent deleter may be
 // about to make the erased version current. But each deleter stores its own erasure before it reads
-// the others, so at least one of the two sees both erasures.
+// the version set, so at least one of the two sees both erasures.
 //
 // The machine fails with NotFound if there is no such version. It settles the object even then, so
 // repeating a deletion whose outcome was unknown completes that deletion.

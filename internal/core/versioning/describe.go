@@ -49,9 +49,9 @@ func (o *operation) describeCurrent(now time.Duration, c *Current, meta []byte, 
 	return o.propose(now, paxos.Change{Record: rec, If: paxos.Condition{Revision: c.Revision}, Edit: e}, next, again)
 }
 
-// describeOlder stores a noncurrent version again with other metadata, in a record just above its
-// present one. If the version becomes current in the meantime, it may do so with its old metadata,
-// so the change then starts again.
+// describeOlder stores a noncurrent version again with other metadata, in a record just above the
+// version's present record. If the version becomes current in the meantime, its new base may have the
+// old metadata, so the change then starts again.
 func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, next, again step) quorum.Out {
 	at := v.Entry.Version
 	if at.Nonce += 1 + o.cfg.Nonce()>>32; at.Less(v.Entry.Version) {

@@ -64,7 +64,7 @@ const (
 	Needed Need = iota
 	// Undecided may be a version whose Keep fact this replica has missed. It must be kept.
 	Undecided
-	// Superseded lost to another ballot, or its version was stored again in a newer record. A reader
+	// Superseded is a record that lost to another ballot, or whose version was stored again. A reader
 	// may still be using it, so it is dropped like history, after the retention age.
 	Superseded
 	// Dead is an erased version or a fact that another fact implies. It may be dropped at once.

@@ -2,14 +2,14 @@
 // uploads, and those of replaced or deleted content. It also destroys old tombstones.
 //
 // A large object's head record references an upload, whose chunks are stored elsewhere on the ring.
-// Package claims defines when those chunks may be freed. The [Collector] is its shell:
+// Package claims defines when those chunks may be freed. The [Collector] runs that protocol:
 //
 //   - [Collector.Admit] and [Collector.Referenced] are the replica's side of the protocol.
 //   - When a backend stops keeping a head, the collector removes the object's claims and frees the
 //     chunks that no other object uses. Compaction keeps the head until then, so a crash loses no work.
 //   - A slow sweep starts from the chunks, and finds the uploads that never got a head. It examines an
 //     upload only when the upload is too old to be in progress.
-//   - [Collector.Request] does both at once, and can abort younger uploads.
+//   - [Collector.Request] releases expired heads and sweeps immediately. It can abort younger uploads.
 //
 // Until all nodes support reference records, only the sweep runs, and it works by age (ADR 0037):
 //

@@ -22,7 +22,7 @@ import (
 const (
 	promptEvery  = 2 * time.Second  // interval at which changed objects are examined
 	retryAfter   = 30 * time.Second // delay after an object's chunks could not be released
-	leadStart    = 10 * time.Second // head start of a bucket's lead group, which saves the others most of the work
+	leadStart    = 10 * time.Second // time that other groups wait for a bucket's lead group, to avoid duplicate work
 	maxWatched   = 1 << 16          // limit on the watched objects of one backend
 	objectWindow = 8                // number of objects or uploads that are processed at a time
 	scanPause    = 20               // an object is examined again after at least this multiple of the time that its scan took

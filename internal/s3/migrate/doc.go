@@ -8,7 +8,7 @@
 //     new way.
 //  2. [Migrator.Prefix] imports each old record, newest first, and then removes it. It also stores each
 //     current object again under the version ID in its metadata.
-//  3. When no old record is left, it clears the mark.
+//  3. When no old record is left, Prefix marks the bucket as no longer migrating.
 //
 // Every step is idempotent and the old records are the only progress state. Any process can therefore
 // continue an interrupted migration, and several may work on a bucket at once. [Migrator.Run] works in

@@ -96,8 +96,8 @@ func VersionInfo(bucket string, v *client.ObjectVersion) client.Info {
 	return client.Info{Name: foci.Name{Bucket: bucket, Key: v.Key}, VersionID: v.ID, Written: v.Written, Size: v.Size, Meta: v.Meta}
 }
 
-// metaReserve is how many bytes of metadata a new object leaves free. Tagging adds the object's age,
-// and the record of an open upload adds its key.
+// metaReserve is how many bytes of metadata a new object leaves free. Tagging needs them for the object's
+// write time, and the record of an open upload needs them for the object's key.
 const metaReserve = foci.MaxKeyLen*4/3 + 128
 
 // Encode encodes the attributes as the metadata of a new object.

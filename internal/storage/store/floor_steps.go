@@ -97,7 +97,7 @@ func (b *Backend) storeFloorSteps(s *wire.Store, set *index.VersionSet) error {
 		err = commitControl(b.queue, &b.health, item{store: step})
 	}
 	if kind := foci.KindOf(err); kind == foci.BelowWatermark || kind == foci.Outbid {
-		return nil // only the step is too old, so the write has to raise the floor at once
+		return nil // the step was refused as too old, so the write raises the floor in one batch
 	}
 	return err
 }

@@ -40,7 +40,7 @@ type headID struct {
 	version foci.Version
 }
 
-// mayExpire reports whether storing a record can end, now or after the retention, the life of a head.
+// mayExpire reports whether storing a record can make a head expire, now or after the retention.
 // before is the object's row without the record.
 func (t *headTracker) mayExpire(r *record.Record, before *index.Summary) bool {
 	switch {

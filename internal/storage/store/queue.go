@@ -22,7 +22,7 @@ type item struct {
 	bytes   int64           // size in the log and in the queue; set by queue.put
 	cached  cachedRow
 
-	mayExpire  bool // storing the record may end the life of a head; set by the committer
+	mayExpire  bool // storing the record may make a head expire; set by the committer
 	newSegment bool // the item's batch begins a new segment
 	reserved   bool // may use the reserved disk space, because the item helps to free space
 	done       func(dup bool, err error)
