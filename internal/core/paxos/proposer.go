@@ -187,8 +187,8 @@ func (p *Proposer) askClocks(now time.Duration) quorum.Out {
 		if err != nil {
 			return p.fail(err)
 		}
-		p.clock, p.seen = v.Time, foci.Version{}
-		if n := len(p.sent); n > 0 {
+		p.clock, p.seen = v.Time, p.change.Edit.Above
+		if n := len(p.sent); n > 0 && p.seen.Less(p.sent[n-1]) {
 			p.seen = p.sent[n-1]
 		}
 		return p.propose(now)
