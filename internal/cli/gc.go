@@ -32,8 +32,8 @@ to abort uploads.
 
 The content of a deleted object stays for the bucket's retention, one minute by default. The command
 waits for a retention of up to two minutes if a disk is nearly full, or if you pass --wait. Versions
-in a versioned bucket stay until you delete them. Compaction skips a segment with less garbage than
-the setting compaction.garbage, 40% by default, so some garbage among live data stays on disk.
+in a versioned bucket stay until you delete them. The command rewrites every log segment that is at
+least 5% garbage, which can be much of a disk. Automatic compaction waits for 40% by default.
 
 --abort-uploads also aborts the unfinished uploads that began more than AGE ago: S3 multipart uploads,
 and the uploads of clients that were killed or are still running. Completing such an upload fails.

@@ -223,31 +223,6 @@ func (m *moveProgress) show(left []client.MoveReport) {
 	m.one.SetCurrent(moved)
 }
 
-// counter displays a running count of objects. A nil counter displays nothing.
-type counter struct{ bar }
-
-func (a *app) counter() *counter {
-	if !a.onTerminal() {
-		return nil
-	}
-	c := &counter{bar{all: mpb.New(mpb.WithOutput(a.stderr))}}
-	c.one = c.all.AddBar(0, mpb.BarRemoveOnComplete(), mpb.PrependDecorators(decor.CurrentNoUnit("%d objects ")))
-	return c
-}
-
-func (c *counter) count(n int64) {
-	if c != nil {
-		c.one.SetTotal(n+1, false)
-		c.one.SetCurrent(n)
-	}
-}
-
-func (c *counter) done() {
-	if c != nil {
-		c.bar.done()
-	}
-}
-
 // explainAfter is how long a command waits before it explains the delay.
 const explainAfter = 2 * time.Second
 

@@ -25,7 +25,7 @@ import (
 const (
 	// largeSize is the size of every object in TestCollectUnderKills: two chunks and a short one.
 	largeSize = 2*foci.MaxPayload + 1000
-	// garbagePercent is the share of garbage that compaction leaves in a segment. It is the lowest setting.
+	// garbagePercent is the share of garbage that foci gc may leave in a segment.
 	garbagePercent = 5
 	// diskSlack allows for the index and small records. It is less than one chunk, so the test notices
 	// a single leaked chunk after it has deleted everything.
@@ -51,8 +51,7 @@ func (id contentID) bytes() []byte {
 // unversioned bucket, while nodes and clients get SIGKILL. Afterwards, every acknowledged version
 // must exist, every listed version must be intact, and the disks must hold only the live content.
 func TestCollectUnderKills(t *testing.T) {
-	settings := fmt.Sprintf("[compaction]\ngarbage = %d\n", garbagePercent)
-	r := &killRun{t: t, cluster: process.StartCluster(t, binary, 3, settings, patience)}
+	r := &killRun{t: t, cluster: process.StartCluster(t, binary, 3, "", patience)}
 	writers := []*killWriter{r.writer("plain", false, 1), r.writer("versioned", true, 2)}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup

@@ -118,6 +118,9 @@ func (c *Collector) serveRequest(ctx context.Context) {
 		case <-time.After(pause):
 		}
 	}
+	if !q.HeadsOnly { // foci gc requests a compaction next
+		c.cfg.Host.Own(func(_ *layout.Backend, b *store.Backend) { b.Compaction().BeThorough() })
+	}
 	c.report(func(r *Report) { r.Running, r.Ended = c.requests.next != nil, time.Unix(0, c.cfg.Now()).UTC() })
 }
 

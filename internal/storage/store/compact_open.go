@@ -15,18 +15,18 @@ const (
 	minSealedGarbage = foci.MaxPayload / 4 // least garbage for which the open segment is sealed early
 )
 
-// sealIfFreed seals the open segment if chunks were freed and the segment has enough garbage. Only
-// sealed segments are compacted, and on an idle backend the open segment would never reach its size.
+// sealIfFreed seals the open segment if it has enough garbage, and chunks were freed or the compaction is
+// thorough. Only sealed segments are compacted, and on an idle backend the open segment would never reach its size.
 func (k *compactor) sealIfFreed(requested bool) error {
 	freedSince := &k.history.heads.freedSince
 	since := freedSince.Load()
-	if since == 0 || !requested && (k.opts.NoCompaction || k.opts.Now()-since < int64(sealDelay)) {
+	if k.lastEligible == 0 && since == 0 || !requested && (k.opts.NoCompaction || k.opts.Now()-since < int64(sealDelay)) {
 		return nil
 	}
 	freedSince.Store(0)
 	v := &k.reader.visible
 	size, live := v.offset.Load(), v.live.clone()[v.segment.Load()].Bytes
-	if garbage := size - min(size, live); garbage < minSealedGarbage || garbage*100 < size*uint64(k.opts.CompactGarbage) {
+	if garbage := size - min(size, live); garbage < minSealedGarbage || garbage*100 < size*uint64(k.chooser.Least) {
 		return nil
 	}
 	err := commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})

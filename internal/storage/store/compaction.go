@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ type Compaction struct {
 	health  *health
 	running atomic.Pointer[compactor] // nil until the backend accepts writes
 	rate    atomic.Int64              // Options.CompactRate, unless SetRates has changed it
+	// thorough makes the next requested compaction use thoroughGarbage; see [Compaction.BeThorough].
+	thorough atomic.Bool
 }
 
 // compactor reclaims disk space one segment at a time. Its goroutine starts when the backend
@@ -44,6 +47,10 @@ type compactor struct {
 	hints   *HintStore
 	history *historyPolicy
 	closing <-chan struct{}
+
+	thorough *atomic.Bool // Compaction.thorough
+	// lastEligible, if not zero, is the newest segment that the running compaction may rewrite.
+	lastEligible uint64
 
 	manifest   *segment.Manifest
 	chooser    compaction.Chooser
@@ -92,7 +99,7 @@ const (
 func (b *Backend) startCompaction(m *segment.Manifest) {
 	k := &compactor{
 		opts: &b.opts, log: b.log, reader: &b.reader, health: &b.health, queue: b.queue,
-		hints: &b.hints, history: &b.history, closing: b.closing,
+		hints: &b.hints, history: &b.history, closing: b.closing, thorough: &b.compaction.thorough,
 		manifest: m, began: time.Now(), limiter: rateLimiter{rate: &b.compaction.rate},
 		chooser:     compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
 		runRequests: make(chan chan<- error), wakeup: make(chan struct{}, 1), asyncRequests: make(chan struct{}, 1), ended: make(chan struct{}),
@@ -148,6 +155,12 @@ func (cp *Compaction) Request() error {
 	return nil
 }
 
+// thoroughGarbage is the garbage threshold of a thorough compaction, in percent.
+const thoroughGarbage = 5
+
+// BeThorough makes the next [Compaction.Request] also rewrite segments that have little garbage.
+func (cp *Compaction) BeThorough() { cp.thorough.Store(true) }
+
 // wake notifies the compactor that the disk is full or a segment was sealed.
 func (cp *Compaction) wake() {
 	if k := cp.running.Load(); k != nil {
@@ -175,6 +188,11 @@ func (k *compactor) work() {
 			k.chooser.Reconsider()
 		case <-k.wakeup:
 		case <-every.C:
+		}
+		k.chooser.Least, k.lastEligible = k.opts.CompactGarbage, 0
+		if requested && k.thorough.Swap(false) {
+			// The pass leaves out later segments. With so low a threshold, it would not end under load.
+			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), k.reader.visible.segment.Load()
 		}
 		if err := k.sealIfFreed(result != nil || requested); err != nil {
 			k.log.Debug("cannot seal the open segment", "err", err)
@@ -260,6 +278,9 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 	}
 	all, _, live := k.segments()
 	k.updateStats(func(c *CompactionStats) { c.Left = len(k.chooser.Excluded()) })
+	if k.lastEligible != 0 {
+		all = slices.DeleteFunc(all, func(s compaction.Segment) bool { return s.Number > k.lastEligible })
+	}
 	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
 	k.limiter.urgent = space.Tight

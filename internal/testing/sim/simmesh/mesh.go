@@ -40,7 +40,7 @@ type Mutants struct {
 // Config holds the settings shared by all links of a run.
 type Config struct {
 	Mutants Mutants
-	Direct bool // processes have no links and send requests straight over the network, which is much faster to simulate
+	Direct  bool    // processes have no links and send requests straight over the network, which is much faster to simulate
 	Linked  bool    // losing one channel closes all channels of the link
 	Eager   bool    // all channels are kept open
 	Alike   bool    // all route tables are equally good
