@@ -84,6 +84,9 @@ func (s *Session) ExpireVersion(ctx context.Context, n foci.Name, id VersionID) 
 	return err
 }
 
+// safeMetaLen is a length of metadata that always leaves room for a version's header.
+const safeMetaLen = foci.MaxMetaLen - 512
+
 func (s *Session) deleteVersion(ctx context.Context, n foci.Name, sel versioning.Selector) (ObjectVersion, error) {
 	for range maxTries {
 		c, err := s.current(ctx, n)
@@ -99,6 +102,12 @@ func (s *Session) deleteVersion(ctx context.Context, n foci.Name, sel versioning
 			v, err := editVersions(ctx, s, n, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
 				return versioning.NewDelete(cfg, n, sel)
 			})
+			if foci.KindOf(err) == foci.TooLarge && !c.State.BaseOp.IsVersioned() && len(c.Meta) > safeMetaLen {
+				// The content must become a version before it is deleted, but its metadata does not fit.
+				if err = s.convertContent(ctx, n, false); err == nil {
+					continue
+				}
+			}
 			if err != nil {
 				return ObjectVersion{}, err
 			}

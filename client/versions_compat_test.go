@@ -111,3 +111,28 @@ func TestExpireVersionKeepsWhatReadsReturn(t *testing.T) {
 	checked(0, expire(marker))(t)
 	wantVersions(t, s, "k")
 }
+
+// TestVersionsWithLargeMetadata uses metadata that leaves little or no room for a version's header.
+func TestVersionsWithLargeMetadata(t *testing.T) {
+	t.Parallel()
+	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
+	write := func(key string, meta int) {
+		checked(s.Put(t.Context(), name(key), strings.NewReader("x"), 1, client.PutOptions{Meta: client.Meta(make([]byte, meta))}))(t)
+	}
+	write("too large", foci.MaxMetaLen)
+	keepVersions(t, s, client.VersioningEnabled)
+	t.Run("delete", func(t *testing.T) {
+		checked(s.DeleteVersion(t.Context(), name("too large"), client.NullVersion))(t)
+		wantVersions(t, s, "too large")
+	})
+	t.Run("undelete", func(t *testing.T) {
+		const size = foci.MaxMetaLen - 200
+		write("large", size)
+		for range 16 { // Each change makes the lineage in the next record longer.
+			checked(s.Remove(t.Context(), name("large")))(t)
+		}
+		if v := checked(s.Undelete(t.Context(), name("large")))(t); !v.Latest || len(v.Meta) != size {
+			t.Errorf("latest: %v, %d bytes of metadata", v.Latest, len(v.Meta))
+		}
+	})
+}

@@ -176,6 +176,11 @@ func headRecord(n foci.Name, head record.Head, meta []byte) record.Record {
 // convert stores a copy of an object's unversioned content as its null version. It also succeeds if
 // the object changed in the meantime. The caller must be at the front of the key's queue.
 func (s *Session) convert(ctx context.Context, n foci.Name) error {
+	return s.convertContent(ctx, n, true)
+}
+
+// convertContent is like convert, but drops the metadata unless keepMeta is set.
+func (s *Session) convertContent(ctx context.Context, n foci.Name, keepMeta bool) error {
 	o, unchanged, err := s.openUnchanged(ctx, n)
 	if err != nil {
 		if foci.KindOf(err) == foci.NotFound {
@@ -186,6 +191,9 @@ func (s *Session) convert(ctx context.Context, n foci.Name) error {
 	defer o.Close()
 	if o.found.ReplicaState.BaseOp.IsVersioned() {
 		return nil
+	}
+	if !keepMeta {
+		o.info.Meta = nil
 	}
 	r := o.Range(0, -1)
 	defer r.Close()

@@ -81,6 +81,11 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 		p.versionedRecord(&rec, l, meta, changes)
 	}
 	maxMeta := foci.MaxMetaLen - len(rec.Meta)
+	if len(meta) > maxMeta && p.isVersioned() && len(l.Done) > 0 {
+		// A version that was accepted once must fit into every later record, so shorten the lineage.
+		l.Since, l.Done = l.Done[0], l.Done[1:]
+		return p.store(now, tombstone, l, recs, meta, changes)
+	}
 	rec.Meta = append(rec.Meta, meta...)
 	if len(meta) > maxMeta {
 		return p.fail(foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit with compare-and-set is %d", len(meta), maxMeta))
