@@ -243,7 +243,7 @@ func (c *Client) requireNoVersions(ctx context.Context, name string) error {
 		}
 		return &foci.Error{
 			Kind: foci.Invalid, Where: "bucket " + name, Msg: fmt.Sprintf("cannot be removed: the bucket has versions or delete markers, such as those of %q", foci.Clip(v.Key)),
-			Fix: "list them with foci ls --versions, and delete each with foci rm --version",
+			Fix: "list them with foci ls --versions, and delete them with foci rm -r --versions",
 		}
 	}
 	return nil

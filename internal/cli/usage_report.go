@@ -65,7 +65,7 @@ func (a *app) bucketUsages(ctx context.Context, cl *client.Client) error {
 			continue
 		}
 		if u.Estimated {
-			a.message("bucket %s: the numbers are estimates, because each group has a backend that is down or filling", name)
+			a.message("bucket %s: the numbers are estimates, because each group has a backend that is down or still receiving its data", name)
 		}
 		rows = append(rows, []string{
 			name, strconv.FormatInt(u.Objects, 10), sizeCell(u.Bytes), strconv.FormatInt(u.Versions, 10), sizeCell(u.VersionBytes),

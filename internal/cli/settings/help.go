@@ -96,7 +96,7 @@ foci.toml; every setting is optional:
                               # retention keeps all its history until versions or age is set
   versions = 3                # old versions to keep per object; 0: only those that age keeps
   age = "24h"                 # also keep versions replaced within this time; must cover the longest read; default 1m
-  uploads = "168h"            # free the data of an upload that no object refers to after this long; -1s: never
+  uploads = "168h"            # free the data of an upload that no object refers to after this long; -1s: never free any large content
 
   [compaction]                # reclaims the space of data that is not retained
   garbage = 40                # compact a segment at this percentage of garbage; lower saves space but writes more

@@ -108,7 +108,7 @@ func (l *Layout) checkSettings(name string, b *Bucket) error {
 	case b.Removed || b.Creating != nil:
 		problem = "a bucket that is removed or being created cannot have versioning or a quota"
 	case !l.ObjectModel:
-		problem = "versioning and quotas need the object model, which the layout has not enabled"
+		problem = "versioning and quotas need the support of all nodes, which the layout does not record"
 	default:
 		return nil
 	}

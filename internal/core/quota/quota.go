@@ -73,7 +73,7 @@ func (l Limit) Check(bucket string, used, cost record.Usage) error {
 			"delete objects or old versions")
 	case l.Bytes > 0 && added > 0 && bytes+added > l.Bytes:
 		return refusal(fmt.Sprintf("bucket %s would exceed its quota of %d bytes: it uses %d bytes, and the write adds %d", bucket, l.Bytes, bytes, added),
-			"delete objects or old versions, free unfinished uploads with foci gc")
+			"delete objects or old versions, free unfinished uploads with foci gc --abort-uploads")
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (c *Collector) Request(q status.CollectRequest) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if c.cfg.Age < 0 {
-		rs.latest = Report{Ended: time.Unix(0, c.cfg.Now()).UTC(), Blocked: 1, Why: "the node's setting uploads turns garbage collection off"}
+		rs.latest = Report{Ended: time.Unix(0, c.cfg.Now()).UTC(), Blocked: 1, Why: "the node's setting retention.uploads turns garbage collection off"}
 		return
 	}
 	if p := rs.next; p != nil { // one collection serves both requests
