@@ -36,7 +36,7 @@ func TestNothingFollowsABatchThatIsNotIndexed(t *testing.T) {
 
 	b := &Backend{
 		reader: reader{index: takes}, queue: newQueue(&Options{MaxQueueRecords: 10, MaxQueueBytes: mib}), log: slog.New(slog.DiscardHandler),
-		sums: sums.NewSets(sums.Config{}),
+		sums: sums.NewSets(sums.Config{}), opts: Options{Now: func() int64 { return 0 }},
 	}
 	b.connectParts()
 	var got []error
