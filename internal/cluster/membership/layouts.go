@@ -28,6 +28,8 @@ type layouts struct {
 	*env
 	keepLinks func()            // links to the nodes of a newly adopted layout
 	exchange  func(foci.NodeID) // queues an exchange of routes and layout with a peer
+	// wakeWatchers responds to the transport clients that wait for a change.
+	wakeWatchers func()
 
 	fetching chan struct{} // capacity 1; acts as a lock while a peer's layout is fetched
 	needed   chan struct{} // capacity 1; signals a new waiter
@@ -95,6 +97,7 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 		l.notifyWaiters(s)
 		l.cfg.Paths.RoutesChanged()
 		l.cfg.Host.Changed()
+		l.wakeWatchers()
 		for _, id := range l.peersUp(maxSearched) { // the exchange tells peers about the new epoch
 			l.exchange(id)
 		}

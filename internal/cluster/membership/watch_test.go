@@ -121,3 +121,24 @@ func TestWatchersAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// TestNewLayoutEndsWatch checks that a client need not wait for its watch to expire.
+func TestNewLayoutEndsWatch(t *testing.T) {
+	p, ask := watched(t)
+	a, err := ask(wire.Watch{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { // ask gives up before MaxWatch
+		a, err = ask(wire.Watch{Epoch: a.Epoch, Sums: a.Sums, Ups: a.Ups, Wait: wire.MaxWatch})
+		ended <- err
+	}()
+	testwait.True(t, 20*time.Second, "the watch waits", func() bool { return p.Watchers() == 1 })
+	if err := p.Adopt(epochOne(t)); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-ended; err != nil || a.Epoch != 1 {
+		t.Fatalf("%+v, %v", a, err)
+	}
+}
