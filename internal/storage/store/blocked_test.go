@@ -188,7 +188,7 @@ func TestFailedGroupHearsAtOnce(t *testing.T) {
 func TestVisibleIsNotRefused(t *testing.T) {
 	why := errClosed()
 	for _, answers := range [][]error{{nil}, {why, nil}, {nil, why}} {
-		b, batch := &Backend{queue: newQueue(&Options{})}, new(commitBatch)
+		b, batch := &Backend{queue: newQueue(&Options{}), history: historyPolicy{heads: new(headTracker)}}, new(commitBatch)
 		for _, err := range answers {
 			b.newCommitter().applier.answer(batch, err)
 		}

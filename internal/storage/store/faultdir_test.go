@@ -28,6 +28,8 @@ type faultDir struct {
 	path string
 	m    *storetest.Model
 	log  *warnings
+	// unknown holds the puts that failed with ReadOnly. Such a record may be in the log after a restart.
+	unknown []record.Record
 }
 
 // warnings counts what is logged as a warning or an error.
@@ -189,6 +191,16 @@ func (d *faultDir) open() (*Backend, string) {
 			d.t.Errorf("refused with %v", err)
 		}
 		return nil, "refused"
+	}
+	for _, r := range d.unknown {
+		if b.notReady != nil {
+			break
+		}
+		if state, err := b.Have(r.ID, r.Version, r.Hash); err == nil && state == wire.HaveStored {
+			if _, err := d.m.Add(r); err != nil {
+				d.t.Fatal(err)
+			}
+		}
 	}
 	return b, d.served(b)
 }

@@ -199,7 +199,9 @@ func (d *faultDir) running(row string, harm func(now, before []byte) []byte, sai
 			if _, err := c.m.Add(r); err != nil {
 				d.t.Fatal(err)
 			}
-		} else if k := foci.KindOf(err); k != foci.Corrupt && k != foci.ReadOnly {
+		} else if k := foci.KindOf(err); k == foci.ReadOnly {
+			c.unknown = append(c.unknown, r)
+		} else if k != foci.Corrupt {
 			d.t.Errorf("%s: put: %v", name, err)
 		}
 	}

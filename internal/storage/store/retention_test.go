@@ -1,6 +1,7 @@
 package store
 
 import (
+	"sync/atomic"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -56,15 +57,20 @@ func TestBucketKeepsItsOwnHistory(t *testing.T) {
 }
 
 // before is buckets as they were before one got a retention of its own.
-type before struct{ defaultBuckets }
+type before struct {
+	defaultBuckets
+	epoch *atomic.Uint64
+}
 
-func (before) AsOf() foci.Epoch { return 6 }
+func (b before) AsOf() foci.Epoch { return foci.Epoch(b.epoch.Load()) }
 
 // TestOlderLayoutDropsNoHistory: a backend that is opened with an older layout than it had does
 // not know what buckets keep.
 func TestOlderLayoutDropsNoHistory(t *testing.T) {
 	o := compactOptions(vfs.NewCrashable())
-	o.Buckets = func() Buckets { return before{} }
+	var epoch atomic.Uint64
+	epoch.Store(7) // a backend accepts writes only under a layout that it knows
+	o.Buckets = func() Buckets { return before{epoch: &epoch} }
 	b := open(t, o)
 	defer func() { closeIt(t, b) }()
 	if err := b.Adopt(7, func(uint64) foci.Epoch { return 0 }); err != nil {
@@ -75,6 +81,7 @@ func TestOlderLayoutDropsNoHistory(t *testing.T) {
 		stores(t, b, m, storetest.Record(record.OpPut, "k", i+1, make([]byte, 8000), nil))
 	}
 	stores(t, b, m, storetest.Record(record.OpPut, "beside", 30, make([]byte, 9000), nil))
+	epoch.Store(6)
 	compactNow(t, b)
 	if n := b.Compaction().Stats().Dropped; n != 0 {
 		t.Errorf("%d records were dropped by an older layout", n)
