@@ -68,9 +68,9 @@ raced() {
   # List the slowest package first, so that the others run in parallel with it. A missing package
   # causes a warning, not an error.
   found=$(go list ./client/... ./internal/storage/... ./internal/transport/... ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/core/txn/... 2>/dev/null)
-  # Skip tests that iterate over crash points or wait for seconds. They also run without the
+  # Skip tests that iterate over crash points, wait for seconds or measure memory. They also run without the
   # detector.
-  local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison'
+  local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison|ManyVersionsOfOneKey'
   # The detector makes tests with a lot of data ten times slower, so only the nightly run includes
   # them.
   [ "${1:-}" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
