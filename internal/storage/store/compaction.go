@@ -189,7 +189,6 @@ func (k *compactor) work() {
 		case <-k.wakeup:
 		case <-every.C:
 		}
-		k.chooser.Least, k.lastEligible = k.opts.CompactGarbage, 0
 		if requested && k.thorough.Swap(false) {
 			// The pass leaves out later segments. With so low a threshold, it would not end under load.
 			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), k.reader.visible.segment.Load()
@@ -200,6 +199,9 @@ func (k *compactor) work() {
 		var err error
 		if result != nil || requested || !k.opts.NoCompaction {
 			err = k.compactAll()
+		}
+		if k.lastEligible != 0 {
+			k.chooser.Least, k.lastEligible = k.opts.CompactGarbage, 0
 		}
 		if requested {
 			k.updateStats(func(c *CompactionStats) {

@@ -134,6 +134,10 @@ func runsMixed(t *testing.T, old release, current string) {
 		}
 		c.halfUpgraded = !last
 		c.restart(n, current)
+		if last && old.has < s3 {
+			// The nodes may now change the layout at any time, and such a client cannot read a changed layout.
+			old.binary = current
+		}
 		d.compare(c, old.binary)
 		d.compare(c, current)
 	}
