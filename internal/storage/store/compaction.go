@@ -191,7 +191,7 @@ func (k *compactor) work() {
 		}
 		if requested && k.thorough.Swap(false) {
 			// The pass leaves out later segments. With so low a threshold, it would not end under load.
-			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), k.reader.visible.segment.Load()
+			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), max(k.reader.visible.segment.Load(), 1)
 		}
 		if err := k.sealIfFreed(result != nil || requested); err != nil {
 			k.log.Debug("cannot seal the open segment", "err", err)
