@@ -26,6 +26,8 @@ type collected struct {
 func newCollected(t *testing.T, change func(*node.Config)) *collected {
 	t.Helper()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
+		// With the default threshold, a compaction between two frees can leave the last chunk on disk.
+		cfg.CompactGarbage = 5
 		if cfg.HistoryAge = time.Millisecond; change != nil {
 			change(cfg)
 		}
@@ -93,7 +95,7 @@ func (c *collected) has(key string, want []byte) {
 // segment.
 func TestSpaceReturnsUnasked(t *testing.T) {
 	t.Parallel()
-	c := newCollected(t, nil)
+	c := newCollected(t, func(cfg *node.Config) { cfg.CompactGarbage = 0 })
 	kept := random(twoChunks, 1)
 	put(t, c.s, "kept", kept)
 	put(t, c.s, "removed", random(twoChunks, 2))

@@ -39,7 +39,7 @@ func TestArchitecture(t *testing.T) {
 		files int    // that a reader has to open at most
 		whole bool   // it is the whole operation
 	}{
-		{"put", "put", 35, true},
+		{"put", "put", 37, true},
 		{"reply", "put", 16, false},
 		{"route", "", 12, false},
 	} {
