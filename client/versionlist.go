@@ -74,7 +74,7 @@ func (k *keyVersions) each(ctx context.Context, s *Session, yield func(ObjectVer
 			return false, err
 		}
 		for i := range page.Versions {
-			if v := &page.Versions[i]; !v.Erased && !c.Hides(v.ID) && !yield(objectVersionOf(k.name.Key, v, false)) {
+			if v := &page.Versions[i]; c.IsNoncurrent(v) && !yield(objectVersionOf(k.name.Key, v, false)) {
 				return false, nil
 			}
 		}

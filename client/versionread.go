@@ -125,7 +125,7 @@ func (s *Session) versionAt(ctx context.Context, n foci.Name, c *versioning.Curr
 		}
 		floor, r.Before, r.Limit = page.Floor, page.Next, min(r.Limit, 256)
 		for i := 0; i < len(page.Versions) && (pick == nil || pick.ID.Less(page.Versions[i].ID)); i++ {
-			if v := &page.Versions[i]; !v.Erased && !c.Hides(v.ID) {
+			if v := &page.Versions[i]; c.IsNoncurrent(v) {
 				pick = v
 			} else if v.Erased && erased.Less(v.ID) {
 				erased = v.ID
@@ -156,7 +156,7 @@ func (s *Session) emptySince(ctx context.Context, n foci.Name, c *versioning.Cur
 			return false, err
 		}
 		for i := range page.Versions {
-			if v := &page.Versions[i]; !v.Erased && !c.Hides(v.ID) {
+			if v := &page.Versions[i]; c.IsNoncurrent(v) {
 				oldest = v.Header
 			}
 		}
@@ -259,7 +259,7 @@ func (s *Session) versionHistory(ctx context.Context, n foci.Name, c *versioning
 				return err
 			}
 			for i := range page.Versions {
-				if v := &page.Versions[i]; !v.Erased && !c.Hides(v.ID) && !v.ID.Less(oldest) {
+				if v := &page.Versions[i]; c.IsNoncurrent(v) && !v.ID.Less(oldest) {
 					entries = append(entries, entry(v))
 				}
 			}

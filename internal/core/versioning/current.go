@@ -49,6 +49,12 @@ func (c *Current) Hides(id foci.Version) bool {
 	return id == c.ID || c.Header.Replaces.Covers(id) || c.State.Base.Less(id)
 }
 
+// IsNoncurrent reports whether a row of the version set is a noncurrent version in a listing that
+// began with c.
+func (c *Current) IsNoncurrent(v *Version) bool {
+	return !v.Erased && !c.Hides(v.ID)
+}
+
 // NewCurrent returns a machine that reads the current version of an object, which may be a delete
 // marker. Afterwards a quorum has the facts about all earlier versions.
 func NewCurrent(cfg quorum.Config, n foci.Name) *Machine[Current] {

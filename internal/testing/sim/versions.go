@@ -217,7 +217,7 @@ func (c *client) listVersions(key string, then func()) {
 		cfg := c.config(foci.Quorum)
 		runMachine(c, &cfg, versioning.NewScan(cfg, nameOf(key), versioning.Range{Before: before, Limit: 2 * c.pageSize}), func(page versioning.Page, err error) {
 			for i := range page.Versions {
-				if v := &page.Versions[i]; !v.Erased && !current.Hides(v.ID) {
+				if v := &page.Versions[i]; current.IsNoncurrent(v) {
 					all = append(all, c.listed(v))
 				}
 			}
