@@ -33,7 +33,7 @@ type Upload struct {
 	parts     map[int]Part      // parts holds the latest part for each number. mu guards this field and the next four.
 	discarded []record.Manifest // chunks of parts that failed or were replaced
 	storing   int               // parts that are being stored
-	idle      chan struct{}     // idle is closed when storing drops to 0. It is nil if nobody waits.
+	idle      chan struct{}     // idle is closed when storing drops to 0. It is nil if no call is waiting.
 	completed bool              // the upload is complete and takes no more parts
 
 	// The finishing semaphore guards the fields below.

@@ -27,8 +27,8 @@ type Last struct {
 // Last returns the state for the caller's next change, once the machine is done. The caller may use
 // the version immediately after this change as its next ballot: no version can lie between the two,
 // and other clients will not pick the same version, because they choose theirs at random. If the
-// object accepts only compare-and-set ([record.Op.IsStrict]) and nobody else changes it, the next
-// change therefore needs no prepare phase.
+// object accepts only compare-and-set ([record.Op.IsStrict]) and no other client changes it, the
+// next change therefore needs no prepare phase.
 func (p *Proposer) Last() Last { return p.last }
 
 // begin evaluates the change against the state that the caller's previous change left. There

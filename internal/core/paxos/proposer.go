@@ -218,7 +218,7 @@ func (p *Proposer) backOff(now, maxDelay time.Duration) quorum.Out {
 	return p.Begin(now, &pause{until: min(now+delay, p.cfg.Deadline)}, p.peek)
 }
 
-// peek reads the replica states without a ballot, so that it outbids nobody, and checks whether
+// peek reads the replica states without a ballot, so that no other proposer is preempted. It checks whether
 // the condition still holds. Of many proposers with the same condition, all but one end here. If
 // the caller's previous change was refused too and the object accepts only compare-and-set, the
 // proposer takes a ballot anyway, for use by the next change: see [Last].

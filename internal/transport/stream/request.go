@@ -187,7 +187,7 @@ func (q *Request) Moved() (own, others int64) {
 // must hold no lock, and the writer must have finished reading the body.
 func (q *Request) complete(r *Reply, err error) bool {
 	if !q.finished.CompareAndSwap(false, true) {
-		if r != nil { // nobody will receive this reply
+		if r != nil { // the request has already finished, so discard the reply
 			r.Memory.Free()
 			if r.Stream != nil {
 				_ = r.Stream.Close() // cannot fail
