@@ -17,6 +17,7 @@ var layers = []layer{
 	{"internal/core/mutant", 1},
 	{"internal/protocol/wire", 4},
 	{"internal/protocol/record", 3},
+	{"internal/protocol/fsformat", 3},
 	{"internal/protocol", 2},
 
 	{"internal/base/usage", 3},
@@ -57,7 +58,11 @@ var layers = []layer{
 	{"internal/node", 16},
 	{"client/lock", 18},
 	{"client/otlp", 18},
+	{"client/focifs", 19},
 	{"client", 16},
+
+	{"internal/filesys/volume", 17},
+	{"internal/filesys", 18},
 
 	{"internal/s3/s3err", 1},
 	{"internal/s3/checksum", 1},
@@ -100,6 +105,8 @@ var sideways = map[string]string{
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
 	"internal/testing/sim -> internal/testing/*":                 "the simulator uses its parts and the checkers",
 	"internal/testing/sim/simmesh -> internal/testing/*":         "the simulated mesh runs on the simulation engine",
+	"internal/testing/fssim -> internal/testing/*":               "the file system simulator uses the engine and the model",
+	"test/fs -> test/process":                                    "system tests share process helpers",
 	"test/e2e -> test/*":                                         "system tests share process helpers and workloads",
 	"test/lab -> test/process":                                   "system tests share process helpers",
 	"test/lab/upgrade -> test/*":                                 "system tests share process helpers and the lab",

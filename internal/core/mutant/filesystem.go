@@ -1,0 +1,31 @@
+package mutant
+
+// These mutants break rules of the file system; see package mount.
+const (
+	// SlotBeforeBlocks writes a journal slot without waiting for the blocks that it refers to.
+	SlotBeforeBlocks Name = "slot-before-blocks"
+	// CheckpointAhead includes uncommitted changes in a checkpoint.
+	CheckpointAhead Name = "checkpoint-ahead"
+	// ReplayWithoutLease replays changes into a page that the dead session does not lease.
+	ReplayWithoutLease Name = "replay-without-lease"
+	// ReplayWithoutApplied replays slots that a page already includes.
+	ReplayWithoutApplied Name = "replay-without-applied"
+	// TakeoverWithoutSeal recovers a session without sealing its journal.
+	TakeoverWithoutSeal Name = "takeover-without-seal"
+	// SealFromStart looks for the end of a journal from slot 1, although early slots are deleted.
+	SealFromStart Name = "seal-from-start"
+	// SweepCheckpointedBlocks makes recovery ignore the block number that the session recorded.
+	SweepCheckpointedBlocks Name = "sweep-checkpointed-blocks"
+	// RmdirWithoutLease removes a directory without taking the directory's own lease.
+	RmdirWithoutLease Name = "rmdir-without-lease"
+	// ParentBeforeChild checkpoints a page without first storing the new pages that it refers to.
+	ParentBeforeChild Name = "parent-before-child"
+	// MoveWithoutRenameLease moves a directory without the file system's rename lease.
+	MoveWithoutRenameLease Name = "move-without-rename-lease"
+	// ReleaseBeforeFlush releases a lease while the page has uncommitted changes.
+	ReleaseBeforeFlush Name = "release-before-flush"
+	// UnknownSlotFailed treats a slot write with an unknown outcome as not applied.
+	UnknownSlotFailed Name = "unknown-slot-failed"
+	// FreeBeforeCommit deletes blocks before the slot that frees them is committed.
+	FreeBeforeCommit Name = "free-before-commit"
+)
