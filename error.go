@@ -77,6 +77,15 @@ func (k Kind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 // If the replicas disagreed or some did not respond, the kind may be OutcomeUnknown or NoQuorum.
 var ErrQuotaExceeded = errors.New("the bucket's quota is exceeded")
 
+// ErrNoSpace is the cause of an error if a replica refused a write because its disk is full. Test
+// for it with [errors.Is]. The error's kind is usually OutcomeUnknown, because another replica may
+// have stored the write.
+var ErrNoSpace = errors.New("the disk of a replica is full")
+
+// ErrFileSystem is the cause of an error if an operation was refused because the bucket holds a
+// file system, whose objects only a mount may change. Test for it with [errors.Is].
+var ErrFileSystem = errors.New("the bucket holds a file system")
+
 // Error is the error type of Foci. It carries a [Kind], the failed operation and a remedy.
 type Error struct {
 	Kind       Kind

@@ -28,6 +28,8 @@ type Bucket struct {
 
 	Versioning Versioning `json:"versioning,omitempty"`
 	Quota      *Quota     `json:"quota,omitempty"` // Quota is nil if the bucket has no limits.
+	// FileSystem reports that the bucket holds a file system; see [BucketOptions].
+	FileSystem bool `json:"file_system,omitempty"`
 	// Migrating reports that versions which release 4d0204f6 stored are still being imported.
 	Migrating bool `json:"migrating,omitempty"`
 	// Created is when an S3 client or [Session.RegisterBucket] created the bucket, or when the bucket got
@@ -46,6 +48,12 @@ type Retention struct {
 type BucketOptions struct {
 	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
 	Retention *Retention   // Retention defaults to each node's configuration.
+	// FileSystem marks the bucket as the store of a file system. Replicas then refuse all changes
+	// from sessions without SessionOptions.FileSystem. The bucket keeps no history, so Retention
+	// must be nil, and it cannot have versioning. All nodes must support file systems.
+	//
+	// With FileSystem, RemoveBucket refuses a bucket that is not a file system.
+	FileSystem bool
 	// DryRun only checks whether the bucket can be created.
 	DryRun bool
 	Why    string // Why is a reason of up to 200 bytes, which is recorded in the layout history.

@@ -54,6 +54,10 @@ type SessionOptions struct {
 	// Resends is how many times a stalled request is resent before its replica counts as failed.
 	// Off disables resends. The default is Config.Resends.
 	Resends int
+	// FileSystem lets the session change the objects of a file system's bucket, and sets the
+	// priority of its writes. It has no effect in other buckets. Only the code that implements the
+	// file system should set it, because any other change can damage the file system.
+	FileSystem FileSystemAccess
 }
 
 // Session runs operations with a set of options. It applies its writes to the same key one at a
@@ -99,6 +103,9 @@ func (s *Session) With(o SessionOptions) *Session {
 		next.opts.Stall = max(o.Stall, minStall)
 	}
 	set(&next.opts.Resends, o.Resends)
+	if o.FileSystem <= FileSystemMetadata {
+		set(&next.opts.FileSystem, o.FileSystem)
+	}
 	return &next
 }
 
