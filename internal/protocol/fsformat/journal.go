@@ -1,0 +1,102 @@
+package fsformat
+
+// Slot is one entry of a session's journal. It holds the result of all operations since the previous
+// slot, and takes effect as a unit.
+type Slot struct {
+	// Seal marks the end of a dead session's journal. A seal has no other content.
+	Seal bool
+	// NextBlock is higher than the number of every block that the session wrote for this slot or an earlier one.
+	NextBlock uint64
+	Changes   []PageChange
+	// Delayed is deleted after the grace period, and Due is deleted as soon as possible.
+	Delayed, Due Garbage
+}
+
+// PageChange holds the new values of the rows that a slot changes in one page.
+type PageChange struct {
+	Page    PageID
+	Created bool  // Created reports that the page did not exist before this slot.
+	Rows    []Row // Rows are sorted by key.
+}
+
+// Garbage lists what has become unreachable. It is also the content of a trash object.
+type Garbage struct {
+	Blocks []BlockID
+	Pages  []PageID // Each page stands for itself, its child pages and its blocks.
+	Inodes []Ino    // Each inode is a file without names, whose rows still exist.
+}
+
+// Len returns the number of items.
+func (g *Garbage) Len() int { return len(g.Blocks) + len(g.Pages) + len(g.Inodes) }
+
+// Add appends the items of o.
+func (g *Garbage) Add(o Garbage) {
+	g.Blocks = append(g.Blocks, o.Blocks...)
+	g.Pages = append(g.Pages, o.Pages...)
+	g.Inodes = append(g.Inodes, o.Inodes...)
+}
+
+// Encode returns the content of the slot's object.
+func (s *Slot) Encode() []byte {
+	size := 0
+	for _, c := range s.Changes {
+		size += RowsSize(c.Rows) + 32
+	}
+	w := newObject(typeSlot, size)
+	w.bool(s.Seal)
+	w.uints(s.NextBlock)
+	w.count(len(s.Changes))
+	for _, c := range s.Changes {
+		w.pageID(c.Page)
+		w.bool(c.Created)
+		w.rows(c.Rows)
+	}
+	w.garbage(&s.Delayed)
+	w.garbage(&s.Due)
+	return w.finish()
+}
+
+// DecodeSlot decodes a journal slot. It fails with Corrupt if the object is damaged.
+func DecodeSlot(b []byte) (s Slot, err error) {
+	err = decodeObject(b, typeSlot, "journal slot", func(r *reader) {
+		s = Slot{Seal: r.bool(), NextBlock: r.uint64()}
+		s.Changes = readList(r, func() PageChange {
+			id := r.pageID()
+			return PageChange{Page: id, Created: r.bool(), Rows: r.rows(id, true)}
+		})
+		s.Delayed, s.Due = r.garbage(), r.garbage()
+	})
+	return s, err
+}
+
+// Encode returns the content of a trash object.
+func (g *Garbage) Encode() []byte {
+	w := newObject(typeTrash, 12*g.Len())
+	w.garbage(g)
+	return w.finish()
+}
+
+// DecodeTrash decodes a trash object. It fails with Corrupt if the object is damaged.
+func DecodeTrash(b []byte) (g Garbage, err error) {
+	err = decodeObject(b, typeTrash, "trash list", func(r *reader) { g = r.garbage() })
+	return g, err
+}
+
+func (w *writer) garbage(g *Garbage) {
+	w.count(len(g.Blocks))
+	for _, b := range g.Blocks {
+		w.blockID(b)
+	}
+	w.count(len(g.Pages))
+	for _, p := range g.Pages {
+		w.pageID(p)
+	}
+	w.count(len(g.Inodes))
+	for _, i := range g.Inodes {
+		w.uints(uint64(i))
+	}
+}
+
+func (r *reader) garbage() Garbage {
+	return Garbage{Blocks: readList(r, r.blockID), Pages: readList(r, r.pageID), Inodes: readList(r, r.ino)}
+}
