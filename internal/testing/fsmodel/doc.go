@@ -1,0 +1,11 @@
+// Package fsmodel is a plain in-memory POSIX file system. It is the reference against which package
+// fssim checks the real one, so it shares no code with it and has no pages, leases or journal.
+//
+// Operations address files by inode number. The caller chooses the number of each new inode and
+// supplies the time. An operation that fails changes nothing, and returns the errno that Linux
+// returns. Permissions are not checked. An inode whose last name was removed stays, with a link
+// count of 0, as if some process held it open forever.
+//
+// [FS.Clone] is cheap, because an operation replaces the inodes that it changes and never modifies
+// them. There are no goroutines and no locks.
+package fsmodel
