@@ -1,0 +1,114 @@
+package bucketfs
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/foci-store/foci"
+)
+
+const (
+	// interruptAfter is how long an operation runs before a signal can interrupt it. Few programs
+	// expect EINTR from a file, so only an operation that waits for the cluster returns it.
+	interruptAfter = 500 * time.Millisecond
+	// The delay between attempts doubles from minRetryDelay to maxRetryDelay.
+	minRetryDelay = 20 * time.Millisecond
+	maxRetryDelay = time.Second
+)
+
+// serve runs one operation with a context that ends when the kernel interrupts the operation.
+func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, do func(context.Context) error) fuse.Status {
+	start := time.Now()
+	ctx, cancel := context.WithCancel(fs.ctx)
+	defer cancel()
+	defer time.AfterFunc(interruptAfter, func() {
+		select {
+		case <-interrupt:
+			cancel()
+		case <-ctx.Done():
+		}
+	}).Stop()
+	err := do(ctx)
+	errno := errnoOf(err)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		errno = syscall.EINTR
+	case errno == syscall.EIO:
+		fs.opts.Logger.Error("an operation failed with EIO", "op", op, "err", err)
+	}
+	if fs.opts.Observe != nil {
+		fs.opts.Observe(op, time.Since(start), errno)
+	}
+	return fuse.Status(errno)
+}
+
+// errnoOf returns the errno that a program receives for err.
+func errnoOf(err error) syscall.Errno {
+	if errno, ok := err.(syscall.Errno); ok || err == nil { // A wrapped errno belongs to a connection.
+		return errno
+	}
+	switch foci.KindOf(err) {
+	case foci.NotFound:
+		return syscall.ENOENT
+	case foci.Gone:
+		return syscall.ESTALE
+	case foci.Denied:
+		return syscall.EACCES
+	}
+	return syscall.EIO
+}
+
+// retry repeats a request for as long as the cluster is unavailable, or until ctx ends.
+func (fs *fileSystem) retry(ctx context.Context, request func() error) error {
+	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+		err := request()
+		if ctx.Err() != nil {
+			return err
+		}
+		if !isTemporary(err) {
+			if fs.unavailable.CompareAndSwap(true, false) {
+				fs.opts.Logger.Info("the cluster responds again")
+			}
+			return err
+		}
+		fs.retries.Add(1)
+		if fs.unavailable.CompareAndSwap(false, true) {
+			fs.opts.Logger.Warn("the cluster is unavailable, so operations wait", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(delay):
+		}
+	}
+}
+
+// isTemporary reports whether a read can succeed when nodes or networks return.
+func isTemporary(err error) bool {
+	switch foci.KindOf(err) {
+	case foci.NoQuorum:
+		return !allReplicasFailedForGood(err)
+	case foci.Busy, foci.NoRoute, foci.Unreachable, foci.Stalled, foci.StaleLayout, foci.NotReady:
+		return true
+	}
+	return false
+}
+
+// allReplicasFailedForGood reports whether every replica responded that it has no intact copy or
+// denies access. Waiting does not help then.
+func allReplicasFailedForGood(err error) bool {
+	var replicas foci.Replicas
+	errors.As(err, &replicas)
+	for _, r := range replicas {
+		switch foci.KindOf(r.Err) {
+		case foci.Corrupt, foci.Denied, foci.NotFound, foci.Gone:
+		default:
+			return false
+		}
+	}
+	return len(replicas) > 0
+}
