@@ -52,7 +52,7 @@ type BucketOptions struct {
 	// from sessions without SessionOptions.FileSystem. The bucket keeps no history, so Retention
 	// must be nil, and it cannot have versioning. All nodes must support file systems.
 	//
-	// With FileSystem, RemoveBucket refuses a bucket that is not a file system.
+	// RemoveBucket requires FileSystem to be set exactly if the bucket holds a file system.
 	FileSystem bool
 	// DryRun only checks whether the bucket can be created.
 	DryRun bool
@@ -73,12 +73,16 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 		return err
 	}
 	_, known := c.layout.Load().Buckets[name]
-	if !known { // For a known bucket, the node gives a more precise error.
+	if o.FileSystem {
+		if err := c.checkNewFileSystem(ctx, name); err != nil {
+			return err
+		}
+	} else if !known { // For a known bucket, the node gives a more precise error.
 		if err := c.requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
 			return err
 		}
 	}
-	q := &status.BucketRequest{Name: name, Groups: o.Groups}
+	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem}
 	if o.Retention != nil {
 		q.Retention = &layout.Retention{Versions: o.Retention.Versions, Age: o.Retention.Age}
 	}
@@ -88,7 +92,10 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if err := c.changeBucket(ctx, q, &o); err != nil || o.DryRun || o.NoWait {
 		return err
 	}
-	return c.AwaitBucket(ctx, name)
+	if err := c.AwaitBucket(ctx, name); err != nil || !o.FileSystem {
+		return err
+	}
+	return c.awaitFileSystem(ctx, name)
 }
 
 // noWaitReadTimeout limits how long CreateBucket with NoWait waits to read the bucket's S3 records.
@@ -147,8 +154,8 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 const layoutAttemptTimeout = 5 * time.Second
 
 // RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
-// creation that is in progress. It requires administrator rights and uses only the options DryRun
-// and Why. It fails with Invalid if the bucket has objects, versions or delete markers.
+// creation that is in progress. It requires administrator rights and uses only the options DryRun,
+// Why and FileSystem. It fails with Invalid if the bucket has objects, versions or delete markers.
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
 // multipart uploads, whose parts the nodes free by age. It clears the versioning state and the quota. If the bucket had S3 settings,
@@ -161,11 +168,12 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
 	}
-	q := &status.BucketRequest{Name: name, Remove: true}
+	q := &status.BucketRequest{Name: name, Remove: true, FileSystem: o.FileSystem}
 	if c.layout.Load().Buckets[name].Creating != nil {
 		return c.changeBucket(ctx, q, &o)
 	}
-	if err := c.requireEmpty(ctx, name, false, "cannot be removed", "remove its objects first"); err != nil {
+	err := c.requireEmpty(ctx, name, false, "cannot be removed", "remove its objects first")
+	if err = cmp.Or(c.layout.Load().CheckRemoval(name, o.FileSystem), err); err != nil { // The listing has refreshed an outdated layout.
 		return err
 	}
 	records, err := c.Session(SessionOptions{}).readS3Records(ctx, name)

@@ -110,6 +110,7 @@ func (b *Bucket) addSettings(entry *layout.Bucket) {
 		b.Versioning = Versioning(entry.Versioning.String())
 	}
 	b.Migrating = entry.Migrating
+	b.FileSystem = entry.FileSystem || entry.Creating != nil && entry.Creating.FileSystem
 	if q := Quota(entry.Quota); q != (Quota{}) {
 		b.Quota = &q
 	}

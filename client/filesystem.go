@@ -1,17 +1,57 @@
 package client
 
+import (
+	"context"
+
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
 // FileSystemAccess says whether a session may change the objects of a file system's bucket, and
 // which priority its writes have when space is short. The zero value allows no changes.
 type FileSystemAccess uint8
 
-// The kinds of access, from the lowest priority to the highest.
+// The kinds of access, from the lowest priority to the highest. The numbers are part of the protocol.
 const (
 	// FileSystemData is for file content. The quota and the disks' reserve apply as in any bucket.
-	FileSystemData FileSystemAccess = iota + 1
+	FileSystemData FileSystemAccess = 1
 	// FileSystemAccepted is for file content that the file system has already accepted from an
 	// application. It is exempt from the quota, and may use a quarter of each disk's reserve.
-	FileSystemAccepted
+	FileSystemAccepted FileSystemAccess = 2
 	// FileSystemMetadata is for the writes that the file system needs in order to delete files. It
-	// is exempt from the quota, and may use as much of each disk's reserve as a remove.
-	FileSystemMetadata
+	// is exempt from the quota, and may use half of each disk's reserve, or three quarters for
+	// objects of up to 16 KiB.
+	FileSystemMetadata FileSystemAccess = 3
 )
+
+// CheckWritable fails with the cause foci.ErrFileSystem if the bucket holds a file system that the
+// session may not change. It lets a program stop before it starts many writes that would all fail.
+// It sends no request for an ordinary bucket, so it may miss a file system that was just created.
+// The writes themselves are always checked.
+func (s *Session) CheckWritable(ctx context.Context, bucket string) error {
+	if s.opts.FileSystem != 0 || !s.client.layout.Load().Buckets[bucket].FileSystem {
+		return nil
+	}
+	// The file system may have been removed. Any request to the bucket's replicas refreshes the layout.
+	if _, err := s.collectUsage(ctx, []string{bucket}); err != nil || !s.client.layout.Load().Buckets[bucket].FileSystem {
+		return err
+	}
+	return wire.FileSystemError(bucket)
+}
+
+// checkNewFileSystem fails if a bucket has objects, or if a node does not support file systems. The
+// client must check the nodes itself, because an older node would create an ordinary bucket.
+func (c *Client) checkNewFileSystem(ctx context.Context, name string) error {
+	if c.layout.Load().Buckets[name].Creating == nil { // A listing would wait for the creation.
+		if err := c.requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
+			return err
+		}
+	}
+	return c.peer.CheckFileSystems(ctx, c.layout.Load())
+}
+
+// awaitFileSystem waits until no ordinary write to a new file system's bucket can reach a quorum.
+func (c *Client) awaitFileSystem(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+	return c.peer.AwaitOwners(ctx, name, c.layout.Load().Epoch)
+}

@@ -182,7 +182,7 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 // configWithDeadline is like config, but takes an explicit deadline.
 func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
-	cfg.Shared = s.shared
+	cfg.Shared, cfg.Access = s.shared, wire.Access(s.opts.FileSystem)
 	if s.opts.Ask == AskAll {
 		cfg.Hedge = 0
 	}

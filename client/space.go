@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/bucketusage"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // Space is the capacity of the groups that store a bucket, in bytes of content. All buckets on
@@ -13,7 +15,28 @@ type Space struct {
 	Free  int64 `json:"free"`
 }
 
-// FreeSpace estimates how much content the groups of a bucket can still store.
+// FreeSpace estimates how much more content a bucket can take before the first of its disks is full.
+// The estimate excludes the disks' reserves and the space that compaction has not freed yet. It ignores
+// the bucket's quota, and the backends that do not respond. FreeSpace sends one small request to each
+// backend of the bucket's groups, and needs the right to read or to write the bucket.
+//
+// Kinds of errors: Invalid, Denied, NoQuorum, Canceled.
 func (s *Session) FreeSpace(ctx context.Context, bucket string) (Space, error) {
-	return Space{}, foci.Errorf(foci.NotReady, "no backend reported its free space")
+	if err := foci.ValidateBucket(bucket); err != nil {
+		return Space{}, err
+	}
+	deadline := s.deadline(ctx)
+	for {
+		l := s.client.layout.Load()
+		space, err := bucketusage.Measure(ctx, l, bucket, s.usageCall(deadline))
+		if epoch := peer.StaleEpoch(err); epoch > l.Epoch {
+			if err = s.client.peer.AwaitLayout(ctx, epoch, deadline); err == nil {
+				continue
+			}
+		}
+		if err = orCanceled(ctx, err); err != nil {
+			return Space{}, &foci.Error{Kind: foci.KindOf(err), Op: "free space", Where: "of bucket " + bucket, Msg: err.Error(), Err: foci.Cause(err)}
+		}
+		return Space(space), nil
+	}
 }

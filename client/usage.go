@@ -79,10 +79,10 @@ func (s *Session) Usages(ctx context.Context) (map[string]Usage, error) {
 // usageTimeout limits how long a backend that does not respond delays an estimate.
 const usageTimeout = 3 * time.Second
 
-// collectUsage asks the backends for their counters, and repeats that if a node has a newer layout.
-func (s *Session) collectUsage(ctx context.Context, buckets []string) (*bucketusage.Round, error) {
-	p, deadline := s.client.peer, s.deadline(ctx)
-	call := func(ctx context.Context, q *wire.Usage) (codec.Message, error) {
+// usageCall returns a function that sends a request for counters to one backend.
+func (s *Session) usageCall(deadline time.Duration) bucketusage.Call {
+	p := s.client.peer
+	return func(ctx context.Context, q *wire.Usage) (codec.Message, error) {
 		until := p.Now() + usageTimeout
 		if deadline > 0 {
 			until = min(until, deadline)
@@ -90,6 +90,12 @@ func (s *Session) collectUsage(ctx context.Context, buckets []string) (*bucketus
 		m, _, err := p.Call(ctx, q, foci.Reg, until)
 		return m, err
 	}
+}
+
+// collectUsage asks the backends for their counters, and repeats that if a node has a newer layout.
+func (s *Session) collectUsage(ctx context.Context, buckets []string) (*bucketusage.Round, error) {
+	p, deadline := s.client.peer, s.deadline(ctx)
+	call := s.usageCall(deadline)
 	for {
 		l := s.client.layout.Load()
 		round := bucketusage.Collect(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: call})

@@ -22,7 +22,8 @@ func bucketList(a *app) *cobra.Command {
 		Short: "List the buckets with their settings and sizes",
 		Long: `List the buckets that have objects or were created, also by an S3 client. OBJECTS and SIZE describe
 the current objects. They come from counters, and are "-" if you have no right to the bucket or its
-nodes do not respond. foci bucket stat also shows older versions and unfinished uploads.
+nodes do not respond. foci bucket stat also shows older versions and unfinished uploads. KIND is
+"file system" for a bucket that foci fs create made, and otherwise "objects".
 
   # Print a table
   foci bucket ls
@@ -71,7 +72,7 @@ func (a *app) buckets(ctx context.Context, s *client.Session) error {
 			objects, size = strconv.FormatInt(u.Objects, 10), settings.Size(u.Bytes).String()
 		}
 		rows = append(rows, []string{
-			b.Name, layout.GroupList(b.Groups), historyText(b.Retention), bucketState(&b), versioningText(&b), objects, size, quotaText(b.Quota),
+			b.Name, layout.GroupList(b.Groups), historyText(&b), bucketState(&b), versioningText(&b), objects, size, quotaText(b.Quota), kindText(&b),
 		})
 	}
 	if usageErr != nil {
@@ -80,7 +81,7 @@ func (a *app) buckets(ctx context.Context, s *client.Session) error {
 	if a.json {
 		return nil
 	}
-	return a.table("BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA", rows)
+	return a.table("BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND", rows)
 }
 
 // omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. Such a bucket is
@@ -106,11 +107,21 @@ func bucketState(b *client.Bucket) string {
 	return "ready"
 }
 
-func historyText(r *client.Retention) string {
-	if r == nil {
+func historyText(b *client.Bucket) string {
+	switch {
+	case b.FileSystem:
+		return "none"
+	case b.Retention == nil:
 		return "default"
 	}
-	return fmt.Sprintf("%d versions, %v", r.Versions, r.Age)
+	return fmt.Sprintf("%d versions, %v", b.Retention.Versions, b.Retention.Age)
+}
+
+func kindText(b *client.Bucket) string {
+	if b.FileSystem {
+		return "file system"
+	}
+	return "objects"
 }
 
 func versioningText(b *client.Bucket) string { return cmp.Or(string(b.Versioning), "off") }
@@ -170,7 +181,7 @@ func (a *app) statBucket(ctx context.Context, s *client.Session, name string) er
 		return a.columns([][]string{
 			{"bucket", b.Name},
 			{"groups", layout.GroupList(b.Groups)},
-			{"history", historyText(b.Retention)},
+			{"history", historyText(&b)},
 			{"state", bucketState(&b)},
 			{"objects", strconv.FormatInt(u.Objects, 10)},
 			{"size", size(u.Bytes)},
@@ -179,6 +190,7 @@ func (a *app) statBucket(ctx context.Context, s *client.Session, name string) er
 			{"size of old versions", size(u.VersionBytes)},
 			{"size of uploads", size(u.UploadBytes)},
 			{"quota", quotaText(b.Quota)},
+			{"kind", kindText(&b)},
 		})
 	})
 }

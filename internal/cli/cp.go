@@ -89,6 +89,9 @@ func cpCommand(a *app) *cobra.Command {
 				return a.pipe(c, &r, args, meta, source)
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
+				if err := checkWritable(c.Context(), s, to); err != nil {
+					return err
+				}
 				objects := transfer.WithSource(transfer.WithMeta(s, meta), source)
 				return a.copy(c.Context(), transfer.Options{Objects: objects, From: from, To: to, Recursive: recursive, Past: past, Parallel: parallel})
 			})
@@ -118,6 +121,17 @@ func (a *app) pipe(c *cobra.Command, r *remoteFlags, args []string, meta []byte,
 		_, err := a.copyObject(c.Context(), s, name, transfer.GetOptionsFor(source), a.stdout)
 		return err
 	})
+}
+
+// checkWritable fails if one of the places is in the bucket of a file system. A command calls it before it
+// changes many objects, so that it prints one error and changes nothing elsewhere.
+func checkWritable(ctx context.Context, s *client.Session, places ...transfer.Place) error {
+	for _, p := range places {
+		if err := s.CheckWritable(ctx, p.Bucket); err != nil { // a local place has no bucket
+			return err
+		}
+	}
+	return nil
 }
 
 // copy runs a cp, mv or sync and prints its summary.

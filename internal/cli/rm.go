@@ -123,6 +123,9 @@ func parsePlaces(args []string, recursive bool, verb string) ([]transfer.Place, 
 // remove removes objects, one after the other.
 func (a *app) remove(ctx context.Context, r *remoteFlags, objects []transfer.Place, when client.Condition) error {
 	return r.session(ctx, a, func(s *client.Session) error {
+		if err := checkWritable(ctx, s, objects...); err != nil {
+			return err
+		}
 		var probe existenceProbe
 		for _, p := range objects {
 			name := foci.Name{Bucket: p.Bucket, Key: p.Key}
@@ -209,6 +212,9 @@ func (a *app) removeMany(ctx context.Context, r *remoteFlags, places []transfer.
 		return usagef("rm %s needs confirmation: pass --yes when not running in a terminal", flag)
 	}
 	return r.session(ctx, a, func(s *client.Session) (err error) {
+		if err := checkWritable(ctx, s, places...); err != nil {
+			return err
+		}
 		for _, p := range places {
 			if versions {
 				err = a.purge(ctx, s, p, recursive, yes)

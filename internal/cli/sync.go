@@ -54,6 +54,9 @@ func syncCommand(a *app) *cobra.Command {
 				return usagef("--at: SRC is a local path, and local files have no versions")
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
+				if err := checkWritable(c.Context(), s, o.To); err != nil {
+					return err
+				}
 				o.Objects = transfer.WithSource(transfer.ForSession(s), client.OpenOptions{At: at})
 				return a.copy(c.Context(), o)
 			})
@@ -96,6 +99,9 @@ through this machine.
 				return err
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
+				if err := checkWritable(c.Context(), s, o.From, o.To); err != nil {
+					return err
+				}
 				o.Objects = transfer.ForSession(s)
 				return a.copy(c.Context(), o)
 			})

@@ -137,6 +137,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	if q.SetBucket != nil {
 		return ls.setBucket(ctx, q, commit)
 	}
+	if b := q.Bucket; b != nil && b.FileSystem && !b.Remove {
+		return ls.createFileSystem(ctx, q, commit)
+	}
 	begun := false
 	if commit && !q.Refill.IsZero() {
 		var err error
@@ -221,6 +224,9 @@ func describeChange(next *layout.Layout) *status.Change {
 func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
 	switch b := q.Bucket; {
 	case b != nil && b.Remove:
+		if err := l.CheckRemoval(b.Name, b.FileSystem); err != nil {
+			return nil, err
+		}
 		return l.RemoveBucket(b.Name)
 	case b != nil:
 		return l.CreateBucket(b.Name, b.Groups, b.Retention)

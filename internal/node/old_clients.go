@@ -48,14 +48,21 @@ func checkListed(in *mesh.Incoming, keys []wire.Listed) error {
 	return nil
 }
 
-// checkAddedNodes fails if the layout needs the object model and a new node is known to lack it.
+// checkAddedNodes fails if a new node is known to lack a feature that the layout uses.
 func (ls *layoutService) checkAddedNodes(l *layout.Snapshot, added []layout.Node) error {
 	for _, n := range added {
-		if link := ls.peer.Load().Paths().Link(n.ID); l.ObjectModel && link != nil && wire.PredatesObjectModel(link.Peer().Protocol) {
-			return &foci.Error{
-				Kind: foci.Invalid, Where: "node " + foci.Clip(n.Name),
-				Msg: "the node's release does not support the versions, quotas and shared copies that this cluster uses", Fix: "upgrade the node, then add it",
-			}
+		var features string
+		switch link := ls.peer.Load().Paths().Link(n.ID); {
+		case link != nil && l.ObjectModel && wire.PredatesObjectModel(link.Peer().Protocol):
+			features = "versions, quotas and shared copies"
+		case link != nil && wire.PredatesFileSystems(link.Peer().Protocol) && l.HasFileSystems():
+			features = "file systems"
+		default:
+			continue
+		}
+		return &foci.Error{
+			Kind: foci.Invalid, Where: "node " + foci.Clip(n.Name),
+			Msg: "the node's release does not support the " + features + " that this cluster uses", Fix: "upgrade the node, then add it",
 		}
 	}
 	return nil

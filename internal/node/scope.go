@@ -55,7 +55,7 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) {
 		return wrongGroupError(bucket, m.Group)
 	}
-	return nil
+	return checkAccess(s, m)
 }
 
 // checkUploads returns an error if a manifest references an upload that began before its bucket was

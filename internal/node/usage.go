@@ -17,7 +17,7 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 	if b == nil {
 		return
 	}
-	reply, may := wire.UsageReply{Epoch: m.Epoch}, serve.Requester(in).Rights
+	reply, may := wire.UsageReply{Epoch: m.Epoch, Disk: b.DiskSpace()}, serve.Requester(in).Rights
 	var err error
 	if len(m.Buckets) > 0 {
 		err = namedUsage(b, may, m.Buckets, &reply)

@@ -158,6 +158,9 @@ func (c *call) postObject() error {
 	if err := c.authorize(rights.Write); err != nil {
 		return err
 	}
+	if err := c.refuseFileSystem(); err != nil {
+		return err
+	}
 	for name, value := range fields { // The fields correspond to the headers of a PUT.
 		c.r.Header.Set(name, value)
 	}

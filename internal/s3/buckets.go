@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -214,7 +215,7 @@ func (c *call) deleteBucket() error {
 	switch {
 	case foci.KindOf(err) == foci.NotFound:
 		return s3err.NoSuchBucket.Because(err)
-	case foci.KindOf(err) == foci.Invalid:
+	case foci.KindOf(err) == foci.Invalid && !errors.Is(err, foci.ErrFileSystem):
 		if b, err := c.s.StatBucket(ctx, c.bucket); err == nil && b.Versioning != client.VersioningOff {
 			return s3err.BucketNotEmpty.With("The bucket you tried to delete is not empty. You must delete all versions in the bucket.")
 		}

@@ -119,6 +119,9 @@ func (c *call) serve() error {
 	if err := c.authorize(h.right); err != nil {
 		return err
 	}
+	if err := c.refuseFileSystem(); err != nil {
+		return err
+	}
 	if c.mayReadDocument() {
 		release, err := c.budget.Document(c.r.Context(), c.body)
 		if err != nil {

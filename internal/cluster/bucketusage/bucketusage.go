@@ -5,7 +5,9 @@
 // ranges is moving. If no group is exact, the result is extrapolated from the backends that hold
 // complete token ranges, which works because object IDs are hashes.
 //
-// [Collect] starts one goroutine for each backend, and cancels them before it returns.
+// [Measure] uses the same requests to estimate the free space of a bucket's groups.
+//
+// [Collect] and [Measure] start one goroutine for each backend, and cancel them before they return.
 package bucketusage
 
 import (
@@ -26,9 +28,11 @@ type Request struct {
 	Layout  *layout.Snapshot
 	Buckets []string   // at most [wire.MaxBuckets] names; empty selects all buckets
 	Group   foci.Group // if not 0, only this group is asked
-	// Call sends a request to a backend. It must return when its context ends, and must have a timeout.
-	Call func(context.Context, *wire.Usage) (codec.Message, error)
+	Call    Call
 }
+
+// Call sends a request to a backend. It must return when its context ends, and must have a timeout.
+type Call func(context.Context, *wire.Usage) (codec.Message, error)
 
 // Sum is the usage of one bucket.
 type Sum struct {

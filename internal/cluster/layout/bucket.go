@@ -44,6 +44,10 @@ type Bucket struct {
 	// being imported.
 	Migrating bool  `json:"migrating,omitempty"`
 	Quota     Quota `json:"quota,omitzero"`
+
+	// FileSystem marks a bucket whose objects only a file system may change. Releases before protocol 4
+	// reject the field, and print its JSON name as the cause.
+	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
 }
 
 // Retention is how much history of each object of a bucket is kept.
@@ -57,6 +61,8 @@ type Creating struct {
 	Epoch     foci.Epoch   `json:"epoch"` // the epoch at which creation began
 	Groups    []foci.Group `json:"groups"`
 	Retention *Retention   `json:"retention,omitempty"`
+
+	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
 }
 
 func (b Bucket) clone() Bucket {
@@ -123,7 +129,7 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 	case c == nil:
 		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
 	case empty:
-		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch}
+		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem}
 	case b.Removed:
 		b.Creating = nil
 		next.Buckets[name] = b
@@ -136,12 +142,12 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 // RemoveBucket removes a bucket from the list of created buckets, or cancels
 // its creation. The caller has checked that the bucket is empty. An object
 // written in the meantime is kept, and the bucket then stays listed. The bucket
-// loses its versioning state and its quota.
+// loses its versioning state, its quota and its file system mark.
 func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	next := l.next()
 	b, known := next.Buckets[name]
-	if b.Versioning != record.VersioningOff {
-		next.recordSwitch([]TokenRange{{}}) // as for any change of the versioning state
+	if b.Versioning != record.VersioningOff || b.FileSystem {
+		next.recordSwitch([]TokenRange{{}}) // clients plan their writes by these settings
 	}
 	b.clearSettings()
 	switch {
@@ -192,7 +198,7 @@ func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 // PlanFor returns the plan for an operation on a bucket.
 func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quorum.Plan {
 	b := l.Buckets[bucket]
-	return quorum.Plan{Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating}
+	return quorum.Plan{Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem}
 }
 
 // AsOf returns the layout's epoch.
@@ -207,13 +213,17 @@ func (s *Snapshot) VersioningOf(bucket string) record.Versioning { return s.Buck
 
 func (l *Layout) retentions() (all map[string]compaction.Retention) {
 	for name, b := range l.Buckets {
-		if b.Retention == nil {
+		r := b.Retention
+		if b.FileSystem {
+			r = &fileSystemRetention
+		}
+		if r == nil {
 			continue
 		}
 		if all == nil {
 			all = make(map[string]compaction.Retention)
 		}
-		all[name] = compaction.Retention{Versions: b.Retention.Versions, Age: b.Retention.Age}
+		all[name] = compaction.Retention{Versions: r.Versions, Age: r.Age}
 	}
 	return all
 }

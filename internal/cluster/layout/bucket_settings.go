@@ -50,9 +50,11 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
 	case old.Creating != nil:
 		return nil, refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
+	case old.FileSystem && c.Versioning != record.VersioningOff:
+		return nil, ErrFileSystemVersioning(c.Name)
 	case (!known || old.Removed) && c.Migrating != nil && !*c.Migrating:
 		return nil, refuse(foci.NotFound, where, "the bucket was removed during its migration", "")
-	case !known && len(next.Buckets) >= MaxBuckets-1: // Reduced needs one entry
+	case !known && len(next.Buckets) >= MaxBuckets-1, !known && len(next.Buckets) >= MaxBuckets-2 && l.HasFileSystems(): // Reduced needs one entry for each mark
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(len(next.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
 	case !known:
 		old.Groups = append(old.Groups, next.DefaultGroups...)
@@ -86,17 +88,21 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 
 // hasSettings reports whether the bucket uses a field that needs [Layout.ObjectModel].
 func (b *Bucket) hasSettings() bool {
-	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{}
+	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{} || b.FileSystem
 }
 
 func (b *Bucket) clearSettings() {
-	b.Versioning, b.Migrating, b.Quota = record.VersioningOff, false, Quota{}
+	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
 }
 
 // checkSettings validates the versioning state and the quota of a bucket.
 func (l *Layout) checkSettings(name string, b *Bucket) error {
 	var problem string
 	switch {
+	case b.Creating != nil && b.Creating.FileSystem && (!l.ObjectModel || b.Creating.Retention != nil):
+		problem = "a new file system needs the support of all nodes, and cannot have its own retention"
+	case b.FileSystem && (b.Versioning != record.VersioningOff || b.Retention != nil):
+		problem = "a file system cannot have versioning or its own retention"
 	case !b.hasSettings():
 		return nil
 	case b.Versioning > record.VersioningSuspended:
@@ -106,7 +112,7 @@ func (l *Layout) checkSettings(name string, b *Bucket) error {
 	case b.Migrating && b.Versioning == record.VersioningOff:
 		problem = "a bucket without versioning has no versions to migrate"
 	case b.Removed || b.Creating != nil:
-		problem = "a bucket that is removed or being created cannot have versioning or a quota"
+		problem = "a bucket that is removed or being created cannot have versioning or a quota, or hold a file system"
 	case !l.ObjectModel:
 		problem = "versioning and quotas need the support of all nodes, which the layout does not record"
 	default:

@@ -15,18 +15,23 @@ type fileBucket struct {
 	Versioning record.Versioning `json:"versioning"`
 	Migrating  bool              `json:"migrating"`
 	Quota      Quota             `json:"quota"`
+
+	FileSystem bool `json:"needs_release_with_file_systems"`
 }
 
 type fileCreating struct {
 	Epoch     foci.Epoch `json:"epoch"`
 	Groups    groupList  `json:"groups"`
 	Retention *Retention `json:"retention"`
+
+	FileSystem bool `json:"needs_release_with_file_systems"`
 }
 
 func (f *fileBucket) bucket() Bucket {
 	b := Bucket{Groups: f.Groups, Retention: f.Retention, Since: f.Since, Removed: f.Removed, Versioning: f.Versioning, Migrating: f.Migrating, Quota: f.Quota}
+	b.FileSystem = f.FileSystem
 	if c := f.Creating; c != nil {
-		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention}
+		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem}
 	}
 	return b
 }

@@ -22,6 +22,7 @@ func (l *Layout) Reduced() *Layout {
 		return l
 	}
 	r := l.Clone()
+	r.hideFileSystems()
 	r.ObjectModel = false
 	for name, b := range r.Buckets {
 		b.clearSettings()
@@ -31,16 +32,17 @@ func (l *Layout) Reduced() *Layout {
 	return r
 }
 
-// IsReduced reports whether [Layout.Reduced] has removed fields from the layout. An old node client
+// IsReduced reports whether [Layout.ForProtocol] has removed fields from the layout. An old node client
 // stores such a layout and offers it to its peers. No process may adopt the layout, because it shows
-// versioned buckets as unversioned.
+// versioned buckets or file systems as ordinary buckets.
 func (l *Layout) IsReduced() bool {
 	_, marked := l.Buckets[reducedMark]
-	return marked
+	_, hidden := l.Buckets[hiddenFileSystemsMark]
+	return marked || hidden
 }
 
 // ErrReduced is the error for an attempt to use a layout for which [Layout.IsReduced] is true.
 var ErrReduced error = &foci.Error{
-	Kind: foci.NotReady, Msg: "the layout comes from a client of an older release, and lacks the versioning states and quotas of the buckets",
+	Kind: foci.NotReady, Msg: "the layout comes from a client of an older release, and lacks the newer settings of the buckets",
 	Fix: "get the layout from a storage node, using this release",
 }

@@ -52,7 +52,7 @@ func (m *Members) observeEpoch(in *mesh.Incoming, epoch foci.Epoch) {
 }
 
 // serveLayout responds with the current layout. It can be slow, because a
-// layout can be large. A client that predates the object model gets the reduced
+// layout can be large. A client of an older protocol gets a reduced
 // form. An old storage node gets an error instead, because it must not serve a
 // layout whose records it cannot store.
 func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
@@ -61,16 +61,17 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 		in.Fail(foci.Errorf(foci.NotReady, "this node has no layout"))
 		return
 	}
-	l := s.Layout
-	if l.ObjectModel && wire.PredatesObjectModel(in.From.Protocol) {
-		if in.From.Role == foci.RoleData {
-			if run := uint64(in.From.Incarnation); m.refusedOld.Swap(run) != run {
-				m.log.Warn("a node cannot join the cluster", "peer", in.From.Node, "err", errOldNode)
-			}
-			in.Fail(errOldNode)
-			return
+	l := s.ForProtocol(in.From.Protocol)
+	if l != s.Layout && in.From.Role == foci.RoleData {
+		err := errOldNode
+		if !wire.PredatesObjectModel(in.From.Protocol) {
+			err = errNoFileSystems
 		}
-		l = l.Reduced()
+		if run := uint64(in.From.Incarnation); m.refusedOld.Swap(run) != run {
+			m.log.Warn("a node cannot join the cluster", "peer", in.From.Node, "err", err)
+		}
+		in.Fail(err)
+		return
 	}
 	b, err := l.Marshal()
 	if err != nil {
@@ -82,6 +83,10 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 
 var errOldNode error = &foci.Error{
 	Kind: foci.Invalid, Msg: "the node's release does not support the versions, quotas and shared copies that this cluster uses", Fix: "upgrade the node",
+}
+
+var errNoFileSystems error = &foci.Error{
+	Kind: foci.Invalid, Msg: "the node's release does not support the file systems that this cluster holds", Fix: "upgrade the node",
 }
 
 func (v *view) requestedRoutes(q *wire.Routes, proofs bool) []wire.Route {

@@ -162,6 +162,20 @@ func (p *Peer) reportOf(ctx context.Context, node foci.NodeID) (s releaseReport,
 // fails with Invalid if a node runs an older release, and with Unreachable if a node does not respond.
 // The error names these nodes.
 func (p *Peer) CheckObjectModel(ctx context.Context, l *layout.Snapshot) error {
+	return p.checkProtocol(ctx, l, wire.ProtocolObjectModel, "versioning, quotas and shared copies", "only the first use of these features needs all nodes")
+}
+
+// CheckFileSystems is like [Peer.CheckObjectModel], for the support of file systems. It asks no node if l
+// already has a file system, because older nodes cannot use such a layout.
+func (p *Peer) CheckFileSystems(ctx context.Context, l *layout.Snapshot) error {
+	if l.HasFileSystems() {
+		return nil
+	}
+	return p.checkProtocol(ctx, l, wire.ProtocolFileSystems, "file systems", "only the creation of the first file system needs all nodes")
+}
+
+// checkProtocol fails unless every node of l speaks the protocol version that the named features need.
+func (p *Peer) checkProtocol(ctx context.Context, l *layout.Snapshot, protocol uint16, features, note string) error {
 	reports, errs := make([]releaseReport, len(l.Nodes)), make([]error, len(l.Nodes))
 	var eg errgroup.Group
 	eg.SetLimit(maxAsked)
@@ -177,18 +191,18 @@ func (p *Peer) CheckObjectModel(ctx context.Context, l *layout.Snapshot) error {
 		switch {
 		case errs[i] != nil:
 			silent = append(silent, l.Nodes[i].Name)
-		case reports[i].Protocols.Max < wire.ProtocolObjectModel:
+		case reports[i].Protocols.Max < protocol:
 			old = append(old, l.Nodes[i].Name)
 		}
 	}
-	const need = "versioning, quotas and shared copies need the support of every node, but "
+	need := features + " need the support of every node, but "
 	switch {
 	case len(old) > 0:
 		return &foci.Error{Kind: foci.Invalid, Msg: need + "these nodes run an older release: " + nameList(old), Fix: "upgrade these nodes"}
 	case len(silent) > 0:
 		return &foci.Error{
 			Kind: foci.Unreachable, Msg: need + "these nodes did not report their release: " + nameList(silent), Err: cmp.Or(errs...),
-			Fix: "start these nodes or remove them from the layout; only the first use of these features needs all nodes",
+			Fix: "start these nodes or remove them from the layout; " + note,
 		}
 	}
 	return nil

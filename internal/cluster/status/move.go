@@ -61,6 +61,8 @@ type BucketRequest struct {
 	Remove    bool              `json:"remove,omitempty"`
 	Groups    []foci.Group      `json:"groups,omitempty"`    // empty: keep the current groups
 	Retention *layout.Retention `json:"retention,omitempty"` // nil: each node applies its own setting
+	// FileSystem creates the bucket for a file system. In a removal, it must say whether the bucket holds one.
+	FileSystem bool `json:"file_system,omitempty"`
 }
 
 // Recover asks a node to start a new lineage from its current layout. See [layout.Layout.Recover].

@@ -55,8 +55,8 @@ type Source interface {
 // Serve responds to a status request.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
 	v, err := answer(s, q.What)
-	if l, is := v.(*Layout); is && err == nil && wire.PredatesObjectModel(in.From.Protocol) {
-		err = l.reduce()
+	if l, is := v.(*Layout); is && err == nil && wire.PredatesFileSystems(in.From.Protocol) {
+		err = l.reduce(in.From.Protocol)
 	}
 	var b []byte
 	if err == nil {
@@ -69,11 +69,11 @@ func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
 	in.Reply(nil, b)
 }
 
-// reduce rewrites the layout in the form that a client of release 4d0204f6 can parse.
-func (l *Layout) reduce() error {
+// reduce rewrites the layout in the form that a client of an older protocol can parse.
+func (l *Layout) reduce(protocol uint16) error {
 	parsed, err := layout.Parse(l.Layout)
 	if err == nil {
-		l.Layout, err = parsed.Reduced().Marshal()
+		l.Layout, err = parsed.ForProtocol(protocol).Marshal()
 	}
 	return err
 }

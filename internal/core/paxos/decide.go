@@ -16,6 +16,9 @@ func (p *Proposer) decide(now time.Duration) quorum.Out {
 	c := &p.change
 	p.version, p.err = foci.Version{}, nil // discard an earlier result that could not be confirmed
 	p.resumes = false
+	if err := p.cfg.CheckAccess(c.Record.Name); err != nil && c.Record.Op != 0 {
+		return p.fail(err)
+	}
 	blind := c.If.isNone() && !p.isVersioned() // a versioned put must be stored even if a newer put replaces it
 	for _, v := range p.sent {
 		result := p.union.outcomeOf(v, blind, mutant.On(mutant.BlindByBallot))

@@ -32,6 +32,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // RequestID identifies one replica request of an operation.
@@ -73,6 +75,7 @@ type Plan struct {
 
 	Versioning record.Versioning // Versioning is the bucket's versioning state in this epoch.
 	Migrating  bool              // Migrating reports that versions of release 4d0204f6 are still being imported.
+	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 }
 
 // Ask moves the given groups to the front of the plan.
@@ -104,6 +107,8 @@ type Config struct {
 	LeastAwaited uint64
 
 	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
+	// Access is the value of [wire.Store.Access] in the operation's writes.
+	Access wire.Access
 
 	Name func(foci.NodeID) string // Name returns a node's name in the layout, for errors. It may be nil.
 }
@@ -137,6 +142,16 @@ func (c *Config) heldBy(op record.Op) int {
 		return max(c.Owners, len(c.Plan.Groups))/2 + 1
 	}
 	return c.Holders()
+}
+
+// CheckAccess fails if the replicas would refuse a change to an object because its bucket holds a
+// file system. Call it only after a quorum has accepted the plan's epoch, because the plan may be
+// outdated. Refusing at that point gives a certain outcome even while a group is down.
+func (c *Config) CheckAccess(n foci.Name) error {
+	if c.Plan.FileSystem && c.Access == wire.AccessObject && !rights.IsReserved(n.Bucket) { // reference records use the plan of their upload's bucket
+		return wire.FileSystemError(n.Bucket)
+	}
+	return nil
 }
 
 // needs returns the number of groups that must respond.

@@ -341,7 +341,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 		v := &r.responders[i]
 		request := o.ask(v.group, &wire.Store{
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
-			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec,
+			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec, Access: o.cfg.Access,
 		})
 		r.pending[request] = repairTask{transfer: t, storing: true}
 		t.open++

@@ -97,6 +97,9 @@ func (v *Void) resolved(now time.Duration) Out {
 	if _, err := v.read.Result(); err != nil {
 		return v.finish(err)
 	}
+	if err := v.cfg.CheckAccess(v.name); err != nil {
+		return v.finish(err)
+	}
 	v.history, v.holders = new(object.History), map[foci.Version][]foci.Group{}
 	return v.survey(now, foci.Version{})
 }

@@ -47,7 +47,7 @@ type store struct {
 	refused  int          // groups that certainly did not store the record
 	unknown  int          // groups whose outcome is unknown
 	answered int
-	giveUp   time.Duration // once a quota makes a quorum impossible, when to stop waiting for the other groups; otherwise 0
+	giveUp   time.Duration // once the bucket's settings make a quorum impossible, when to stop waiting for the other groups; otherwise 0
 }
 
 // NewWrite returns the machine for one transaction. rec must be complete except for its
@@ -180,6 +180,10 @@ func (w *Write) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 
 // choose picks the version and sends the record.
 func (w *Write) choose() {
+	if err := w.cfg.CheckAccess(w.rec.Name); err != nil {
+		w.finish(err)
+		return
+	}
 	if w.rec.Op == record.OpAppend && w.query.count() > foci.MaxAppends {
 		w.finish(foci.Errorf(foci.TooLarge, "the object has reached the limit of %d appends after one put: replace it with a put", foci.MaxAppends))
 		return
@@ -219,7 +223,7 @@ func (w *Write) beginStore() {
 	for i, g := range w.cfg.Plan.Groups {
 		s := &stores[i]
 		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair, w.repair, w.rec
-		s.Shared = w.cfg.Shared
+		s.Shared, s.Access = w.cfg.Shared, w.cfg.Access
 		w.ask(g, s)
 	}
 }
@@ -240,7 +244,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 		} else {
 			s.unknown++
 		}
-		if s.giveUp == 0 && len(w.cfg.Plan.Groups)-s.refused < w.cfg.needs() && errors.Is(a.Err, foci.ErrQuotaExceeded) {
+		if s.giveUp == 0 && len(w.cfg.Plan.Groups)-s.refused < w.cfg.needs() && isBucketRefusal(a.Err) {
 			s.giveUp = now + quotaWait
 		}
 	case !ok || reply.Epoch != w.cfg.Plan.Epoch:
@@ -258,9 +262,14 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 	}
 }
 
-// quotaWait is how long a write that a quota has refused waits for the other groups. Their responses
-// only serve to make the failure certain, and a group that is down must not delay every refusal until
-// the deadline.
+// isBucketRefusal reports whether a replica refused a write because of a setting of its bucket.
+func isBucketRefusal(err error) bool {
+	return errors.Is(err, foci.ErrQuotaExceeded) || errors.Is(err, foci.ErrFileSystem)
+}
+
+// quotaWait is how long a write that a bucket's setting has refused waits for the other groups. Their
+// responses only serve to make the failure certain, and a group that is down must not delay every
+// refusal until the deadline.
 const quotaWait = 2 * time.Second
 
 // minOutbidWait is the minimum time to wait for the other groups after an Outbid refusal. The

@@ -25,7 +25,7 @@ type Limit struct{ Bytes, Objects int64 }
 
 // Exempt reports whether a record must be accepted whatever the bucket's usage.
 func Exempt(s *wire.Store) bool {
-	if s.Repair || s.Inherited || rights.IsReserved(s.Record.Name.Bucket) {
+	if s.Repair || s.Inherited || s.Access >= wire.AccessAccepted || rights.IsReserved(s.Record.Name.Bucket) {
 		return true
 	}
 	effect := s.Record.Effect()

@@ -107,3 +107,7 @@ func (c *Record) Effect() Effect {
 func isConfirmation(meta []byte) bool {
 	return len(meta) >= lineageFixed && [16]byte(meta[1:]) != [16]byte{}
 }
+
+// Confirms reports whether the record stores an object's existing content, or its absence, under a new
+// ballot. A reader may have to write such a record.
+func (c *Record) Confirms() bool { return c.Op.IsBallot() && isConfirmation(c.Meta) }

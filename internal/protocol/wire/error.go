@@ -19,7 +19,18 @@ type Error struct {
 	From       foci.NodeID // the node that failed, if a relay forwards the error; zero means the sender failed
 	Overload   Overload    // Overload is set with Busy. It is omitted from the encoding when zero.
 	OverQuota  bool        // OverQuota marks a refusal because of a bucket's quota. It is omitted from the encoding when false.
+	Cause      Cause       // Cause identifies other refusals. It is omitted from the encoding when zero.
 }
+
+// Cause identifies a refusal that its kind does not describe precisely enough. A receiver ignores
+// values that it does not know.
+type Cause uint8
+
+// The causes.
+const (
+	CauseNoSpace    Cause = 1 // [foci.ErrNoSpace]
+	CauseFileSystem Cause = 2 // [foci.ErrFileSystem]
+)
 
 // Overload says which kind of overload made a node refuse a request. Zero means that the
 // refusal has another reason, or that the node does not report it.
@@ -38,11 +49,14 @@ func (e *Error) Append(b []byte) []byte {
 	b = codec.AppendU32(b, uint32(min(e.RetryAfter/time.Millisecond, 1<<31)))
 	b = codec.AppendString(b, e.Text[:min(len(e.Text), MaxErrorText)])
 	b = append(b, e.From[:]...)
-	if e.Overload != 0 || e.OverQuota {
+	if e.Overload != 0 || e.OverQuota || e.Cause != 0 {
 		b = append(b, byte(e.Overload))
 	}
-	if e.OverQuota {
-		b = codec.AppendBool(b, true)
+	if e.OverQuota || e.Cause != 0 {
+		b = codec.AppendBool(b, e.OverQuota)
+	}
+	if e.Cause != 0 {
+		b = append(b, byte(e.Cause))
 	}
 	return b
 }
@@ -61,4 +75,7 @@ func (e *Error) Decode(r *codec.Reader) {
 		e.Overload = Overload(r.U8())
 	}
 	e.OverQuota = r.More() && r.U8() == 1
+	if e.Cause = 0; r.More() {
+		e.Cause = Cause(r.U8())
+	}
 }

@@ -7,7 +7,7 @@ import "strconv"
 // build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
-	MaxProtocol = 3
+	MaxProtocol = 4
 )
 
 // ProtocolObjectModel is the first protocol version with versioned records, shared chunks and the
@@ -18,6 +18,15 @@ const ProtocolObjectModel = 3
 // versioned records. Version 0 stands for a request from this process.
 func PredatesObjectModel(protocol uint16) bool {
 	return protocol != 0 && protocol < ProtocolObjectModel
+}
+
+// ProtocolFileSystems is the first protocol version whose layout can mark a bucket as a file system.
+const ProtocolFileSystems = 4
+
+// PredatesFileSystems reports whether a peer that uses the given protocol version cannot parse a
+// layout that has a file system. Version 0 stands for a request from this process.
+func PredatesFileSystems(protocol uint16) bool {
+	return protocol != 0 && protocol < ProtocolFileSystems
 }
 
 // Protocols is a range of protocol versions, both ends included.

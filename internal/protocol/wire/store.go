@@ -29,6 +29,9 @@ type Store struct {
 	// OldSender reports that the sender's release does not know versioned records. Decode sets
 	// it if the message lacks the Shared field.
 	OldSender bool
+	// Access marks a write by a file system, and gives its priority. It is omitted from the
+	// encoding when zero. A replica ignores it unless the bucket holds a file system.
+	Access Access
 
 	// Evidence is the replica's own evidence for the record's time. It is not
 	// encoded.
@@ -48,7 +51,11 @@ type Store struct {
 func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
-	return codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
+	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
+	if s.Access != AccessObject {
+		b = append(b, byte(s.Access))
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -61,8 +68,24 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.Held = r.More() && r.Bool()
 	s.OldSender = !r.More()
 	s.Shared = r.More() && r.Bool()
+	if s.Access = AccessObject; r.More() {
+		if s.Access = Access(r.U8()); s.Access > AccessMetadata {
+			r.Fail()
+		}
+	}
 	s.Checked, s.Inherited = false, false
 }
+
+// Access says whether a write comes from a file system, and which priority it has when space is short.
+type Access uint8
+
+// The kinds of access, from the lowest priority to the highest.
+const (
+	AccessObject   Access = 0 // an ordinary write, which a file system's bucket refuses
+	AccessData     Access = 1 // file content
+	AccessAccepted Access = 2 // file content that the file system has already accepted from an application
+	AccessMetadata Access = 3 // a write that the file system needs in order to delete files
+)
 
 // StoreReply acknowledges that the record is fsynced and visible.
 type StoreReply struct {

@@ -48,6 +48,15 @@ type UsageReply struct {
 	Epoch   foci.Epoch
 	Buckets []BucketUsage
 	Next    string // Next is the After value for the next page, or empty on the last page.
+	// Disk describes the backend's disk. It is zero, and omitted from the encoding, if the backend
+	// cannot measure its disk or runs an older release.
+	Disk DiskSpace
+}
+
+// DiskSpace is the size of a disk in bytes, without the backend's reserve.
+type DiskSpace struct {
+	ID          uint64 // ID is equal for the backends that share the disk.
+	Total, Free uint64
 }
 
 // Append appends the binary encoding to b.
@@ -56,7 +65,11 @@ func (a *UsageReply) Append(b []byte) []byte {
 	for i := range a.Buckets {
 		b = a.Buckets[i].Usage.Append(codec.AppendString(b, a.Buckets[i].Bucket))
 	}
-	return codec.AppendString(b, a.Next)
+	b = codec.AppendString(b, a.Next)
+	if a.Disk != (DiskSpace{}) {
+		b = codec.AppendU64(codec.AppendU64(codec.AppendU64(b, a.Disk.ID), a.Disk.Total), a.Disk.Free)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -68,4 +81,7 @@ func (a *UsageReply) Decode(r *codec.Reader) {
 		a.Buckets[i].Usage.Decode(r)
 	}
 	a.Next = r.String(foci.MaxBucketLen)
+	if a.Disk = (DiskSpace{}); r.More() {
+		a.Disk = DiskSpace{ID: r.U64(), Total: r.U64(), Free: r.U64()}
+	}
 }

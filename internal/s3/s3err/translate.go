@@ -16,6 +16,8 @@ func Of(err error) *Fault {
 	switch {
 	case errors.As(err, &known):
 		return known
+	case errors.Is(err, foci.ErrFileSystem):
+		return AccessDenied.With("%s", err.Error())
 	case isOverQuota(err):
 		return QuotaExceeded.With("%s", err.Error())
 	case errors.As(err, &large):

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 const (
@@ -247,6 +249,9 @@ func (c *committer) writeError(err error) error {
 	e := &foci.Error{
 		Kind: foci.ReadOnly, Op: "commit", Where: c.opts.Dir, Msg: "cannot write to the disk", Err: err,
 		Fix: "free space on the disk; writes then resume automatically",
+	}
+	if vfs.IsFull(err) {
+		e.Err = fmt.Errorf("%w: %w", foci.ErrNoSpace, err)
 	}
 	c.health.full.Store(e)
 	return e

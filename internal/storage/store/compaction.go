@@ -331,7 +331,7 @@ func (k *compactor) stopped() error {
 		return e
 	}
 	if why := k.reader.index.Trouble(); why != "" {
-		return k.health.noSpace(why)
+		return k.health.indexTrouble(why)
 	}
 	if k.reader.index.IsFull() {
 		return k.health.noSpace(indexFullMessage)

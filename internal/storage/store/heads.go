@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -25,7 +26,7 @@ type headTracker struct {
 
 	writes      [headStripes]atomic.Uint64 // number of heads stored, by the last byte of the object's ID
 	lastRemoval atomic.Int64               // newest timestamp of a removal
-	freedSince  atomic.Int64               // time of the first chunk that was freed since the open segment was examined; 0: none
+	freedSince  atomic.Int64               // time of the first chunk or file system object that was freed since the open segment was examined; 0: none
 	late        atomic.Int64               // number of batches whose callers got an error, but that will still be indexed
 
 	mu       sync.Mutex // guards the fields below
@@ -63,6 +64,9 @@ func (t *headTracker) mayExpire(r *record.Record, before *index.Summary) bool {
 // stored notes a record that has become visible.
 func (t *headTracker) stored(it *item) {
 	r := &it.store.Record
+	if it.store.Access != wire.AccessObject && r.Op.IsTombstone() { // the bucket keeps no history
+		t.freedSince.CompareAndSwap(0, t.opts.Now())
+	}
 	switch {
 	case r.Manifest:
 		t.writesOf(&r.ID).Add(1)

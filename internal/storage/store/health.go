@@ -27,7 +27,7 @@ func (h *health) writeRefusal() error {
 		return err
 	}
 	if why := h.reader.index.Trouble(); why != "" {
-		return h.noSpace(why)
+		return h.indexTrouble(why)
 	}
 	if h.reader.index.IsFull() {
 		return h.noSpace(indexFullMessage)
@@ -51,6 +51,14 @@ func (h *health) committerError() error {
 
 // noSpace returns the error for a full disk. The backend accepts records again once there is space.
 func (h *health) noSpace(why string) *foci.Error {
+	e := h.indexTrouble(why)
+	e.Err = foci.Cause(foci.ErrNoSpace)
+	return e
+}
+
+// indexTrouble returns the error for an index that cannot be written. A full disk is only one
+// possible reason.
+func (h *health) indexTrouble(why string) *foci.Error {
 	return &foci.Error{
 		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: why,
 		Fix: "free space on the disk; writes then resume automatically",
@@ -75,7 +83,7 @@ func (h *health) checkFreeSpace(bytes int64) error {
 		return nil
 	}
 	e := &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: diskFullMessage,
+		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: diskFullMessage, Err: foci.Cause(foci.ErrNoSpace),
 		Fix: "delete objects and run foci gc, or free space on the disk; writes then resume automatically",
 	}
 	h.full.Store(e)
@@ -93,7 +101,7 @@ func (h *health) flushIndex() error {
 		case err := <-ended:
 			return err
 		case <-x.Gone():
-			return h.noSpace(index.ErrGone.Error())
+			return h.indexTrouble(index.ErrGone.Error())
 		case <-x.Full():
 			return h.noSpace(indexFullMessage)
 		case <-h.closing:

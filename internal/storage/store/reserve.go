@@ -3,6 +3,7 @@ package store
 import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -10,7 +11,10 @@ import (
 // Ordinary writes stop when the free space falls to Options.ReserveBytes. The rest of the disk is for
 // the records that free space:
 //
-//   - Large records that a deletion needs may use half of the reserve.
+//   - File content that a file system has already accepted may use a quarter of the reserve.
+//   - Large records that a deletion needs may use half of the reserve. This includes a file system's
+//     metadata, because deleting a file changes the metadata first.
+//   - Small metadata records of a file system may use three quarters of the reserve.
 //   - Small records that a deletion needs may use seven eighths of the reserve.
 //   - Items with the reserved flag have no limit here. They write almost nothing or, like compaction,
 //     check the free space themselves.
@@ -23,11 +27,16 @@ const smallRecordBytes = 16 << 10
 
 // spaceToLeave returns how much of the reserve must remain free after an item has been written.
 func (i *item) spaceToLeave(reserve int64) int64 {
+	deletes := i.store == nil || helpsDeleting(&i.store.Record)
 	switch {
-	case i.store != nil && !helpsDeleting(&i.store.Record):
+	case !deletes && i.store.Access < wire.AccessAccepted:
 		return reserve
+	case !deletes && i.store.Access == wire.AccessAccepted:
+		return reserve - reserve/4
 	case i.bytes > smallRecordBytes:
 		return reserve / 2
+	case !deletes:
+		return reserve / 4
 	}
 	return reserve / 8 // this includes hints and watermarks
 }
@@ -57,6 +66,21 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 
 // diskFullMessage is the message of the error for a disk on which only the reserve is free.
 const diskFullMessage = "the disk is full"
+
+// DiskSpace returns the size of the backend's disk and the space that ordinary writes may still use,
+// both without the reserve. The result is zero if the disk cannot be measured.
+func (b *Backend) DiskSpace() wire.DiskSpace {
+	u, err := b.opts.FS.GetDiskUsage(b.opts.Dir)
+	if err != nil {
+		return wire.DiskSpace{}
+	}
+	id, err := vfs.DiskID(b.opts.FS, b.opts.Dir)
+	if err != nil {
+		return wire.DiskSpace{}
+	}
+	reserve := uint64(max(b.opts.ReserveBytes, 0))
+	return wire.DiskSpace{ID: id, Total: u.TotalBytes - min(u.TotalBytes, reserve), Free: u.AvailBytes - min(u.AvailBytes, reserve)}
+}
 
 // hasRoom reports whether the disk has space for the largest batch in addition to the reserve.
 func (h *health) hasRoom() bool {

@@ -97,7 +97,7 @@ func (c *committer) refuseIfStuck(previousOldest uint64) {
 	}
 	why := c.health.noSpace(indexFullMessage)
 	if trouble := c.reader.index.Trouble(); trouble != "" {
-		why = c.health.noSpace(trouble)
+		why = c.health.indexTrouble(trouble)
 	}
 	for _, it := range c.pending.claim(why, c.applier.heads) {
 		c.queue.finish(it)

@@ -45,8 +45,13 @@ func DecodeError(peer foci.NodeID, head []byte) error {
 		where = "node " + e.Node.Short()
 	}
 	e.err = &foci.Error{Kind: w.Kind, Where: where, Msg: w.Text, RetryAfter: w.RetryAfter}
-	if w.OverQuota {
+	switch {
+	case w.OverQuota:
 		e.err.Err = foci.Cause(foci.ErrQuotaExceeded)
+	case w.Cause == wire.CauseNoSpace:
+		e.err.Err = foci.Cause(foci.ErrNoSpace)
+	case w.Cause == wire.CauseFileSystem:
+		e.err.Err = foci.Cause(foci.ErrFileSystem)
 	}
 	return e
 }
@@ -64,6 +69,12 @@ func (o overloaded) Unwrap() error { return o.error }
 // EncodeError converts err to its wire form.
 func EncodeError(err error) wire.Error {
 	w := wire.Error{Kind: foci.KindOf(err), Text: err.Error(), OverQuota: errors.Is(err, foci.ErrQuotaExceeded)}
+	switch {
+	case errors.Is(err, foci.ErrNoSpace):
+		w.Cause = wire.CauseNoSpace
+	case errors.Is(err, foci.ErrFileSystem):
+		w.Cause = wire.CauseFileSystem
+	}
 	var e *foci.Error
 	if errors.As(err, &e) {
 		w.RetryAfter = e.RetryAfter.Round(time.Millisecond)

@@ -1,0 +1,105 @@
+package bucketusage
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Space is the capacity of a bucket's groups, in bytes of content.
+type Space struct{ Total, Free int64 }
+
+const (
+	// contentShare is the part of a disk that is expected to hold content. Record headers, checksums and
+	// the index take the rest.
+	contentShare = 0.97
+	// stragglerWait is how long Measure waits for the other backends after most backends have responded.
+	stragglerWait = 250 * time.Millisecond
+	// maxSpace caps the results, so that callers can add to them without overflow.
+	maxSpace = 1 << 60
+)
+
+// diskReport is the response of one backend.
+type diskReport struct {
+	disk  wire.DiskSpace
+	share float64 // share is the fraction of the bucket's content that the backend stores.
+	err   error
+}
+
+// Measure estimates how much content a bucket's groups can take before the first disk is full. It fails
+// with the StaleLayout or Denied error of a backend, or with NoQuorum if no backend reports its disk.
+func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) (Space, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	responses, asked := make(chan diskReport, len(l.Backends)), 0
+	for i := range l.Backends {
+		if b := &l.Backends[i]; slices.Contains(l.GroupsOf(bucket), b.Group) {
+			asked++
+			go func() { responses <- askDisk(ctx, l, b, bucket, call) }()
+		}
+	}
+	var reports []diskReport
+	var failure error
+	var giveUp <-chan time.Time
+	for range asked {
+		select {
+		case r := <-responses:
+			switch kind := foci.KindOf(r.err); {
+			case kind == foci.StaleLayout || kind == foci.Denied:
+				return Space{}, r.err
+			case r.err != nil:
+				failure = r.err
+			case r.share > 0:
+				reports = append(reports, r)
+			}
+		case <-giveUp:
+			return estimate(reports), nil
+		}
+		if giveUp == nil && 2*len(reports) > asked {
+			giveUp = time.After(stragglerWait)
+		}
+	}
+	if len(reports) == 0 {
+		return Space{}, &foci.Error{Kind: foci.NoQuorum, Msg: "no backend reported its free space", Fix: "run foci nodes to see which nodes are down or not upgraded", Err: failure}
+	}
+	return estimate(reports), nil
+}
+
+func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket string, call Call) diskReport {
+	m, err := call(ctx, &wire.Usage{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Buckets: []string{bucket}})
+	if err != nil {
+		return diskReport{err: err}
+	}
+	reply, ok := m.(*wire.UsageReply)
+	if !ok || reply.Disk == (wire.DiskSpace{}) {
+		return diskReport{err: foci.Errorf(foci.NotReady, "backend %s does not report the size of its disk", b.ID.Short())}
+	}
+	share := 1.0
+	for _, left := range l.Left(b) {
+		share -= (float64(left.Last-left.First) + 1) / math.MaxUint64
+	}
+	if share < minCovered {
+		share = 0
+	}
+	return diskReport{disk: reply.Disk, share: share}
+}
+
+// estimate returns the space of the disk that fills up first. Each byte of content adds to a disk the
+// sum of the shares of its backends, so a disk that holds three replicas fills three times as fast.
+func estimate(reports []diskReport) Space {
+	shares := map[uint64]float64{}
+	for _, r := range reports {
+		shares[r.disk.ID] += r.share
+	}
+	total, free := float64(maxSpace), float64(maxSpace)
+	for _, r := range reports {
+		perByte := contentShare / shares[r.disk.ID]
+		total, free = min(total, float64(r.disk.Total)*perByte), min(free, float64(r.disk.Free)*perByte)
+	}
+	return Space{Total: int64(total), Free: int64(min(free, total))}
+}

@@ -1,0 +1,100 @@
+package layout
+
+import (
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// hiddenFileSystemsMark is the name of the bucket entry that marks a layout from which the file system
+// marks were removed. It differs from reducedMark, because clients of protocol 3 must accept the layout.
+const hiddenFileSystemsMark = "foci.hidden-file-systems"
+
+// fileSystemRetention is the retention of a file system's bucket. A file system rewrites its metadata
+// all the time, and delays the removal of content itself, so history would only use up space.
+var fileSystemRetention = Retention{}
+
+// CreateFileSystem is like [Layout.CreateBucket], and marks the new bucket as a file system. It also
+// sets [Layout.ObjectModel]. The caller must have checked that all nodes support file systems, and that
+// the bucket has no objects.
+//
+// Every request with an older epoch becomes stale, so that all clients learn of the mark.
+func (l *Layout) CreateFileSystem(name string, groups []foci.Group) (*Layout, error) {
+	next, err := l.CreateBucket(name, groups, nil)
+	if err != nil {
+		return nil, err
+	}
+	b := next.Buckets[name]
+	if b.Creating != nil {
+		b.Creating.FileSystem = true
+	} else {
+		b.FileSystem = true
+		next.recordSwitch([]TokenRange{{}}) // the whole ring
+	}
+	if len(next.Buckets) > MaxBuckets-2 { // Reduced needs two entries
+		return nil, refuse(foci.TooLarge, "bucket "+name, "the layout has "+strconv.Itoa(len(l.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
+	}
+	next.Buckets[name], next.ObjectModel = b, true
+	return next.validated()
+}
+
+// HasFileSystems reports whether a bucket holds a file system, or is being created for one.
+func (l *Layout) HasFileSystems() bool {
+	for _, b := range l.Buckets {
+		if b.FileSystem || b.Creating != nil && b.Creating.FileSystem {
+			return true
+		}
+	}
+	return false
+}
+
+// ForProtocol returns the layout in a form that a client of the given protocol version can parse. The
+// result is l itself if nothing has to be removed. The caller must not modify the result.
+func (l *Layout) ForProtocol(protocol uint16) *Layout {
+	switch {
+	case wire.PredatesObjectModel(protocol):
+		return l.Reduced()
+	case wire.PredatesFileSystems(protocol) && l.HasFileSystems():
+		r := l.Clone()
+		r.hideFileSystems()
+		return r
+	}
+	return l
+}
+
+// hideFileSystems removes the file system marks from a copy of a layout.
+func (l *Layout) hideFileSystems() {
+	if !l.HasFileSystems() {
+		return
+	}
+	for name, b := range l.Buckets {
+		if b.FileSystem = false; b.Creating != nil {
+			b.Creating.FileSystem = false
+		}
+		l.Buckets[name] = b
+	}
+	l.setBucket(hiddenFileSystemsMark, Bucket{Groups: l.DefaultGroups, Removed: true})
+}
+
+// CheckRemoval fails unless a request to remove a bucket says correctly whether the bucket holds a file
+// system. Any request may cancel a creation.
+func (l *Layout) CheckRemoval(name string, fileSystem bool) error {
+	switch b, known := l.Buckets[name]; {
+	case b.FileSystem == fileSystem || b.Creating != nil:
+		return nil
+	case b.FileSystem:
+		return wire.FileSystemError(name)
+	case !known || b.Removed:
+		return refuse(foci.NotFound, "file system "+foci.Clip(name), "there is no such file system", "foci fs ls lists the file systems")
+	}
+	return refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket does not hold a file system", "remove it with foci bucket rm")
+}
+
+// ErrFileSystemVersioning returns the error for an attempt to give a file system's bucket a versioning state.
+func ErrFileSystemVersioning(name string) error {
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Err: foci.Cause(foci.ErrFileSystem),
+		Msg: "the bucket holds a file system, whose objects cannot have versions", Fix: "use foci backup to keep earlier states, and foci mount to reach the files",
+	}
+}

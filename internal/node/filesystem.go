@@ -1,0 +1,48 @@
+package node
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// createFileSystem serves a request to create the bucket of a file system.
+func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	if q.Bucket.Retention != nil {
+		return nil, &foci.Error{
+			Kind: foci.Invalid, Where: "bucket " + foci.Clip(q.Bucket.Name),
+			Msg: "a file system keeps no history, so it cannot have a retention", Fix: "omit the retention",
+		}
+	}
+	leave, err := ls.takeTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		next, err := l.CreateFileSystem(q.Bucket.Name, q.Bucket.Groups)
+		if err == nil {
+			err = ls.peer.Load().CheckFileSystems(ctx, l)
+		}
+		return next, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return describeChange(next), nil
+}
+
+// checkAccess refuses an ordinary change to the bucket of a file system. In any other bucket it
+// clears m.Access, so that no write there can bypass the quota or use the disk's reserve.
+func checkAccess(s *layout.Snapshot, m *wire.Store) error {
+	switch bucket := m.Record.Name.Bucket; {
+	case !s.Buckets[bucket].FileSystem:
+		m.Access = wire.AccessObject
+	case m.Access == wire.AccessObject && m.ChangesObject():
+		return wire.FileSystemError(bucket)
+	}
+	return nil
+}

@@ -1,0 +1,19 @@
+package s3
+
+// changesObjects lists the operations that change a bucket's objects, prepare such a change, or make the
+// cluster change them later. The bucket of a file system refuses them.
+var changesObjects = map[string]bool{
+	"PutObject": true, "PostObject": true, "CopyObject": true, "DeleteObject": true, "DeleteObjects": true,
+	"PutObjectTagging": true, "DeleteObjectTagging": true,
+	"CreateMultipartUpload": true, "UploadPart": true, "UploadPartCopy": true, "CompleteMultipartUpload": true,
+	"DeleteBucket": true, "PutBucketVersioning": true, "PutBucketLifecycleConfiguration": true,
+}
+
+// refuseFileSystem fails if the request would change the objects of a file system. The replicas refuse
+// such writes too, but they never see the settings and the uploads' records.
+func (c *call) refuseFileSystem() error {
+	if !changesObjects[c.op.Name] {
+		return nil
+	}
+	return c.s.CheckWritable(c.r.Context(), c.bucket)
+}

@@ -1,0 +1,30 @@
+package vfs
+
+import (
+	"fmt"
+	"hash/fnv"
+	"os"
+	"sync"
+)
+
+// machineID identifies the running kernel. Containers on one machine have different host names, but
+// share the boot ID and the device numbers.
+var machineID = sync.OnceValue(func() string {
+	if id, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil {
+		return string(id)
+	}
+	name, _ := os.Hostname() // Without a name, different disks may seem to be the same, which underestimates the space.
+	return name
+})
+
+// DiskID returns a number that is equal for directories that share their free space, also in different
+// processes. The number may change when the machine restarts.
+func DiskID(fs FS, dir string) (uint64, error) {
+	info, err := fs.Stat(dir)
+	if err != nil {
+		return 0, err
+	}
+	h := fnv.New64a()
+	fmt.Fprint(h, machineID(), info.DeviceID())
+	return h.Sum64(), nil
+}
