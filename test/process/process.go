@@ -44,6 +44,7 @@ func Events(stdout io.Reader, yield func(Event)) {
 type Memory struct {
 	Resident  int64
 	Anonymous int64 // resident memory that is not backed by a file
+	Peak      int64 // highest resident memory since the process started
 }
 
 // MemoryOf returns the memory of a process, from /proc.
@@ -55,10 +56,11 @@ func MemoryOf(pid int) (m Memory, err error) {
 	for line := range strings.Lines(string(text)) {
 		_, _ = fmt.Sscanf(line, "VmRSS: %d kB", &m.Resident) // the other lines do not match
 		_, _ = fmt.Sscanf(line, "RssAnon: %d kB", &m.Anonymous)
+		_, _ = fmt.Sscanf(line, "VmHWM: %d kB", &m.Peak)
 	}
 	if m.Resident == 0 || m.Anonymous == 0 {
 		return m, fmt.Errorf("/proc reports no memory usage for process %d", pid)
 	}
-	m.Resident, m.Anonymous = m.Resident<<10, m.Anonymous<<10
+	m.Resident, m.Anonymous, m.Peak = m.Resident<<10, m.Anonymous<<10, m.Peak<<10
 	return m, nil
 }
