@@ -1,0 +1,20 @@
+// Command fs compares a Foci file system with MooseFS and with the limit of FUSE, using the same
+// single-threaded workloads. Foci and MooseFS each run three storage servers on this machine and
+// keep three copies. MooseFS is measured twice, because by default its servers do not flush the
+// disk on fsync. The limit is go-fuse's loopback file system on the local disk, with passthrough
+// off. The large transfers are also measured with foci put and foci get. One system runs at a
+// time, and every run uses new directories.
+//
+// The command needs Linux and root. It runs all servers in a private network namespace. It skips
+// MooseFS if its programs are not in PATH. To install them on Debian and run the comparison:
+//
+//	apt-get install fuse3 git iproute2 sqlite3 moosefs-master moosefs-chunkserver moosefs-client
+//	go run .
+//
+// The flags -systems and -rows select a part of the table. The row "memory" runs only on request,
+// because it creates one million files:
+//
+//	go run . -systems foci -rows memory
+//
+// The command is a separate module, like the other comparisons.
+package main

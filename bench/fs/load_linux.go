@@ -1,0 +1,237 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/foci-store/foci/test/process"
+)
+
+// The sizes of the workloads at -scale 1.
+const (
+	smallFiles   = 3000
+	perDirectory = 100
+	syncedFiles  = 1000
+	transactions = 400
+	sharedFiles  = 1000 // for each mount
+	largeMiB     = 1024
+	knownFiles   = 1_000_000
+)
+
+// workload is a row of the table.
+type workload struct {
+	name, title   string
+	run           func(*server) (float64, error)
+	onObjects     func(*server) (float64, error) // the same work with foci put or foci get
+	lowerIsBetter bool
+	// target is the least ratio to the column that against names. If against is empty, target is
+	// a bound for the figure itself.
+	target  float64
+	against string
+}
+
+var workloads = []workload{
+	{name: "create", title: "create 1 KiB files, per s", run: createFiles, target: 4, against: "moosefs"},
+	{name: "fsync", title: "create and fsync, per s", run: createSynced, target: 2, against: "moosefs-fsync"},
+	{name: "stat", title: "stat after a remount, per s", run: statFiles, target: 2, against: "moosefs"},
+	{name: "rename", title: "rename, per s", run: renameFiles, target: 1.5, against: "moosefs"},
+	{name: "clone", title: "`git clone` of Foci, s", run: cloneRepository, lowerIsBetter: true, target: 3, against: "moosefs"},
+	{name: "write", title: "large write and fsync, MB/s", run: writeLarge, onObjects: putLarge, target: 0.8, against: objects.name},
+	{name: "read", title: "large read after a remount, MB/s", run: readLarge, onObjects: getLarge, target: 0.8, against: objects.name},
+	{name: "sqlite", title: "SQLite transactions per s", run: commitRows, target: 2, against: "moosefs-fsync"},
+	{name: "shared", title: "two mounts create in one directory, per s", run: createShared, target: 200},
+	{name: "memory", title: "peak memory with one million known files, MiB", run: knowFiles, lowerIsBetter: true, target: 512},
+}
+
+var kibibyte = randomBytes(1 << 10)
+
+// scaled applies -scale to the size of a workload.
+func (s *server) scaled(n int) int { return max(1, int(float64(n)*s.scale)) }
+
+// rate calls do n times and returns the calls per second.
+func (s *server) rate(n int, do func(i int) error) (float64, error) {
+	began := time.Now()
+	for i := range n {
+		if err := errors.Join(s.ctx.Err(), do(i)); err != nil {
+			return 0, err
+		}
+	}
+	return float64(n) / time.Since(began).Seconds(), nil
+}
+
+func writeFile(path string, data []byte, sync bool) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	if len(data) > 0 {
+		_, err = f.Write(data)
+	}
+	if err == nil && sync {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// small returns the path of the i-th file in a tree of small files.
+func (s *server) small(tree string, i int) string {
+	return s.path("mnt/%s/%d/file-%d", tree, i/perDirectory, i)
+}
+
+func (s *server) createTree(tree string, n int, sync bool) (float64, error) {
+	return s.rate(s.scaled(n), func(i int) error {
+		if i%perDirectory == 0 {
+			if err := os.MkdirAll(filepath.Dir(s.small(tree, i)), 0o755); err != nil {
+				return err
+			}
+		}
+		return writeFile(s.small(tree, i), kibibyte, sync)
+	})
+}
+
+func createFiles(s *server) (float64, error)  { return s.createTree("small", smallFiles, false) }
+func createSynced(s *server) (float64, error) { return s.createTree("synced", syncedFiles, true) }
+
+// statFiles looks up each file by name, without listing its directory first.
+func statFiles(s *server) (float64, error) {
+	if _, err := s.once("create", createFiles); err != nil {
+		return 0, err
+	}
+	if err := s.remount(); err != nil {
+		return 0, err
+	}
+	return s.rate(s.scaled(smallFiles), func(i int) error {
+		info, err := os.Lstat(s.small("small", i))
+		if err == nil && info.Size() != int64(len(kibibyte)) {
+			err = fmt.Errorf("%s has %d bytes", s.small("small", i), info.Size())
+		}
+		return err
+	})
+}
+
+// renameFiles renames each file within its directory. It avoids os.Rename, which adds a stat call.
+func renameFiles(s *server) (float64, error) {
+	if _, err := s.once("stat", statFiles); err != nil {
+		return 0, err
+	}
+	return s.rate(s.scaled(smallFiles), func(i int) error {
+		for {
+			if err := syscall.Rename(s.small("small", i), s.small("small", i)+".new"); !errors.Is(err, syscall.EINTR) {
+				return err
+			}
+		}
+	})
+}
+
+// cloneRepository clones a packed copy of this repository, so that the result does not depend on
+// the number of loose objects in the checkout.
+func cloneRepository(s *server) (float64, error) {
+	packed := filepath.Join(s.dir, "foci.git")
+	if _, err := os.Stat(packed); err != nil {
+		top, err := output(s.command("git", "rev-parse", "--show-toplevel"))
+		if err != nil {
+			return 0, err
+		}
+		if _, err := output(s.command("git", "clone", "-q", "--bare", "--no-local", "--single-branch", top, packed)); err != nil {
+			return 0, err
+		}
+	}
+	began := time.Now()
+	_, err := output(s.command("git", "clone", "-q", packed, s.path("mnt/clone")))
+	return time.Since(began).Seconds(), err
+}
+
+// commitRows inserts one row per transaction, with SQLite's default rollback journal.
+func commitRows(s *server) (float64, error) {
+	n := s.scaled(transactions)
+	cmd := s.command("sqlite3", "-bail", s.path("mnt/bench.db"))
+	cmd.Stdin = strings.NewReader("PRAGMA synchronous = FULL; CREATE TABLE t (id INTEGER PRIMARY KEY, body BLOB);\n" +
+		strings.Repeat("INSERT INTO t (body) VALUES (randomblob(100));\n", n) + "SELECT count(*) FROM t;\n")
+	began := time.Now()
+	out, err := output(cmd)
+	if err == nil && out != fmt.Sprint(n) {
+		err = fmt.Errorf("the table has %s rows, want %d", out, n)
+	}
+	return float64(n) / time.Since(began).Seconds(), err
+}
+
+// createShared returns the combined rate of two mounts that create files in the same directory.
+func createShared(s *server) (float64, error) {
+	if err := os.Mkdir(s.path("mnt/shared"), 0o755); err != nil {
+		return 0, err
+	}
+	second, err := s.mount("second")
+	if err != nil {
+		return 0, err
+	}
+	n, began, errs := s.scaled(sharedFiles), time.Now(), make(chan error)
+	for _, mount := range []string{"mnt", "second"} {
+		go func() {
+			_, err := s.rate(n, func(i int) error { return writeFile(s.path("%s/shared/%[1]s-%d", mount, i), kibibyte, false) })
+			errs <- err
+		}()
+	}
+	err = errors.Join(<-errs, <-errs)
+	rate := float64(2*n) / time.Since(began).Seconds()
+	if err := errors.Join(err, second.Unmount(patience), s.remount()); err != nil {
+		return 0, err
+	}
+	return rate, statAll(s.path("mnt/shared"), 2*n)
+}
+
+// knowFiles creates empty files in one directory, remounts, and then lists and stats them all. It
+// returns the higher of the two mounts' peak resident memory. Empty files leave the block cache empty.
+func knowFiles(s *server) (float64, error) {
+	n, peak := s.scaled(knownFiles), 0.0
+	create := func() error {
+		if err := os.Mkdir(s.path("mnt/known"), 0o755); err != nil {
+			return err
+		}
+		_, err := s.rate(n, func(i int) error { return writeFile(s.path("mnt/known/file-%d", i), nil, false) })
+		return err
+	}
+	list := func() error { return statAll(s.path("mnt/known"), n) }
+	for i, phase := range []func() error{create, list} {
+		if err := s.remount(); err != nil {
+			return 0, err
+		}
+		began := time.Now()
+		if err := phase(); err != nil {
+			return 0, err
+		}
+		memory, err := process.MemoryOf(s.mounted.PID())
+		if err != nil {
+			return 0, err
+		}
+		fmt.Fprintf(os.Stderr, "%s: %s %d files took %.0f s; the mount has %d MiB resident, and had at most %d MiB\n",
+			s.title, [2]string{"creating", "listing"}[i], n, time.Since(began).Seconds(), memory.Resident>>20, memory.Peak>>20)
+		peak = max(peak, float64(memory.Peak)/(1<<20))
+	}
+	return peak, nil
+}
+
+// statAll stats every entry of a directory, and returns an error unless there are want entries.
+func statAll(dir string, want int) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	for found := 0; ; {
+		infos, err := d.Readdir(1000)
+		switch found += len(infos); {
+		case errors.Is(err, io.EOF) && found == want:
+			return nil
+		case errors.Is(err, io.EOF):
+			return fmt.Errorf("%s has %d entries, want %d", dir, found, want)
+		case err != nil:
+			return err
+		}
+	}
+}
