@@ -67,7 +67,7 @@ raced() {
   local found
   # List the slowest package first, so that the others run in parallel with it. A missing package
   # causes a warning, not an error.
-  found=$(go list ./client/... ./internal/storage/... ./internal/transport/... ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/core/txn/... 2>/dev/null)
+  found=$(go list ./client/... ./internal/storage/... ./internal/transport/... ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/filesys/... ./internal/core/txn/... 2>/dev/null)
   # Skip tests that iterate over crash points, wait for seconds or measure memory. They also run without the
   # detector.
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison|ManyVersionsOfOneKey'
@@ -120,7 +120,8 @@ need() {
 # builds Helm, which takes minutes.
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
-    mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux || return 1
+    mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
+    stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 || return 1
   if [ "${1:-}" = helm ] && ! command -v helm >/dev/null; then
     go install helm.sh/helm/v3/cmd/helm@v3.22.2 && PATH=$PATH:$(go env GOPATH)/bin
   fi
@@ -130,6 +131,18 @@ tools() {
 in_lab() {
   tools || return 1
   FOCI_LAB=$1 go test -count=1 -parallel 4 -timeout "$2" ./test/lab
+}
+
+# on_mounts LENGTH TIMEOUT runs programs and faults on mounted file systems. On a machine that can
+# mount, it also fails if a test is skipped.
+on_mounts() {
+  tools || return 1
+  local out status=0
+  out=$(mktemp)
+  FOCI_FS=$1 go test -count=1 -v -timeout "$2" ./test/fs | tee "$out" || status=1
+  ! grep -e '--- SKIP' "$out" || status=1
+  rm -f "$out"
+  return $status
 }
 
 # s3_clients tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which

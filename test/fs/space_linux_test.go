@@ -1,0 +1,126 @@
+package fs
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// TestSpaceReturns deletes all files and waits until the nodes' disks are nearly empty again. The
+// mount must empty the trash by itself; foci gc only spares the wait for the nodes' compaction.
+func TestSpaceReturns(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, quickReclaim).start("--trash-grace", "1s")
+	m := c.mount()
+	empty := c.diskUse()
+	for i := range 300 {
+		must(t, os.MkdirAll(m.path(fmt.Sprint(i%10), "sub"), 0o755))
+		must(t, os.WriteFile(m.path(fmt.Sprint(i%10), "sub", fmt.Sprint(i)), content(i, 100*i), 0o644))
+	}
+	for i := range 2 { // the second pass replaces the blocks of the first
+		must(t, writeWith(m.path("large"), os.O_CREATE, content(i, 24<<20)))
+		must(t, syncPath(m.path("large")))
+	}
+	m.remount()
+	filled := c.diskUse()
+	if filled < empty+2*24<<20 {
+		t.Fatalf("the nodes use only %d bytes", filled)
+	}
+	removeEntries(t, m.Dir)
+	took := testwait.Until(t, patience, "the space returns", func() error {
+		if c.foci("gc"); c.diskUse() > empty+(filled-empty)/50 {
+			return fmt.Errorf("the nodes use %d bytes, and used %d before the files were written:\n%s", c.diskUse(), empty, c.foci("fs", "stat", "home"))
+		}
+		return nil
+	})
+	t.Logf("the nodes used %d KiB when empty, %d KiB when filled, and %d KiB %v after the deletion",
+		empty>>10, filled>>10, c.diskUse()>>10, took.Round(time.Second))
+	m.finish()
+}
+
+// diskUse returns the space that the files of all nodes occupy.
+func (c *cluster) diskUse() (bytes int64) {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		must(c.t, filepath.WalkDir(n.Dir, func(path string, _ fs.DirEntry, _ error) error {
+			var st syscall.Stat_t
+			if syscall.Lstat(path, &st) == nil { // compaction deletes files during the walk
+				bytes += st.Blocks * 512
+			}
+			return nil
+		}))
+	}
+	return bytes
+}
+
+// TestFullDisks gives each node a small disk, and fills the disks through the mount.
+func TestFullDisks(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, quickReclaim)
+	for _, n := range c.Nodes {
+		disk := filepath.Join(n.Dir, "data")
+		must(t, os.Mkdir(disk, 0o700))
+		must(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=160m"))
+		t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+	}
+	fillAndRecover(t, c.start(), syscall.ENOSPC, 160<<20)
+}
+
+func TestQuota(t *testing.T) {
+	t.Parallel()
+	fillAndRecover(t, newCluster(t, quickReclaim).start("--quota", "48MiB"), syscall.EDQUOT, 48<<20)
+}
+
+// fillAndRecover writes files until the file system reports that it is full. A new mount must then
+// find every fsynced file and be able to delete files, and writing must work again afterwards.
+// The file system has the default grace period, so the space must return without waiting for it.
+func fillAndRecover(t *testing.T, c *cluster, full syscall.Errno, capacity int) {
+	m := c.mount()
+	var sizes []int
+	stored := 0
+	for _, size := range []int{6 << 20, 256 << 10} {
+		for {
+			err := writeSynced(m.path(fmt.Sprint(len(sizes))), content(len(sizes), size))
+			if errors.Is(err, full) {
+				break
+			}
+			must(t, err)
+			if sizes, stored = append(sizes, size), stored+size; stored > 2*capacity {
+				t.Fatalf("stored %d bytes, although the capacity is %d", stored, capacity)
+			}
+		}
+	}
+	if t.Logf("%q after %d of %d MiB", full, stored>>20, capacity>>20); stored < capacity/2 {
+		t.Fatal("less than half of the capacity was usable")
+	}
+
+	m.remount()
+	for i, size := range sizes {
+		m.expect(fmt.Sprint(i), content(i, size))
+	}
+	c.check()
+	must(t, os.Rename(m.path("0"), m.path("1")))
+	removeEntries(t, m.Dir)
+	must(t, syncPath(m.Dir))
+	took := testwait.Until(t, patience, "writing works again", func() error {
+		err := writeSynced(m.path("again"), content(0, capacity/4))
+		if !errors.Is(err, full) {
+			must(t, err)
+		}
+		if err != nil {
+			time.Sleep(time.Second) // each attempt writes garbage that competes with the compaction
+		}
+		return err
+	})
+	t.Logf("writing worked again %v after the deletion", took.Round(time.Second))
+	m.remount()
+	m.expect("again", content(0, capacity/4))
+	m.finish()
+}

@@ -1,0 +1,92 @@
+package fs
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// TestGitAndGo clones this repository, builds foci with its temporary files on the mount, and runs
+// the result from the mount. The full test also keeps Go's build cache there.
+func TestGitAndGo(t *testing.T) {
+	need(t, "git")
+	top, err := output(exec.Command("git", "rev-parse", "--show-toplevel"))
+	if err != nil {
+		t.Skip("needs a git checkout: ", err)
+	}
+	m := startCluster(t).mount()
+	clone := m.path("clone")
+	run(t, m.Dir, "git", "clone", "--quiet", "--no-local", "--single-branch", "--depth", sized("20", "1000"), top, clone)
+	must(t, os.Mkdir(m.path("tmp"), 0o755))
+	build := exec.Command("go", "build", "-trimpath", "-o", m.path("foci"), "./cmd/foci")
+	build.Dir, build.Env = clone, append(os.Environ(), "GOTMPDIR="+m.path("tmp"))
+	build.Env = append(build.Env, sized(nil, []string{"GOCACHE=" + m.path("cache")})...)
+	_, err = output(build)
+	must(t, err)
+
+	m.remount()
+	run(t, m.Dir, m.path("foci"), "version")
+	run(t, clone, "git", "fsck", "--full", "--strict")
+	// Without an index, git compares the content of every file instead of its size and time.
+	must(t, os.Remove(filepath.Join(clone, ".git", "index")))
+	run(t, clone, "git", "reset", "--quiet")
+	if changed := run(t, clone, "git", "status", "--porcelain"); changed != "" {
+		t.Errorf("the checkout differs from its commit:\n%s", changed)
+	}
+	m.finish()
+}
+
+// TestRsync copies the Go source tree and a tree with every kind of file. After a remount, rsync
+// must find no difference in content, links, owners, modes, nanosecond times or extended attributes.
+func TestRsync(t *testing.T) {
+	need(t, "rsync")
+	m := startCluster(t).mount()
+	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src", "."))
+	trees := map[string]string{"go": goSource, "kinds": everyKindOfFile(t)}
+	for name, source := range trees {
+		run(t, m.Dir, "rsync", "-aHX", source+"/", m.path(name))
+	}
+	m.remount()
+	for name, source := range trees {
+		differences := run(t, m.Dir, "rsync", "-aHX", "--dry-run", "--checksum", "--delete", "--itemize-changes", "--modify-window=-1", source+"/", m.path(name))
+		if differences != "" {
+			t.Errorf("the copy of %s differs:\n%s", source, tail(differences, 4<<10))
+		}
+	}
+	t.Logf("%d files and directories are equal", strings.Count(run(t, m.Dir, "find"), "\n"))
+	m.finish()
+}
+
+// everyKindOfFile creates a local tree with hard links, special files and extended attributes.
+func everyKindOfFile(t *testing.T) string {
+	t.Helper()
+	root := t.TempDir()
+	for i, size := range []int{0, 1, 2047, 2048, 2049, 4096, 100_000, 4<<20 - 1, 4 << 20, 4<<20 + 1, 13 << 20} {
+		dir := filepath.Join(root, fmt.Sprint("dir-", i))
+		file := filepath.Join(dir, "file")
+		must(t, os.Mkdir(dir, 0o750))
+		must(t, os.WriteFile(file, content(i, size), 0o600))
+		must(t, os.Link(file, filepath.Join(root, fmt.Sprint("hard-", i))))
+		must(t, os.Symlink("../"+strings.Repeat("x", 1+400*(i%10)), filepath.Join(dir, "dangling")))
+		must(t, unix.Mkfifo(filepath.Join(dir, "fifo"), 0o640))
+		must(t, unix.Mknod(filepath.Join(dir, "socket"), unix.S_IFSOCK|0o600, 0))
+		// Major number 240 is reserved for local use. The devices are never opened.
+		must(t, unix.Mknod(filepath.Join(dir, "char"), unix.S_IFCHR|0o600, int(unix.Mkdev(240, uint32(i)))))
+		must(t, unix.Mknod(filepath.Join(dir, "block"), unix.S_IFBLK|0o600, int(unix.Mkdev(240, uint32(1000*i)))))
+		for _, path := range []string{file, dir} {
+			if err := unix.Setxattr(path, "user.sample", content(i, 100*i), 0); err != nil {
+				t.Skipf("needs extended attributes in %s: %v", root, err)
+			}
+			must(t, os.Chown(path, 1000+i, 70000+i))
+			must(t, unix.Chmod(path, uint32(i%8)<<9|0o751))
+			must(t, os.Chtimes(path, time.Time{}, time.Unix(int64(i)*200_000_000, 123_456_789)))
+		}
+	}
+	return root
+}
