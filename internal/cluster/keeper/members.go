@@ -2,6 +2,8 @@ package keeper
 
 import (
 	"context"
+	"errors"
+	"reflect"
 	"slices"
 	"time"
 
@@ -58,17 +60,24 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 	return k.c.Heartbeat / 10
 }
 
-// awaitFuture waits until a Raft future completes or ctx ends. Waiting on the future alone
-// would block for as long as the disk is full.
+// awaitFuture waits until a Raft future completes or ctx ends. It may be called only once for a future.
+//
+// Waiting on the future alone would block for as long as the disk is full, and forever if Raft shuts
+// down while the request is in one of its queues. A goroutine that did the waiting would leak for the
+// same reason. Raft's futures stop waiting when the channel in their exported field ShutdownCh is
+// closed, but Raft sets that field only for its own waits. The futures' types are unexported, so
+// awaitFuture sets the field by reflection. Only the Error method reads the field.
 func awaitFuture(ctx context.Context, f raft.Future) error {
-	result := make(chan error, 1)
-	go func() { result <- f.Error() }()
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
+	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // Any other future has already failed.
+		abandon := make(chan struct{})
+		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(abandon))
+		defer context.AfterFunc(ctx, func() { close(abandon) })()
+	}
+	err := f.Error()
+	if errors.Is(err, raft.ErrRaftShutdown) && ctx.Err() != nil {
 		return ctx.Err()
 	}
+	return err
 }
 
 // membersMatch reports whether the Raft membership is exactly one voter per keeper.
