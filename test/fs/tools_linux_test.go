@@ -57,14 +57,14 @@ func TestDbench(t *testing.T) {
 	m.finish()
 }
 
-// stressors lists the stress-ng stressors that work on files in its temporary directory, with
-// their options. The other stressors of the class "filesystem" also use /dev, /proc or other
-// mounts, or need ioctls of specific disk file systems.
+// stressors lists the stress-ng stressors that work only on files in its temporary directory, with
+// their options. The other stressors of the class "filesystem" also work on files elsewhere, flush
+// all file systems, or need ioctls of specific disk file systems.
 var stressors = []string{
-	"access", "chdir --chdir-dirs=256", "chmod", "chown", "copy-file --copy-file-bytes=128M", "dentry --dentries=256",
-	"dir --dir-dirs=256", "dirdeep --dirdeep-inodes=1000", "dirmany", "dnotify", "fallocate --fallocate-bytes=8M", "fcntl",
-	"filename", "flock", "fpunch", "fsize", "hdd --hdd-bytes=16M", "inotify", "lease", "locka", "lockf", "lockofd", "msync --msync-bytes=4M",
-	"readahead --readahead-bytes=8M", "rename", "seek --seek-size=8M", "symlink", "sync-file --sync-file-bytes=8M", "touch", "utime", "xattr",
+	"access", "chmod", "chown", "copy-file --copy-file-bytes=128M", "dentry --dentries=256", "dir --dir-dirs=256",
+	"dirdeep --dirdeep-inodes=1000", "dirmany", "dnotify", "fallocate --fallocate-bytes=8M", "filename", "flock", "fpunch",
+	"fsize", "hdd --hdd-bytes=16M", "inotify", "lease", "locka", "lockf", "lockofd", "msync --msync-bytes=4M",
+	"readahead --readahead-bytes=8M", "rename", "seek --seek-size=8M", "symlink", "sync-file --sync-file-bytes=8M", "utime", "xattr",
 }
 
 func TestStressNG(t *testing.T) {
