@@ -11,12 +11,29 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// This file keeps processes of release 4d0204f6 away from records that they cannot decode.
+// This file keeps processes of older releases away from records and buckets that they cannot handle.
 
 // errOldBackup refuses a backup by that release. It would save the reference records at other moments than
 // the heads, so a restored copy could lack its claim, and lose its chunks when the source is deleted.
 var errOldBackup = &foci.Error{
 	Kind: foci.Invalid, Msg: "the cluster may hold versions and shared copies, which this client's release cannot back up", Fix: "upgrade the client",
+}
+
+// errOldFileSystemBackup refuses a backup by a release without file systems. It would copy a file system
+// while the mounts change it, and a restore would turn the file system into an ordinary bucket.
+var errOldFileSystemBackup = &foci.Error{
+	Kind: foci.Invalid, Msg: "the cluster holds a file system, which this client's release cannot back up", Fix: "upgrade the client",
+}
+
+// checkOldBackup fails if the requester's release could not make a complete backup. The layout may be nil.
+func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
+	switch {
+	case l != nil && l.ObjectModel && wire.PredatesObjectModel(in.From.Protocol):
+		return errOldBackup
+	case l != nil && wire.PredatesFileSystems(in.From.Protocol) && l.HasFileSystems():
+		return errOldFileSystemBackup
+	}
+	return nil
 }
 
 // isNewOp reports whether release 4d0204f6 does not know the operation.

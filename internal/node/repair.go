@@ -147,8 +147,8 @@ func sumKind(c *wire.Compared) digest.Which {
 
 // pull serves object logs to a backend that is being filled.
 func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
-	if l := rs.layout.Load(); l != nil && l.ObjectModel && wire.PredatesObjectModel(in.From.Protocol) {
-		in.Fail(errOldBackup)
+	if err := checkOldBackup(in, rs.layout.Load()); err != nil {
+		in.Fail(err)
 		return
 	}
 	b := rs.completeBackend(in, &m.Target, rangesOf(m.IDs))

@@ -213,17 +213,16 @@ func (s *Snapshot) VersioningOf(bucket string) record.Versioning { return s.Buck
 
 func (l *Layout) retentions() (all map[string]compaction.Retention) {
 	for name, b := range l.Buckets {
-		r := b.Retention
-		if b.FileSystem {
-			r = &fileSystemRetention
-		}
-		if r == nil {
+		r := fileSystemRetention
+		if b.Retention != nil {
+			r = compaction.Retention{Versions: b.Retention.Versions, Age: b.Retention.Age}
+		} else if !b.FileSystem {
 			continue
 		}
 		if all == nil {
 			all = make(map[string]compaction.Retention)
 		}
-		all[name] = compaction.Retention{Versions: r.Versions, Age: r.Age}
+		all[name] = r
 	}
 	return all
 }

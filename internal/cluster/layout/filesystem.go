@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -13,7 +14,7 @@ const hiddenFileSystemsMark = "foci.hidden-file-systems"
 
 // fileSystemRetention is the retention of a file system's bucket. A file system rewrites its metadata
 // all the time, and delays the removal of content itself, so history would only use up space.
-var fileSystemRetention = Retention{}
+var fileSystemRetention = compaction.Retention{Gaps: true}
 
 // CreateFileSystem is like [Layout.CreateBucket], and marks the new bucket as a file system. It also
 // sets [Layout.ObjectModel]. The caller must have checked that all nodes support file systems, and that

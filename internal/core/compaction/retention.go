@@ -13,6 +13,10 @@ import (
 type Retention struct {
 	Versions int           // Versions is the number of earlier bases to keep, each with its appends.
 	Age      time.Duration // Age is how long history is kept, measured from the timestamp of the base that replaced it.
+	// Gaps lets an expired base be dropped while older records remain, unless the object has appends.
+	// Without it, one old record in a segment that is never compacted keeps all later versions of an
+	// object that is rewritten often.
+	Gaps bool
 }
 
 // DefaultAge is the Age that applies unless another is configured.
@@ -28,12 +32,15 @@ type Cut struct {
 	keep  int            // keep is the number of bases to keep, including the current base.
 	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
 	at    foci.Version
+	gaps  bool // gaps is [Retention.Gaps], until an append is added.
 	Fenced
 }
 
 // Cut returns a Cut for one object. now is the current time in nanoseconds since 1970.
 func (r Retention) Cut(now int64) Cut {
-	return CutAt(now-int64(r.Age), r.Versions)
+	c := CutAt(now-int64(r.Age), r.Versions)
+	c.gaps = r.Gaps
+	return c
 }
 
 // CutAt returns a Cut that drops the history that was replaced at or before the given time, while
@@ -46,6 +53,7 @@ func CutAt(until int64, versions int) Cut {
 func (c *Cut) Add(e *record.Entry) {
 	c.Fenced.Add(e)
 	if !e.Op.IsBase() {
+		c.gaps = c.gaps && e.Op != record.OpAppend
 		return
 	}
 	if e.Op == record.OpChunk { // earlier records of a chunk are never read
@@ -70,7 +78,7 @@ func (c *Cut) Settled() bool { return len(c.bases) == c.keep && c.bases[0].Time 
 func (c *Cut) Version() foci.Version { return c.at }
 
 // Reach returns a Reach for one segment. Call it after all transactions have been added.
-func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At} }
+func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At, gaps: c.gaps} }
 
 // Fenced finds the record that holds an object's fencing tokens, which compaction must keep.
 // Usually that is the current base. After a range transfer it can be in the history, below a
@@ -97,6 +105,7 @@ type Reach struct {
 	fenced     foci.Version
 	oldestKept foci.Version
 	hasKept    bool
+	gaps       bool
 }
 
 // Add processes the next transaction. The inSegment argument reports whether the transaction is in the
@@ -119,10 +128,10 @@ func (r *Reach) Waits(e *record.Entry) bool { return r.droppable(e) && !r.Drops(
 
 // Drops reports whether a transaction may be dropped with the segment. A base is kept while an
 // older record remains, because that record would otherwise be mistaken for the content under
-// the base's appends.
+// the base's appends. See [Retention.Gaps] for the exception.
 func (r *Reach) Drops(e *record.Entry) bool {
 	if !r.droppable(e) {
 		return false
 	}
-	return !e.Op.IsBase() || !r.hasKept || e.Version.Less(r.oldestKept) || mutant.On(mutant.BaseBeforeOlder)
+	return !e.Op.IsBase() || r.gaps || !r.hasKept || e.Version.Less(r.oldestKept) || mutant.On(mutant.BaseBeforeOlder)
 }

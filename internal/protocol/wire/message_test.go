@@ -81,6 +81,9 @@ func laterSamples(target Target, entry record.Entry, replicaState record.Replica
 		&Await{Target: target, ID: foci.ID{1}, After: v, Wait: time.Second}, &Awaited{Epoch: 3, Newest: v},
 		&Usage{Target: target, Buckets: []string{"photos"}, After: "music"},
 		&UsageReply{Epoch: 3, Buckets: []BucketUsage{{"photos", record.Usage{Objects: 1, Bytes: 2, Versions: 3, VersionBytes: 4, ChunkBytes: 5, HeadBytes: 6}}}, Next: "photos"},
+		&UsageReply{Epoch: 3, Disk: DiskSpace{ID: 1, Total: 3, Free: 2}},
+		&Error{Kind: foci.ReadOnly, Text: "full", Cause: CauseNoSpace},
+		&Store{Target: target, Record: record.Record{Entry: entry, ID: foci.ID{1}, Name: foci.Name{Bucket: "home", Key: "super"}, Meta: []byte("m")}, Access: AccessMetadata},
 	}
 }
 
@@ -91,7 +94,7 @@ func fresh(i int) codec.Message {
 		&Fetch{}, &FetchReply{}, &List{}, &ListReply{}, &record.Manifest{}, &record.ChunkMeta{},
 		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
-		&Usage{}, &UsageReply{},
+		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{},
 	}[i]
 }
 
@@ -156,7 +159,16 @@ func appended(m codec.Message) []int {
 		}
 		return []int{1, 1 + 1}
 	case *Store:
+		if m.Access != AccessObject {
+			return []int{1, 2, 3}
+		}
 		return []int{1, 2}
+	case *Error:
+		if m.Cause != 0 {
+			return []int{1, 2, 3}
+		}
+	case *UsageReply:
+		return []int{3 * 8}
 	case *Pull:
 		return []int{1}
 	case *Sums:

@@ -69,8 +69,8 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.OldSender = !r.More()
 	s.Shared = r.More() && r.Bool()
 	if s.Access = AccessObject; r.More() {
-		if s.Access = Access(r.U8()); s.Access > AccessMetadata {
-			r.Fail()
+		if a := Access(r.U8()); a <= AccessMetadata { // an unknown value grants nothing
+			s.Access = a
 		}
 	}
 	s.Checked, s.Inherited = false, false

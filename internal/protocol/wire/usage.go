@@ -48,8 +48,8 @@ type UsageReply struct {
 	Epoch   foci.Epoch
 	Buckets []BucketUsage
 	Next    string // Next is the After value for the next page, or empty on the last page.
-	// Disk describes the backend's disk. It is zero, and omitted from the encoding, if the backend
-	// cannot measure its disk or runs an older release.
+	// Disk describes the backend's disk. It is zero if the backend cannot measure its disk or runs an
+	// older release.
 	Disk DiskSpace
 }
 
@@ -66,10 +66,7 @@ func (a *UsageReply) Append(b []byte) []byte {
 		b = a.Buckets[i].Usage.Append(codec.AppendString(b, a.Buckets[i].Bucket))
 	}
 	b = codec.AppendString(b, a.Next)
-	if a.Disk != (DiskSpace{}) {
-		b = codec.AppendU64(codec.AppendU64(codec.AppendU64(b, a.Disk.ID), a.Disk.Total), a.Disk.Free)
-	}
-	return b
+	return codec.AppendU64(codec.AppendU64(codec.AppendU64(b, a.Disk.ID), a.Disk.Total), a.Disk.Free)
 }
 
 // Decode reads the encoding that Append writes.

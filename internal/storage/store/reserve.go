@@ -97,13 +97,15 @@ func (h *health) noteRoom() {
 
 // sealIfFull seals the open segment if the disk is full and that segment has enough garbage. Only sealed
 // segments are compacted, and without ordinary writes the open segment would never reach its size.
+// A segment whose live records do not fit into the free space is sealed even if little of it is garbage,
+// so that further garbage goes into a segment that can be compacted.
 func (k *compactor) sealIfFull() error {
 	if k.health.hasRoom() {
 		return nil
 	}
 	v := &k.reader.visible
 	size, live := v.offset.Load(), v.live.clone()[v.segment.Load()].Bytes
-	if garbage := size - min(size, live); garbage < uint64(min(mib, k.opts.SegmentBytes/2)) || garbage < size/20 {
+	if garbage := size - min(size, live); garbage < uint64(min(mib, k.opts.SegmentBytes/2)) || garbage < size/20 && live <= k.space().Free {
 		return nil
 	}
 	return commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})

@@ -64,6 +64,7 @@ func TestReleases(t *testing.T) {
 		if old.has >= s3 {
 			run("backup", func(t *testing.T) { restoresBackup(t, old, current) })
 			run("object model", func(t *testing.T) { usesObjectModel(t, old, current) })
+			run("file system", func(t *testing.T) { usesFileSystem(t, old, current) })
 		}
 	}
 }
