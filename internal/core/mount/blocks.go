@@ -1,0 +1,135 @@
+package mount
+
+import "github.com/foci-store/foci/internal/protocol/fsformat"
+
+// uploads holds the file data that is not stored yet.
+type uploads struct {
+	nextBlock uint64
+	unstored  map[fsformat.BlockID]*block
+	filling   map[stripeID]*block // filling holds the block to which writes to each stripe are appended.
+	// dirtyBytes is the memory of the unstored blocks, and dirtyLength is the size of their content.
+	dirtyBytes, dirtyLength int64
+
+	uploadQueue    []*block
+	uploading      int
+	uploadingBytes int
+}
+
+// block is a block that the mount has not stored yet. It belongs to the batch in which it was started.
+type block struct {
+	id     fsformat.BlockID
+	stripe stripeID
+	data   []byte
+	sealed bool // sealed reports that data is final.
+	done   bool // done reports that the block is stored, or that no extent refers to it.
+}
+
+// Limits on the blocks that are being uploaded.
+const (
+	maxUploads     = 32
+	maxUploadBytes = 24 << 20
+)
+
+// appendToBlock stores data for a stripe in memory, and returns the extent that maps it to offset off.
+// sizeHint is the size that a new block is expected to reach.
+func (m *Machine) appendToBlock(s stripeID, off int, data []byte, sizeHint int) fsformat.Extent {
+	limit := int(m.cfg.Super.StripeSize)
+	b := m.filling[s]
+	if b != nil && len(b.data)+len(data) > limit {
+		m.sealBlock(b)
+		b = nil
+	}
+	if b == nil {
+		b = m.startBlock(s)
+		m.filling[s] = b
+	}
+	e := fsformat.Extent{Off: off, Len: len(data), Block: b.id, BlockOff: len(b.data)}
+	content := b.data
+	if need := len(content) + len(data); need > cap(content) {
+		content = append(make([]byte, 0, min(max(need, 4*cap(content), sizeHint), limit)), content...)
+	}
+	m.setBlockData(b, append(content, data...))
+	if len(b.data) == limit {
+		m.sealBlock(b)
+	}
+	return e
+}
+
+func (m *Machine) startBlock(s stripeID) *block {
+	b := &block{id: fsformat.BlockID{Session: m.id, Seq: m.nextBlock}, stripe: s}
+	m.nextBlock++
+	m.unstored[b.id] = b
+	batch := m.extendBatch(0)
+	batch.blocks = append(batch.blocks, b)
+	return b
+}
+
+func (m *Machine) setBlockData(b *block, data []byte) {
+	m.dirtyBytes += int64(cap(data) - cap(b.data))
+	m.dirtyLength += int64(len(data) - len(b.data))
+	b.data = data
+}
+
+// sealBlock ends the writes to a block and starts its upload.
+func (m *Machine) sealBlock(b *block) {
+	if b.sealed {
+		return
+	}
+	b.sealed = true
+	if m.filling[b.stripe] == b {
+		delete(m.filling, b.stripe)
+	}
+	m.uploadQueue = append(m.uploadQueue, b)
+	m.startUploads()
+	m.checkFragmentation(b.stripe)
+}
+
+// freeBlock handles a block to which no extent refers any more.
+func (m *Machine) freeBlock(id fsformat.BlockID, due bool) {
+	if b := m.unstored[id]; b != nil && !b.sealed {
+		b.sealed = true
+		delete(m.filling, b.stripe)
+		m.forgetBlock(b)
+		return
+	}
+	g := m.garbage(due)
+	g.Blocks = append(g.Blocks, id)
+}
+
+func (m *Machine) forgetBlock(b *block) {
+	b.done = true
+	m.setBlockData(b, nil)
+	delete(m.unstored, b.id)
+}
+
+func (m *Machine) startUploads() {
+	for len(m.uploadQueue) > 0 && m.uploading < maxUploads && m.uploadingBytes < maxUploadBytes {
+		b := m.uploadQueue[0]
+		m.uploadQueue = m.uploadQueue[1:]
+		m.uploading++
+		m.uploadingBytes += len(b.data)
+		m.spawn(func(t *task) {
+			m.upload(t, b)
+			m.uploading--
+			m.uploadingBytes -= len(b.data)
+			m.forgetBlock(b)
+			m.startUploads()
+		})
+	}
+}
+
+// upload stores a block. If the store is full, the mount stops accepting data and tries again with a higher
+// priority. If that fails too, the block's batch can never be committed. Dropping only the block could
+// replace a good file with an incomplete one, so the mount drops all uncommitted changes.
+func (m *Machine) upload(t *task, b *block) {
+	for _, priority := range []Priority{Normal, Accepted} {
+		r, _ := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority})
+		errno := r.Status.spaceErrno()
+		if errno == 0 {
+			m.stats.BlocksWritten++
+			return
+		}
+		m.refuseGrowth(errno)
+	}
+	m.abandon(t, m.space.errno)
+}

@@ -1,0 +1,151 @@
+package mount
+
+import (
+	"container/list"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// cache holds the pages that the mount has read or leases.
+type cache struct {
+	pages      map[fsformat.PageID]*page
+	evictable  list.List // evictable holds the pages without a lease, least recently used first.
+	cacheBytes int64
+
+	leased      []*page // leased holds the pages whose leases are held or closing.
+	leasedBytes int64
+}
+
+type pageState uint8
+
+const (
+	pageUnknown pageState = iota
+	pageLoaded
+	pageMissing
+	pageDamaged
+)
+
+// snapshot is the result of reading a page's object.
+type snapshot struct {
+	fsformat.Page
+	revision revision
+	state    pageState
+	// validAt is a time before which every operation on the page, by any mount, is included in the rows.
+	validAt time.Duration
+}
+
+type leaseState uint8
+
+const (
+	noLease        leaseState = iota
+	leaseHeld                 // any call may change the page
+	leaseClosing              // only calls that have pinned the page may change it
+	leaseReleasing            // the write that releases the lease has begun
+)
+
+// page is a cached page. While the mount has the lease, the rows include the changes that are not
+// committed yet, and Applied and revision describe the stored object.
+type page struct {
+	snapshot
+	arrivedAt time.Duration // arrivedAt is when the mount last received different content.
+	size      int64
+	element   *list.Element // element is the page's place in cache.evictable.
+	// users counts the waiting calls that have used the page. The page is not evicted while it has users.
+	users int
+
+	loading   bool
+	wantSince time.Duration // wantSince is the validAt that calls are waiting for.
+	wantLease bool
+
+	lease leaseState
+	// pins counts the waiting calls that need the lease. The lease is not released while the page has pins.
+	pins               int
+	heldSince, usedAt  time.Duration
+	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
+	yieldUntil         time.Duration // yieldUntil is how long that mount has to take the released lease.
+
+	changedIn   uint64 // changedIn is the slot of the last change.
+	committedIn uint64 // committedIn is the slot of the last committed change.
+	// undoOpen and undoFlushing map the keys that the open batch and the batch being flushed have changed to
+	// their previous values.
+	undoOpen, undoFlushing map[string]string
+}
+
+// Estimates of the memory that a page and a row take besides their content.
+const (
+	pageOverhead = 512
+	rowOverhead  = 48
+)
+
+// held reports whether the page's rows are the current ones because the mount has the lease.
+func (p *page) held() bool { return p.lease == leaseHeld || p.lease == leaseClosing }
+
+// page returns the cache entry of a page, and creates the entry if necessary.
+func (m *Machine) page(id fsformat.PageID) *page {
+	p := m.pages[id]
+	switch {
+	case p == nil:
+		p = &page{snapshot: snapshot{Page: fsformat.Page{ID: id}, validAt: longAgo}, wantSince: longAgo}
+		m.pages[id] = p
+		p.element = m.evictable.PushBack(p)
+		m.resize(p, pageOverhead)
+	case p.element != nil:
+		m.evictable.MoveToBack(p.element)
+	}
+	return p
+}
+
+func (m *Machine) resize(p *page, size int64) {
+	m.cacheBytes += size - p.size
+	if p.lease != noLease {
+		m.leasedBytes += size - p.size
+	}
+	p.size = size
+}
+
+// install replaces the cached content of a page that the mount does not lease.
+func (m *Machine) install(p *page, s snapshot) {
+	if s.revision != p.revision || !s.revision.exists() {
+		p.arrivedAt = m.now
+	}
+	s.validAt = max(s.validAt, p.validAt)
+	p.snapshot = s
+	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)))
+}
+
+// beginLease records that the mount has taken the lease of a page.
+func (m *Machine) beginLease(p *page) {
+	m.evictable.Remove(p.element)
+	p.element = nil
+	p.lease, p.heldSince, p.usedAt, p.wantLease = leaseHeld, m.now, m.now, false
+	p.changedIn, p.committedIn = 0, 0
+	m.leased = append(m.leased, p)
+	m.leasedBytes += p.size
+	m.reviewLeasesAt(m.now + m.cfg.IdleRelease)
+}
+
+// endLease records that the mount has released the lease of a page.
+func (m *Machine) endLease(p *page) {
+	if p.promised {
+		p.yieldUntil = m.now + m.cfg.MinHold
+	}
+	p.lease, p.recalled, p.promised = noLease, false, false
+	p.element = m.evictable.PushBack(p)
+	m.leasedBytes -= p.size
+}
+
+// evict drops the least recently used pages until the cache fits its limit. Leased pages cannot be dropped,
+// so they count for at most half of the limit.
+func (m *Machine) evict() {
+	limit := m.cfg.CacheBytes + max(m.leasedBytes-m.cfg.CacheBytes/2, 0)
+	for e := m.evictable.Front(); e != nil && m.cacheBytes > limit; {
+		p, next := e.Value.(*page), e.Next()
+		if p.users == 0 && !p.loading {
+			m.evictable.Remove(e)
+			delete(m.pages, p.ID)
+			m.cacheBytes -= p.size
+		}
+		e = next
+	}
+}

@@ -1,0 +1,288 @@
+package mount
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// Call is one file system operation, across all its attempts.
+//
+// Each method first collects its pages and leases and checks its arguments, and only then makes changes. The
+// helpers that collect and check end the attempt by panicking with an abort, which the method's deferred
+// finish turns into its error.
+//
+// A call that waits for a page keeps the leases that sort before that page, and lets all others go. Mounts
+// therefore cannot wait for each other in a cycle, and a call keeps what it has gained.
+type Call struct {
+	m     *Machine
+	start time.Duration
+	since time.Duration // since is the oldest validAt that the call accepts.
+	// losses is the value of lossReport.count when the call began.
+	losses uint64
+
+	// These fields describe the current attempt.
+	seen, leases []*page
+	nodes        []*node
+
+	used, pinned []*page // used and pinned are the pages whose users and pins count this call.
+	staleLink    int
+	suspect      Ino // suspect is the inode that the last retry was for, and retries counts those retries.
+	retries      int
+	listed       uint64 // listed is the name hash up to which ReadDir has found only empty pages.
+	holeChecks   int
+	lockWait     lockWait
+	progress
+}
+
+// progress holds what a call has achieved in the current session.
+type progress struct {
+	generation uint64
+	admitted   bool   // admitted reports that the call has passed the limits on memory.
+	syncSlot   uint64 // syncSlot is one more than the slot that Sync waits for, or 0.
+	job        *task
+	freezing   bool // freezing reports that the call has begun a freeze and not yet returned.
+	confirmed  bool // confirmed reports that the freeze was still valid when the call began.
+}
+
+// abort is the panic value that ends an attempt.
+type abort struct{ err error }
+
+// Begin starts a call.
+func (m *Machine) Begin() *Call {
+	m.now++
+	return &Call{m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, losses: m.loss.count, staleLink: -1, progress: progress{generation: m.generation}}
+}
+
+// Fresh makes the call see every operation that completed before Begin, regardless of the attribute timeout.
+func (c *Call) Fresh() { c.since = max(c.since, c.start) }
+
+// End ends the call, whether or not it has completed.
+func (c *Call) End() {
+	c.pin(nil)
+	for _, p := range c.used {
+		p.users--
+	}
+	c.used = nil
+	if c.freezing && c.generation == c.m.generation {
+		c.freezing, c.m.freezeWanted, c.m.needsRun = false, notFrozen, true
+	}
+}
+
+// finish must be deferred by every method. It saves the inodes that the attempt has changed.
+func (c *Call) finish(err *error) {
+	if r := recover(); r != nil {
+		a, ok := r.(abort)
+		if !ok {
+			panic(r)
+		}
+		*err = a.err
+	} else {
+		c.saveNodes()
+	}
+	if *err != ErrWait {
+		c.pin(nil)
+	}
+	c.seen, c.leases, c.nodes = c.seen[:0], c.leases[:0], c.nodes[:0]
+}
+
+func (c *Call) fail(errno Errno) { panic(abort{errno}) }
+
+// require fails the call unless ok is true.
+func (c *Call) require(ok bool, errno Errno) {
+	if !ok {
+		c.fail(errno)
+	}
+}
+
+// wait ends the attempt and lets all leases go.
+func (c *Call) wait() { c.suspend(nil) }
+
+// waitFor ends the attempt to wait for a page. If pin is set, the call also keeps that page's lease once the
+// mount has it.
+func (c *Call) waitFor(awaited *page, pin bool) {
+	var keep []*page
+	for _, p := range slices.Concat(c.pinned, c.leases) {
+		if p.ID.Compare(awaited.ID) < 0 && !slices.Contains(keep, p) {
+			keep = append(keep, p)
+		}
+	}
+	if pin {
+		keep = append(keep, awaited)
+	}
+	c.suspend(keep)
+}
+
+// suspend ends the attempt. It keeps the given leases, and keeps the pages that the attempt used in the cache.
+func (c *Call) suspend(keep []*page) {
+	c.pin(keep)
+	for _, p := range c.seen {
+		if !slices.Contains(c.used, p) {
+			p.users++
+			c.used = append(c.used, p)
+		}
+	}
+	panic(abort{ErrWait})
+}
+
+// pin replaces the call's pins.
+func (c *Call) pin(pages []*page) {
+	for _, p := range pages {
+		p.pins++
+	}
+	for _, p := range c.pinned {
+		if p.pins--; p.pins == 0 && p.lease == leaseClosing {
+			c.m.reviewLeasesAt(c.m.now)
+		}
+	}
+	c.pinned = pages
+}
+
+// enter starts an attempt.
+func (c *Call) enter() {
+	m := c.m
+	c.require(m.fatal == 0, m.fatal)
+	c.require(!m.closing, EBADF)
+	if c.generation != m.generation {
+		c.pinned, c.used, c.progress = nil, nil, progress{generation: m.generation}
+	}
+	if !m.ready {
+		c.wait()
+	}
+}
+
+func (c *Call) enterWritable() {
+	c.enter()
+	c.require(!c.m.cfg.ReadOnly, EROFS)
+}
+
+// enterToChange starts an attempt that changes rows. It waits during a freeze and while too much is unstored.
+// A call passes the memory limits only once, so that the pages which it needs cannot hold it up.
+func (c *Call) enterToChange() {
+	c.enterWritable()
+	m := c.m
+	if m.changesFrozen() {
+		c.wait()
+	}
+	if c.admitted {
+		return
+	}
+	u := &m.untrimmed
+	if m.batch.bytes > maxBatchBytes || u.bytes > 2*maxJournalBytes || u.delayed.Len()+u.due.Len() > 2*maxGarbageItems {
+		c.waitForStore()
+	}
+	if m.leasedBytes > m.cfg.CacheBytes {
+		m.relieveCache()
+		if m.leasedBytes > 2*m.cfg.CacheBytes {
+			c.waitForStore()
+		}
+	}
+	c.admitted = true
+}
+
+// waitForStore ends the attempt to wait for writes, unless the store has no space for them.
+func (c *Call) waitForStore() {
+	c.require(c.m.stuck == 0, c.m.stuck)
+	c.wait()
+}
+
+// runJob runs body as a task, once for each session, and ends the attempt until the task has finished.
+func (c *Call) runJob(body func(*task)) {
+	if c.job == nil {
+		c.job = c.m.spawn(body)
+	}
+	if !c.job.done {
+		c.wait()
+	}
+}
+
+// read returns a page that includes all operations before since. The page may be missing.
+func (c *Call) read(id fsformat.PageID, since time.Duration) *page {
+	m := c.m
+	p := m.page(id)
+	c.seen = append(c.seen, p)
+	if p.state == pageDamaged {
+		since = max(since, c.start)
+	}
+	switch {
+	case p.held():
+		if !m.leasesValid() {
+			c.wait()
+		}
+	case p.state == pageUnknown || p.validAt < since:
+		m.request(p, since, false)
+		c.waitFor(p, false)
+	}
+	c.require(p.state != pageDamaged, EIO)
+	return p
+}
+
+// lease returns a page that the call may change, or a missing page.
+func (c *Call) lease(id fsformat.PageID) *page {
+	m := c.m
+	p := m.page(id)
+	c.seen = append(c.seen, p)
+	switch {
+	case p.lease == leaseHeld || p.lease == leaseClosing && slices.Contains(c.pinned, p):
+		if !m.leasesValid() {
+			c.wait()
+		}
+		p.usedAt = m.now
+		c.leases = append(c.leases, p)
+	case p.lease != noLease:
+		c.waitFor(p, false)
+	case p.state == pageLoaded || p.state == pageUnknown || p.validAt < c.start:
+		p.pins++ // the request must see that a call is waiting
+		m.request(p, longAgo, true)
+		p.pins--
+		c.waitFor(p, true)
+	}
+	c.require(p.state != pageDamaged, EIO)
+	return p
+}
+
+// prefetch starts to read a page unless the cached page is recent enough.
+func (c *Call) prefetch(id fsformat.PageID, since time.Duration) {
+	c.m.request(c.m.page(id), since, false)
+}
+
+// retry makes the call accept only pages that are read from now on. A call uses retry when one page refers to
+// something that another page lacks, which is normal if the pages were read at different times. If retrying
+// does not help, the file system is damaged.
+func (c *Call) retry(ino Ino, missing fsformat.PageID) {
+	if c.suspect != ino {
+		c.suspect, c.retries = ino, 0
+	}
+	if c.retries++; c.retries > 3 {
+		c.damaged(missing)
+	}
+	c.m.now++
+	c.since = c.m.now
+}
+
+// damaged fails the call because a page lacks something that must exist.
+func (c *Call) damaged(id fsformat.PageID) {
+	c.m.reportDamage(id.Key())
+	c.m.needsRun = true
+	c.fail(EIO)
+}
+
+// sessionAlive reports whether another session had not ended when the call began.
+func (c *Call) sessionAlive(id fsformat.SessionID) bool {
+	m := c.m
+	p := m.peer(id)
+	if !p.ended && p.checkedAt < c.start {
+		if c.job == nil || c.job.done {
+			c.job = m.spawn(func(t *task) {
+				if m.cfg.ReadOnly {
+					m.readPeer(t, p)
+				} else {
+					m.inspect(t, p)
+				}
+			})
+		}
+		c.suspend(slices.Clone(c.leases))
+	}
+	return !p.ended
+}

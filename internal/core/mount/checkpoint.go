@@ -1,0 +1,275 @@
+package mount
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// checkpoints holds the state of the task that writes pages back, releases leases and trims the journal.
+//
+// These invariants hold:
+//
+//  1. A stored page includes only committed slots.
+//  2. A new page is stored before any page that may refer to it.
+//  3. A lease is released only after all changes to its page are committed and stored.
+//  4. A new page's lease is released only after the slot that created the page is trimmed. Recovery
+//     could otherwise create the page again after another mount has deleted it.
+//  5. A slot is trimmed only after its changes are in the stored pages and its garbage is in the trash.
+type checkpoints struct {
+	unstoredPages []*page // unstoredPages holds the new pages in the order of their creation.
+	recallList    []fsformat.Recall
+
+	reviewWanted bool
+	reviewAt     time.Duration // reviewAt is when a lease may next be due for release.
+	trimWanted   uint64        // trimWanted is the last slot whose trimming a task is waiting for.
+	trimming     int           // trimming counts the tasks that are deleting slots.
+
+	untrimmed       untrimmed
+	committedBlocks uint64 // committedBlocks is the NextBlock of the last committed slot.
+}
+
+// untrimmed sums up the committed slots that no checkpoint has begun to trim.
+type untrimmed struct {
+	slots, bytes int
+	since        time.Duration
+	delayed, due fsformat.Garbage
+}
+
+// Limits that start a checkpoint early. They bound the time of a recovery and of a recall.
+const (
+	maxJournalSlots  = 1024
+	maxJournalBytes  = 32 << 20
+	maxGarbageItems  = 20_000
+	maxUnstoredPages = 512
+)
+
+func (m *Machine) noteCommit(slot *fsformat.Slot, size int) {
+	u := &m.untrimmed
+	if u.slots == 0 {
+		u.since = m.now
+	}
+	u.slots++
+	u.bytes += size
+	u.delayed.Add(slot.Delayed)
+	u.due.Add(slot.Due)
+	m.committedBlocks = slot.NextBlock
+}
+
+// trimAt returns when the next checkpoint of all pages is due.
+func (m *Machine) trimAt() time.Duration {
+	u := &m.untrimmed
+	garbage := u.delayed.Len() + u.due.Len()
+	switch {
+	case u.slots == 0:
+		return never
+	case m.trimWanted >= m.stored.First && m.trimWanted <= m.committed,
+		u.slots >= maxJournalSlots, u.bytes >= maxJournalBytes, garbage >= maxGarbageItems, len(m.unstoredPages) >= maxUnstoredPages:
+		return longAgo
+	case garbage > 0 && m.shortOfSpace():
+		return u.since + min(m.cfg.FlushInterval, m.cfg.CheckpointInterval)
+	}
+	return u.since + m.cfg.CheckpointInterval
+}
+
+// reviewLeasesAt makes the checkpoint task look for leases to release, at the given time or earlier.
+func (m *Machine) reviewLeasesAt(at time.Duration) {
+	if !m.reviewWanted || at < m.reviewAt {
+		m.reviewWanted, m.reviewAt, m.needsRun = true, at, true
+	}
+}
+
+// relieveCache starts the release of leases because their pages take too much memory. It does nothing if
+// all leases are pinned or already closing.
+func (m *Machine) relieveCache() {
+	if slices.ContainsFunc(m.leased, func(p *page) bool { return p.lease == leaseHeld && p.pins == 0 && !p.recalled }) {
+		m.reviewLeasesAt(m.now)
+	}
+}
+
+func (m *Machine) nextCheckpointWork() time.Duration {
+	if m.reviewWanted {
+		return min(m.reviewAt, m.trimAt())
+	}
+	return m.trimAt()
+}
+
+func (m *Machine) runCheckpoints(t *task) {
+	for {
+		if at := m.nextCheckpointWork(); at > m.now {
+			t.wait(func() bool { return m.nextCheckpointWork() < at }, at)
+			continue
+		}
+		if m.reviewWanted && m.reviewAt <= m.now {
+			m.release(t, m.closeLeases())
+		}
+		if m.trimAt() <= m.now {
+			m.trim(t)
+		}
+	}
+}
+
+// checkpointAll waits until all changes so far are in the stored pages.
+func (m *Machine) checkpointAll(t *task) {
+	slot := m.lastSlot()
+	m.commit(t, slot)
+	m.trimWanted = max(m.trimWanted, slot)
+	t.until(func() bool { return m.stored.First > slot })
+}
+
+// maxReleases limits the leases that one round releases, so that a recall does not wait behind many idle leases.
+const maxReleases = 256
+
+// closeLeases closes the leases that are recalled, idle or over the memory limit, and returns those that no
+// call has pinned.
+func (m *Machine) closeLeases() (unpinned []*page) {
+	m.reviewWanted = false
+	var optional []*page
+	for _, p := range m.leased {
+		switch due := p.heldSince + m.cfg.MinHold; {
+		case p.lease == leaseClosing || p.recalled && due <= m.now:
+			if p.lease = leaseClosing; p.pins == 0 {
+				unpinned = append(unpinned, p)
+			}
+		case p.recalled:
+			m.reviewLeasesAt(due)
+		case p.pins == 0:
+			optional = append(optional, p)
+		default:
+			m.reviewLeasesAt(m.now + m.cfg.IdleRelease)
+		}
+	}
+	slices.SortStableFunc(optional, func(a, b *page) int { return cmp.Compare(a.usedAt, b.usedAt) })
+	var excess int64
+	if m.leasedBytes > m.cfg.CacheBytes {
+		excess = m.leasedBytes - m.cfg.CacheBytes*7/8
+	}
+	for _, p := range optional {
+		if idleAt := p.usedAt + m.cfg.IdleRelease; idleAt > m.now && excess <= 0 {
+			// The added delay lets several leases become idle, so that they are released together.
+			m.reviewLeasesAt(idleAt + m.cfg.IdleRelease/4)
+			break
+		}
+		if len(unpinned) >= maxReleases {
+			m.reviewLeasesAt(m.now)
+			break
+		}
+		p.lease = leaseClosing
+		excess -= p.size
+		unpinned = append(unpinned, p)
+	}
+	return unpinned
+}
+
+// release stores pages and gives up their leases.
+func (m *Machine) release(t *task, pages []*page) {
+	if len(pages) == 0 {
+		return
+	}
+	var changedIn, born uint64
+	for _, p := range pages {
+		changedIn, born = max(changedIn, p.changedIn), max(born, p.Born)
+	}
+	if mutant.On(mutant.ReleaseBeforeFlush) {
+		changedIn = born
+	}
+	m.commit(t, changedIn)
+	if born >= m.stored.First {
+		m.trim(t)
+	}
+	for _, p := range pages {
+		p.lease, p.validAt = leaseReleasing, min(m.now, m.beatSent+m.cfg.leaseTime())
+	}
+	m.leased = slices.DeleteFunc(m.leased, func(p *page) bool { return p.lease == leaseReleasing })
+	m.writeBack(t, pages)
+}
+
+// image is the committed content of a page, encoded for a checkpoint.
+type image struct {
+	page    *page
+	header  fsformat.Page // header holds the fields other than the rows.
+	encoded []byte
+}
+
+// committedImage returns a page as of the last committed slot.
+func (m *Machine) committedImage(p *page) image {
+	content := p.Page
+	content.Applied = m.committed
+	if p.lease == leaseReleasing {
+		content.Holder, content.Applied, content.Born = 0, 0, 0
+	}
+	if len(p.undoOpen)+len(p.undoFlushing) > 0 && !mutant.On(mutant.CheckpointAhead) {
+		content.Rows = slices.Clone(p.Rows)
+		for _, undo := range []map[string]string{p.undoOpen, p.undoFlushing} {
+			for key, value := range undo {
+				content.Set(key, value)
+			}
+		}
+	}
+	encoded := content.Encode()
+	content.Rows = nil
+	return image{p, content, encoded}
+}
+
+// writeBack stores all new pages and then the given pages, as of the last committed slot.
+func (m *Machine) writeBack(t *task, pages []*page) {
+	var created, changed []image
+	for _, p := range pages {
+		if p.revision.exists() {
+			changed = append(changed, m.committedImage(p))
+		}
+	}
+	for len(m.unstoredPages) > 0 && m.unstoredPages[0].Born <= m.committed {
+		created = append(created, m.committedImage(m.unstoredPages[0]))
+		m.unstoredPages = m.unstoredPages[1:]
+	}
+	if mutant.On(mutant.ParentBeforeChild) {
+		created, changed = changed, created
+	}
+	inParallel(t, created, m.writeImage)
+	inParallel(t, changed, m.writeImage)
+}
+
+func (m *Machine) writeImage(t *task, im image) {
+	p := im.page
+	rev, ok := t.swap(p.ID.Key(), p.revision, im.encoded)
+	m.stats.PagesWritten++
+	if !ok && p.lease != leaseReleasing {
+		m.abandon(t, EIO) // only a recovery writes a page that has changes in this session's journal
+	}
+	p.Holder, p.Applied, p.Born, p.revision = im.header.Holder, im.header.Applied, im.header.Born, rev
+	if p.lease == leaseReleasing {
+		// A failed release needs no retry. An earlier attempt succeeded and another mount has taken the lease,
+		// or the page was deleted, or a recovery has replayed the changes.
+		m.endLease(p)
+	}
+}
+
+// trim stores all changed pages, and then drops the slots that they include from the journal.
+func (m *Machine) trim(t *task) {
+	first, last, nextBlock, u := m.stored.First, m.committed, m.committedBlocks, m.untrimmed
+	m.untrimmed = untrimmed{}
+	var changed []*page
+	for _, p := range m.leased {
+		if p.committedIn > p.Applied {
+			changed = append(changed, p)
+		}
+	}
+	m.writeBack(t, changed)
+	m.writeTrash(t, m.id, last, u.delayed, u.due)
+	m.record.First, m.record.NextBlock, m.beatWanted = last+1, nextBlock, true
+	t.until(func() bool { return m.stored.First > last })
+
+	m.trimming++
+	m.spawn(func(t *task) {
+		var keys []string
+		for n := first; n <= last; n++ {
+			keys = append(keys, m.id.SlotKey(n))
+		}
+		inParallel(t, keys, (*task).remove)
+		m.trimming--
+	})
+}

@@ -1,0 +1,77 @@
+package mount
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// Config describes a mount.
+type Config struct {
+	Super fsformat.Superblock
+	// ReadOnly makes the mount write nothing, so that it has no session and needs only the right to read.
+	ReadOnly bool
+	Nonce    uint64 // Nonce must be random.
+	// Host, Path and PID tell operators where the mount runs.
+	Host, Path string
+	PID        uint32
+	// AttrTimeout is how old the result of a lookup or a stat may be. Zero disables caching.
+	AttrTimeout time.Duration
+
+	// Zero selects the default for each of the following fields.
+
+	FlushInterval      time.Duration // FlushInterval is how long a change may wait for its journal slot; 100 ms.
+	CheckpointInterval time.Duration // CheckpointInterval is how long a slot may wait for a checkpoint; 10 s.
+	MinHold            time.Duration // MinHold is how long a mount keeps a new lease despite recalls; 20 ms.
+	IdleRelease        time.Duration // IdleRelease is how long a mount keeps a lease that it does not use; 5 s.
+	JanitorInterval    time.Duration // JanitorInterval is the pause between looks at the trash; the TTL.
+	MaxDirty           int64         // MaxDirty limits the bytes of file data that are not stored yet; 64 MiB.
+	CacheBytes         int64         // CacheBytes limits the memory of cached pages; 96 MiB.
+}
+
+func (c Config) withDefaults() Config {
+	c.FlushInterval = cmp.Or(c.FlushInterval, 100*time.Millisecond)
+	c.CheckpointInterval = cmp.Or(c.CheckpointInterval, 10*time.Second)
+	c.MinHold = cmp.Or(c.MinHold, 20*time.Millisecond)
+	c.IdleRelease = cmp.Or(c.IdleRelease, 5*time.Second)
+	c.JanitorInterval = cmp.Or(c.JanitorInterval, c.Super.TTL)
+	c.MaxDirty = cmp.Or(c.MaxDirty, 64<<20)
+	c.CacheBytes = cmp.Or(c.CacheBytes, 96<<20)
+	return c
+}
+
+// heartbeatInterval is the time between writes of the session object.
+func (c *Config) heartbeatInterval() time.Duration { return c.Super.TTL / 5 }
+
+// leaseTime is how long after sending a successful heartbeat the mount may use its leases. The rest of
+// the TTL allows for clocks that run at different rates.
+func (c *Config) leaseTime() time.Duration { return c.Super.TTL / 5 * 4 }
+
+// pollInterval is the longest pause between retries, and between checks of a session that blocks this mount.
+func (c *Config) pollInterval() time.Duration { return c.Super.TTL / 20 }
+
+// Object is an object of a new file system.
+type Object struct {
+	Key  string
+	Data []byte
+}
+
+// Format returns the objects of an empty file system whose root has the given permissions and owner.
+// Store them in order. The superblock is last, so that an incomplete file system cannot be mounted.
+func Format(s fsformat.Superblock, mode, uid, gid uint32) []Object {
+	now := fsformat.TimestampOf(s.Created)
+	inode := fsformat.Inode{
+		Mode: fsformat.ModeDir | mode&fsformat.ModePerm, UID: uid, GID: gid, Nlink: 2,
+		Atime: now, Mtime: now, Ctime: now, Parent: fsformat.Root,
+	}
+	root := fsformat.Page{ID: fsformat.Root.Page()}
+	root.Set(fsformat.Root.RowKey(fsformat.InodeRow), inode.Encode())
+	rename := fsformat.Page{ID: renamePage}
+	return []Object{
+		{fsformat.CounterKey, fsformat.Counter{}.Encode()},
+		{rename.ID.Key(), rename.Encode()},
+		{root.ID.Key(), root.Encode()},
+		{fsformat.SuperKey, s.Encode()},
+	}
+}

@@ -1,0 +1,211 @@
+package mount
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// DirEntry is a name in a directory.
+type DirEntry struct {
+	Name string
+	Ino  Ino
+	Mode uint32 // Mode holds only the file type.
+	// Offset continues a listing after this entry. It stays valid while the directory changes.
+	Offset uint64
+}
+
+// place is the position of a name in a directory.
+type place struct {
+	fsformat.Entry // Entry is the zero value if the name does not exist.
+	page           *page
+	key            string
+}
+
+func (p *place) exists() bool { return p.Ino != 0 }
+
+func (c *Call) checkName(name string) {
+	c.require(len(name) <= fsformat.MaxName, ENAMETOOLONG)
+	c.require(name != "", ENOENT)
+	c.require(fsformat.ValidName(name), EINVAL)
+}
+
+// cachedLeaf follows the cached split pages of a directory towards a name hash. A split is permanent, so these
+// pages need no revalidation.
+func (m *Machine) cachedLeaf(dir Ino, hash uint64) fsformat.PageID {
+	id := dir.Page()
+	for m.page(id).IsSplit() {
+		id = id.Child(id.ChildIndex(hash))
+	}
+	return id
+}
+
+// leaf returns the page of a directory that holds a name hash. obtain reads or leases a page.
+func (c *Call) leaf(dir Ino, hash uint64, obtain func(fsformat.PageID) *page) *page {
+	c.require(dir.IsDir(), ENOTDIR)
+	id := dir.Page()
+	for {
+		p := c.m.page(id)
+		if p.IsSplit() {
+			c.seen = append(c.seen, p)
+		} else {
+			p = obtain(id)
+		}
+		switch {
+		case p.IsSplit():
+			id = id.Child(id.ChildIndex(hash))
+		case p.state == pageLoaded:
+			return p
+		default:
+			// The pages of a directory are deleted only after the directory has been removed.
+			c.Fresh()
+			c.require(c.readNode(dir).Nlink > 0, ESTALE)
+			c.retry(dir, id)
+		}
+	}
+}
+
+func (c *Call) locate(dir Ino, name string, obtain func(fsformat.PageID) *page) place {
+	hash := c.m.cfg.Super.NameHash(name)
+	p := place{page: c.leaf(dir, hash, obtain), key: fsformat.EntryKey(hash, name)}
+	if value := p.page.Get(p.key); value != "" {
+		p.Entry = fsformat.DecodeEntry(value)
+	}
+	return p
+}
+
+// readRecent reads a page within the call's limit on age.
+func (c *Call) readRecent(id fsformat.PageID) *page { return c.read(id, c.since) }
+
+// leaseDir returns a directory whose entries the call may change.
+func (c *Call) leaseDir(ino Ino) *node {
+	c.require(ino.IsDir(), ENOTDIR)
+	dir := c.tryLeaseNode(ino)
+	c.require(dir != nil, ESTALE)
+	c.require(dir.Nlink > 0, ENOENT)
+	return dir
+}
+
+// setEntry adds, replaces or removes a name. The zero entry removes it. Afterwards, call splitIfFull.
+func (c *Call) setEntry(dir *node, at place, e fsformat.Entry) {
+	value := ""
+	if e.Ino != 0 {
+		value = e.Encode()
+		dir.Size++
+	}
+	if at.exists() {
+		dir.Size = max(dir.Size-1, 0)
+	}
+	if e.Ino.IsDir() {
+		dir.Nlink++
+	}
+	if at.Ino.IsDir() {
+		dir.Nlink = max(dir.Nlink-1, 2)
+	}
+	c.m.setRow(at.page, at.key, value)
+	c.modify(dir)
+}
+
+// splitIfFull moves the entries of a full directory page into new pages.
+func (m *Machine) splitIfFull(p *page) {
+	entries := p.WithPrefix(fsformat.EntryPrefix)
+	if len(entries) <= int(m.cfg.Super.PageEntries) || p.ID.Depth == fsformat.MaxDepth {
+		return
+	}
+	var children [fsformat.Fanout]*page
+	for i := range children {
+		children[i] = m.createPage(p.ID.Child(i))
+	}
+	entries = slices.Clone(entries)
+	for _, row := range entries {
+		m.setRow(children[p.ID.ChildIndex(row.EntryHash())], row.Key, row.Value)
+	}
+	for _, row := range slices.Backward(entries) {
+		m.setRow(p, row.Key, "")
+	}
+	p.Rows = slices.Clone(p.Rows) // frees the unused capacity
+	m.setRow(p, fsformat.SplitKey, fsformat.SplitValue)
+}
+
+// Lookup finds a name in a directory. A name that is not found is always checked against the store, because
+// a lookup is the first step of an open, which must see files that other mounts have just created.
+func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.checkName(name)
+	for {
+		at := c.locate(dir, name, c.readRecent)
+		fresh := at.page.held() || at.page.validAt >= c.start
+		if !at.exists() {
+			if fresh {
+				return Attr{}, ENOENT
+			}
+			c.Fresh()
+			continue
+		}
+		n := nodeIn(c.readRecent(at.Ino.Page()), at.Ino)
+		switch {
+		case n == nil:
+			c.retry(at.Ino, at.Ino.Page())
+		case n.Nlink == 0 && !fresh:
+			c.Fresh()
+		default:
+			a = c.attr(n)
+			a.Valid = min(a.Valid, c.m.cacheTime(at.page))
+			return a, nil
+		}
+	}
+}
+
+// ReadDir returns up to limit entries whose offsets are greater than after. It returns none at the end of
+// the directory, and never returns "." or "..".
+func (c *Call) ReadDir(dir Ino, after uint64, limit int) (entries []DirEntry, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.require(limit > 0, EINVAL)
+	_, lastHash := dir.Page().HashRange()
+	for after = max(after, c.listed); after < lastHash; c.listed = after {
+		p := c.leaf(dir, after+1, c.readListing)
+		first, _ := p.Search(fsformat.EntryKey(after+1, ""))
+		for _, row := range p.Rows[first:min(first+limit, len(p.Rows))] {
+			e := fsformat.DecodeEntry(row.Value)
+			entries = append(entries, DirEntry{Name: row.EntryName(), Ino: e.Ino, Mode: e.Mode, Offset: row.EntryHash()})
+		}
+		_, after = p.ID.HashRange()
+		if c.prefetchLeaves(dir, after); len(entries) > 0 {
+			break
+		}
+	}
+	return entries, nil
+}
+
+// listingSince returns the oldest validAt that a listing of a directory accepts. A listing sees all changes
+// from before the directory was opened.
+func (c *Call) listingSince(dir Ino) time.Duration {
+	if f := c.m.files[dir]; f != nil {
+		return max(c.since, f.openedAt)
+	}
+	return c.since
+}
+
+func (c *Call) readListing(id fsformat.PageID) *page { return c.read(id, c.listingSince(id.Ino(0))) }
+
+// prefetchLeaves starts to read the pages that follow a name hash.
+func (c *Call) prefetchLeaves(dir Ino, after uint64) {
+	_, lastHash := dir.Page().HashRange()
+	for i := 0; i < fsformat.Fanout && after < lastHash; i++ {
+		id := c.m.cachedLeaf(dir, after+1)
+		c.prefetch(id, c.listingSince(dir))
+		_, after = id.HashRange()
+	}
+}
+
+// Prefetch starts to read the inodes of directory entries, for lookups that are about to follow.
+func (c *Call) Prefetch(entries []DirEntry) {
+	if m := c.m; m.ready && m.working() {
+		for _, e := range entries {
+			c.prefetch(e.Ino.Page(), c.since)
+		}
+	}
+}

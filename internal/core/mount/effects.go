@@ -1,0 +1,151 @@
+package mount
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// Output holds the effects of one [Machine.Run].
+type Output struct {
+	Requests []Request
+	Events   []Event
+	Wake     time.Duration // Wake is the monotonic time at which to call Run again.
+}
+
+// RequestKind is an operation of the object store.
+type RequestKind uint8
+
+// The operations.
+const (
+	// Get reads an object. If the object still has Request.Version, the response may set Unchanged
+	// instead of Data.
+	Get RequestKind = iota
+	// Put replaces an object.
+	Put
+	// Swap replaces an object if it has Request.Version. A zero version requires that it does not exist.
+	Swap
+	// Remove removes an object. If Request.Version is set, the object must have that version.
+	Remove
+	// List returns up to Limit keys that start with Key and sort after After.
+	List
+	// Await waits until an object has a version newer than Request.Version, or for the duration Wait. In
+	// both cases the response is OK and has the newest known version.
+	Await
+)
+
+func (k RequestKind) String() string {
+	return [...]string{"get", "put", "swap", "remove", "list", "await"}[k]
+}
+
+// Priority says which limits on space apply to a write.
+type Priority uint8
+
+// The priorities.
+const (
+	Normal    Priority = iota // all limits apply
+	Accepted                  // file data that was accepted before the store was known to be full
+	Essential                 // metadata, without which files cannot be deleted
+)
+
+// Request is a request to the object store. Data does not change after Run has returned the request.
+type Request struct {
+	ID       uint64
+	Kind     RequestKind
+	Key      string
+	Data     []byte
+	Version  foci.Version
+	Priority Priority
+	After    string
+	Limit    int
+	Wait     time.Duration
+}
+
+// Status is the outcome of a request.
+type Status uint8
+
+// The outcomes.
+const (
+	OK          Status = iota
+	NotFound           // the object does not exist
+	Conflict           // the condition of a write was not met
+	Unavailable        // the request failed for now; a write may have been applied, or may still be
+	NoSpace            // the disks are full
+	OverQuota          // the bucket has reached its quota
+	Denied             // the credential lacks the right
+	Damaged            // no replica has an intact copy
+)
+
+func (s Status) String() string {
+	return [...]string{"ok", "not found", "conflict", "unavailable", "no space", "over quota", "denied", "damaged"}[s]
+}
+
+// spaceErrno returns the error for a write that was refused for lack of space, and otherwise 0.
+func (s Status) spaceErrno() Errno {
+	switch s {
+	case NoSpace:
+		return ENOSPC
+	case OverQuota:
+		return EDQUOT
+	}
+	return 0
+}
+
+// Response is the result of a [Request].
+type Response struct {
+	Status    Status
+	Data      []byte
+	Version   foci.Version
+	Unchanged bool
+	Keys      []string // Keys are sorted. Fewer than Request.Limit keys mean that the listing is complete.
+}
+
+// EventKind is the type of an [Event].
+type EventKind uint8
+
+// The kinds of events.
+const (
+	SessionStarted   EventKind = iota // the mount has opened Event.Session
+	SessionLost                       // the mount has abandoned Event.Session; Err is set if changes were lost
+	SessionRecovered                  // the mount has replayed the journal of Event.Session
+	ObjectDamaged                     // the object Event.Key cannot be read
+)
+
+// Event is something that an operator should see in the log.
+type Event struct {
+	Kind    EventKind
+	Session fsformat.SessionID
+	Key     string
+	Err     Errno
+}
+
+func (e Event) String() string {
+	switch {
+	case e.Kind == SessionStarted:
+		return fmt.Sprintf("started session %d", e.Session)
+	case e.Kind == SessionLost && e.Err != 0:
+		return fmt.Sprintf("session %d ended unexpectedly, and its changes since the last flush may be lost: %v", e.Session, e.Err)
+	case e.Kind == SessionLost:
+		return fmt.Sprintf("session %d ended unexpectedly; its locks are lost, but all its changes are stored", e.Session)
+	case e.Kind == SessionRecovered:
+		return fmt.Sprintf("recovered session %d", e.Session)
+	}
+	return fmt.Sprintf("object %s is damaged or missing; run foci fs check", e.Key)
+}
+
+// Stats holds the gauges and counters of a mount.
+type Stats struct {
+	Session     fsformat.SessionID // Session is 0 while the mount has no session.
+	CachedPages int
+	CacheBytes  int64 // CacheBytes is the memory of the cached pages.
+	Leases      int
+	DirtyBytes  int64 // DirtyBytes is the memory of the file data that is not stored yet.
+
+	SlotsWritten, PagesWritten, PagesRead uint64
+	BlocksWritten, BlocksDeleted          uint64
+	RecallsSent, RecallsReceived          uint64
+	Recoveries, SessionsLost              uint64
+	StripesDefragmented                   uint64
+}

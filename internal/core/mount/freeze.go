@@ -1,0 +1,160 @@
+package mount
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// freezing holds the mount's part in a freeze, which gives a backup or a check a stable view of the pages.
+//
+// The owner creates the freeze object. Each mount then stops changing pages and deleting garbage, checkpoints,
+// and writes the freeze's ID into its session object. The owner waits for that in every session. A mount
+// removes the freeze object if the owner's session has ended.
+type freezing struct {
+	freeze fsformat.Freeze // freeze is the current freeze of any mount, or the zero value.
+
+	// The remaining fields describe a freeze that this mount owns.
+	freezeWanted, freezeReached freezeStage
+	freezerRunning              bool
+	freezeErr                   Errno
+	freezes                     uint32
+}
+
+type freezeStage uint8
+
+const (
+	notFrozen freezeStage = iota
+	frozen
+	thawed
+)
+
+func (m *Machine) changesFrozen() bool { return m.freeze.Owner != 0 && !m.freeze.Thawed }
+
+// readFreeze updates the mount's view of the freeze object.
+func (m *Machine) readFreeze(t *task) object {
+	for {
+		obj := t.get(fsformat.FreezeKey)
+		freeze, err := fsformat.DecodeFreeze(obj.data)
+		if err == nil || obj.missing() {
+			m.freeze = freeze
+			return obj
+		}
+		m.reportDamage(fsformat.FreezeKey)
+		t.remove(fsformat.FreezeKey)
+	}
+}
+
+// watchFreeze follows the freeze object, starting with its state obj.
+func (m *Machine) watchFreeze(t *task, obj object) {
+	var seen foci.Version
+	for {
+		wait := m.cfg.Super.TTL
+		if owner := m.freeze.Owner; owner != 0 && owner != m.id {
+			p := m.peer(owner)
+			if m.inspect(t, p); p.ended {
+				t.removeIf(fsformat.FreezeKey, obj.revision)
+			}
+			wait = m.cfg.pollInterval()
+		}
+		known := newer(seen, obj.version)
+		if seen = t.await(fsformat.FreezeKey, known, wait); seen != known {
+			obj = m.readFreeze(t)
+		}
+	}
+}
+
+func (m *Machine) acknowledgeFreezes(t *task) {
+	pending := func() bool { return m.changesFrozen() && m.record.Frozen != m.freeze.ID() }
+	for {
+		t.until(pending)
+		m.checkpointAll(t)
+		t.until(func() bool { return m.deleting == 0 })
+		if pending() && m.stored.First > m.lastSlot() {
+			m.record.Frozen, m.beatWanted = m.freeze.ID(), true
+		}
+	}
+}
+
+// runFreeze takes a freeze that this mount owns through its stages.
+func (m *Machine) runFreeze(t *task) {
+	m.freezes++
+	freeze := fsformat.Freeze{Owner: m.id, Seq: m.freezes}
+	canceled := func() bool { return m.freezeWanted == notFrozen }
+	var rev revision
+	for polls, ok := 0, false; !ok && !canceled(); polls++ {
+		if rev, ok = t.swap(fsformat.FreezeKey, revision{}, freeze.Encode()); !ok {
+			t.sleep(m.backoff(polls)) // another mount has a freeze
+		}
+	}
+	if !canceled() {
+		inParallel(t, m.otherSessions(t), func(t *task, p *peer) {
+			m.watchPeer(t, p, func() bool { return p.record.Frozen == freeze.ID() || canceled() })
+			if p.damaged {
+				m.freezeErr, m.freezeWanted = EIO, notFrozen
+			}
+		})
+	}
+	t.until(func() bool { return m.stored.Frozen == freeze.ID() || canceled() })
+	if !canceled() {
+		m.freezeReached = frozen
+	}
+	t.until(func() bool { return m.freezeWanted != frozen })
+	if freeze.Thawed = m.freezeWanted == thawed; freeze.Thawed {
+		rev, _ = t.swap(fsformat.FreezeKey, rev, freeze.Encode())
+		m.freezeReached = thawed
+		t.until(canceled)
+	}
+	t.removeIf(fsformat.FreezeKey, rev)
+	m.freezeReached, m.freezerRunning = notFrozen, false
+}
+
+// Freeze waits until all mounts have stored their changes in the pages, and have stopped making changes and
+// deleting garbage. Dead mounts are recovered. The freeze lasts until EndFreeze or the end of the session.
+func (c *Call) Freeze() (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	if !c.freezing {
+		if m.freezerRunning {
+			c.wait()
+		}
+		c.freezing = true
+		m.freezerRunning, m.freezeWanted, m.freezeErr = true, frozen, 0
+		m.spawn(m.runFreeze)
+	}
+	if m.freezeErr == 0 && m.freezeReached != frozen {
+		c.wait()
+	}
+	c.freezing = false
+	return m.freezeErr.asError()
+}
+
+// Thaw lets mounts make changes again, while deletion stays paused. It fails with ESTALE if the freeze has expired.
+func (c *Call) Thaw() error { return c.advanceFreeze(thawed) }
+
+// EndFreeze ends the freeze. It fails with ESTALE if the freeze has expired.
+func (c *Call) EndFreeze() error { return c.advanceFreeze(notFrozen) }
+
+func (c *Call) advanceFreeze(stage freezeStage) (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	if !c.confirmed {
+		if m.freezeReached == notFrozen || m.freezeWanted == notFrozen {
+			return ESTALE
+		}
+		// Other mounts remove a freeze only after its session has ended. A new heartbeat therefore proves that the
+		// freeze has lasted until this call.
+		if m.beatSent < c.start {
+			if !c.admitted {
+				c.admitted, m.beatWanted, m.needsRun = true, true, true
+			}
+			c.wait()
+		}
+		c.confirmed, m.freezeWanted, m.needsRun = true, stage, true
+	}
+	if m.freezeReached != stage && m.freezeReached != notFrozen {
+		c.wait()
+	}
+	return nil
+}

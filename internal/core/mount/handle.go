@@ -1,0 +1,179 @@
+package mount
+
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// Handle is an open file or directory.
+type Handle struct {
+	ino  Ino
+	file *openFile // file is nil after Release.
+	// losses is the value of lossReport.count up to which the handle need not report.
+	losses uint64
+	wrote  bool
+	owners []lockOwner // owners have taken locks through the handle.
+}
+
+// Ino returns the handle's inode number.
+func (h *Handle) Ino() Ino { return h.ino }
+
+// openFile is the state that the handles of one inode share.
+type openFile struct {
+	handles   int
+	openedAt  time.Duration // openedAt is when the last Open began.
+	changedIn uint64        // changedIn is the slot of the last change.
+	locks     []fsformat.Lock
+	kept      bool  // kept reports that the inode names this session as its keeper.
+	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
+}
+
+// lossReport describes the last time that the mount lost changes. As with write-back errors on Linux, each
+// handle that was open then reports the loss once. If none does, a later handle reports it.
+type lossReport struct {
+	count    uint64
+	errno    Errno
+	reported bool
+}
+
+// reportLoss returns the error of a loss that the call must report, or 0. The handle may be nil.
+func (c *Call) reportLoss(h *Handle) Errno {
+	l := &c.m.loss
+	if l.count == 0 || l.reported && c.losses == l.count && (h == nil || h.losses == l.count) {
+		return 0
+	}
+	if l.reported = true; h != nil {
+		h.losses = l.count
+	}
+	return l.errno
+}
+
+// failHandles disables the handles whose changes or locks end with the session.
+func (m *Machine) failHandles() {
+	for ino, f := range m.files {
+		if f.changedIn > m.committed || len(f.locks) > 0 {
+			f.lost = m.lost
+			delete(m.files, ino)
+		}
+		f.changedIn, f.kept, f.locks = 0, false, nil
+	}
+}
+
+func (c *Call) newHandle(ino Ino) *Handle {
+	m := c.m
+	f := m.files[ino]
+	if f == nil {
+		f = &openFile{}
+		m.files[ino] = f
+	}
+	f.handles++
+	f.openedAt = max(f.openedAt, c.start)
+	return &Handle{ino: ino, file: f, losses: m.loss.count}
+}
+
+func (c *Call) useHandle(h *Handle) {
+	c.require(h.file != nil, EBADF)
+	c.require(h.file.lost == 0, h.file.lost)
+}
+
+// Link is one step of a path: the name Name in the directory Dir refers to Ino.
+type Link struct {
+	Dir  Ino
+	Name string
+	Ino  Ino
+}
+
+// Open opens a file or a directory. It sees every change that completed before the call began. path holds the
+// steps by which the caller found the inode. If a step is out of date, Open fails with ESTALE, and a new
+// lookup finds the current inode.
+func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.Fresh()
+	c.prefetch(ino.Page(), c.since)
+	for _, l := range path {
+		c.require(l.Dir.IsDir(), ENOTDIR)
+		c.prefetch(c.m.cachedLeaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
+	}
+	for i, l := range path {
+		c.staleLink = i
+		c.require(c.locate(l.Dir, l.Name, c.readRecent).Ino == l.Ino, ESTALE)
+	}
+	c.staleLink = -1
+	n := c.readNode(ino)
+	return c.newHandle(ino), c.attr(n), nil
+}
+
+// StaleLink returns the index of the step that made Open fail with ESTALE, or -1.
+func (c *Call) StaleLink() int { return c.staleLink }
+
+// Sync waits until all changes that the mount has made so far are durable. The handle may be nil.
+func (c *Call) Sync(h *Handle) (err error) {
+	defer c.finish(&err)
+	m := c.m
+	c.require(h == nil || h.file != nil, EBADF)
+	if errno := c.reportLoss(h); errno != 0 {
+		return errno
+	}
+	c.enter()
+	if h != nil {
+		c.useHandle(h)
+	}
+	if c.syncSlot == 0 {
+		c.syncSlot = m.lastSlot() + 1
+	}
+	if slot := c.syncSlot - 1; m.committed < slot {
+		m.flushUpTo(slot)
+		c.waitForStore()
+	}
+	return nil
+}
+
+// Flush handles the close of a file descriptor. It drops the owner's fcntl locks on the file, and reports lost
+// writes. It does not wait for the journal, because other mounts recall the lease when they need the changes.
+func (c *Call) Flush(h *Handle, owner uint64) (err error) {
+	defer c.finish(&err)
+	c.require(h.file != nil, EBADF)
+	c.dropLocks(h, lockOwner{id: owner})
+	if h.wrote {
+		if errno := c.reportLoss(h); errno != 0 {
+			return errno
+		}
+		c.require(c.m.fatal == 0, c.m.fatal)
+	}
+	return h.file.lost.asError()
+}
+
+// Release closes a handle and drops the locks that were taken through it.
+func (c *Call) Release(h *Handle) error {
+	if h.file == nil {
+		return EBADF
+	}
+	err := c.cleanUp(h)
+	if err == ErrWait {
+		return err
+	}
+	if h.file.handles--; h.file.handles == 0 && c.m.files[h.ino] == h.file {
+		delete(c.m.files, h.ino)
+	}
+	h.file = nil
+	return err
+}
+
+func (c *Call) cleanUp(h *Handle) (err error) {
+	defer c.finish(&err)
+	for len(h.owners) > 0 {
+		c.dropLocks(h, h.owners[0])
+	}
+	if f := h.file; f.kept && f.handles == 1 && c.m.working() {
+		c.enterToChange()
+		if n := c.tryLeaseNode(h.ino); n != nil {
+			n.Keeper, n.changed = 0, true
+		}
+	}
+	return nil
+}
+
+// working reports whether the mount still accepts calls.
+func (m *Machine) working() bool { return m.fatal == 0 && !m.closing }

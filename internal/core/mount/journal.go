@@ -1,0 +1,187 @@
+package mount
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// journal holds the state of the session's own journal.
+//
+// A change goes to the cached page at once, and the open batch notes the row. A flush closes the batch,
+// waits for its blocks, and writes the rows' current values as one slot. These invariants hold:
+//
+//  1. A batch contains only complete operations, and all operations before its last one.
+//  2. A slot is written only after every block that it refers to.
+//  3. Only one slot is in flight, and it is resent until its outcome is known.
+//
+// A row that changes many times within a batch is therefore written only once.
+type journal struct {
+	batch       *batch
+	committed   uint64 // committed is the last slot that is known to be stored.
+	flushWanted uint64 // flushWanted is the last slot that a call or a task is waiting for.
+}
+
+// batch collects the changes for one slot.
+type batch struct {
+	slot         uint64
+	used         bool
+	began        time.Duration
+	bytes        int
+	pages        []*page
+	blocks       []*block
+	delayed, due fsformat.Garbage
+}
+
+// maxBatchBytes is the size at which calls wait for the open batch to be flushed.
+const maxBatchBytes = 1 << 20
+
+// lastSlot returns the slot of the session's most recent change.
+func (m *Machine) lastSlot() uint64 {
+	if m.batch.used {
+		return m.batch.slot
+	}
+	return m.batch.slot - 1
+}
+
+// extendBatch accounts for a change of about n bytes and returns the open batch.
+func (m *Machine) extendBatch(n int) *batch {
+	b := m.batch
+	if !b.used {
+		b.used, b.began, m.needsRun = true, m.now, true
+	}
+	if b.bytes += n; b.bytes > maxBatchBytes/2 {
+		m.flushUpTo(b.slot)
+	}
+	return b
+}
+
+// garbage returns the list for things that a change makes unreachable. They stay readable for the grace
+// period unless due is set.
+func (m *Machine) garbage(due bool) *fsformat.Garbage {
+	b := m.extendBatch(16)
+	if due {
+		return &b.due
+	}
+	return &b.delayed
+}
+
+// flushUpTo asks for a slot to be written without waiting for the flush interval.
+func (m *Machine) flushUpTo(slot uint64) {
+	if slot > m.flushWanted {
+		m.flushWanted, m.needsRun = slot, true
+	}
+}
+
+// commit waits until a slot is stored.
+func (m *Machine) commit(t *task, slot uint64) {
+	m.flushUpTo(slot)
+	t.until(func() bool { return m.committed >= slot })
+}
+
+// enlist adds a page to the open batch.
+func (m *Machine) enlist(p *page) {
+	if p.undoOpen == nil {
+		b := m.extendBatch(32)
+		b.pages = append(b.pages, p)
+		p.undoOpen, p.changedIn = map[string]string{}, b.slot
+	}
+}
+
+// setRow changes a row of a leased page. An empty value deletes the row.
+func (m *Machine) setRow(p *page, key, value string) {
+	invariant.Check(p.held(), "a row changes in a page without a lease")
+	m.enlist(p)
+	old := p.Set(key, value)
+	growth := len(value) - len(old)
+	if _, noted := p.undoOpen[key]; noted {
+		m.extendBatch(growth)
+	} else {
+		p.undoOpen[key] = old
+		m.extendBatch(len(key) + len(value))
+	}
+	switch {
+	case old == "" && value != "":
+		growth += len(key) + rowOverhead
+	case old != "" && value == "":
+		growth -= len(key) + rowOverhead
+	}
+	m.resize(p, p.size+int64(growth))
+}
+
+// createPage adds an empty page, which starts out leased to the mount.
+func (m *Machine) createPage(id fsformat.PageID) *page {
+	p := m.page(id)
+	p.snapshot = snapshot{Page: fsformat.Page{ID: id, Holder: m.id, Born: m.batch.slot}, state: pageLoaded, validAt: m.now}
+	p.arrivedAt = m.now
+	m.beginLease(p)
+	m.enlist(p)
+	m.unstoredPages = append(m.unstoredPages, p)
+	return p
+}
+
+func (m *Machine) flushJournal(t *task) {
+	for {
+		b := m.batch
+		t.until(func() bool { return b.used })
+		t.wait(func() bool { return m.flushWanted >= b.slot }, b.began+m.cfg.FlushInterval)
+		slot := m.cut()
+		if mutant.On(mutant.FreeBeforeCommit) {
+			inParallel(t, slot.Delayed.Blocks, m.deleteBlock)
+		}
+		t.until(func() bool {
+			for len(b.blocks) > 0 && b.blocks[0].done {
+				b.blocks = b.blocks[1:]
+			}
+			return len(b.blocks) == 0 || mutant.On(mutant.SlotBeforeBlocks)
+		})
+		data := slot.Encode()
+		m.writeSlot(t, b.slot, data)
+		m.committed = b.slot
+		m.stats.SlotsWritten++
+		for _, p := range b.pages {
+			p.undoFlushing, p.committedIn = nil, b.slot
+		}
+		m.noteCommit(&slot, len(data))
+	}
+}
+
+// cut closes the open batch and returns its slot. The changes are sorted by page.
+func (m *Machine) cut() fsformat.Slot {
+	b := m.batch
+	m.batch = &batch{slot: b.slot + 1}
+	for _, block := range b.blocks {
+		m.sealBlock(block)
+	}
+	slot := fsformat.Slot{NextBlock: m.nextBlock, Delayed: b.delayed, Due: b.due}
+	slices.SortFunc(b.pages, func(a, b *page) int { return a.ID.Compare(b.ID) })
+	for _, p := range b.pages {
+		change := fsformat.PageChange{Page: p.ID, Created: p.Born == b.slot, Rows: make([]fsformat.Row, 0, len(p.undoOpen))}
+		for _, key := range slices.Sorted(maps.Keys(p.undoOpen)) {
+			if value := p.Get(key); value != p.undoOpen[key] {
+				change.Rows = append(change.Rows, fsformat.Row{Key: key, Value: value})
+			}
+		}
+		slot.Changes = append(slot.Changes, change)
+		p.undoOpen, p.undoFlushing = nil, p.undoOpen
+	}
+	return slot
+}
+
+// writeSlot commits a slot. If the slot already holds a seal, the session is lost.
+func (m *Machine) writeSlot(t *task, n uint64, data []byte) {
+	key := m.id.SlotKey(n)
+	if mutant.On(mutant.UnknownSlotFailed) && t.send(Request{Kind: Swap, Key: key, Data: data, Priority: Essential}).Status == Unavailable {
+		for seq := m.committedBlocks; seq < m.nextBlock; seq++ {
+			m.deleteBlock(t, fsformat.BlockID{Session: m.id, Seq: seq})
+		}
+		m.abandon(t, EIO)
+	}
+	if _, ok := t.swap(key, revision{}, data); !ok {
+		m.abandon(t, EIO)
+	}
+}

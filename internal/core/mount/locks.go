@@ -1,0 +1,196 @@
+package mount
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// LockType says what a lock request asks for.
+type LockType uint8
+
+// The types of lock requests.
+const (
+	ReadLock LockType = iota
+	WriteLock
+	Unlock
+)
+
+// Lock is a request for a lock, or a lock that conflicts with a request.
+type Lock struct {
+	Owner      uint64 // Owner distinguishes the holders of locks within one mount.
+	Start, End uint64 // End is the last byte. A flock covers the whole file.
+	PID        uint32 // PID is 0 in a conflicting lock of another mount.
+	Type       LockType
+	Flock      bool // Flock selects flock instead of fcntl locks. The two kinds never conflict.
+}
+
+// maxLocks is the number of locks that one file may have.
+const maxLocks = 4096
+
+// lockOwner identifies a holder of locks within the session.
+type lockOwner struct {
+	id    uint64
+	flock bool
+}
+
+// lockWait is the state of a call that waits for a lock. The call tries again after a pause, or as soon as
+// this mount releases any lock.
+type lockWait struct {
+	attempts int
+	until    time.Duration
+	unlocks  uint64
+}
+
+func (c *Call) storedLock(l Lock) fsformat.Lock {
+	c.require(l.Type <= Unlock && l.Start <= l.End, EINVAL)
+	if l.Flock {
+		l.Start, l.End = 0, math.MaxUint64
+	}
+	return fsformat.Lock{Session: c.m.id, Owner: l.Owner, Start: l.Start, End: l.End, PID: l.PID, Exclusive: l.Type == WriteLock, Flock: l.Flock}
+}
+
+func sameOwner(a, b fsformat.Lock) bool {
+	return a.Session == b.Session && a.Owner == b.Owner && a.Flock == b.Flock
+}
+
+func (n *node) locks() []fsformat.Lock {
+	return fsformat.DecodeLocks(n.page.Get(n.ino.RowKey(fsformat.LocksRow)))
+}
+
+// conflict returns the first lock of a live session that is incompatible with want.
+func (c *Call) conflict(locks []fsformat.Lock, want fsformat.Lock) (fsformat.Lock, bool) {
+	for _, l := range locks {
+		if l.Flock == want.Flock && !sameOwner(l, want) && l.Start <= want.End && want.Start <= l.End && (l.Exclusive || want.Exclusive) &&
+			(l.Session == c.m.id || c.sessionAlive(l.Session)) {
+			return l, true
+		}
+	}
+	return fsformat.Lock{}, false
+}
+
+// withoutRange returns the locks without the part of the owner's locks that lies in the range of r.
+func withoutRange(locks []fsformat.Lock, r fsformat.Lock) (rest []fsformat.Lock) {
+	for _, l := range locks {
+		if !sameOwner(l, r) || l.End < r.Start || r.End < l.Start {
+			rest = append(rest, l)
+			continue
+		}
+		if before := l; l.Start < r.Start {
+			before.End = r.Start - 1
+			rest = append(rest, before)
+		}
+		if after := l; l.End > r.End {
+			after.Start = r.End + 1
+			rest = append(rest, after)
+		}
+	}
+	return rest
+}
+
+// withLock returns the locks with want added, and merged with its owner's adjacent locks of the same type.
+func withLock(locks []fsformat.Lock, want fsformat.Lock) []fsformat.Lock {
+	locks = slices.DeleteFunc(withoutRange(locks, want), func(l fsformat.Lock) bool {
+		adjacent := l.End < want.Start && l.End+1 == want.Start || want.End < l.Start && want.End+1 == l.Start
+		if !adjacent || !sameOwner(l, want) || l.Exclusive != want.Exclusive {
+			return false
+		}
+		want.Start, want.End = min(want.Start, l.Start), max(want.End, l.End)
+		return true
+	})
+	locks = append(locks, want)
+	slices.SortStableFunc(locks, func(a, b fsformat.Lock) int { return cmp.Compare(a.Start, b.Start) })
+	return locks
+}
+
+// saveLocks stores a file's locks, without those of sessions that are known to have ended.
+func (c *Call) saveLocks(h *Handle, n *node, locks []fsformat.Lock) {
+	m := c.m
+	locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.id && m.peer(l.Session).ended })
+	key := n.ino.RowKey(fsformat.LocksRow)
+	if value := fsformat.EncodeLocks(locks); value != n.page.Get(key) {
+		m.setRow(n.page, key, value)
+		m.unlocks++
+		m.needsRun = m.needsRun || m.callWake != never
+	}
+	h.file.locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.id })
+}
+
+// SetLock takes or releases a lock. On a conflict it waits if wait is set, and otherwise fails with EAGAIN. As
+// on Linux, a flock that conflicts first releases the owner's existing flock.
+//
+// Locks are rows of the inode's page. A mount can therefore take a lock only after the previous holder has stored
+// all its changes, and the returned attributes are current.
+func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
+	defer c.finish(&err)
+	m := c.m
+	c.require(!m.cfg.ReadOnly, ENOLCK)
+	c.enterToChange()
+	c.useHandle(h)
+	want := c.storedLock(l)
+	if w := &c.lockWait; w.attempts > 0 && w.until != longAgo {
+		if m.now < w.until && m.unlocks == w.unlocks {
+			m.wakeCallsAt(w.until)
+			c.wait()
+		}
+		w.until, c.start = longAgo, m.now // sessionAlive must check the holder again
+	}
+	n := c.leaseNode(h.ino)
+	locks := n.locks()
+	if l.Type == Unlock {
+		c.saveLocks(h, n, withoutRange(locks, want))
+		return c.attr(n), nil
+	}
+	if _, found := c.conflict(locks, want); found {
+		if l.Flock {
+			c.saveLocks(h, n, withoutRange(locks, want))
+		}
+		c.require(wait, EAGAIN)
+		c.lockWait = lockWait{attempts: c.lockWait.attempts + 1, until: m.now + m.backoff(c.lockWait.attempts), unlocks: m.unlocks}
+		m.wakeCallsAt(c.lockWait.until)
+		c.wait()
+	}
+	c.require(len(locks) < maxLocks, ENOLCK)
+	c.saveLocks(h, n, withLock(locks, want))
+	if owner := (lockOwner{l.Owner, l.Flock}); !slices.Contains(h.owners, owner) {
+		h.owners = append(h.owners, owner)
+	}
+	return c.attr(n), nil
+}
+
+// GetLock returns a lock that would keep SetLock from granting l, if there is one.
+func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.useHandle(h)
+	c.Fresh()
+	held, found := c.conflict(c.readNode(h.ino).locks(), c.storedLock(l))
+	if !found {
+		return Lock{}, false, nil
+	}
+	conflict = Lock{Owner: held.Owner, Start: held.Start, End: held.End, Flock: held.Flock}
+	if held.Exclusive {
+		conflict.Type = WriteLock
+	}
+	if held.Session == c.m.id {
+		conflict.PID = held.PID
+	}
+	return conflict, true, nil
+}
+
+// dropLocks releases all locks that an owner has on the handle's file. It needs no lease if there are none.
+func (c *Call) dropLocks(h *Handle, owner lockOwner) {
+	all := fsformat.Lock{Session: c.m.id, Owner: owner.id, End: math.MaxUint64, Flock: owner.flock}
+	if c.m.working() && slices.ContainsFunc(h.file.locks, func(l fsformat.Lock) bool { return sameOwner(l, all) }) {
+		c.enterToChange()
+		if n := c.tryLeaseNode(h.ino); n != nil {
+			c.saveLocks(h, n, withoutRange(n.locks(), all))
+		} else {
+			h.file.locks = nil
+		}
+	}
+	h.owners = slices.DeleteFunc(h.owners, func(o lockOwner) bool { return o == owner })
+}

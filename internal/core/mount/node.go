@@ -1,0 +1,223 @@
+package mount
+
+import (
+	"math"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// node is an inode as one attempt sees it.
+type node struct {
+	fsformat.Inode
+	ino     Ino
+	page    *page
+	changed bool // changed makes the attempt save the inode when it ends.
+}
+
+// Attr describes a file or a directory.
+type Attr struct {
+	Ino                   Ino
+	Mode, Nlink, UID, GID uint32
+	Rdev                  uint64
+	Size                  int64 // Size is in bytes, or the number of entries of a directory.
+	Used                  int64 // Used counts the bytes that are not holes.
+	Atime, Mtime, Ctime   Timestamp
+	Parent                Ino // Parent is set for a directory.
+	// Stamp changes when another mount has changed the content, or this mount has lost changes. Content that
+	// was cached under another stamp must be dropped.
+	Stamp uint64
+	Valid time.Duration // Valid is how much longer the result may be cached.
+}
+
+// AttrChange lists the attributes to set. A nil field stays as it is.
+type AttrChange struct {
+	Mode, UID, GID *uint32
+	Size           *int64
+	Atime, Mtime   *Timestamp
+}
+
+// nodeIn returns the inode from its page, or nil if the page lacks it.
+func nodeIn(p *page, ino Ino) *node {
+	value := p.Get(ino.RowKey(fsformat.InodeRow))
+	if value == "" {
+		return nil
+	}
+	return &node{Inode: fsformat.DecodeInode(value), ino: ino, page: p}
+}
+
+// readNode returns an inode for reading, or fails with ESTALE.
+func (c *Call) readNode(ino Ino) *node {
+	n := nodeIn(c.read(ino.Page(), c.since), ino)
+	if n == nil {
+		n = nodeIn(c.read(ino.Page(), c.start), ino)
+	}
+	c.require(n != nil, ESTALE)
+	return n
+}
+
+// tryLeaseNode returns an inode that the call may change, or nil if the inode does not exist. Within an
+// attempt it returns the same node for the same number.
+func (c *Call) tryLeaseNode(ino Ino) *node {
+	for _, n := range c.nodes {
+		if n.ino == ino {
+			return n
+		}
+	}
+	n := nodeIn(c.lease(ino.Page()), ino)
+	if n != nil {
+		c.nodes = append(c.nodes, n)
+	}
+	return n
+}
+
+// leaseNode is like tryLeaseNode, but fails with ESTALE. A removed directory counts as missing, because its
+// page may be deleted at any time.
+func (c *Call) leaseNode(ino Ino) *node {
+	n := c.tryLeaseNode(ino)
+	c.require(n != nil && (n.Nlink > 0 || !ino.IsDir()), ESTALE)
+	return n
+}
+
+// leaseTarget returns the inode that a leased directory entry refers to.
+func (c *Call) leaseTarget(ino Ino) *node {
+	n := c.tryLeaseNode(ino)
+	if n == nil || n.Nlink == 0 {
+		c.damaged(ino.Page())
+	}
+	return n
+}
+
+func (c *Call) saveNodes() {
+	m := c.m
+	for _, n := range c.nodes {
+		if !n.changed {
+			continue
+		}
+		m.setRow(n.page, n.ino.RowKey(fsformat.InodeRow), n.Encode())
+		if f := m.files[n.ino]; f != nil && !n.ino.IsDir() {
+			f.changedIn = m.batch.slot
+		}
+	}
+}
+
+func (n *node) is(fileType uint32) bool { return n.Mode&fsformat.ModeType == fileType }
+
+// touch records a change of the inode's attributes.
+func (c *Call) touch(n *node) { n.Ctime, n.changed = fsformat.TimestampOf(c.m.wall), true }
+
+// modify records a change of the inode's content.
+func (c *Call) modify(n *node) {
+	c.touch(n)
+	n.Mtime = n.Ctime
+	if n.Writer != c.m.id {
+		n.Writer = c.m.id
+		n.Epoch++
+	}
+	n.Changes++
+}
+
+func (c *Call) attr(n *node) Attr {
+	// The odd factors spread the three counters over the stamp, so that a change of one cannot cancel a change of another.
+	stamp := n.Epoch*0x9e3779b97f4a7c15 + c.m.generation*0xc2b2ae3d27d4eb4f
+	if n.Writer != c.m.id {
+		stamp += n.Changes + 1
+	}
+	return Attr{
+		Ino: n.ino, Mode: n.Mode, Nlink: n.Nlink, UID: n.UID, GID: n.GID, Rdev: n.Rdev, Size: n.Size, Used: n.Used,
+		Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime, Parent: n.Parent, Stamp: stamp, Valid: c.m.cacheTime(n.page),
+	}
+}
+
+// cacheTime returns how much longer the content of a page is within the attribute timeout.
+func (m *Machine) cacheTime(p *page) time.Duration {
+	if p.held() {
+		return m.cfg.AttrTimeout
+	}
+	return max(p.validAt+m.cfg.AttrTimeout-m.now, 0)
+}
+
+// GetAttr describes an inode.
+func (c *Call) GetAttr(ino Ino) (a Attr, err error) {
+	defer c.finish(&err)
+	c.enter()
+	return c.attr(c.readNode(ino)), nil
+}
+
+// Readlink returns the target of a symbolic link.
+func (c *Call) Readlink(ino Ino) (target string, err error) {
+	defer c.finish(&err)
+	c.enter()
+	n := c.readNode(ino)
+	c.require(n.is(fsformat.ModeSymlink), EINVAL)
+	return n.inline(), nil
+}
+
+// SetAttr changes attributes. The handle may be nil.
+func (c *Call) SetAttr(ino Ino, h *Handle, change AttrChange) (a Attr, err error) {
+	defer c.finish(&err)
+	c.enterToChange()
+	if h != nil {
+		c.useHandle(h)
+	}
+	for _, t := range []*Timestamp{change.Atime, change.Mtime} {
+		c.require(t == nil || t.Nsec < 1e9, EINVAL)
+	}
+	n := c.leaseNode(ino)
+	if change.Size != nil {
+		c.truncate(n, *change.Size)
+	}
+	c.touch(n)
+	if change.Mode != nil {
+		n.Mode = n.Mode&fsformat.ModeType | *change.Mode&fsformat.ModePerm
+	}
+	assign(&n.UID, change.UID)
+	assign(&n.GID, change.GID)
+	assign(&n.Atime, change.Atime)
+	assign(&n.Mtime, change.Mtime)
+	return c.attr(n), nil
+}
+
+func assign[T any](field, value *T) {
+	if value != nil {
+		*field = *value
+	}
+}
+
+// allocator hands out the session's page and inode numbers.
+type allocator struct {
+	pagesCreated uint32
+	// inodePage is the page for the next new file. The mount adds inodes to a page only during the page's first
+	// lease, so a mount that finds the page empty may delete it.
+	inodePage *page
+	nextIndex int
+}
+
+// requireNumbers fails the call if the session has used up its page numbers. A new session has new numbers.
+func (c *Call) requireNumbers() {
+	c.require(c.m.pagesCreated < math.MaxUint32-fsformat.MaxBlockSize, ENOSPC)
+}
+
+func (m *Machine) newPage(kind fsformat.PageKind) *page {
+	m.pagesCreated++
+	return m.createPage(fsformat.PageID{Kind: kind, Num: fsformat.PageNumber(m.id, m.pagesCreated)})
+}
+
+// newNode allocates an inode, which the attempt saves when it ends.
+func (c *Call) newNode(inode fsformat.Inode) *node {
+	m := c.m
+	n := &node{Inode: inode, changed: true}
+	if n.is(fsformat.ModeDir) {
+		n.page = m.newPage(fsformat.DirectoryPage)
+		n.ino = n.page.ID.Ino(0)
+	} else {
+		if p := m.inodePage; p == nil || p.lease != leaseHeld || p.Tenure != 0 || m.nextIndex == int(m.cfg.Super.PageInodes) {
+			m.inodePage, m.nextIndex = m.newPage(fsformat.InodePage), 0
+		}
+		n.page, n.ino = m.inodePage, m.inodePage.ID.Ino(m.nextIndex)
+		n.page.usedAt = m.now
+		m.nextIndex++
+	}
+	c.nodes = append(c.nodes, n)
+	return n
+}

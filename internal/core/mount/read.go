@@ -1,0 +1,164 @@
+package mount
+
+import "github.com/foci-store/foci/internal/protocol/fsformat"
+
+// Piece is a part of a file that is stored in a block.
+type Piece struct {
+	Block         fsformat.BlockID
+	BlockOff, Len int
+	FileOff       int64
+}
+
+// readMap returns a map page that is at least as new as the inode that refers to it. Every change of a map
+// page also changes the inode's page, so the map page needs no timeout of its own.
+func (c *Call) readMap(n *node, id fsformat.PageID) *page {
+	p := c.read(id, n.page.arrivedAt)
+	if p.state != pageLoaded {
+		p = c.read(id, max(c.since, n.page.arrivedAt))
+	}
+	if p.state != pageLoaded {
+		// The file has been truncated since the inode was read.
+		c.retry(Ino(id.Num), id)
+		c.readNode(n.ino)
+		c.damaged(id)
+	}
+	return p
+}
+
+// Read reads up to len(buf) bytes at an offset, and returns how many there are. It copies holes and the data that
+// the mount has in memory into buf. The caller must fetch the returned pieces.
+func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.useHandle(h)
+	c.require(off >= 0, EINVAL)
+	n := c.readNode(h.ino)
+	c.requireRegular(n)
+	buf = buf[:min(int64(len(buf)), max(n.Size-off, 0))]
+	done := 0 // buf is filled or assigned to pieces up to here
+	if inline := n.inline(); off < int64(len(inline)) {
+		done = copy(buf, inline[off:])
+	}
+	for sp := range c.m.spans(off+int64(done), off+int64(len(buf))) {
+		s := c.findStripe(n, sp.index, c.readMap)
+		if !covers(s.extents, fsformat.Extent{Off: sp.from, Len: sp.to - sp.from}) {
+			c.confirmHole(n, s.page)
+		}
+		for _, p := range s.pieces(sp) {
+			at := int(p.FileOff - off)
+			clear(buf[done:at])
+			done = at + p.Len
+			if b := c.m.unstored[p.Block]; b != nil && p.BlockOff+p.Len <= len(b.data) {
+				copy(buf[at:done], b.data[p.BlockOff:])
+			} else {
+				pieces = append(pieces, p)
+			}
+		}
+	}
+	clear(buf[done:])
+	return len(buf), pieces, nil
+}
+
+// confirmHole makes sure that the inode is as new as a map page in which the call has found a hole. Otherwise
+// the hole could be the result of a later truncation, and the file would never have had zeros there. The call
+// gives up after a few tries, because a busy writer can keep both pages changing.
+func (c *Call) confirmHole(n *node, mapPage *page) {
+	if mapPage == nil || mapPage == n.page || n.page.held() || n.page.validAt >= mapPage.arrivedAt || c.holeChecks == 3 {
+		return
+	}
+	c.holeChecks++
+	c.since = max(c.since, mapPage.arrivedAt)
+	c.readNode(n.ino)
+}
+
+// pieces returns the parts of the stripe's extents within a span.
+func (s *stripe) pieces(sp span) []Piece {
+	first, end := overlapping(s.extents, sp.from, sp.to)
+	pieces := make([]Piece, 0, end-first)
+	for _, e := range s.extents[first:end] {
+		e = clip(e, sp.from, sp.to)
+		pieces = append(pieces, Piece{Block: e.Block, BlockOff: e.BlockOff, Len: e.Len, FileOff: sp.base + int64(e.Off)})
+	}
+	return pieces
+}
+
+// Locate returns the stored pieces of a range for read-ahead. It uses only cached pages, whatever their age, and
+// starts to read a map page that it lacks.
+func (c *Call) Locate(h *Handle, off, length int64) (pieces []Piece) {
+	m := c.m
+	if !m.ready || !m.working() || off < 0 {
+		return nil
+	}
+	n := nodeIn(m.page(h.ino.Page()), h.ino)
+	if n == nil {
+		return nil
+	}
+	cachedMap := func(n *node, id fsformat.PageID) *page {
+		c.prefetch(id, n.page.arrivedAt)
+		return m.page(id)
+	}
+	for sp := range m.spans(off, off+min(length, n.Size-off)) {
+		s := c.findStripe(n, sp.index, cachedMap)
+		for _, p := range s.pieces(sp) {
+			if m.unstored[p.Block] == nil {
+				pieces = append(pieces, p)
+			}
+		}
+	}
+	return pieces
+}
+
+// Seek returns the first offset from off on that is in a hole, or that has data if hole is false. The end of the
+// file counts as a hole. Seek fails with ENXIO if there is no such offset.
+func (c *Call) Seek(h *Handle, off int64, hole bool) (found int64, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.useHandle(h)
+	n := c.readNode(h.ino)
+	c.requireRegular(n)
+	c.require(off >= 0 && off < n.Size, ENXIO)
+	found = n.Size
+	if hole {
+		found = off
+	}
+	c.walkData(n, off, func(from, to int64) bool {
+		if !hole {
+			found = max(from, off)
+			return false
+		}
+		if from > found {
+			return false
+		}
+		found = to
+		return true
+	})
+	c.require(hole || found < n.Size, ENXIO)
+	return min(found, n.Size), nil
+}
+
+// walkData calls visit for the ranges of a file that have data and end after off, in order, until visit returns false.
+func (c *Call) walkData(n *node, off int64, visit func(from, to int64) bool) {
+	size := int64(c.m.cfg.Super.StripeSize)
+	walkPage := func(p *page) bool {
+		for _, row := range p.WithPrefix(n.ino.RowKey(fsformat.StripeRow)) {
+			base := int64(row.Index()) * size
+			if base+size <= off {
+				continue
+			}
+			for _, e := range fsformat.DecodeExtents(row.Value) {
+				if end := base + int64(e.End()); end > off && !visit(base+int64(e.Off), end) {
+					return false
+				}
+			}
+		}
+		return true
+	}
+	if end := int64(len(n.inline())); end > off && !visit(0, end) || !walkPage(n.page) {
+		return
+	}
+	for _, row := range n.page.WithPrefix(n.ino.RowKey(fsformat.MapRow)) {
+		if _, end := c.m.mapRange(row.Index()); end > off && !walkPage(c.readMap(n, fsformat.DecodeMapRef(row.Value).Page())) {
+			return
+		}
+	}
+}

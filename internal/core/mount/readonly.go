@@ -1,0 +1,95 @@
+package mount
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// tail is a read-only mount's copy of the slots that another session has not checkpointed yet.
+type tail struct {
+	slotRange
+	validAt    time.Duration // validAt is a time before which every committed slot is included.
+	refreshing bool
+}
+
+// loadWithJournal reads a page for a read-only mount. Such a mount cannot recall a lease, so it applies the
+// holder's committed slots to its own copy of the page.
+func (m *Machine) loadWithJournal(t *task, p *page) {
+	since := p.wantSince
+	s := m.fetchPage(t, p.ID, &p.snapshot)
+	var sessions []fsformat.SessionID
+	if holder := m.settle(&s); holder != nil {
+		sessions = append(sessions, holder.id)
+	} else if s.state == pageMissing {
+		// The reference to the page may come from the slot that created the page.
+		sessions = slices.Sorted(maps.Keys(m.tails))
+	}
+	if len(sessions) == 0 {
+		m.install(p, s)
+		return
+	}
+	validAt := s.validAt
+	var tails []tail
+	for _, id := range sessions {
+		tails = append(tails, m.refreshTail(t, m.peer(id), since))
+	}
+	// A checkpoint may have deleted slots that the first read of the page did not include.
+	s = m.fetchPage(t, p.ID, &s)
+	for _, tail := range tails {
+		holder := m.peer(tail.session)
+		if s.state == pageMissing && tail.creation(p.ID) != 0 {
+			s.state, s.Holder = pageLoaded, tail.session
+		}
+		if s.state != pageLoaded || s.Holder != tail.session {
+			continue
+		}
+		validAt = min(validAt, tail.validAt)
+		switch {
+		case holder.damaged:
+			s = unusable(p.ID, pageDamaged, s.validAt)
+		case holder.record.Disowns(&s.Page) && holder.endedAt <= s.validAt:
+			s = unusable(p.ID, pageMissing, s.validAt)
+		case tail.apply(&s.Page):
+			s.revision = revision{}
+		}
+	}
+	s.validAt = validAt
+	m.install(p, s)
+}
+
+// refreshTail returns a session's slots as of the given time or later. An ended session has none.
+func (m *Machine) refreshTail(t *task, p *peer, since time.Duration) tail {
+	tl := m.tails[p.id]
+	if tl == nil {
+		tl = &tail{slotRange: slotRange{session: p.id}, validAt: longAgo}
+		m.tails[p.id] = tl
+	}
+	t.until(func() bool { return !tl.refreshing })
+	tl.refreshing = true
+	for tl.validAt < since || tl.validAt == longAgo {
+		asked := m.now
+		end := atEmptySlot
+		if tl.first != 0 {
+			end = m.readSlots(t, &tl.slotRange)
+		}
+		// An empty slot is the end of the journal only if no checkpoint or recovery has deleted that slot.
+		m.readPeer(t, p)
+		p.damaged = p.damaged || end == atDamage && !p.ended
+		switch first := p.record.First; {
+		case p.ended:
+			tl.slots, tl.validAt = nil, asked
+			delete(m.tails, p.id)
+		case p.damaged:
+			tl.validAt = asked
+		case first > tl.end():
+			tl.first, tl.slots = first, nil
+		default:
+			tl.first, tl.slots, tl.validAt = first, tl.slots[first-tl.first:], asked
+		}
+	}
+	tl.refreshing = false
+	return *tl
+}

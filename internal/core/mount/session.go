@@ -1,0 +1,178 @@
+package mount
+
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// session holds the state that belongs to one session of the mount.
+type session struct {
+	id    fsformat.SessionID
+	ready bool  // ready reports that calls may run.
+	lost  Errno // lost is set when the session must be abandoned, and says why.
+	// stuck is set while the store refuses even metadata for lack of space.
+	stuck Errno
+
+	record       fsformat.Session // record is the content for the next write of the session object.
+	stored       fsformat.Session // stored is the content of the last successful write.
+	revision     revision
+	beatWanted   bool
+	beatSent     time.Duration // beatSent is when the last successful heartbeat was first sent.
+	healthySince time.Duration // healthySince is when the last slow heartbeat ended.
+	ending       bool          // ending tells the heartbeat to remove the session object.
+
+	cache
+	journal
+	uploads
+	checkpoints
+	allocator
+	defragmenter
+	janitor
+	freezing
+	recalls map[fsformat.SessionID]*recallQueue
+	tails   map[fsformat.SessionID]*tail
+	unlocks uint64 // unlocks counts the changes of locks, to wake the calls that wait for a lock.
+}
+
+func newSession() *session {
+	return &session{
+		beatSent:     longAgo,
+		cache:        cache{pages: map[fsformat.PageID]*page{}},
+		journal:      journal{batch: &batch{slot: 1}},
+		uploads:      uploads{unstored: map[fsformat.BlockID]*block{}, filling: map[stripeID]*block{}},
+		defragmenter: defragmenter{fragmented: map[stripeRef]bool{}, defragErrors: map[stripeRef]Errno{}},
+		recalls:      map[fsformat.SessionID]*recallQueue{},
+		tails:        map[fsformat.SessionID]*tail{},
+	}
+}
+
+// startSession opens a new session and starts its tasks. If previous is not 0, it first recovers that session.
+func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
+	if previous != 0 {
+		// A block that is still on its way would arrive after the sweep and leak.
+		t.until(func() bool { return len(m.abandonedWrites) == 0 })
+		m.recoverOwn(t, previous)
+	}
+	id := m.takeSessionID(t)
+	m.record = fsformat.Session{First: 1, Started: m.wall, PID: m.cfg.PID, Host: m.cfg.Host, Path: m.cfg.Path}
+	m.id = id
+	m.writeSession(t)
+	m.spawn(m.heartbeat)
+	// The session object exists before this read. A freeze that the read misses therefore waits for this session.
+	freeze := m.readFreeze(t)
+	m.spawn(func(t *task) { m.watchFreeze(t, freeze) })
+	for _, body := range []func(*task){m.flushJournal, m.runCheckpoints, m.watchRecalls, m.acknowledgeFreezes, m.defragment, m.watchTrash, m.watchSessions} {
+		m.spawn(body)
+	}
+	m.ready = true
+	m.emit(Event{Kind: SessionStarted, Session: id})
+	t.until(func() bool { return m.closing })
+	m.endSession(t)
+}
+
+func (m *Machine) takeSessionID(t *task) fsformat.SessionID {
+	for {
+		obj := t.get(fsformat.CounterKey)
+		counter, err := fsformat.DecodeCounter(obj.data)
+		if err != nil || counter.Last == fsformat.MaxSession {
+			m.reportDamage(fsformat.CounterKey)
+			m.fail(EIO)
+			t.halt()
+		}
+		next := fsformat.Counter{Last: counter.Last + 1, Nonce: m.cfg.Nonce}
+		if _, ok := t.swap(fsformat.CounterKey, obj.revision, next.Encode()); ok {
+			return next.Last
+		}
+	}
+}
+
+// heartbeat is the only task that writes the session object after its creation.
+func (m *Machine) heartbeat(t *task) {
+	for {
+		t.wait(func() bool { return m.beatWanted || m.ending }, m.beatSent+m.cfg.heartbeatInterval())
+		if m.ending {
+			// If another mount has marked the session dead, the object stays. Nothing is left to replay.
+			t.removeIf(m.id.Key(), m.revision)
+			t.remove(m.id.RecallKey())
+			m.fail(EBADF)
+			t.halt()
+		}
+		m.writeSession(t)
+	}
+}
+
+func (m *Machine) writeSession(t *task) {
+	m.record.Beat++
+	m.beatWanted = false
+	record, sent := m.record, m.now
+	rev, ok := t.swap(m.id.Key(), m.revision, record.Encode())
+	if !ok {
+		m.abandon(t, EIO)
+	}
+	if m.now-m.beatSent > 2*m.cfg.heartbeatInterval() {
+		m.healthySince = m.now
+	}
+	m.stored, m.revision, m.beatSent = record, rev, sent
+}
+
+// leasesValid reports whether no other mount can have decided yet that this session is dead.
+func (m *Machine) leasesValid() bool { return m.now < m.beatSent+m.cfg.leaseTime() }
+
+// endSession stores everything and removes the session object, which voids all leases and locks at once.
+func (m *Machine) endSession(t *task) {
+	m.freezeWanted = notFrozen
+	m.checkpointAll(t)
+	t.until(func() bool { return m.trimming == 0 && !m.freezerRunning })
+	m.ending = true
+}
+
+// abandon gives up the session, as if the mount had crashed. It does not return.
+func (m *Machine) abandon(t *task, cause Errno) {
+	m.lost = cause
+	t.halt()
+}
+
+// restart discards a lost session and starts the next one.
+func (m *Machine) restart() {
+	m.stopTasks()
+	event := Event{Kind: SessionLost, Session: m.id}
+	if m.lastSlot() > m.committed {
+		event.Err = m.lost
+		m.loss = lossReport{count: m.loss.count + 1, errno: m.lost}
+	}
+	m.failHandles()
+	m.emit(event)
+	m.stats.SessionsLost++
+	m.generation++
+	m.session = newSession()
+	m.spawn(func(t *task) { m.startSession(t, event.Session) })
+}
+
+// Ready waits until the session is open.
+func (c *Call) Ready() (err error) {
+	defer c.finish(&err)
+	c.enter()
+	return nil
+}
+
+// Shutdown stores all changes and ends the session. Later calls fail with EBADF. Shutdown reports lost
+// changes that no other call has reported.
+func (c *Call) Shutdown() error {
+	m := c.m
+	if !m.closing {
+		m.closing, m.needsRun = true, true
+	}
+	if m.cfg.ReadOnly {
+		m.fail(EBADF)
+	}
+	switch {
+	case m.fatal == 0 && m.stuck != 0:
+		return m.stuck
+	case m.fatal == 0:
+		return ErrWait
+	case m.fatal != EBADF:
+		return m.fatal
+	}
+	return c.reportLoss(nil).asError()
+}

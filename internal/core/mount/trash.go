@@ -1,0 +1,236 @@
+package mount
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// janitor holds the state of the tasks that delete garbage.
+type janitor struct {
+	trashWanted bool
+	emptying    bool // emptying reports that a task is working on the trash.
+	deleting    int  // deleting counts the deletions in flight.
+}
+
+func (m *Machine) wakeJanitor() { m.trashWanted, m.needsRun = true, true }
+
+// writeTrash stores the garbage of a session's slots up to the given one.
+func (m *Machine) writeTrash(t *task, s fsformat.SessionID, slot uint64, delayed, due fsformat.Garbage) {
+	write := func(g fsformat.Garbage, at int64) {
+		if g.Len() > 0 {
+			id := fsformat.TrashID{Due: at, Session: s, Slot: slot}
+			t.do(Request{Kind: Put, Key: id.Key(), Data: g.Encode(), Priority: Essential})
+			m.trashWanted = m.trashWanted || at == 0 || m.shortOfSpace()
+		}
+	}
+	write(delayed, max((m.wall+int64(m.cfg.Super.Grace))/int64(time.Millisecond), 1))
+	write(due, 0)
+}
+
+func (m *Machine) watchTrash(t *task) {
+	for {
+		t.wait(func() bool { return m.trashWanted }, m.now+m.cfg.JanitorInterval)
+		t.until(func() bool { return !m.emptying })
+		m.trashWanted, m.emptying = false, true
+		m.emptyTrash(t, m.shortOfSpace(), m.shortOfSpace())
+		m.emptying = false
+	}
+}
+
+// emptyTrash processes the trash objects whose grace period has passed, or all of them if early is set. It
+// leaves the trash of other live sessions to those sessions, unless foreign is set. It reports whether it
+// deleted anything.
+func (m *Machine) emptyTrash(t *task, early, foreign bool) (deleted bool) {
+	t.list(fsformat.TrashPrefix, "", func(keys []string) bool {
+		for _, key := range keys {
+			id, ok := fsformat.ParseTrashKey(key)
+			if !ok {
+				continue
+			}
+			if !early && id.Due > m.wall/int64(time.Millisecond) {
+				return false
+			}
+			if !foreign && id.Session != m.id {
+				owner := m.peer(id.Session)
+				if owner.checkedAt < m.now-m.cfg.JanitorInterval {
+					m.inspect(t, owner)
+				}
+				if !owner.ended {
+					continue
+				}
+			}
+			deleted = m.processTrash(t, key) || deleted
+		}
+		return true
+	})
+	return deleted
+}
+
+// processTrash deletes everything that a trash object lists, and then the object. Every step can be repeated,
+// because the IDs of blocks, pages and inodes are never reused.
+func (m *Machine) processTrash(t *task, key string) (deleted bool) {
+	obj := t.get(key)
+	g, err := fsformat.DecodeTrash(obj.data)
+	if err != nil {
+		if !obj.missing() {
+			m.reportDamage(key)
+		}
+		return false
+	}
+	complete := true
+	deleted = len(g.Blocks)+len(g.Pages) > 0
+	inParallel(t, g.Blocks, m.deleteBlock)
+	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) { complete = m.deletePage(t, id) && complete })
+	slices.Sort(g.Inodes)
+	inParallel(t, g.Inodes, func(t *task, ino Ino) {
+		err := t.call(func(c *Call) error {
+			reaped, err := c.reap(ino)
+			deleted = deleted || reaped
+			return err
+		})
+		complete = complete && err == nil
+	})
+	if len(g.Inodes) > 0 {
+		m.commit(t, m.lastSlot())
+	}
+	if complete {
+		m.deleteGarbage(t, key)
+	}
+	return deleted
+}
+
+// deleteGarbage removes an object as soon as no freeze forbids it.
+func (m *Machine) deleteGarbage(t *task, key string) {
+	t.until(func() bool { return m.freeze.Owner == 0 })
+	m.deleting++
+	t.remove(key)
+	m.deleting--
+}
+
+func (m *Machine) deleteBlock(t *task, id fsformat.BlockID) {
+	m.deleteGarbage(t, id.Key())
+	m.stats.BlocksDeleted++
+}
+
+// deletePage deletes an unreachable page, after its children and blocks. It reports whether it succeeded.
+func (m *Machine) deletePage(t *task, id fsformat.PageID) bool {
+	var children []fsformat.PageID
+	var blocks []fsformat.BlockID
+	err := t.call(func(c *Call) (err error) {
+		defer c.finish(&err)
+		c.enter()
+		if p := m.page(id); p.lease != noLease {
+			if !p.recalled {
+				m.giveUp(p)
+			}
+			c.wait()
+		}
+		p := c.read(id, c.start)
+		for i := 0; i < fsformat.Fanout && p.IsSplit(); i++ {
+			children = append(children, id.Child(i))
+		}
+		for _, row := range p.Rows {
+			if id.Kind == fsformat.MapPage {
+				blocks = append(blocks, blocksOf(fsformat.DecodeExtents(row.Value))...)
+			}
+		}
+		return nil
+	})
+	ok := err == nil
+	inParallel(t, children, func(t *task, child fsformat.PageID) { ok = m.deletePage(t, child) && ok })
+	inParallel(t, blocks, m.deleteBlock)
+	if ok {
+		m.deleteGarbage(t, id.Key())
+	}
+	return ok
+}
+
+// reap removes the rows of a file without names, and frees its content. If the file is still open, reap puts
+// it back into the trash.
+func (c *Call) reap(ino Ino) (reaped bool, err error) {
+	defer c.finish(&err)
+	c.enterToChange()
+	m := c.m
+	n := c.tryLeaseNode(ino)
+	if n == nil || n.Nlink > 0 || ino.IsDir() {
+		return false, nil
+	}
+	if m.files[ino] != nil || n.Keeper != 0 && n.Keeper != m.id && c.sessionAlive(n.Keeper) {
+		g := m.garbage(false)
+		g.Inodes = append(g.Inodes, ino)
+		return false, nil
+	}
+	c.erase(n, 0, fsformat.MaxFileSize, true)
+	for _, row := range slices.Clone(n.page.WithPrefix(ino.RowPrefix())) {
+		m.setRow(n.page, row.Key, "")
+	}
+	n.changed = false
+	if len(n.page.Rows) == 0 {
+		if m.inodePage == n.page {
+			m.inodePage = nil
+		}
+		g := m.garbage(true)
+		g.Pages = append(g.Pages, n.page.ID)
+	}
+	return true, nil
+}
+
+// watchSessions recovers dead sessions even if no call needs their leases, so that their space is freed. It
+// runs rarely, because every mount reads every live session.
+func (m *Machine) watchSessions(t *task) {
+	for {
+		t.sleep(3 * m.cfg.JanitorInterval)
+		m.cleanSessions(t, m.inspect)
+	}
+}
+
+// cleanSessions runs check on all other sessions, and deletes what the ended ones have left behind.
+func (m *Machine) cleanSessions(t *task, check func(*task, *peer)) {
+	inParallel(t, m.otherSessions(t), func(t *task, p *peer) {
+		if check(t, p); p.record.State == fsformat.Recovered {
+			m.sweep(t, p)
+		}
+	})
+	// A recall that races with the end of a session creates the session's recall list again.
+	t.list(fsformat.RecallPrefix, "", func(keys []string) bool {
+		for _, key := range keys {
+			if id, ok := fsformat.ParseRecallKey(key); ok && id != m.id {
+				p := m.peer(id)
+				if m.inspect(t, p); p.ended {
+					t.remove(key)
+				}
+			}
+		}
+		return true
+	})
+}
+
+// reclaimRounds limits the passes of Reclaim, which busy mounts could otherwise keep from ending. The first
+// pass removes inodes, and the second deletes their blocks.
+const reclaimRounds = 4
+
+// Reclaim recovers all dead sessions and empties the trash. If all is set, it ignores the grace period. It
+// takes up to one TTL to tell a dead session from a live one.
+func (c *Call) Reclaim(all bool) (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	c.runJob(func(t *task) {
+		m.cleanSessions(t, func(t *task, p *peer) {
+			m.inspect(t, p)
+			beat := p.record.Beat
+			m.watchPeer(t, p, func() bool { return p.record.Beat != beat })
+		})
+		t.until(func() bool { return !m.emptying })
+		m.emptying = true
+		for range reclaimRounds {
+			if m.checkpointAll(t); !m.emptyTrash(t, all, true) {
+				break
+			}
+		}
+		m.emptying = false
+	})
+	return nil
+}
