@@ -1,0 +1,161 @@
+package volume
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// The defaults of [CreateOptions].
+const (
+	DefaultTTL   = 10 * time.Second
+	DefaultGrace = 10 * time.Minute
+	DefaultMode  = 0o755
+)
+
+// MinTTL is the shortest lease TTL. A mount could not renew a shorter lease in time.
+const MinTTL = 100 * time.Millisecond
+
+// CreateOptions configure a new file system. The zero value of each field selects its default.
+type CreateOptions struct {
+	// Groups store the file system. The default is the cluster's default groups.
+	Groups []foci.Group
+	// Quota limits the bucket. The default is no limit.
+	Quota *client.Quota
+	// TTL is how long a mount may be silent before other mounts take over its leases.
+	TTL time.Duration
+	// Grace is how long the blocks of deleted data stay readable for other mounts.
+	Grace time.Duration
+	// Mode has the permission bits of the root directory, and UID and GID are its owner.
+	Mode, UID, GID uint32
+}
+
+// Create makes a bucket and formats it as an empty file system. It requires administrator rights. An
+// interrupted call can be repeated. If the file system is complete, Create fails with [ErrExists].
+func Create(ctx context.Context, c *client.Client, bucket string, o CreateOptions) error {
+	super := fsformat.Superblock{
+		Created: time.Now().UnixNano(), TTL: cmp.Or(o.TTL, DefaultTTL), Grace: cmp.Or(o.Grace, DefaultGrace),
+		Geometry: fsformat.DefaultGeometry,
+	}
+	_, _ = rand.Read(super.ID[:]) // never fails
+	if err := o.validate(); err != nil {
+		return err
+	}
+	if err := ensureBucket(ctx, c, bucket, o.Groups); err != nil {
+		return err
+	}
+	s := session(c)
+	objects := mount.Format(super, cmp.Or(o.Mode, DefaultMode), o.UID, o.GID)
+	versions, err := leftovers(ctx, s, bucket, objects)
+	if err != nil {
+		return err
+	}
+	if o.Quota != nil {
+		if err := c.SetBucket(ctx, bucket, client.BucketSettings{Quota: o.Quota, Why: "the quota of a new file system"}); err != nil {
+			return err
+		}
+	}
+	for _, object := range objects {
+		// The conditions keep a concurrent Create from overwriting a file system that is already in use.
+		known := versions[object.Key]
+		_, err := s.Put(ctx, foci.Name{Bucket: bucket, Key: object.Key}, bytes.NewReader(object.Data), int64(len(object.Data)),
+			client.PutOptions{IfAbsent: known.IsZero(), IfVersion: known})
+		if foci.KindOf(err) == foci.PreconditionFailed {
+			return bucketError(foci.Invalid, bucket, ErrExists, "another client has just created it")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// validate checks the options before anything is changed.
+func (o *CreateOptions) validate() error {
+	switch {
+	case o.Mode&^fsformat.ModePerm != 0:
+		return foci.Errorf(foci.Invalid, "mode %#o of the root directory: want permission bits up to 07777", o.Mode)
+	case o.Quota != nil && (o.Quota.Bytes < 0 || o.Quota.Objects < 0):
+		return foci.Errorf(foci.Invalid, "quota of %d bytes and %d objects: a limit cannot be negative", o.Quota.Bytes, o.Quota.Objects)
+	case o.TTL != 0 && o.TTL < MinTTL:
+		return foci.Errorf(foci.Invalid, "lease TTL %v: want at least %v, or 0 for the default of %v", o.TTL, MinTTL, DefaultTTL)
+	case o.Grace < 0:
+		return foci.Errorf(foci.Invalid, "trash grace period %v: want more than 0, or 0 for the default of %v", o.Grace, DefaultGrace)
+	}
+	return nil
+}
+
+// ensureBucket creates a file system bucket, or waits for the one that an earlier call began to create.
+func ensureBucket(ctx context.Context, c *client.Client, bucket string, groups []foci.Group) error {
+	b := c.Bucket(bucket)
+	if !c.HasBucket(bucket) || !b.FileSystem {
+		return c.CreateBucket(ctx, bucket, client.BucketOptions{Groups: groups, FileSystem: true, Why: "a new file system"})
+	}
+	if len(groups) > 0 && !slices.Equal(slices.Sorted(slices.Values(groups)), slices.Sorted(slices.Values(b.Groups))) {
+		return bucketError(foci.Invalid, bucket, ErrExists, "it is stored on other groups; use another name, or remove it with foci fs rm")
+	}
+	return c.AwaitBucket(ctx, bucket)
+}
+
+// leftovers returns the versions of the objects that an interrupted Create has stored. It fails if
+// the bucket has a superblock or any other object.
+func leftovers(ctx context.Context, s *client.Session, bucket string, objects []mount.Object) (map[string]foci.Version, error) {
+	page, err := s.ListPage(ctx, bucket, client.ListOptions{Limit: len(objects)})
+	if err != nil {
+		return nil, err
+	}
+	// The superblock is checked after the listing. If it is absent, no mount wrote the listed versions.
+	_, err = s.Stat(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey})
+	if err == nil {
+		return nil, bucketError(foci.Invalid, bucket, ErrExists, "use another name, or remove it with foci fs rm")
+	}
+	if foci.KindOf(err) != foci.NotFound {
+		return nil, err
+	}
+	versions := map[string]foci.Version{}
+	for _, item := range page.Items {
+		if !slices.ContainsFunc(objects, func(o mount.Object) bool { return o.Key == item.Key }) {
+			return nil, &foci.Error{
+				Kind: foci.Invalid, Where: "bucket " + bucket, Msg: "has objects of a file system, but no superblock",
+				Fix: "finish the interrupted restore, or remove the objects with foci fs rm",
+			}
+		}
+		versions[item.Key] = item.Version
+	}
+	return versions, nil
+}
+
+// Superblock reads the superblock of a file system. It fails with [ErrNotFileSystem] for an ordinary
+// or missing bucket, and with [ErrNotFormatted] for a file system's bucket that has no superblock.
+func Superblock(ctx context.Context, c *client.Client, bucket string) (fsformat.Superblock, error) {
+	// The read comes first, because it updates the client's layout if the bucket is new.
+	data, _, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey})
+	kind := foci.KindOf(err)
+	switch {
+	case err != nil && kind != foci.NotFound && kind != foci.Corrupt:
+		return fsformat.Superblock{}, err
+	case !c.HasBucket(bucket) || !c.Bucket(bucket).FileSystem:
+		return fsformat.Superblock{}, bucketError(foci.NotFound, bucket, ErrNotFileSystem, "list the file systems with foci fs ls, or create one with foci fs create")
+	case kind == foci.NotFound:
+		return fsformat.Superblock{}, bucketError(foci.NotFound, bucket, ErrNotFormatted, "repeat foci fs create or foci fs rm")
+	case err != nil:
+		return fsformat.Superblock{}, err
+	}
+	super, err := fsformat.DecodeSuperblock(data)
+	if err != nil {
+		return fsformat.Superblock{}, &foci.Error{Kind: foci.KindOf(err), Where: "bucket " + bucket, Msg: "the superblock of the file system cannot be read", Err: err}
+	}
+	return super, nil
+}
+
+func bucketError(kind foci.Kind, bucket string, cause error, fix string) error {
+	return &foci.Error{Kind: kind, Where: "bucket " + bucket, Msg: cause.Error(), Fix: fix, Err: foci.Cause(cause)}
+}

@@ -1,0 +1,28 @@
+// Package volume is the shell around [mount.Machine]. It connects the machine to a cluster through
+// the Go client, and gives the FUSE server, the public package and the administrative commands one
+// concurrent interface to a file system.
+//
+// [Create] makes a file system, and [Open] starts a session on it. [Volume.Do] runs one operation
+// of the machine, and a [Reader] reads the content of an open file.
+//
+// A Volume owns the machine, a bounded cache of blocks, and an estimate of the free space.
+//
+// # Goroutines
+//
+// An operation that the machine can finish from memory runs entirely on its caller's goroutine. The
+// package starts these goroutines, and [Volume.Close] waits for all of them:
+//
+//   - One runs the machine after a call has given it work, and when its timer fires.
+//   - One polls the quota and the free space.
+//   - One for each request of the machine performs the request, delivers the response, and runs the
+//     machine.
+//   - One for each range of a block that is being fetched.
+//
+// The machine's background tasks are coroutines, which must not be resumed on a locked OS thread.
+// Callers may have locked their thread, so only the package's own goroutines run or stop the machine.
+//
+// # Locks
+//
+// The machine, the block cache and the space estimate each have a mutex. None of them is held while
+// another is taken or during I/O.
+package volume

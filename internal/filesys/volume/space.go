@@ -1,0 +1,173 @@
+package volume
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+)
+
+const (
+	// minPollPause is the shortest time between two polls.
+	minPollPause = 100 * time.Millisecond
+	// busyPollPause is the time between two polls while the file system changes. It is also
+	// how long [Volume.Space] reuses a result.
+	busyPollPause = time.Second
+	// idlePollPause is the time between two polls of an idle volume.
+	idlePollPause = 30 * time.Second
+	// pollTimeout limits one poll.
+	pollTimeout = 10 * time.Second
+	// firstPollWait is how long Open waits for the first poll.
+	firstPollWait = time.Second
+	// lowSpace is the free space below which every change is followed by a poll.
+	lowSpace = 256 << 20
+)
+
+// Space is the capacity of a file system, in bytes of one replica.
+type Space struct {
+	// Total is the bucket's quota, or the sum of Used and Free if that is less.
+	Total int64
+	// Free is how much may still be written, given the quota and the disks.
+	Free int64
+	// Used is the size of the bucket's objects. It includes deleted files that are still in the trash.
+	Used int64
+}
+
+// spacePoller keeps an estimate of the space, so that the machine can refuse a write before it has
+// accepted data that the cluster would refuse.
+type spacePoller struct {
+	v       *Volume
+	changed chan struct{} // changed reports that the usage has changed.
+	urgent  chan struct{} // urgent asks for a poll as soon as possible.
+
+	mu     sync.Mutex // guards the fields below
+	space  Space
+	at     time.Time     // at is when the last successful poll ended, or zero.
+	err    error         // err is the error of the last poll.
+	polled chan struct{} // polled is closed when the next poll ends.
+}
+
+func newSpacePoller(v *Volume) *spacePoller {
+	p := &spacePoller{v: v, changed: make(chan struct{}, 1), urgent: make(chan struct{}, 1), polled: make(chan struct{})}
+	if !v.readOnly {
+		p.request()
+	}
+	return p
+}
+
+func (p *spacePoller) request() { signal(p.urgent) }
+
+// loop polls until the volume stops. A read-only volume polls only on request.
+func (p *spacePoller) loop() {
+	ctx := p.v.ctx
+	var due <-chan time.Time
+	for changed, pause := p.changed, time.Duration(0); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+			changed, due = nil, time.After(pause)
+			continue
+		case <-p.urgent:
+		case <-due:
+		}
+		if pause = busyPollPause; p.poll() {
+			pause = 0
+		}
+		if changed = p.changed; !p.v.readOnly {
+			due = time.After(idlePollPause)
+		}
+		if p.v.sleep(ctx, minPollPause) != nil {
+			return
+		}
+	}
+}
+
+// poll measures the space and passes it to the machine. It reports whether space is low.
+func (p *spacePoller) poll() (low bool) {
+	store := p.v.store
+	ctx, cancel := context.WithTimeout(p.v.ctx, pollTimeout)
+	defer cancel()
+	before := store.stored.Load()
+	space, full, err := measure(ctx, store.metadata, store.bucket)
+	if err == nil && !p.v.readOnly {
+		p.v.update(func(m *mount.Machine) {
+			// The counters may lack the blocks that were stored during the poll.
+			m.SetSpace(max(space.Free-int64(store.stored.Load()-before), 0), full)
+		})
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err = err; err == nil {
+		p.space, p.at = space, time.Now()
+	}
+	close(p.polled)
+	p.polled = make(chan struct{})
+	return err == nil && space.Free < lowSpace
+}
+
+// measure returns the space of a bucket, and the errno of a write that exceeds it.
+func measure(ctx context.Context, s *client.Session, bucket string) (Space, mount.Errno, error) {
+	usage, err := s.Usage(ctx, bucket)
+	if err != nil {
+		return Space{}, 0, err
+	}
+	disks, err := s.FreeSpace(ctx, bucket)
+	if err != nil {
+		return Space{}, 0, err
+	}
+	space, full := spaceOf(usage, disks.Free, s.Client().Bucket(bucket).Quota)
+	return space, full, nil
+}
+
+// spaceOf combines the free space of the disks with a quota, which may be nil.
+func spaceOf(usage client.Usage, diskFree int64, quota *client.Quota) (Space, mount.Errno) {
+	used := usage.TotalBytes()
+	space, full := Space{Total: used + min(diskFree, math.MaxInt64-used), Free: diskFree, Used: used}, mount.ENOSPC
+	if quota == nil {
+		return space, full
+	}
+	if quota.Bytes > 0 && quota.Bytes <= space.Total {
+		space.Total, space.Free, full = quota.Bytes, max(quota.Bytes-used, 0), mount.EDQUOT
+	}
+	if quota.Objects > 0 && usage.TotalObjects() >= quota.Objects {
+		space.Free, full = 0, mount.EDQUOT
+	}
+	return space, full
+}
+
+// awaitFirst waits briefly for the first poll, so that a full file system refuses its first write.
+func (p *spacePoller) awaitFirst(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstPollWait)
+	defer cancel()
+	_, _ = p.v.Space(ctx) // Without an estimate, the replicas still enforce the limits.
+}
+
+// Space returns the capacity of the file system. The result is at most about a second old, unless
+// the cluster does not respond: then it is the last known result. If there is none, Space waits.
+func (v *Volume) Space(ctx context.Context) (Space, error) {
+	p := v.space
+	for waited := false; v.ctx.Err() == nil; waited = true {
+		p.mu.Lock()
+		space, at, err, polled := p.space, p.at, p.err, p.polled
+		p.mu.Unlock()
+		switch {
+		case !at.IsZero() && (waited || time.Since(at) < busyPollPause):
+			return space, nil
+		case waited && (foci.KindOf(err) == foci.Denied || foci.KindOf(err) == foci.Closed):
+			return Space{}, err
+		}
+		p.request()
+		select {
+		case <-polled:
+		case <-v.ctx.Done():
+		case <-ctx.Done():
+			return Space{}, ctx.Err()
+		}
+	}
+	return Space{}, context.Cause(v.ctx)
+}

@@ -1,0 +1,186 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// The defaults of [Options].
+const (
+	DefaultAttrTimeout = time.Second
+	DefaultCacheBytes  = 256 << 20
+)
+
+// Options configure a Volume. The zero value of each field selects its default.
+type Options struct {
+	// ReadOnly makes every change fail with EROFS. A read-only volume writes nothing to the bucket.
+	ReadOnly bool
+	// AttrTimeout is how long attributes and directory entries are used without revalidation. A
+	// negative value disables this caching.
+	AttrTimeout time.Duration
+	// CacheBytes limits the block cache.
+	CacheBytes int64
+	// MaxDirty is how many written bytes may wait to be stored before writers block.
+	MaxDirty int64
+	// Path is the mount point, which administrators see in the list of sessions.
+	Path string
+	// Logger receives messages for operators. If it is nil, nothing is logged.
+	Logger *slog.Logger
+}
+
+// Volume is an open file system. It is safe for concurrent use.
+type Volume struct {
+	super    fsformat.Superblock
+	readOnly bool
+	log      *slog.Logger
+	started  time.Time // started is the origin of the machine's monotonic time.
+	store    *store
+	blocks   *blockCache
+	space    *spacePoller
+
+	// ctx ends when the volume stops. Its cause is the error that calls return from then on.
+	ctx        context.Context
+	stop       context.CancelCauseFunc
+	goroutines sync.WaitGroup
+	work       chan struct{} // work tells the loop to run the machine.
+	closeOnce  sync.Once
+	closeErr   error
+
+	mu      sync.Mutex // guards the fields below
+	machine *mount.Machine
+	stopped bool          // stopped reports that the machine must not be used any more.
+	ran     chan struct{} // ran is closed after the next run. It is nil if no call is waiting.
+	timer   *time.Timer
+	wake    time.Duration // wake is when the timer fires, or 0 if it is not set.
+}
+
+// Open opens the file system in a bucket. The context limits only the call. Close the volume before
+// the client.
+func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Volume, error) {
+	if o.CacheBytes < 0 || o.MaxDirty < 0 {
+		return nil, foci.Errorf(foci.Invalid, "cache size %d, dirty limit %d: want more than 0, or 0 for the default", o.CacheBytes, o.MaxDirty)
+	}
+	super, err := Superblock(ctx, c, bucket)
+	if err != nil {
+		return nil, err
+	}
+	v := start(c, bucket, super, o)
+	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
+		v.stop(ErrClosed)
+		v.goroutines.Wait()
+		return nil, openError(bucket, err, v.store.lastError())
+	}
+	if !o.ReadOnly {
+		v.space.awaitFirst(ctx)
+	}
+	return v, nil
+}
+
+// openError explains why a session could not be started. The last argument is the error of the last
+// request that failed, or nil.
+func openError(bucket string, err, last error) error {
+	e := &foci.Error{Op: "open", Where: "file system " + bucket, Msg: "cannot start a session", Err: err}
+	switch {
+	case errors.Is(err, mount.EACCES):
+		e.Kind, e.Err = foci.Denied, foci.Cause(err)
+		e.Msg, e.Fix = "the credential may not write to the bucket", "open the file system read-only, as with foci mount --read-only, or use a credential with write access"
+	case errors.Is(err, mount.EIO):
+		e.Kind, e.Fix = foci.Corrupt, "run foci fs check "+bucket
+	case last != nil:
+		e.Kind, e.Msg, e.Err = foci.KindOf(last), e.Msg+": "+last.Error(), foci.Cause(errors.Join(last, err))
+	case isInterruption(err):
+		e.Kind = foci.Canceled
+	}
+	return e
+}
+
+// start builds a volume and starts its goroutines.
+func start(c *client.Client, bucket string, super fsformat.Superblock, o Options) *Volume {
+	host, _ := os.Hostname() // The name is only shown to administrators.
+	v := &Volume{
+		super: super, readOnly: o.ReadOnly, started: time.Now(),
+		log:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("bucket", bucket),
+		work: make(chan struct{}, 1), timer: time.NewTimer(0),
+		machine: mount.New(mount.Config{
+			Super: super, ReadOnly: o.ReadOnly, Nonce: rand.Uint64(),
+			Host: host, Path: o.Path, PID: uint32(os.Getpid()),
+			AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty,
+		}),
+	}
+	v.ctx, v.stop = context.WithCancelCause(context.Background())
+	v.store = newStore(c, bucket, v.log, func() { v.stop(errClientClosed) })
+	v.blocks = newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes))
+	v.space = newSpacePoller(v)
+	v.goroutines.Go(v.loop)
+	v.goroutines.Go(v.space.loop)
+	return v
+}
+
+// ReadOnly reports whether the volume refuses changes.
+func (v *Volume) ReadOnly() bool { return v.readOnly }
+
+// Superblock returns the file system's superblock.
+func (v *Volume) Superblock() fsformat.Superblock { return v.super }
+
+// Close stores all changes, ends the session and stops the volume's goroutines. If ctx ends first,
+// the volume stops as if it had crashed: the changes that were not stored are lost, and Close says
+// so. Later calls of Close return the same result.
+func (v *Volume) Close(ctx context.Context) error {
+	v.closeOnce.Do(func() {
+		err := v.Do(ctx, (*mount.Call).Shutdown)
+		v.stop(ErrClosed)
+		v.goroutines.Wait()
+		v.blocks.clear()
+		if err != nil && !v.readOnly {
+			v.closeErr = closeError(v.store.bucket, err)
+		}
+	})
+	return v.closeErr
+}
+
+func closeError(bucket string, err error) error {
+	return &foci.Error{
+		Kind: foci.OutcomeUnknown, Op: "close", Where: "file system " + bucket, Err: err,
+		Msg: "the session did not end cleanly, so changes after the last fsync may be lost",
+	}
+}
+
+// Stats holds the counters and gauges of a volume.
+type Stats struct {
+	Mount mount.Stats
+	// CacheBytes is the memory that the block cache uses.
+	CacheBytes int64
+	// CacheHits counts the block ranges that a read found in the cache or already on their way.
+	// CacheMisses counts the ranges for which a read had to start a fetch.
+	CacheHits, CacheMisses uint64
+	// BytesFetched and BytesStored count the bytes of blocks that were read from and written to the
+	// cluster.
+	BytesFetched, BytesStored uint64
+	// Requests counts the finished requests to the cluster. RequestErrors counts those that failed for
+	// a reason other than a missing object or an unmet condition.
+	Requests, RequestErrors uint64
+}
+
+// Stats returns the current statistics. It may be called after Close.
+func (v *Volume) Stats() Stats {
+	s := Stats{
+		BytesFetched: v.store.fetched.Load(), BytesStored: v.store.stored.Load(),
+		Requests: v.store.requests.Load(), RequestErrors: v.store.failures.Load(),
+	}
+	s.CacheBytes, s.CacheHits, s.CacheMisses = v.blocks.stats()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	s.Mount = v.machine.Stats()
+	return s
+}
