@@ -27,6 +27,7 @@ var openers = []opener{
 			"internal/cli/contexts",     // the user's own files: contexts
 			"internal/cli/localcluster", // creates the cluster directory for foci up
 			"internal/cli/transfer",     // reads and writes the user's files for foci cp
+			"internal/filesys/fusefs",   // reads the status of calling threads in /proc, and sets the read-ahead in /sys
 			"examples",                  // the user's own files
 			"test",                      // drives whole processes
 			"internal/testing/lint",     // reads the source tree

@@ -1,0 +1,213 @@
+package fusefs
+
+import (
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+const (
+	// preferredIO is st_blksize, from which programs choose the size of their buffers.
+	preferredIO = 128 << 10
+	// statfsBlock is the unit of the sizes that statfs returns.
+	statfsBlock = 4096
+	maxName     = 255
+)
+
+func fillAttr(out *fuse.Attr, a *mount.Attr) {
+	*out = fuse.Attr{
+		Ino: uint64(a.Ino), Mode: a.Mode, Nlink: a.Nlink, Owner: fuse.Owner{Uid: a.UID, Gid: a.GID}, Rdev: uint32(a.Rdev),
+		Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512, Blksize: preferredIO,
+		Atime: uint64(a.Atime.Sec), Atimensec: a.Atime.Nsec,
+		Mtime: uint64(a.Mtime.Sec), Mtimensec: a.Mtime.Nsec,
+		Ctime: uint64(a.Ctime.Sec), Ctimensec: a.Ctime.Nsec,
+	}
+}
+
+func (fs *fileSystem) sendAttr(a *mount.Attr, out *fuse.AttrOut) {
+	if !a.Ino.IsDir() {
+		fs.nodes.update(a.Ino, func(n *node) { n.sized = fold(a.Stamp) })
+	}
+	out.SetTimeout(a.Valid)
+	fillAttr(&out.Attr, a)
+}
+
+func (r *request) getAttr() (a mount.Attr, err error) {
+	err = r.do(func(c *mount.Call) (err error) {
+		a, err = c.GetAttr(r.ino)
+		return err
+	})
+	return a, err
+}
+
+func (fs *fileSystem) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
+	r := fs.begin("getattr", cancel, &in.InHeader)
+	a, err := r.getAttr()
+	if err == nil {
+		fs.sendAttr(&a, out)
+	}
+	return r.end(err)
+}
+
+func (fs *fileSystem) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	r := fs.begin("setattr", cancel, &in.InHeader)
+	a, err := r.setAttr(in)
+	if err == nil {
+		fs.sendAttr(&a, out)
+	}
+	return r.end(err)
+}
+
+func (r *request) setAttr(in *fuse.SetAttrIn) (a mount.Attr, err error) {
+	change := attrChange(in)
+	var lose privileges
+	switch {
+	case change == mount.AttrChange{}:
+		// The kernel sends an empty change for chown(-1, -1), and before it writes to a setuid file. It has not
+		// checked permissions, and the write clears the bits itself.
+		if a, err = r.getAttr(); err != nil || in.Uid != 0 && in.Uid != a.UID {
+			return a, err
+		}
+		lose = setID
+	case change.UID != nil || change.GID != nil:
+		lose = setID | capabilities
+	case in.Valid&fuse.FATTR_KILL_SUIDGID != 0:
+		lose = setID | capabilities
+	case change.Size != nil:
+		lose = capabilities
+	}
+	var h *mount.Handle
+	if id, ok := in.GetFh(); ok {
+		h = r.fs.handles.get(id).Handle
+	}
+	cleared, err := r.modify(lose, func(c *mount.Call) (err error) {
+		a, err = c.SetAttr(r.ino, h, change)
+		return err
+	})
+	a.Mode &^= cleared
+	return a, err
+}
+
+func attrChange(in *fuse.SetAttrIn) (change mount.AttrChange) {
+	if mode, ok := in.GetMode(); ok {
+		change.Mode = &mode
+	}
+	if uid, ok := in.GetUID(); ok {
+		change.UID = &uid
+	}
+	if gid, ok := in.GetGID(); ok {
+		change.GID = &gid
+	}
+	if size, ok := in.GetSize(); ok {
+		change.Size = new(int64(size))
+	}
+	now := fsformat.TimestampOf(time.Now().UnixNano())
+	switch {
+	case in.Valid&fuse.FATTR_ATIME_NOW != 0:
+		change.Atime = &now
+	case in.Valid&fuse.FATTR_ATIME != 0:
+		change.Atime = &fsformat.Timestamp{Sec: int64(in.Atime), Nsec: in.Atimensec}
+	}
+	switch {
+	case in.Valid&fuse.FATTR_MTIME_NOW != 0:
+		change.Mtime = &now
+	case in.Valid&fuse.FATTR_MTIME != 0:
+		change.Mtime = &fsformat.Timestamp{Sec: int64(in.Mtime), Nsec: in.Mtimensec}
+	}
+	return change
+}
+
+// privileges is a set of the rights that a program file can grant.
+type privileges uint8
+
+const (
+	setID        privileges = 1 << iota // the setuid and setgid bits
+	capabilities                        // the attribute security.capability
+)
+
+// modify applies a change to the request's inode, and then removes privileges from it. It returns the mode
+// bits that it has cleared. The change takes the inode's lease, so both steps nearly always succeed in one attempt.
+func (r *request) modify(lose privileges, change func(c *mount.Call) error) (cleared uint32, err error) {
+	if lose == 0 || r.ino.IsDir() {
+		return 0, r.do(change)
+	}
+	changed := false
+	attempt := func(c *mount.Call) (err error) {
+		if !changed {
+			if err := change(c); err != nil {
+				return err
+			}
+			changed = true
+		}
+		if lose&capabilities != 0 {
+			if err := dropCapabilities(c, r.ino); err != nil {
+				return err
+			}
+		}
+		if lose&setID != 0 {
+			cleared, err = r.dropSetID(c)
+		}
+		return err
+	}
+	if err = r.do(attempt); changed && interrupted(err) {
+		err = r.fs.volume.DoCancel(nil, attempt) // A signal must not leave a changed file with its privileges.
+	}
+	return cleared, err
+}
+
+func dropCapabilities(c *mount.Call, ino mount.Ino) error {
+	const name = "security.capability"
+	_, err := c.GetXattr(ino, name)
+	if err == nil {
+		err = c.RemoveXattr(ino, name)
+	}
+	if errors.Is(err, mount.ENODATA) {
+		return nil
+	}
+	return err
+}
+
+// dropSetID clears the bits that ext4 clears, and returns them.
+func (r *request) dropSetID(c *mount.Call) (cleared uint32, err error) {
+	a, err := c.GetAttr(r.ino)
+	if err != nil {
+		return 0, err
+	}
+	cleared = a.Mode & syscall.S_ISUID
+	if a.Mode&syscall.S_ISGID != 0 && (a.Mode&syscall.S_IXGRP != 0 || !r.caller.inGroup(a.GID)) {
+		cleared |= syscall.S_ISGID
+	}
+	if cleared != 0 {
+		_, err = c.SetAttr(r.ino, nil, mount.AttrChange{Mode: new(a.Mode & fsformat.ModePerm &^ cleared)})
+	}
+	return cleared, err
+}
+
+func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	r := fs.begin("statfs", cancel, in)
+	// The kernel tells a FUSE server about an unmount only afterwards, and never about syncfs. The last
+	// request of umount(8) is statfs, so this is the only chance to make that command wait for the flush.
+	if !fs.readOnly && r.caller.status().field("Name") == "umount" {
+		if err := r.sync(nil); err != nil {
+			fs.logger.Error("could not flush before unmounting", "error", err)
+			return r.end(err)
+		}
+	}
+	var space volume.Space
+	err := r.wait(func(cancel <-chan struct{}) (err error) {
+		space, err = fs.volume.Space(&fuse.Context{Cancel: cancel})
+		return err
+	})
+	free := uint64(space.Free) / statfsBlock
+	*out = fuse.StatfsOut{
+		Blocks: uint64(space.Total) / statfsBlock, Bfree: free, Bavail: free,
+		Bsize: statfsBlock, Frsize: statfsBlock, NameLen: maxName,
+	}
+	return r.end(err)
+}

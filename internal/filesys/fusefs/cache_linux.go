@@ -1,0 +1,162 @@
+package fusefs
+
+import (
+	"hash/maphash"
+	"math"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/foci-store/foci/internal/core/mount"
+)
+
+// unknownPages marks a page cache that must be dropped before it is used.
+const unknownPages = math.MaxUint64
+
+// openFile is the state that the handles of one inode share. The node table's mutex protects it.
+type openFile struct {
+	ino       mount.Ino
+	refs      int // refs counts the handles and the background tasks.
+	readers   int // readers counts the handles that can use the page cache.
+	misplaced int // misplaced counts the appends that the kernel has cached at a wrong offset.
+
+	// closed is closed when every close that has begun so far has dropped its locks. It may be nil.
+	closed chan struct{}
+	// unlocking is the last handle that was closed while it still held locks, and unlockingAt is the time.
+	unlocking   *handle
+	unlockingAt time.Time
+}
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint returns a hash of the attributes.
+func fingerprint(a *mount.Attr) uint32 {
+	lasting := *a
+	lasting.Valid = 0
+	return uint32(maphash.Comparable(fingerprintSeed, lasting))
+}
+
+func fold(stamp uint64) uint32 { return uint32(stamp ^ stamp>>32) }
+
+// update calls f under the table's mutex if the kernel knows the inode.
+func (t *nodeTable) update(ino mount.Ino, f func(n *node)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.nodes[ino]; n != nil {
+		f(n)
+	}
+}
+
+// opened attaches a new handle to its file, and reports whether the kernel may keep the file's pages.
+func (t *nodeTable) opened(h *handle, a *mount.Attr) (keep bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	h.file = t.files[a.Ino]
+	if h.file == nil {
+		h.file = &openFile{ino: a.Ino}
+		t.files[a.Ino] = h.file
+	}
+	h.file.refs++
+	if !h.reads {
+		return true
+	}
+	h.file.readers++
+	if n := t.nodes[a.Ino]; n != nil && n.pages == a.Stamp && h.file.misplaced == 0 {
+		return true
+	}
+	h.stamp = a.Stamp
+	h.dropping.Store(true)
+	return false
+}
+
+// used records a request on a handle. The kernel drops a file's pages after the response to the open, so
+// only a later request proves that they are gone. Until then, concurrent opens must drop them too.
+func (t *nodeTable) used(h *handle) {
+	if h.dropping.Load() && h.dropping.Swap(false) {
+		t.update(h.file.ino, func(n *node) { n.pages = h.stamp })
+	}
+}
+
+// released detaches a handle from its file.
+func (t *nodeTable) released(h *handle) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h.reads {
+		h.file.readers--
+	}
+	t.unref(h.file)
+}
+
+func (t *nodeTable) unref(f *openFile) {
+	if f.refs--; f.refs == 0 {
+		delete(t.files, f.ino)
+	}
+}
+
+// sizeOutdated reports whether another mount has changed a file since the kernel received its size.
+func (t *nodeTable) sizeOutdated(a *mount.Attr) (outdated bool) {
+	t.update(a.Ino, func(n *node) { outdated, n.sized = n.sized != fold(a.Stamp), fold(a.Stamp) })
+	return outdated
+}
+
+// refreshAttrs makes the kernel ask for an inode's attributes again, unless it has the current ones.
+func (fs *fileSystem) refreshAttrs(a *mount.Attr) {
+	sum, outdated := fingerprint(a), false
+	fs.nodes.update(a.Ino, func(n *node) { outdated = n.attrs != sum })
+	if outdated {
+		fs.dropAttrs(a.Ino)
+		fs.nodes.update(a.Ino, func(n *node) { n.attrs = sum })
+	}
+}
+
+// refreshPages drops an open file's cached pages if another mount has changed the file.
+func (fs *fileSystem) refreshPages(a *mount.Attr) {
+	outdated := false
+	fs.nodes.update(a.Ino, func(n *node) { outdated = n.pages != a.Stamp })
+	if outdated {
+		fs.dropPages(a.Ino, 0, 0)
+		fs.nodes.update(a.Ino, func(n *node) { n.pages = a.Stamp })
+	}
+}
+
+// bypassed makes the page cache consistent with a write that has bypassed it. A length of 0 extends to
+// the end of the file.
+func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
+	inUse := false
+	fs.nodes.update(f.ino, func(n *node) {
+		if inUse = f.readers > 0; !inUse {
+			n.pages = unknownPages
+		}
+	})
+	if inUse {
+		fs.dropPages(f.ino, off, length)
+	}
+}
+
+// dropMisplaced drops the pages from off on, after an append through the page cache has landed elsewhere.
+// The writer holds the lock of such a page until it has the response, so this happens in the background.
+func (fs *fileSystem) dropMisplaced(f *openFile, off int64) {
+	t := fs.nodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f.refs++
+	f.misplaced++
+	go func() {
+		fs.dropPages(f.ino, off, 0)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		f.misplaced--
+		t.unref(f)
+	}()
+}
+
+// dropAttrs expires the attributes in the kernel. It never waits for another request.
+func (fs *fileSystem) dropAttrs(ino mount.Ino) { fs.dropPages(ino, -1, 0) }
+
+// dropPages drops the attributes and a range of pages in the kernel. It waits for requests on these pages.
+func (fs *fileSystem) dropPages(ino mount.Ino, off, length int64) {
+	// ENOENT means that the kernel has nothing cached.
+	if status := fs.server.InodeNotify(uint64(ino), off, length); !status.Ok() && status != fuse.ENOENT {
+		fs.logger.Warn("could not invalidate the kernel's cache", "inode", uint64(ino), "error", status)
+	}
+}

@@ -1,0 +1,139 @@
+package fusefs
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/core/mount"
+)
+
+// appendPatience is how long a synchronous append continues after a signal that the caller handles.
+const appendPatience = time.Minute
+
+func (fs *fileSystem) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
+	r := fs.begin("read", cancel, &in.InHeader)
+	h := fs.handles.get(in.Fh)
+	if !h.reads {
+		return nil, r.end(mount.EBADF)
+	}
+	fs.nodes.used(h)
+	n := 0
+	err := r.wait(func(cancel <-chan struct{}) (err error) {
+		n, err = h.reader.ReadAt(&fuse.Context{Cancel: cancel}, buf[:in.Size], int64(in.Offset))
+		return err
+	})
+	if err != nil {
+		return nil, r.end(err)
+	}
+	return fuse.ReadResultData(buf[:n]), r.end(nil)
+}
+
+func (fs *fileSystem) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+	r := fs.begin("write", cancel, &in.InHeader)
+	if err := r.write(fs.handles.get(in.Fh), in, data); err != nil {
+		return 0, r.end(err)
+	}
+	return uint32(len(data)), r.end(nil)
+}
+
+func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
+	// The request has the descriptor's current flags, which fcntl may have changed since the open.
+	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
+	direct, appending := h.direct && !mapped, in.Flags&syscall.O_APPEND != 0 && !mapped
+	off, size := int64(in.Offset), int64(len(data))
+	target := off
+	if appending {
+		target = mount.AtEnd
+	}
+	var lose privileges
+	if direct {
+		lose = capabilities // The kernel removes them only for a write through the page cache.
+	}
+	if in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0 {
+		lose |= setID
+	}
+	var end int64
+	cleared, err := r.modify(lose, func(c *mount.Call) (err error) {
+		end, err = c.Write(h.Handle, target, data)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if cleared != 0 {
+		r.fs.dropAttrs(r.ino)
+	}
+	switch misplaced := end-size != off; {
+	case direct && misplaced:
+		r.fs.bypassed(h.file, min(off, end-size), 0)
+	case direct:
+		r.fs.bypassed(h.file, off, size)
+	case misplaced:
+		r.fs.dropMisplaced(h.file, min(off, end-size))
+	}
+	// After a synchronous write through the page cache, the kernel sends fsync itself. O_SYNC includes O_DSYNC.
+	if !direct || in.Flags&syscall.O_DSYNC == 0 {
+		return nil
+	}
+	if !appending {
+		return r.sync(h.Handle)
+	}
+	r.patience = appendPatience
+	if err = r.sync(h.Handle); interrupted(err) {
+		return mount.EIO // After EINTR the caller would append the data a second time.
+	}
+	return err
+}
+
+func (r *request) sync(h *mount.Handle) error {
+	return r.do(func(c *mount.Call) error { return c.Sync(h) })
+}
+
+func (fs *fileSystem) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	r := fs.begin("fsync", cancel, &in.InHeader)
+	return r.end(r.sync(fs.handles.get(in.Fh).Handle))
+}
+
+func (fs *fileSystem) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	r := fs.begin("fsyncdir", cancel, &in.InHeader)
+	return r.end(r.sync(fs.handles.get(in.Fh).Handle))
+}
+
+func (fs *fileSystem) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
+	r := fs.begin("fallocate", cancel, &in.InHeader)
+	h := fs.handles.get(in.Fh)
+	lose := capabilities
+	if in.Uid != 0 {
+		lose |= setID
+	}
+	cleared, err := r.modify(lose, func(c *mount.Call) error {
+		return c.Fallocate(h.Handle, in.Mode, int64(in.Offset), int64(in.Length))
+	})
+	if cleared != 0 {
+		fs.dropAttrs(r.ino)
+	}
+	return r.end(err)
+}
+
+func (fs *fileSystem) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
+	r := fs.begin("lseek", cancel, &in.InHeader)
+	h := fs.handles.get(in.Fh)
+	switch {
+	case in.Whence != unix.SEEK_DATA && in.Whence != unix.SEEK_HOLE:
+		return r.end(mount.EINVAL)
+	case int64(in.Offset) < 0:
+		return r.end(mount.ENXIO)
+	}
+	return r.end(r.do(func(c *mount.Call) error {
+		off, err := c.Seek(h.Handle, int64(in.Offset), in.Whence == unix.SEEK_HOLE)
+		out.Offset = uint64(off)
+		return err
+	}))
+}
+
+func (fs *fileSystem) Ioctl(<-chan struct{}, *fuse.IoctlIn, []byte, *fuse.IoctlOut, []byte) fuse.Status {
+	return fuse.Status(syscall.ENOTTY)
+}

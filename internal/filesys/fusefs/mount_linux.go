@@ -1,0 +1,129 @@
+package fusefs
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/filesys/volume"
+)
+
+const (
+	// maxRequest is the size of the largest read or write request, in bytes.
+	maxRequest = 1 << 20
+	// maxBackground limits the kernel's concurrent read-ahead, write-back and release requests.
+	maxBackground = 64
+)
+
+// Options configures a mount.
+type Options struct {
+	Name       string // Name is shown as the source of the mount.
+	ReadOnly   bool   // ReadOnly refuses changes. A read-only volume implies it.
+	AllowOther bool   // AllowOther admits users other than the one who mounts.
+	Debug      bool   // Debug logs every request and response.
+	// Extra lists further mount options, such as "noexec". The defaults are "nosuid" and "nodev".
+	Extra  []string
+	Logger *slog.Logger // Logger may be nil.
+	// Observe is called after each request, from many goroutines. It may be nil.
+	Observe func(op string, d time.Duration, errno syscall.Errno)
+}
+
+// fileSystem implements the FUSE requests.
+type fileSystem struct {
+	fuse.RawFileSystem // RawFileSystem responds to the remaining requests with ENOSYS.
+
+	volume   *volume.Volume
+	server   *fuse.Server
+	readOnly bool
+	logger   *slog.Logger
+	observe  func(op string, d time.Duration, errno syscall.Errno)
+
+	nodes   *nodeTable
+	handles handleTable
+	retries retryTable
+}
+
+// Mount mounts v at dir with the type fuse.foci, and returns when the mount serves requests. To end the
+// mount, call the server's Unmount and Wait methods, and then close the volume.
+func Mount(v *volume.Volume, dir string, o Options) (*fuse.Server, error) {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	o.ReadOnly = o.ReadOnly || v.ReadOnly()
+	fs := &fileSystem{
+		RawFileSystem: fuse.NewDefaultRawFileSystem(),
+		volume:        v, readOnly: o.ReadOnly, logger: o.Logger, observe: o.Observe, nodes: newNodeTable(),
+	}
+	server, err := fuse.NewServer(fs, dir, mountOptions(o))
+	if err != nil {
+		return nil, fmt.Errorf("mount %s: %w", dir, err)
+	}
+	go server.Serve()
+	// WaitMount opens a file in the root directory, which the caller may have no permission to search.
+	if err := server.WaitMount(); err != nil && !errors.Is(err, syscall.EACCES) {
+		return nil, errors.Join(fmt.Errorf("mount %s: %w", dir, err), server.Unmount())
+	}
+	if err := raiseReadAhead(dir); err != nil {
+		o.Logger.Debug("the kernel keeps its default read-ahead", "error", err)
+	}
+	return server, nil
+}
+
+// mountFlags maps the options that mount(2) takes as flags and that go-fuse does not translate.
+var mountFlags = map[string]uintptr{
+	"ro": unix.MS_RDONLY, "noatime": unix.MS_NOATIME, "nodiratime": unix.MS_NODIRATIME, "nosymfollow": unix.MS_NOSYMFOLLOW,
+}
+
+func mountOptions(o Options) *fuse.MountOptions {
+	level := slog.LevelWarn
+	if o.Debug {
+		level = slog.LevelInfo
+	}
+	m := &fuse.MountOptions{
+		Name: "foci", FsName: o.Name, AllowOther: o.AllowOther, Debug: o.Debug,
+		Logger:   slog.NewLogLogger(o.Logger.Handler(), level),
+		MaxWrite: maxRequest, MaxBackground: maxBackground, DisableSplice: true,
+		EnableLocks: !o.ReadOnly, EnableSymlinkCaching: true,
+		DirectMountStrict: os.Geteuid() == 0, DirectMountFlags: unix.MS_NOSUID | unix.MS_NODEV,
+		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write.
+		ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP,
+		// AUTO_INVAL_DATA would drop a file's pages after each of this mount's own writes. The kernel still
+		// drops them when another mount changes the size, so a growing file never shows zeros at its old end.
+		DisabledCapabilities: fuse.CAP_AUTO_INVAL_DATA | fuse.CAP_PASSTHROUGH,
+		// After a panic the mount's state is unknown. Other mounts recover from a crash, so do not continue.
+		PanicHandler: func(cause any) fuse.Status { panic(cause) },
+	}
+	options := append([]string{"default_permissions", "noatime"}, o.Extra...)
+	if o.ReadOnly {
+		options = append(options, "ro")
+	}
+	for _, option := range options {
+		if flag, ok := mountFlags[option]; ok && m.DirectMountStrict {
+			m.DirectMountFlags |= flag
+		} else {
+			m.Options = append(m.Options, option)
+		}
+	}
+	return m
+}
+
+// raiseReadAhead lets the kernel read maxRequest bytes at a time instead of 128 KiB. Only root may do so.
+func raiseReadAhead(dir string) error {
+	var st unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_DONT_SYNC, 0, &st); err != nil {
+		return err
+	}
+	setting := fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", st.Dev_major, st.Dev_minor)
+	return os.WriteFile(setting, []byte(strconv.Itoa(maxRequest>>10)), 0)
+}
+
+func (fs *fileSystem) String() string { return "foci" }
+
+func (fs *fileSystem) Init(server *fuse.Server) { fs.server = server }

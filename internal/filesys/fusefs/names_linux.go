@@ -1,0 +1,157 @@
+package fusefs
+
+import (
+	"errors"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// entry gives the kernel a reference to an inode.
+func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
+	fs.nodes.found(l, a)
+	out.NodeId = uint64(a.Ino)
+	out.SetEntryTimeout(a.Valid)
+	out.SetAttrTimeout(a.Valid)
+	fillAttr(&out.Attr, a)
+}
+
+func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
+	r := fs.begin("lookup", cancel, in)
+	state, retrying := fs.retries.take(in.Pid)
+	err := r.do(func(c *mount.Call) error {
+		if retrying {
+			c.Fresh()
+		}
+		a, err := c.Lookup(r.ino, name)
+		if err == nil {
+			fs.entry(link{r.ino, name}, &a, out)
+		} else if !retrying && errors.Is(err, mount.ENOENT) {
+			return r.missing(c)
+		}
+		return err
+	})
+	if retrying {
+		fs.retries.resume(in.Pid, state, mount.Ino(out.NodeId))
+	}
+	return r.end(err)
+}
+
+// missing returns the error for a name that is not in the request's directory. If another mount has removed
+// or moved that directory, a new one may have taken its place, and ESTALE makes the kernel look for it.
+func (r *request) missing(c *mount.Call) error {
+	l, ok := r.fs.nodes.named(r.ino)
+	if !ok {
+		return mount.ENOENT
+	}
+	dir, err := c.GetAttr(r.ino)
+	if mustWait(err) {
+		return err
+	}
+	if err == nil && dir.Nlink > 0 && dir.Parent == l.dir {
+		return mount.ENOENT
+	}
+	r.fs.nodes.outdated(r.ino, l, r.caller.Pid)
+	return mount.ESTALE
+}
+
+func (fs *fileSystem) Forget(ino, count uint64) { fs.nodes.forget(mount.Ino(ino), count) }
+
+func (fs *fileSystem) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
+	r := fs.begin("mknod", cancel, &in.InHeader)
+	return r.end(r.create(name, mount.NewNode{Mode: in.Mode, Rdev: uint64(in.Rdev)}, out))
+}
+
+func (fs *fileSystem) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
+	r := fs.begin("mkdir", cancel, &in.InHeader)
+	return r.end(r.create(name, mount.NewNode{Mode: fsformat.ModeDir | in.Mode&fsformat.ModePerm}, out))
+}
+
+func (fs *fileSystem) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
+	r := fs.begin("symlink", cancel, in)
+	return r.end(r.create(name, mount.NewNode{Mode: fsformat.ModeSymlink | 0o777, Target: target}, out))
+}
+
+// create makes an inode that belongs to the caller.
+func (r *request) create(name string, n mount.NewNode, out *fuse.EntryOut) error {
+	n.UID, n.GID = r.caller.Uid, r.caller.Gid
+	return r.do(func(c *mount.Call) error {
+		a, err := c.Create(r.ino, name, n)
+		if err == nil {
+			r.fs.entry(link{r.ino, name}, &a, out)
+		}
+		return err
+	})
+}
+
+func (fs *fileSystem) Readlink(cancel <-chan struct{}, in *fuse.InHeader) ([]byte, fuse.Status) {
+	r := fs.begin("readlink", cancel, in)
+	var target string
+	err := r.do(func(c *mount.Call) (err error) {
+		target, err = c.Readlink(r.ino)
+		return err
+	})
+	return []byte(target), r.end(err)
+}
+
+func (fs *fileSystem) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
+	r := fs.begin("link", cancel, &in.InHeader)
+	return r.end(r.do(func(c *mount.Call) error {
+		a, err := c.Link(mount.Ino(in.Oldnodeid), r.ino, name)
+		if err == nil {
+			fs.entry(link{r.ino, name}, &a, out)
+		}
+		return err
+	}))
+}
+
+func (fs *fileSystem) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	r := fs.begin("unlink", cancel, in)
+	return r.end(r.remove(name, (*mount.Call).Unlink))
+}
+
+func (fs *fileSystem) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	r := fs.begin("rmdir", cancel, in)
+	return r.end(r.remove(name, (*mount.Call).Rmdir))
+}
+
+func (r *request) remove(name string, remove func(c *mount.Call, dir mount.Ino, name string) error) error {
+	var ino mount.Ino
+	first := true
+	return r.do(func(c *mount.Call) error {
+		// The kernel has just looked the name up. If the result is no longer cached, the name stays in the
+		// node table, which costs the next open of a hard link a retry.
+		if first {
+			a, _ := c.Lookup(r.ino, name)
+			ino, first = a.Ino, false
+		}
+		err := remove(c, r.ino, name)
+		if err == nil {
+			r.fs.nodes.moved(ino, link{r.ino, name}, link{})
+		}
+		return err
+	})
+}
+
+func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
+	r := fs.begin("rename", cancel, &in.InHeader)
+	if in.Flags&^uint32(mount.NoReplace|mount.Exchange) != 0 {
+		return r.end(mount.EINVAL)
+	}
+	from, to, flags := link{r.ino, oldName}, link{mount.Ino(in.Newdir), newName}, mount.RenameFlags(in.Flags)
+	return r.end(r.do(func(c *mount.Call) error {
+		moved, other, err := c.Rename(from.dir, from.name, to.dir, to.name, flags)
+		if err != nil {
+			return err
+		}
+		if flags&mount.Exchange != 0 {
+			fs.nodes.moved(other, to, from)
+		} else {
+			fs.nodes.moved(other, to, link{})
+		}
+		fs.nodes.moved(moved, from, to)
+		return nil
+	}))
+}

@@ -1,0 +1,198 @@
+package fusefs
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/mount"
+)
+
+const (
+	// tick is the unit of the expiry times in the node table. It lets 32 bits cover 13 years.
+	tick = 100 * time.Millisecond
+	// maxAliases limits the additional names that are remembered for one inode.
+	maxAliases = 8
+	// maxPath limits the names that one open revalidates.
+	maxPath = 1024
+)
+
+// link is a name in a directory. The zero value is no name.
+type link struct {
+	dir  mount.Ino
+	name string
+}
+
+// node describes what the kernel has cached about an inode. The kernel can know millions of inodes, so a
+// node takes only 48 bytes.
+type node struct {
+	link           // link is the name under which the kernel last found the inode.
+	pages   uint64 // pages is the Stamp of the content in the page cache, or unknownPages.
+	lookups uint32 // lookups counts the kernel's references. It may wrap around.
+	expires uint32 // expires is the tick from which the kernel looks link up again.
+	attrs   uint32 // attrs is a fingerprint of the oldest attributes that the kernel may still use.
+	sized   uint32 // sized is the folded Stamp of the last attributes that were sent to the kernel.
+}
+
+// alias is an earlier name of an inode that the kernel may still have cached: a hard link, or the name
+// from before another mount renamed the inode.
+type alias struct {
+	link
+	expires uint32
+}
+
+// nodeTable tracks the inodes that the kernel knows.
+type nodeTable struct {
+	start time.Time
+
+	mu      sync.Mutex
+	nodes   map[mount.Ino]*node
+	aliases map[mount.Ino][]alias
+	sweepAt int // sweepAt is the size of aliases at which expired entries are removed.
+	files   map[mount.Ino]*openFile
+}
+
+func newNodeTable() *nodeTable {
+	return &nodeTable{
+		start: time.Now(),
+		nodes: map[mount.Ino]*node{}, aliases: map[mount.Ino][]alias{}, files: map[mount.Ino]*openFile{},
+	}
+}
+
+func (t *nodeTable) now() uint32 { return uint32(time.Since(t.start) / tick) }
+
+// found records that the kernel is about to receive an inode under a name.
+func (t *nodeTable) found(l link, a *mount.Attr) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.nodes[a.Ino]
+	if n == nil {
+		n = &node{pages: unknownPages, attrs: fingerprint(a)}
+		t.nodes[a.Ino] = n
+	}
+	if n.link != l {
+		if a.Ino.IsDir() {
+			delete(t.aliases, a.Ino) // The kernel keeps only one name for a directory.
+		} else {
+			t.removeAlias(a.Ino, l)
+			t.demote(a.Ino, n)
+		}
+		n.link = link{l.dir, strings.Clone(l.name)} // The name may be part of a much larger page.
+	}
+	n.lookups++
+	n.sized = fold(a.Stamp)
+	// The two extra ticks cover rounding and the time until the kernel has the response.
+	n.expires = t.now() + uint32(a.Valid/tick) + 2
+}
+
+// forget drops count of the kernel's references to an inode.
+func (t *nodeTable) forget(ino mount.Ino, count uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.nodes[ino]; n != nil {
+		if n.lookups -= uint32(count); n.lookups == 0 {
+			delete(t.nodes, ino)
+			delete(t.aliases, ino)
+		}
+	}
+}
+
+// moved records that the kernel has renamed an inode. If to is zero, the name was removed.
+func (t *nodeTable) moved(ino mount.Ino, from, to link) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.nodes[ino]
+	if n == nil {
+		return
+	}
+	t.removeAlias(ino, from)
+	switch {
+	case n.link == from:
+		n.link = to
+	case to != link{}:
+		t.demote(ino, n)
+		n.link = to
+	}
+}
+
+// outdated records that another mount has changed a name. The name stays an alias until it expires, because
+// the kernel's retry may take another path and leave the name in its cache. Threads without an ID cannot be
+// told apart in a retry, so for them the name is dropped at once.
+func (t *nodeTable) outdated(ino mount.Ino, l link, thread uint32) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.nodes[ino]; n != nil && n.link == l {
+		t.demote(ino, n)
+	}
+	if thread == 0 {
+		t.removeAlias(ino, l)
+	}
+}
+
+// named returns the last known name of an inode, unless that name is outdated.
+func (t *nodeTable) named(ino mount.Ino) (link, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.nodes[ino]; n != nil {
+		return n.link, n.dir != 0
+	}
+	return link{}, false
+}
+
+// path returns the names through which the kernel may have reached an inode.
+func (t *nodeTable) path(ino mount.Ino) []mount.Link {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	path := t.appendLinks(make([]mount.Link, 0, 8), ino)
+	for i := 0; i < len(path) && len(path) < maxPath; i++ {
+		// Outdated names can form a cycle.
+		dir := path[i].Dir
+		if !slices.ContainsFunc(path, func(l mount.Link) bool { return l.Ino == dir }) {
+			path = t.appendLinks(path, dir)
+		}
+	}
+	return path
+}
+
+func (t *nodeTable) appendLinks(path []mount.Link, ino mount.Ino) []mount.Link {
+	if n := t.nodes[ino]; n != nil && n.dir != 0 {
+		path = append(path, mount.Link{Dir: n.dir, Name: n.name, Ino: ino})
+	}
+	for _, a := range t.aliases[ino] {
+		if t.now() < a.expires {
+			path = append(path, mount.Link{Dir: a.dir, Name: a.name, Ino: ino})
+		}
+	}
+	return path
+}
+
+// demote turns a node's name into an alias.
+func (t *nodeTable) demote(ino mount.Ino, n *node) {
+	l := n.link
+	n.link = link{}
+	if l.dir == 0 {
+		return
+	}
+	now := t.now()
+	if now >= n.expires {
+		return
+	}
+	list := append(t.aliases[ino], alias{l, n.expires})
+	t.aliases[ino] = slices.Delete(list, 0, max(0, len(list)-maxAliases))
+	if len(t.aliases) < t.sweepAt {
+		return
+	}
+	for ino, list := range t.aliases {
+		if !slices.ContainsFunc(list, func(a alias) bool { return now < a.expires }) {
+			delete(t.aliases, ino)
+		}
+	}
+	t.sweepAt = 2*len(t.aliases) + 1024
+}
+
+func (t *nodeTable) removeAlias(ino mount.Ino, l link) {
+	if list, ok := t.aliases[ino]; ok {
+		t.aliases[ino] = slices.DeleteFunc(list, func(a alias) bool { return a.link == l })
+	}
+}

@@ -1,0 +1,76 @@
+package fusefs_test
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func TestSignalsWithoutQuorum(t *testing.T) {
+	c := newCluster(t)
+	m := c.mount()
+	f, g := open(t, m.path("f"), os.O_CREATE|os.O_WRONLY), open(t, m.path("g"), os.O_CREATE|os.O_WRONLY|unix.O_DSYNC)
+	must(t, f.Sync())
+	must(t, c.Stop(0))
+
+	routine := start(func() error { _, err := unix.Write(int(g.Fd()), []byte("synchronous")); return err })
+	handled := start(func() error {
+		if _, err := f.WriteString("buffered"); err != nil {
+			return err
+		}
+		return unix.Fsync(int(f.Fd()))
+	})
+	handled.signalUntil(t, unix.SIGALRM, "fsync to be interrupted", func() bool {
+		for _, s := range []unix.Signal{unix.SIGURG, unix.SIGCHLD} {
+			must(t, unix.Tgkill(os.Getpid(), routine.thread, s))
+		}
+		return handled.returned()
+	})
+	if routine.returned() {
+		t.Errorf("a synchronous write without a quorum returned %v after routine signals", <-routine.result)
+	}
+	must(t, c.Start(0))
+	wantErrno(t, "fsync after SIGALRM", <-handled.result, unix.EINTR)
+	must(t, testwait.Receive(t, patience, "the write to continue", routine.result))
+	other := c.mount()
+	wantContent(t, other.path("f"), "buffered")
+	wantContent(t, other.path("g"), "synchronous")
+}
+
+// unflushed reports whether a mount has changes that are not yet in its journal.
+func unflushed(m *mounted) bool {
+	once := make(chan struct{})
+	close(once)
+	return m.volume.DoCancel(once, func(c *mount.Call) error { return c.Sync(nil) }) != nil
+}
+
+func TestSynchronousWrites(t *testing.T) {
+	m := newCluster(t).mount()
+	for _, flags := range []int{os.O_WRONLY | os.O_SYNC, os.O_RDWR | unix.O_DSYNC, os.O_RDWR | os.O_APPEND | unix.O_DSYNC} {
+		writeString(t, open(t, m.path("f"), os.O_CREATE|flags), "content")
+		if unflushed(m) {
+			t.Errorf("a write with the flags %#x returned before it was durable", flags)
+		}
+	}
+}
+
+func TestUmountCommandWaitsForFlush(t *testing.T) {
+	if version, _ := exec.Command("umount", "--version").Output(); !bytes.Contains(version, []byte("util-linux")) {
+		t.Skip("this test needs umount from util-linux")
+	}
+	m := newCluster(t).mount()
+	write(t, m.path("f"), "content")
+	run(t, exec.Command("umount", m.dir))
+	if m.ended("statfs") == 0 {
+		t.Skip("this version of umount does not call statfs")
+	}
+	if unflushed(m) {
+		t.Error("umount returned before the changes were durable")
+	}
+}

@@ -1,0 +1,80 @@
+package fusefs
+
+import (
+	"strings"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/foci-store/foci/internal/core/mount"
+)
+
+// checkXattr refuses the namespaces that a mount does not implement. These include "system.", which holds
+// access control lists: the kernel would not enforce a list that was merely stored.
+func checkXattr(name string) error {
+	space, rest, ok := strings.Cut(name, ".")
+	switch {
+	case !ok || space != "user" && space != "trusted" && space != "security":
+		return mount.EOPNOTSUPP
+	case rest == "":
+		return mount.EINVAL
+	}
+	return nil
+}
+
+// doXattr is like do for a request that names an extended attribute.
+func (r *request) doXattr(name string, f func(c *mount.Call) error) error {
+	if err := checkXattr(name); err != nil {
+		return err
+	}
+	return r.do(f)
+}
+
+// copyValue copies a value into the caller's buffer. An empty buffer asks for the size only.
+func copyValue(dest, value []byte) (uint32, error) {
+	if len(dest) > 0 && len(dest) < len(value) {
+		return 0, mount.ERANGE
+	}
+	copy(dest, value)
+	return uint32(len(value)), nil
+}
+
+func (fs *fileSystem) GetXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (size uint32, _ fuse.Status) {
+	r := fs.begin("getxattr", cancel, in)
+	err := r.doXattr(name, func(c *mount.Call) error {
+		value, err := c.GetXattr(r.ino, name)
+		if err == nil {
+			size, err = copyValue(dest, value)
+		}
+		return err
+	})
+	return size, r.end(err)
+}
+
+func (fs *fileSystem) ListXAttr(cancel <-chan struct{}, in *fuse.InHeader, dest []byte) (size uint32, _ fuse.Status) {
+	r := fs.begin("listxattr", cancel, in)
+	err := r.do(func(c *mount.Call) error {
+		names, err := c.ListXattr(r.ino)
+		if err != nil {
+			return err
+		}
+		var list []byte
+		for _, name := range names {
+			if checkXattr(name) == nil && (in.Uid == 0 || !strings.HasPrefix(name, "trusted.")) {
+				list = append(append(list, name...), 0)
+			}
+		}
+		size, err = copyValue(dest, list)
+		return err
+	})
+	return size, r.end(err)
+}
+
+func (fs *fileSystem) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
+	r := fs.begin("setxattr", cancel, &in.InHeader)
+	return r.end(r.doXattr(name, func(c *mount.Call) error { return c.SetXattr(r.ino, name, value, in.Flags) }))
+}
+
+func (fs *fileSystem) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	r := fs.begin("removexattr", cancel, in)
+	return r.end(r.doXattr(name, func(c *mount.Call) error { return c.RemoveXattr(r.ino, name) }))
+}
