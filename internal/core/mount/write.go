@@ -126,7 +126,7 @@ func (c *Call) Fallocate(h *Handle, mode uint32, off, length int64) (err error) 
 	if action != 0 {
 		c.erase(n, off, end, false)
 		c.modify(n)
-	} else if end-n.Size > c.m.space.available {
+	} else if min(length, end-n.Size) > c.m.space.available {
 		c.fail(c.m.space.errno)
 	}
 	if mode&KeepSize == 0 && end > n.Size {
