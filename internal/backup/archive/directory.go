@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Clean removes the unfinished files in dir and returns the names of the finished backup files,
-// sorted by range.
+// Clean removes the unfinished files in dir and returns the names of the finished files of
+// token ranges, sorted by range.
 func Clean(fs vfs.FS, dir string) ([]string, error) {
 	all, err := fs.List(dir)
 	if err != nil {
@@ -18,7 +18,7 @@ func Clean(fs vfs.FS, dir string) ([]string, error) {
 	var names []string
 	for _, name := range all {
 		var first Point
-		if unfinished, ok := strings.CutSuffix(name, tmpSuffix); ok && first.UnmarshalText([]byte(unfinished)) == nil {
+		if unfinished, ok := strings.CutSuffix(name, tmpSuffix); ok && (first.UnmarshalText([]byte(unfinished)) == nil || isFileSystemFile(unfinished)) {
 			if err := fs.Remove(fs.PathJoin(dir, name)); err != nil {
 				return nil, diskError(err)
 			}

@@ -7,5 +7,8 @@
 // ids. [Writer] and [Reader] share the code that enforces this order, and both reject a record that
 // references missing chunks.
 //
+// A file system has its own files, which hold the keys and contents of its objects in any order; see
+// [FileSystem].
+//
 // The package has no goroutines or locks. A Writer or Reader is not safe for concurrent use.
 package archive

@@ -52,6 +52,9 @@ const (
 	frameHeader = 1
 	frameRecord = 2
 	frameEnd    = 3
+
+	frameFileSystem = 4
+	frameObject     = 5
 )
 
 // A frame consists of a kind (u8), the head and payload lengths (u32 each), the head, the payload,

@@ -55,6 +55,8 @@ type Manifest struct {
 	// ObjectModel reports that the files may hold versioned records and heads that share chunks.
 	ObjectModel bool                      `json:"object_model,omitempty"`
 	Settings    map[string]BucketSettings `json:"settings,omitempty"` // settings of the buckets that have any
+	// FileSystems lists the file systems, sorted by bucket. Total and Files do not include them.
+	FileSystems []FileSystem `json:"file_systems,omitempty"`
 
 	Total Counts `json:"total"`
 	Files []File `json:"files"`            // sorted by range; together they cover the ring
@@ -71,10 +73,16 @@ type BucketSettings struct {
 // objectModelFormat is the format of a manifest that has ObjectModel set. Release 4d0204f6 refuses it.
 const objectModelFormat = 2
 
+// fileSystemFormat is the format of a manifest that lists file systems. Earlier releases refuse it.
+const fileSystemFormat = 3
+
 // Bytes is the size of all files.
 func (m *Manifest) Bytes() (n int64) {
 	for i := range m.Files {
 		n += m.Files[i].Size
+	}
+	for _, f := range m.FileSystemFiles() {
+		n += f.Size
 	}
 	return n
 }
@@ -98,6 +106,9 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	m.Format, m.Total = format, Counts{}
 	if m.ObjectModel {
 		m.Format = objectModelFormat
+	}
+	if len(m.FileSystems) > 0 {
+		m.Format = fileSystemFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
@@ -138,7 +149,7 @@ func (m *Manifest) check() error {
 	if total != m.Total {
 		return damaged("the totals do not match the listed files")
 	}
-	return nil
+	return m.checkFileSystems()
 }
 
 // ReadManifest reads the manifest of a backup. It fails with NotFound if there is no manifest,
@@ -172,7 +183,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > objectModelFormat {
+	if m.Format > fileSystemFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()

@@ -132,8 +132,8 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 		return 0, nil, nil, readError(err)
 	}
 	r.size += int64(frameStart + n)
-	if p > 0 && start[0] != frameRecord {
-		return 0, nil, nil, damaged("a frame of kind %d has a payload, but only record frames may have one", start[0])
+	if p > 0 && start[0] != frameRecord && start[0] != frameObject {
+		return 0, nil, nil, damaged("a frame of kind %d has a payload, but only record and object frames may have one", start[0])
 	}
 	sum := crc32.Update(crc32.Checksum(start[:], castagnoli), castagnoli, buf[:n-4])
 	if sum != binary.LittleEndian.Uint32(buf[n-4:]) {

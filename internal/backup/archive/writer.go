@@ -41,8 +41,11 @@ type Writer struct {
 
 // Create starts a new backup file in dir.
 func Create(fs vfs.FS, dir string, h Header) (*Writer, error) {
-	w := &Writer{fs: fs, dir: dir, sum: sha256.New(), tally: newTally(h.First)}
-	w.tmp = fs.PathJoin(dir, Point(h.First).String()+tmpSuffix)
+	return create(fs, dir, Point(h.First).String()+tmpSuffix, h)
+}
+
+func create(fs vfs.FS, dir, tmp string, h Header) (*Writer, error) {
+	w := &Writer{fs: fs, dir: dir, tmp: fs.PathJoin(dir, tmp), sum: sha256.New(), tally: newTally(h.First)}
 	var err error
 	if w.file, err = vfs.CreatePrivate(fs, w.tmp); err != nil {
 		return nil, diskError(err)
@@ -94,6 +97,13 @@ func (w *Writer) Finish(last uint64) (File, error) {
 	c := &w.tally.counts
 	w.frame(frameEnd, nil, func(b []byte) []byte { return appendEnd(b, last, c) })
 	f := File{Name: fileName(w.tally.first, last), First: Point(w.tally.first), Last: Point(last), Size: w.size, Counts: *c}
+	var err error
+	f.SHA256, err = w.commit(f.Name)
+	return f, err
+}
+
+// commit makes the file durable under the given name, and returns its SHA-256 hash.
+func (w *Writer) commit(name string) (string, error) {
 	if w.err == nil {
 		w.err = w.buf.Flush()
 	}
@@ -103,17 +113,16 @@ func (w *Writer) Finish(last uint64) (File, error) {
 	if w.err != nil {
 		err := w.err
 		w.Abandon()
-		return f, diskError(err)
+		return "", diskError(err)
 	}
-	f.SHA256 = hex.EncodeToString(w.sum.Sum(nil))
 	err := w.file.Close()
 	if err == nil {
-		err = w.fs.Rename(w.tmp, w.fs.PathJoin(w.dir, f.Name))
+		err = w.fs.Rename(w.tmp, w.fs.PathJoin(w.dir, name))
 	}
 	if err == nil {
 		err = vfs.SyncDir(w.fs, w.dir)
 	}
-	return f, diskError(err)
+	return hex.EncodeToString(w.sum.Sum(nil)), diskError(err)
 }
 
 // Abandon removes the file.
