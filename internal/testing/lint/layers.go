@@ -100,6 +100,8 @@ var sideways = map[string]string{
 	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
 	"internal/s3/migrate -> internal/s3/*":                       "the migration reads the records of earlier releases",
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
+	"internal/filesys/fscheck -> internal/filesys/snapshot":      "a check reads a snapshot",
+	"internal/filesys/fsadmin -> internal/filesys/snapshot":      "the status is read with the snapshot's parallel reads",
 	"internal/cli -> internal/cli/*":                             "commands use their support packages",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",

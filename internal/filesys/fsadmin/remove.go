@@ -1,0 +1,155 @@
+package fsadmin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/s3/reserved"
+)
+
+// RemoveOptions are the settings of [Remove].
+type RemoveOptions struct {
+	// Confirm, if not nil, is called before anything is changed. If it returns an error, Remove fails
+	// with that error.
+	Confirm func(*Summary) error
+	// Why is recorded in the layout history.
+	Why string
+	// Timeout limits the change of the layout. Zero means one minute.
+	Timeout time.Duration
+}
+
+// parallelRemoves is how many objects are removed at a time.
+const parallelRemoves = 64
+
+// Remove deletes a file system with all its files, and removes its bucket. It returns the state before
+// the removal. It requires administrator rights, and fails with Busy while the file system has a
+// writable mount. After a mount has died, Remove waits for one lease TTL.
+//
+// The superblock is deleted first, so the file system cannot be mounted after an interruption. An
+// interrupted call can be repeated.
+func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOptions) (Summary, error) {
+	s, err := Summarize(ctx, c, bucket)
+	if err != nil {
+		return s, err
+	}
+	if err := requireAdmin(ctx, c); err != nil {
+		return s, err
+	}
+	if err := requireSilence(ctx, c, &s); err != nil {
+		return s, err
+	}
+	if o.Confirm != nil {
+		if err := o.Confirm(&s); err != nil {
+			return s, err
+		}
+	}
+	if !c.Bucket(bucket).Creating {
+		if err := removeSuperblock(ctx, c, &s); err != nil {
+			return s, err
+		}
+		err = removeObjects(ctx, session(c), bucket)
+	}
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(o.Timeout, time.Minute))
+		defer cancel()
+		err = c.RemoveBucket(ctx, bucket, client.BucketOptions{FileSystem: true, Why: o.Why})
+	}
+	if err != nil {
+		return s, fmt.Errorf("file system %s is partly removed, so run foci fs rm %s again: %w", bucket, bucket, err)
+	}
+	return s, nil
+}
+
+// requireAdmin fails unless the client could remove the bucket after it has deleted the objects. Only an
+// administrator may list a reserved bucket.
+func requireAdmin(ctx context.Context, c *client.Client) error {
+	_, err := c.Session(client.SessionOptions{}).ListPage(ctx, reserved.Bucket, client.ListOptions{Limit: 1})
+	if err != nil && foci.KindOf(err) == foci.Denied {
+		return &foci.Error{Kind: foci.Denied, Msg: "only an administrator can remove a file system", Fix: "pass an administrator's credential with --credential"}
+	}
+	return err
+}
+
+// requireSilence waits for one TTL, and fails as soon as a mount renews its lease. It does not compare
+// the clocks of different hosts.
+func requireSilence(ctx context.Context, c *client.Client, s *Summary) error {
+	if !slices.ContainsFunc(s.Mounts, func(m Mount) bool { return m.live }) {
+		return nil
+	}
+	interval := min(s.ttl()/10, time.Second)
+	for began := time.Now(); ; {
+		expired := time.Since(began) > s.ttl()
+		if err := requireNoRenewal(ctx, c, s); err != nil || expired {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", context.Cause(ctx))
+		case <-time.After(interval):
+		}
+	}
+}
+
+// requireNoRenewal fails if a mount has started or renewed its lease since s was read.
+func requireNoRenewal(ctx context.Context, c *client.Client, s *Summary) error {
+	now, err := mounts(ctx, c, s.Name, s.ttl())
+	for _, m := range now {
+		if m.live && !slices.ContainsFunc(s.Mounts, func(old Mount) bool { return old.version == m.version }) {
+			return &foci.Error{
+				Kind: foci.Busy, Where: "file system " + s.Name,
+				Msg: fmt.Sprintf("is in use at %q on host %q, by process %d", foci.Clip(m.Path), foci.Clip(m.Host), m.PID),
+				Fix: "unmount it on every host; foci fs stat " + s.Name + " lists the mounts",
+			}
+		}
+	}
+	return err
+}
+
+// removeSuperblock prevents new mounts. If a mount has started meanwhile, it puts the superblock back.
+func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
+	n := foci.Name{Bucket: s.Name, Key: fsformat.SuperKey}
+	if err := requireNoRenewal(ctx, c, s); err != nil {
+		return err
+	}
+	data, _, err := snapshot.Get(ctx, session(c), n)
+	if err != nil && s.State == Ready {
+		return err
+	}
+	if _, err := session(c).Remove(ctx, n); err != nil {
+		return err
+	}
+	refusal := requireNoRenewal(ctx, c, s)
+	if refusal == nil || s.State != Ready {
+		return refusal
+	}
+	if _, err := session(c).Put(context.WithoutCancel(ctx), n, bytes.NewReader(data), int64(len(data)), client.PutOptions{}); err != nil {
+		return fmt.Errorf("%w\nthe superblock was removed and could not be put back, so the file system cannot be mounted again: %w", refusal, err)
+	}
+	return refusal
+}
+
+func removeObjects(ctx context.Context, s *client.Session, bucket string) error {
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(parallelRemoves)
+	var listed error
+	for item, err := range s.List(ctx, bucket, client.ListOptions{}) {
+		if listed = cmp.Or(err, context.Cause(ctx)); listed != nil {
+			break
+		}
+		eg.Go(func() error {
+			_, err := s.Remove(ctx, foci.Name{Bucket: bucket, Key: item.Key})
+			return err
+		})
+	}
+	return cmp.Or(eg.Wait(), listed)
+}

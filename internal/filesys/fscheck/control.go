@@ -1,0 +1,57 @@
+package fscheck
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// controlObjects has a decoder for each kind of object that starting a session or a freeze may read.
+var controlObjects = []struct {
+	prefix string
+	decode func([]byte) error
+}{
+	{fsformat.CounterKey, decoder(fsformat.DecodeCounter)},
+	{fsformat.FreezeKey, decoder(fsformat.DecodeFreeze)},
+	{fsformat.SessionPrefix, decoder(fsformat.DecodeSession)},
+	{fsformat.JournalPrefix, decoder(fsformat.DecodeSlot)},
+	{fsformat.RecallPrefix, decoder(fsformat.DecodeRecalls)},
+}
+
+func decoder[T any](decode func([]byte) (T, error)) func([]byte) error {
+	return func(b []byte) error {
+		_, err := decode(b)
+		return err
+	}
+}
+
+// explain looks for the damaged objects that have prevented the snapshot. It returns a report of them,
+// or the snapshot's error if it finds none.
+func (c *checker) explain(failure error) (*Report, error) {
+	if kind := foci.KindOf(failure); kind != foci.Corrupt && kind != foci.Busy {
+		return nil, failure
+	}
+	for _, kind := range controlObjects {
+		err := snapshot.Fetch(c.ctx, c.session, c.Name, kind.prefix, func(o snapshot.Object) error {
+			if err := cmp.Or(o.Err, kind.decode(o.Data)); err != nil {
+				c.damagedObject(o.Key, err)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, failure
+		}
+	}
+	if _, err := c.session.Stat(c.ctx, foci.Name{Bucket: c.Name, Key: fsformat.CounterKey}); err != nil && foci.KindOf(err) == foci.NotFound {
+		c.damagedObject(fsformat.CounterKey, snapshot.ErrMissing)
+	}
+	if c.Damage == 0 {
+		return nil, failure
+	}
+	slices.SortFunc(c.Problems, func(a, b Problem) int { return cmp.Compare(a.Key, b.Key) })
+	c.Incomplete = true
+	return &c.Report, nil
+}

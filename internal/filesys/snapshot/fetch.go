@@ -1,0 +1,81 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+const (
+	// parallelReads is how many objects Fetch reads at a time.
+	parallelReads = 64
+	// maxObject bounds the memory for one object. The objects of a file system are far smaller.
+	maxObject = 256 << 20
+)
+
+// Object is the result of reading one object.
+type Object struct {
+	Key     string
+	Data    []byte
+	Version foci.Version
+	// Err is a Corrupt error if no replica has an intact copy, and otherwise nil.
+	Err error
+}
+
+// Get returns the content and the version of an object.
+func Get(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Version, error) {
+	r, err := s.Get(ctx, n, client.GetOptions{})
+	if err != nil {
+		return nil, foci.Version{}, err
+	}
+	defer func() { _ = r.Close() }() // The object was only read.
+	if r.Size > maxObject {
+		return nil, r.Version, foci.Errorf(foci.Corrupt, "%v has %d bytes, which is too large for an object of a file system", n, r.Size)
+	}
+	data := make([]byte, r.Size)
+	_, err = io.ReadFull(r, data)
+	return data, r.Version, err
+}
+
+// Fetch reads the objects whose keys have a prefix, and calls each for one object at a time, in no
+// particular order. It skips objects that are removed while it runs.
+func Fetch(ctx context.Context, s *client.Session, bucket, prefix string, each func(Object) error) error {
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(parallelReads)
+	var mu sync.Mutex
+	var listed error
+	for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: prefix}) {
+		if listed = cmp.Or(err, context.Cause(ctx)); listed != nil {
+			break
+		}
+		eg.Go(func() error {
+			data, version, err := getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: item.Key})
+			if err != nil && foci.KindOf(err) == foci.NotFound {
+				return nil
+			}
+			if err != nil && foci.KindOf(err) != foci.Corrupt {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			return each(Object{item.Key, data, version, err})
+		})
+	}
+	return cmp.Or(eg.Wait(), listed)
+}
+
+// getCurrent is like Get, but starts again if the object is replaced and compacted during the read.
+func getCurrent(ctx context.Context, s *client.Session, n foci.Name) (data []byte, v foci.Version, err error) {
+	for range 5 {
+		if data, v, err = Get(ctx, s, n); foci.KindOf(err) != foci.Gone {
+			break
+		}
+	}
+	return data, v, err
+}

@@ -1,0 +1,223 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// Options are the settings of [Take].
+type Options struct {
+	// Purpose, such as "(foci backup)", stands in for the mount point in the list of mounts.
+	Purpose string
+	// Patience is how long to wait for the mounts or the cluster, in addition to the time that the
+	// recovery of a dead mount must wait. Zero means 2 minutes.
+	Patience time.Duration
+}
+
+const (
+	defaultPatience = 2 * time.Minute
+	// closeTimeout limits the attempt to end the session. If the attempt fails, the session expires.
+	closeTimeout = 5 * time.Second
+)
+
+// Snapshot is a copy of a file system's metadata: its session counter, its pages and its trash.
+type Snapshot struct {
+	Super fsformat.Superblock
+	Time  time.Time // Time is when the file system was frozen.
+	// Paused is how long the mounts could not make changes.
+	Paused time.Duration
+	// Sessions holds the sessions that had an intact object during the freeze.
+	Sessions map[fsformat.SessionID]fsformat.Session
+	// Damaged holds the error of each object that could not be read, and of each malformed session.
+	Damaged map[string]error
+
+	bucket   string
+	session  *client.Session
+	volume   *volume.Volume
+	patience time.Duration
+	frozen   bool // frozen reports that the freeze may be in effect.
+	spool    spool
+	objects  map[string]stored
+}
+
+type stored struct {
+	span
+	version foci.Version
+}
+
+// Take takes a snapshot of the file system in a bucket. The client needs the rights to read and to
+// write the bucket. The caller must close the snapshot.
+func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Snapshot, error) {
+	s := &Snapshot{
+		Sessions: map[fsformat.SessionID]fsformat.Session{}, Damaged: map[string]error{},
+		bucket: bucket, session: c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
+		spool: spool{limit: spoolMemory}, objects: map[string]stored{},
+	}
+	var err error
+	if s.Super, err = volume.Superblock(ctx, c, bucket); err != nil {
+		return nil, err
+	}
+	s.patience = cmp.Or(o.Patience, defaultPatience) + 3*s.Super.TTL
+	opening, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	if s.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose}); err != nil {
+		return nil, err
+	}
+	if err := s.copyFrozen(ctx); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Snapshot) copyFrozen(ctx context.Context) error {
+	began := time.Now()
+	s.frozen = true
+	if err := s.call(ctx, "pause the mounts", (*mount.Call).Freeze); err != nil {
+		return err
+	}
+	s.Time = time.Now()
+	// The sessions come first. A session that is recovered later must not disown a page that was read
+	// before the recovery confirmed it.
+	if err := Fetch(ctx, s.session, s.bucket, fsformat.SessionPrefix, s.addSession); err != nil {
+		return err
+	}
+	for _, prefix := range []string{fsformat.CounterKey, fsformat.TrashPrefix, fsformat.PagePrefix} {
+		if err := Fetch(ctx, s.session, s.bucket, prefix, s.add); err != nil {
+			return err
+		}
+	}
+	err := s.call(ctx, "resume the mounts", (*mount.Call).Thaw)
+	s.Paused = time.Since(began)
+	return err
+}
+
+func (s *Snapshot) addSession(o Object) error {
+	id, ok := fsformat.ParseSessionKey(o.Key)
+	if !ok {
+		return nil
+	}
+	session, err := fsformat.DecodeSession(o.Data)
+	if err = cmp.Or(o.Err, err); err != nil {
+		s.Damaged[o.Key] = err
+	} else {
+		s.Sessions[id] = session
+	}
+	return nil
+}
+
+func (s *Snapshot) add(o Object) error {
+	if o.Err != nil {
+		s.Damaged[o.Key] = o.Err
+		return nil
+	}
+	at, err := s.spool.add(o.Data)
+	s.objects[o.Key] = stored{at, o.Version}
+	return err
+}
+
+// call runs one step of the freeze, and explains its failure.
+func (s *Snapshot) call(ctx context.Context, step string, f func(*mount.Call) error) error {
+	limited, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	err := s.volume.Do(limited, f)
+	e := &foci.Error{Kind: foci.KindOf(err), Msg: "cannot " + step, Err: err}
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
+	case limited.Err() != nil:
+		e.Kind, e.Msg, e.Err = foci.Busy, e.Msg+" within "+s.patience.String(), nil
+		e.Fix = "run foci fs stat " + s.bucket + " to look for another backup or check, and foci nodes to see which nodes are down"
+	case errors.Is(err, mount.ESTALE):
+		e.Kind, e.Msg, e.Err = foci.Busy, "the freeze expired, because this process could not renew its lease for "+s.Super.TTL.String(), nil
+		e.Fix = "run the command again"
+	case errors.Is(err, mount.EIO):
+		e.Kind, e.Fix = foci.Corrupt, "a session or its journal may be damaged: run foci scrub, or restore a backup"
+	}
+	return e
+}
+
+// Release lets the mounts delete blocks again. It fails if the freeze has expired, in which case
+// blocks of the snapshot may have been deleted. The metadata stays readable.
+func (s *Snapshot) Release(ctx context.Context) error {
+	err := s.call(ctx, "end the freeze", (*mount.Call).EndFreeze)
+	s.frozen = s.frozen && err != nil
+	return err
+}
+
+// Volume returns the volume that holds the freeze. It is valid until the snapshot is closed.
+func (s *Snapshot) Volume() *volume.Volume { return s.volume }
+
+// Close ends the freeze and the session, and discards the copy.
+func (s *Snapshot) Close() {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	if s.frozen {
+		_ = s.Release(ctx) // The freeze also ends with its session.
+	}
+	_ = s.volume.Close(ctx) // Another mount recovers a session that was not closed.
+	s.spool.close()
+}
+
+// Keys returns the sorted keys of the copied objects that have a prefix.
+func (s *Snapshot) Keys(prefix string) []string {
+	keys := slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
+	slices.Sort(keys)
+	return keys
+}
+
+// ErrMissing is the error for an object that the snapshot does not have.
+var ErrMissing error = &foci.Error{Kind: foci.NotFound, Msg: "the object is missing"}
+
+// Read returns a copied object, which the caller must not modify. It fails with [ErrMissing], with
+// Corrupt if the object was unreadable, and with Internal if the temporary file fails.
+func (s *Snapshot) Read(key string) ([]byte, error) {
+	o, ok := s.objects[key]
+	if !ok {
+		return nil, cmp.Or(s.Damaged[key], ErrMissing)
+	}
+	return s.spool.read(o.span)
+}
+
+// Version returns the version of a copied object.
+func (s *Snapshot) Version(key string) foci.Version { return s.objects[key].version }
+
+// ErrDisowned is the error for a page that a delayed writer stored after the page had been deleted.
+// The file system treats such a page as missing.
+var ErrDisowned error = &foci.Error{Kind: foci.NotFound, Msg: "the page is a leftover of a recovered session"}
+
+// Page returns a decoded page. It fails like [Snapshot.Read], with Corrupt if the page is malformed,
+// and with [ErrDisowned].
+func (s *Snapshot) Page(id fsformat.PageID) (*fsformat.Page, error) {
+	data, err := s.Read(id.Key())
+	if err != nil {
+		return nil, err
+	}
+	p, err := fsformat.DecodePage(id, data)
+	if err != nil {
+		return nil, err
+	}
+	if holder, ok := s.Sessions[p.Holder]; ok && holder.Disowns(&p) {
+		return nil, ErrDisowned
+	}
+	return &p, nil
+}
+
+// IsDamage reports whether an error of Read or Page describes the file system, and not a failure of
+// this process.
+func IsDamage(err error) bool {
+	return err != nil && (foci.KindOf(err) == foci.Corrupt || foci.KindOf(err) == foci.NotFound)
+}
