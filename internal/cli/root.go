@@ -135,6 +135,9 @@ var commandGroups = []struct {
 	{"Buckets and users", []func(*app) *cobra.Command{
 		bucketCommand, userCommand, credentialCommand,
 	}},
+	{"File systems", []func(*app) *cobra.Command{
+		fsCommand,
+	}},
 	{"Cluster", []func(*app) *cobra.Command{
 		upCommand, downCommand, initCommand, serveCommand, contextCommand,
 		nodesCommand, usageCommand, nodeCommand, backendCommand, layoutCommand,

@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/filesys/volume"
+)
+
+func fsCommand(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "fs",
+		Short: "Create, list, check and remove file systems",
+		Long: `A file system is a POSIX directory tree that any number of hosts can mount at the same time. It is
+stored in a bucket of the same name, which only its mounts may change.
+
+  # Create a file system in the bucket home
+  foci fs create home
+  # Show its size and its mounts
+  foci fs stat home
+  # Verify the tree
+  foci fs check home`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsRemove(a))
+	return c
+}
+
+const fsCreateHelp = `Create an empty file system in a new bucket. Each of its groups stores one replica. The root directory
+belongs to the user who runs this command. If the command is interrupted, run it again.
+
+The lease TTL is how long the other mounts wait for a mount that has died. A mount that cannot reach
+the cluster for that long may lose the changes that it has not synced. The trash grace period is how
+long a deleted file stays readable on other hosts that have it open, and keeps using space. These two
+settings and the groups cannot be changed later. Change the quota with foci bucket set.
+
+This command needs an administrator credential. Every node must support file systems.
+
+  # Create a file system on the default groups
+  foci fs create home
+  # Create a file system with a single replica and a limit of 100 GiB
+  foci fs create scratch --groups 1 --quota 100GiB`
+
+// maxLeaseTTL bounds --lease-ttl, because a dead mount blocks the other mounts for that long.
+const maxLeaseTTL = time.Hour
+
+func fsCreate(a *app) *cobra.Command {
+	r := remoteFlags{timeoutPerOperation: true}
+	c := &cobra.Command{Use: "create NAME", Short: "Create a file system", Long: fsCreateHelp, Args: usageArgs(cobra.ExactArgs(1))}
+	o := volume.CreateOptions{UID: uint32(max(os.Getuid(), 0)), GID: uint32(max(os.Getgid(), 0))} // Both are -1 on Windows.
+	var quota settings.Size
+	f := c.Flags()
+	groups := f.UintSlice("groups", nil, "groups that store the file system, such as 1,2,3 (default: the layout's default groups)")
+	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
+	f.DurationVar(&o.TTL, "lease-ttl", volume.DefaultTTL, "time after which other mounts take over from a silent mount")
+	f.DurationVar(&o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name, err := bucketName(args[0])
+		if err != nil {
+			return err
+		}
+		switch o.Groups, err = groupsFlag(*groups); {
+		case err != nil:
+			return err
+		case o.TTL < volume.MinTTL || o.TTL > maxLeaseTTL:
+			return usagef("--lease-ttl %v: want %v to %v", o.TTL, volume.MinTTL, maxLeaseTTL)
+		case o.Grace < time.Millisecond:
+			return usagef("--trash-grace %v: want at least 1ms", o.Grace)
+		case quota > 0:
+			o.Quota = &client.Quota{Bytes: int64(quota)}
+		}
+		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, r.timeout)
+			defer cancel()
+			return a.createFileSystem(ctx, cl, name, o)
+		})
+	}
+	r.add(a, c)
+	return c
+}
+
+func (a *app) createFileSystem(ctx context.Context, cl *client.Client, name string, o volume.CreateOptions) error {
+	defer a.waiting("file system " + name + " is being created: checking that no group holds objects of its bucket")()
+	if err := volume.Create(ctx, cl, name, o); err != nil {
+		return err
+	}
+	s, err := fsadmin.Summarize(ctx, cl, name)
+	if err != nil {
+		return fmt.Errorf("file system %s was created, but its state cannot be read: %w", name, err)
+	}
+	return a.print(s, func() error {
+		if n := len(s.Groups); n%2 == 0 {
+			a.message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
+		}
+		return a.line("file system %s on groups %s created", name, layout.GroupList(s.Groups))
+	})
+}
+
+// fileSystemArg returns a RunE function that connects to the cluster and calls do with the name of the
+// file system that the first argument gives.
+func (r *remoteFlags) fileSystemArg(do func(ctx context.Context, cl *client.Client, name string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		name, err := bucketName(args[0])
+		if err != nil {
+			return err
+		}
+		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return do(ctx, cl, name) })
+	}
+}
+
+const fsRemoveHelp = `Delete a file system with all its files, and remove its bucket. The command asks for confirmation. If
+it is interrupted, the file system cannot be mounted, and you must run the command again.
+
+The command refuses a file system that is mounted, or that a backup or a check is reading. If a mount
+has died, the command first waits for one lease TTL. It cannot detect read-only mounts.
+
+This command needs an administrator credential.
+
+  # Delete the file system scratch without a prompt
+  foci fs rm scratch --yes`
+
+// fsRemoval is the output of foci fs rm --json.
+type fsRemoval struct {
+	Name    string `json:"name"`
+	Objects int64  `json:"objects"`
+	Bytes   int64  `json:"bytes"`
+}
+
+func fsRemove(a *app) *cobra.Command {
+	r := remoteFlags{timeoutPerOperation: true}
+	c := &cobra.Command{Use: "rm NAME", Short: "Delete a file system with all its files", Long: fsRemoveHelp, Args: usageArgs(cobra.ExactArgs(1))}
+	yes := c.Flags().Bool("yes", false, "skip the confirmation prompt")
+	remove := r.fileSystemArg(func(ctx context.Context, cl *client.Client, name string) error {
+		waited := a.waiting("waiting to see whether a mount renews its lease")
+		defer waited()
+		s, err := fsadmin.Remove(ctx, cl, name, fsadmin.RemoveOptions{Why: commandLine(), Timeout: r.timeout, Confirm: func(s *fsadmin.Summary) error {
+			if waited(); *yes {
+				return nil
+			}
+			return a.confirm(ctx, fmt.Sprintf("This permanently deletes file system %s with all its files, %v", name, settings.Size(s.Bytes)))
+		}})
+		if err != nil {
+			return err
+		}
+		return a.print(fsRemoval{name, s.Objects, s.Bytes}, func() error { return a.line("file system %s removed, %v", name, settings.Size(s.Bytes)) })
+	})
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !*yes && !a.interactive() {
+			return usagef("fs rm needs confirmation: pass --yes when not running in a terminal")
+		}
+		return remove(c, args)
+	}
+	r.add(a, c)
+	return c
+}
