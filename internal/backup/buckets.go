@@ -19,6 +19,9 @@ func describeBuckets(m *archive.Manifest, l *layout.Snapshot) {
 	m.ObjectModel = l.ObjectModel
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
 	for name, b := range l.Buckets {
+		if b.FileSystem && !slices.ContainsFunc(m.FileSystems, func(s archive.FileSystem) bool { return s.Bucket == name }) {
+			continue // A restore would create an ordinary bucket for the settings.
+		}
 		m.Groups[name] = b.Groups
 		if s := (archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects}); s != (archive.BucketSettings{}) {
 			m.Settings[name] = s

@@ -24,13 +24,14 @@ const (
 
 // cluster sends the requests of a backup or restore, with retries.
 type cluster struct {
+	client        *client.Client
 	peer          *peer.Peer
 	patience      time.Duration
 	extendTimeout bool // progress restarts the timeout of a record with a large payload
 }
 
 func newCluster(c *client.Client, o *Options) *cluster {
-	return &cluster{peer: peerclient.Peer(c), patience: o.Patience, extendTimeout: o.defaultPatience}
+	return &cluster{client: c, peer: peerclient.Peer(c), patience: o.Patience, extendTimeout: o.defaultPatience}
 }
 
 // retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience. f

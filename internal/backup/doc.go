@@ -17,10 +17,17 @@
 // their own token range. A backup therefore cannot miss chunks that were written after their range
 // was read.
 //
+// # File systems
+//
+// The objects of a file system must be saved as of one moment, so the scan of the token ranges skips
+// them. After the scan, Save takes a snapshot of each file system (see package snapshot), and writes
+// the snapshot's metadata and blocks to separate files. Restore stores these objects with ordinary
+// puts. It stores the superblock last, so that a partly restored file system cannot be mounted.
+//
 // # Goroutines
 //
 // Save and Restore work on several ranges or files in parallel, and return when all goroutines have
 // ended. Each range or file has its own goroutine, which starts further goroutines to read chunks
-// or store records. Locks guard only the lists of finished and damaged files and the progress of a
-// restore.
+// or store records. Locks guard only the lists of finished and damaged files, the file that receives a
+// file system's blocks, and the progress of a restore.
 package backup

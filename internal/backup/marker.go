@@ -30,11 +30,11 @@ type progress struct {
 	Done   []byte     `json:"done"` // a bit for each file of the manifest, in order
 	// Began is the start time of the first run of the restore. It is zero if that run used release 4d0204f6.
 	Began time.Time `json:"began,omitzero"`
-	// Counted reports that all files are loaded and the number of objects has been checked.
+	// Counted reports that the number of objects has been checked, or cannot be checked.
 	Counted bool `json:"counted,omitempty"`
 
 	s  *client.Session
-	mu sync.Mutex // guards Done, and orders the writes
+	mu sync.Mutex // guards Done and Counted, and orders the writes
 }
 
 // readProgress reads the marker object. It returns nil if the cluster has no marker.
@@ -58,6 +58,13 @@ func (p *progress) has(file int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return file/8 < len(p.Done) && p.Done[file/8]>>(file%8)&1 == 1
+}
+
+// skipCount notes that the restore has left out records that the manifest counts.
+func (p *progress) skipCount() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.Counted = true
 }
 
 // finish notes that a file is loaded.

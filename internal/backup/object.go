@@ -114,7 +114,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		if err != nil {
 			return err
 		}
-		if rights.IsReferences(o.name.Bucket) {
+		if rights.IsReferences(o.name.Bucket) || s.skips(o.name) {
 			p.newest = foci.Version{} // see log.isReferences
 			return nil
 		}

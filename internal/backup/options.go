@@ -49,6 +49,11 @@ type Report struct {
 	Records uint64    `json:"records"` // all versions of objects
 	Chunks  uint64    `json:"chunks"`  // chunks of large objects
 	Kept    int       `json:"kept"`    // files of an earlier run that were not written or loaded again
+
+	// FileSystems lists the file systems. Files and Size include them, and the other counts do not.
+	FileSystems []FileSystemReport `json:"file_systems,omitempty"`
+	// Warnings describes the file systems that [Save] found damaged or unfinished.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func (o Options) defaults() Options {

@@ -34,12 +34,15 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 		return Report{}, err
 	}
 	sum := report(m)
-	for i := range m.Files {
+	for i := range numFiles(m) {
 		if r.done.has(i) {
 			sum.Kept++
 		}
 	}
 	o.Progress.Total.Store(m.Bytes() + int64(m.Total.Bytes))
+	for _, f := range m.FileSystemFiles() {
+		o.Progress.Total.Add(int64(f.Bytes))
+	}
 	if err := verify(ctx, m, dir, &o, func(i int) bool { return !r.done.has(i) }); err != nil {
 		return Report{}, err
 	}
@@ -47,6 +50,9 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 		if err := r.done.write(ctx); err != nil {
 			return Report{}, err
 		}
+	}
+	if err := r.createFileSystems(ctx); err != nil {
+		return Report{}, orCanceled(ctx, err)
 	}
 	if err := r.applySettings(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
@@ -76,6 +82,9 @@ func (r *restoring) finish(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.writeSuperblocks(ctx); err != nil {
+		return err
+	}
 	// Newer parts were uploaded to this cluster while the restore ran or was interrupted.
 	before := r.done.Began
 	if before.Before(r.m.Ended) {
@@ -104,7 +113,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	}
 	switch {
 	case r.done == nil:
-	case r.done.Backup != r.m.Backup || len(r.done.Done) != (len(r.m.Files)+7)/8:
+	case r.done.Backup != r.m.Backup || len(r.done.Done) != (numFiles(r.m)+7)/8:
 		return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the restore of another backup, " + r.done.Backup.String() + ", has begun in this cluster", Fix: "finish that restore, or create a new cluster"}
 	default:
 		return nil
@@ -112,7 +121,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	if err := r.requireEmpty(ctx); err != nil {
 		return err
 	}
-	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.m.Files)+7)/8), Began: time.Now(), s: s}
+	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (numFiles(r.m)+7)/8), Began: time.Now(), s: s}
 	return nil
 }
 
@@ -149,23 +158,29 @@ func (r *restoring) requireEmpty(ctx context.Context) error {
 func (r *restoring) loadAll(ctx context.Context) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(r.Parallel)
-	for i := range r.m.Files {
-		f := &r.m.Files[i]
+	start := func(i int, name string, objects, bytes uint64, load func(context.Context, string) error) {
 		if r.done.has(i) {
-			r.Progress.Bytes.Add(int64(f.Bytes))
-			r.Progress.Objects.Add(int64(f.Objects))
-			continue
+			r.Progress.Bytes.Add(int64(bytes))
+			r.Progress.Objects.Add(int64(objects))
+			return
 		}
 		eg.Go(func() error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			if err := r.load(ctx, f.Name); err != nil {
+			if err := load(ctx, name); err != nil {
 				return err
 			}
-			r.Progress.Objects.Add(int64(f.Objects))
+			r.Progress.Objects.Add(int64(objects))
 			return r.done.finish(ctx, i)
 		})
+	}
+	for i := range r.m.Files {
+		f := &r.m.Files[i]
+		start(i, f.Name, f.Objects, f.Bytes, r.load)
+	}
+	for i, f := range r.m.FileSystemFiles() {
+		start(len(r.m.Files)+i, f.Name, f.Objects, f.Bytes, r.loadFileSystemFile)
 	}
 	return eg.Wait()
 }
@@ -189,6 +204,10 @@ func (r *restoring) load(ctx context.Context, name string) error {
 			err = &foci.Error{Kind: foci.KindOf(next), Where: r.fs.PathJoin(r.dir, name), Msg: "the file was verified but can no longer be read", Err: next}
 			break
 		}
+		if r.isFileSystem(rec.Name.Bucket) { // The bucket was emptied and became a file system during the backup.
+			r.done.skipCount()
+			continue
+		}
 		if err = l.store(rec); err == nil {
 			r.Progress.Bytes.Add(int64(rec.Length))
 		}
@@ -208,7 +227,11 @@ func (r *restoring) checkCount(ctx context.Context) error {
 		}
 		return nil
 	})
-	if want := r.m.Total.Live + r.m.Total.Chunks - r.m.Total.Shared; err == nil && n < want {
+	want := r.m.Total.Live + r.m.Total.Chunks - r.m.Total.Shared
+	for _, f := range r.m.FileSystemFiles() {
+		want += f.Objects
+	}
+	if err == nil && n < want {
 		err = &foci.Error{
 			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
 			Fix: "objects were deleted during the restore: create a new cluster and restore again",

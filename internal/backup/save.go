@@ -23,6 +23,9 @@ import (
 // files in a backup.
 const numRanges = 16
 
+// batchSize is the number of objects whose logs are requested at a time.
+const batchSize = 256
+
 // lockName is the lock file that keeps two backups out of the same directory.
 const lockName = "LOCK"
 
@@ -49,22 +52,26 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	if err := b.resume(ctx); err != nil {
 		return Report{}, err
 	}
-	kept := len(b.files)
+	b.kept = len(b.files)
 	o.Progress.Total.Store(estimateSize(ctx, c))
 	if err := b.saveMissing(ctx); err != nil {
+		return Report{}, orCanceled(ctx, err)
+	}
+	m := archive.Manifest{Backup: b.id, Began: b.began.UTC(), Files: b.files}
+	if err := b.saveFileSystems(ctx, &m); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
 	l := b.peer.Layout()
 	if err := checkNoMigration(ctx, c.Session(client.SessionOptions{Timeout: o.Patience}), l, b.began); err != nil {
 		return Report{}, err
 	}
-	m := archive.Manifest{Backup: b.id, Cluster: l.Cluster, Epoch: l.Epoch, Began: b.began.UTC(), Ended: time.Now().UTC(), Files: b.files}
+	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
 	describeBuckets(&m, l)
 	if err := m.Write(o.fs, dir); err != nil {
 		return Report{}, err
 	}
 	r := report(&m)
-	r.Kept = kept
+	r.Kept, r.Warnings = b.kept, b.warnings
 	return r, nil
 }
 
@@ -75,6 +82,9 @@ type saving struct {
 	dir   string
 	id    archive.ID
 	began time.Time
+
+	kept     int // kept counts the files of an earlier run that are part of the backup.
+	warnings []string
 
 	mu    sync.Mutex
 	files []archive.File // guarded by mu
@@ -160,8 +170,12 @@ func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error)
 		}
 	}()
 	err = s.each(ctx, tokenRange, false, func(ids []foci.ID) error {
+		ids, err := s.withoutFileSystems(ctx, ids)
+		if err != nil {
+			return err
+		}
 		for len(ids) > 0 {
-			n, err := s.saveBatch(ctx, ids[:min(len(ids), 256)])
+			n, err := s.saveBatch(ctx, ids[:min(len(ids), batchSize)])
 			if err != nil {
 				return err
 			}
@@ -176,11 +190,13 @@ func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error)
 }
 
 func (s *saver) begin(first uint64) (err error) {
-	l := s.peer.Layout()
-	s.file, err = archive.Create(s.backup.fs, s.backup.dir, archive.Header{
-		Backup: s.backup.id, Cluster: l.Cluster, Node: l.Nodes[0].ID, Epoch: l.Epoch, Time: s.backup.began.UnixNano(), First: first,
-	})
+	s.file, err = archive.Create(s.backup.fs, s.backup.dir, s.backup.header(first))
 	return err
+}
+
+func (b *saving) header(first uint64) archive.Header {
+	l := b.peer.Layout()
+	return archive.Header{Backup: b.id, Cluster: l.Cluster, Node: l.Nodes[0].ID, Epoch: l.Epoch, Time: b.began.UnixNano(), First: first}
 }
 
 func (s *saver) end(last uint64) error {
@@ -210,7 +226,7 @@ func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 			return 0, err
 		}
 		s.last = all[i].id
-		if s.last == markerID || all[i].isReferences() {
+		if s.last == markerID || all[i].isReferences() || len(all[i].records) > 0 && s.skips(all[i].records[0].Name) {
 			continue
 		}
 		if err := s.log(ctx, &all[i]); err != nil {
@@ -222,6 +238,9 @@ func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 	}
 	return len(all), nil
 }
+
+// skips reports whether an object belongs to a file system, which is saved separately.
+func (r *reader) skips(n foci.Name) bool { return holdsFileSystem(r.peer.Layout(), n.Bucket) }
 
 // rotateFile starts a new file at the given id prefix if the current file is large enough.
 func (s *saver) rotateFile(next uint64) error {
@@ -275,10 +294,24 @@ func estimateSize(ctx context.Context, c *client.Client) (largest int64) {
 }
 
 func report(m *archive.Manifest) Report {
-	return Report{
-		Backup: m.Backup.String(), Cluster: m.Cluster, Began: m.Began, Ended: m.Ended, Files: len(m.Files), Size: m.Bytes(),
+	r := Report{
+		Backup: m.Backup.String(), Cluster: m.Cluster, Began: m.Began, Ended: m.Ended, Files: numFiles(m), Size: m.Bytes(),
 		Objects: m.Total.Objects, Live: m.Total.Live, Records: m.Total.Records, Chunks: m.Total.Chunks,
 	}
+	for i := range m.FileSystems {
+		s := FileSystemReport{Name: m.FileSystems[i].Bucket, Frozen: m.FileSystems[i].Frozen}
+		for _, f := range m.FileSystems[i].Files {
+			s.Objects, s.Size = s.Objects+f.Objects, s.Size+f.Size
+		}
+		r.FileSystems = append(r.FileSystems, s)
+	}
+	return r
+}
+
+// numFiles returns the number of files in a backup. Where files are numbered, those of the token ranges
+// precede those of the file systems.
+func numFiles(m *archive.Manifest) int {
+	return len(m.Files) + len(m.FileSystemFiles())
 }
 
 func hex(prefix uint64) string { return archive.Point(prefix).String() }

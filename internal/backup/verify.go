@@ -29,13 +29,14 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 	eg.SetLimit(o.Parallel)
 	var mu sync.Mutex
 	var bad []error // guarded by mu
-	for i := range m.Files {
+	start := func(i int, name string, size int64, check func() (matches bool, err error)) {
 		if !wanted(i) {
-			o.Progress.Bytes.Add(m.Files[i].Size)
-			continue
+			o.Progress.Bytes.Add(size)
+			return
 		}
 		eg.Go(func() error {
-			err := verifyFile(ctx, m, i, dir, o)
+			matches, err := check()
+			err = fileError(o.fs.PathJoin(dir, name), matches, err)
 			if err == nil || ctx.Err() != nil {
 				return nil
 			}
@@ -47,6 +48,13 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 			return nil
 		})
 	}
+	for i := range m.Files {
+		f := &m.Files[i]
+		start(i, f.Name, f.Size, func() (bool, error) { return verifyFile(ctx, m, f, dir, o) })
+	}
+	for i, f := range m.FileSystemFiles() {
+		start(len(m.Files)+i, f.Name, f.Size, func() (bool, error) { return verifyFileSystemFile(ctx, m, &f, dir, o) })
+	}
 	_ = eg.Wait() // the goroutines return no errors
 	if ctx.Err() != nil {
 		return orCanceled(ctx, ctx.Err())
@@ -54,13 +62,29 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 	return errors.Join(bad...)
 }
 
-func verifyFile(ctx context.Context, m *archive.Manifest, i int, dir string, o *Options) error {
-	want := &m.Files[i]
+func verifyFile(ctx context.Context, m *archive.Manifest, want *archive.File, dir string, o *Options) (matches bool, err error) {
 	h, got, err := archive.Verify(o.fs, dir, want.Name, func(n int64) error {
 		o.Progress.Bytes.Add(n)
 		return context.Cause(ctx)
 	})
-	if err == nil && (h.Backup != m.Backup || got != *want) {
+	return h.Backup == m.Backup && got == *want, err
+}
+
+func verifyFileSystemFile(ctx context.Context, m *archive.Manifest, want *archive.FileSystemFile, dir string, o *Options) (matches bool, err error) {
+	r, err := archive.ReadFileSystemFile(o.fs, dir, want.Name, func(_ string, data []byte) error {
+		o.Progress.Bytes.Add(int64(len(data)))
+		return context.Cause(ctx)
+	})
+	if err != nil {
+		return false, err
+	}
+	o.Progress.Bytes.Add(r.File.Size - int64(r.File.Bytes))
+	return r.Header.Backup == m.Backup && r.File == *want, nil
+}
+
+// fileError returns the error for the result of verifying a file, or nil if the file is intact.
+func fileError(path string, matches bool, err error) error {
+	if err == nil && !matches {
 		err = foci.Errorf(foci.Corrupt, "the file does not match its entry in the manifest")
 	}
 	switch {
@@ -69,5 +93,5 @@ func verifyFile(ctx context.Context, m *archive.Manifest, i int, dir string, o *
 	case errors.Is(err, fs.ErrNotExist):
 		err = foci.Errorf(foci.Corrupt, "the file is missing")
 	}
-	return &foci.Error{Kind: foci.Corrupt, Where: o.fs.PathJoin(dir, want.Name), Msg: "the backup is damaged", Err: err, Fix: "use another copy of this file"}
+	return &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "the backup is damaged", Err: err, Fix: "use another copy of this file"}
 }

@@ -34,6 +34,9 @@ necessary. The cluster stays in service, and the backup contains every write tha
 before the command started. A minority of the groups may be down, because the command reads from
 enough groups to see every such write.
 
+Each file system is saved as of one moment. Its mounts cannot make changes while the command copies
+its metadata to memory and to a file in $TMPDIR.
+
 The backup is complete once DIR contains manifest.json. If the command is interrupted, run it again:
 it verifies and keeps the complete files, and fetches the rest.
 
@@ -70,6 +73,8 @@ func restoreCommand(a *app) *cobra.Command {
 its versions, appends and metadata. The new cluster may have different nodes and groups than the
 original. The command refuses a cluster that contains or has ever contained an object. Nothing else
 may write to the cluster during the restore.
+
+File systems are recreated, and can be mounted when the command has finished.
 
 The whole backup is verified first, and nothing is stored if it is damaged. If the command is
 interrupted, run it again to resume.
@@ -122,7 +127,15 @@ func (a *app) runBackup(c *cobra.Command, f *backupFlags, verb string, do func(c
 	if err != nil {
 		return err
 	}
+	for _, w := range r.Warnings {
+		a.message("%s", w)
+	}
 	return a.print(r, func() error {
+		for _, s := range r.FileSystems {
+			if err := a.line("%s file system %s as of %s: %v", verb, s.Name, formatTime(s.Frozen), settings.Size(s.Size)); err != nil {
+				return err
+			}
+		}
 		kept := ""
 		if r.Kept > 0 {
 			kept = fmt.Sprintf(" (%d kept from an earlier run)", r.Kept)

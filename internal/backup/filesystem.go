@@ -1,0 +1,276 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// FileSystemReport summarizes the backup of one file system.
+type FileSystemReport struct {
+	Name    string    `json:"name"`
+	Frozen  time.Time `json:"frozen"` // Frozen is the time of the state that the backup holds.
+	Objects uint64    `json:"objects"`
+	Size    int64     `json:"size"` // total size of its files, in bytes
+}
+
+// blocksPerFile is how many blocks are read at a time for each unit of Options.Parallel.
+const blocksPerFile = 8
+
+// fileSystems returns the sorted names of the buckets that hold file systems.
+func fileSystems(l *layout.Snapshot) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.Buckets)), func(name string) bool { return !holdsFileSystem(l, name) })
+}
+
+func holdsFileSystem(l *layout.Snapshot, bucket string) bool {
+	b := l.Buckets[bucket]
+	return b.FileSystem && !b.Removed
+}
+
+// withoutFileSystems removes the objects of file systems from ascending ids, so that the scan of a
+// token range does not download their content. It asks only one owner, so some may remain.
+func (r *reader) withoutFileSystems(ctx context.Context, ids []foci.ID) (others []foci.ID, err error) {
+	if len(fileSystems(r.peer.Layout())) == 0 {
+		return ids, nil
+	}
+	for len(ids) > 0 {
+		var m *wire.Pulled
+		err := r.read(ctx, func() string { return "objects starting at ID " + hex(ids[0].Prefix()) }, func() (err error) {
+			o := r.owners(ids[0].Prefix())
+			batch := ids[:min(len(ids), batchSize)]
+			if n := slices.IndexFunc(batch, func(id foci.ID) bool { return id.Prefix() > o.tokenRange.Last }); n > 0 {
+				batch = batch[:n]
+			}
+			m, _, err = ask[wire.Pulled](ctx, r, &wire.Pull{Target: o.target(0), IDs: batch, Part: wire.PullOutline})
+			if err == nil && (len(m.Logs) == 0 || len(m.Logs) > len(batch)) {
+				err = foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(m.Logs), len(batch))
+			}
+			r.observe(o.all[0].Group, err)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for i := range m.Logs {
+			if !r.skips(m.Logs[i].Name) {
+				others = append(others, ids[i])
+			}
+		}
+		ids = ids[len(m.Logs):]
+	}
+	return others, nil
+}
+
+// saveFileSystems saves the file systems one after the other, and adds them to the manifest.
+func (b *saving) saveFileSystems(ctx context.Context, m *archive.Manifest) error {
+	for _, bucket := range fileSystems(b.peer.Layout()) {
+		s := &fileSystemSaver{saving: b, saved: archive.FileSystem{Bucket: bucket}}
+		switch err := s.run(ctx); {
+		case errors.Is(err, volume.ErrNotFormatted):
+			b.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", bucket)
+		case err != nil:
+			return &foci.Error{Kind: foci.KindOf(err), Op: "back up", Where: "file system " + bucket, Msg: err.Error(), Err: foci.Cause(err)}
+		default:
+			m.FileSystems = append(m.FileSystems, s.saved)
+		}
+	}
+	return b.removeUnlisted(m)
+}
+
+func (b *saving) warn(format string, args ...any) {
+	b.warnings = append(b.warnings, fmt.Sprintf(format, args...))
+}
+
+// removeUnlisted removes the files that an earlier run wrote for a file system that is gone.
+func (b *saving) removeUnlisted(m *archive.Manifest) error {
+	listed := map[string]bool{}
+	for _, f := range m.FileSystemFiles() {
+		listed[f.Name] = true
+	}
+	names, err := archive.ListFileSystemFiles(b.fs, b.dir)
+	for _, name := range names {
+		if err == nil && !listed[name] {
+			err = b.fs.Remove(b.fs.PathJoin(b.dir, name))
+		}
+	}
+	return err
+}
+
+// fileSystemSaver saves one file system.
+type fileSystemSaver struct {
+	*saving
+	snap   *snapshot.Snapshot
+	source archive.Source
+
+	writing sync.Mutex // writing guards the fields below while blocks are copied.
+	saved   archive.FileSystem
+	file    *archive.FileSystemWriter // file is nil between two files.
+	number  int                       // number is the highest file number in use.
+	missing int                       // missing counts the blocks that files need and the bucket lacks.
+}
+
+func (s *fileSystemSaver) run(ctx context.Context) (err error) {
+	bucket := s.saved.Bucket
+	if s.snap, err = snapshot.Take(ctx, s.client, bucket, snapshot.Options{Purpose: "(foci backup)", Patience: s.patience}); err != nil {
+		return err
+	}
+	defer s.snap.Close()
+	defer func() {
+		if s.file != nil {
+			s.file.Abandon()
+		}
+	}()
+	s.source = archive.Source{Bucket: bucket, ID: s.snap.Super.ID}
+	s.saved.Frozen, s.saved.Superblock = s.snap.Time.UTC(), s.snap.Super.Encode()
+	blocks, damaged, err := s.snap.Blocks(ctx)
+	if err == nil {
+		blocks, err = s.keepFiles(ctx, blocks)
+	}
+	if err == nil {
+		err = s.saveBlocks(ctx, blocks)
+	}
+	if err == nil {
+		err = s.snap.Release(ctx)
+	}
+	if err == nil {
+		err = s.saveMetadata(ctx)
+	}
+	if damaged > 0 || s.missing > 0 {
+		s.warn("file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d): run foci fs check %s", bucket, damaged, s.missing, bucket)
+	}
+	return err
+}
+
+var errOutdated = errors.New("the file has an object that the file system no longer needs")
+
+// keepFiles keeps each file of an interrupted run that holds only blocks which are still needed. A
+// block never changes, so such a file also suits the new snapshot. keepFiles removes the other files,
+// and returns the blocks that remain to be saved.
+func (s *fileSystemSaver) keepFiles(ctx context.Context, blocks []fsformat.BlockID) ([]fsformat.BlockID, error) {
+	names, err := archive.ListFileSystemFiles(s.fs, s.dir)
+	if err != nil {
+		return nil, err
+	}
+	kept := make([]bool, len(blocks))
+	for _, name := range names {
+		bucket, number, _ := archive.ParseFileSystemFileName(name)
+		if bucket != s.source.Bucket {
+			continue
+		}
+		s.number = max(s.number, number)
+		var held []int
+		r, err := archive.ReadFileSystemFile(s.fs, s.dir, name, func(key string, _ []byte) error {
+			id, ok := fsformat.ParseBlockKey(key)
+			at, needed := slices.BinarySearchFunc(blocks, id, snapshot.CompareBlocks)
+			if !ok || !needed || kept[at] {
+				return errOutdated
+			}
+			held = append(held, at)
+			return context.Cause(ctx)
+		})
+		switch {
+		case err != nil && !errors.Is(err, errOutdated) && foci.KindOf(err) != foci.Corrupt:
+			return nil, err
+		case err != nil || r.Header.Backup != s.id || r.Source != s.source:
+			if err := s.fs.Remove(s.fs.PathJoin(s.dir, name)); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		for _, at := range held {
+			kept[at] = true
+		}
+		s.saved.Files = append(s.saved.Files, r.File)
+		s.kept++
+		s.Progress.Bytes.Add(int64(r.File.Bytes))
+		s.Progress.Objects.Add(int64(r.File.Objects))
+	}
+	rest := blocks[:0]
+	for i, id := range blocks {
+		if !kept[i] {
+			rest = append(rest, id)
+		}
+	}
+	return rest, nil
+}
+
+func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.BlockID) error {
+	session := s.client.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted}) // A read may repair a replica.
+	eg, copying := errgroup.WithContext(ctx)
+	eg.SetLimit(blocksPerFile * s.Parallel)
+	for _, id := range blocks {
+		if copying.Err() != nil {
+			break
+		}
+		eg.Go(func() error {
+			n := foci.Name{Bucket: s.source.Bucket, Key: id.Key()}
+			var data []byte
+			err := s.retry(copying, n.String, func(int) (err error) {
+				data, _, err = snapshot.Get(copying, session, n)
+				return err
+			})
+			s.writing.Lock()
+			defer s.writing.Unlock()
+			if err == nil {
+				return s.add(n.Key, data)
+			}
+			if foci.KindOf(err) != foci.NotFound {
+				return err
+			}
+			s.missing++ // If the freeze has expired, Release fails the backup.
+			return nil
+		})
+	}
+	if err := errors.Join(eg.Wait(), context.Cause(ctx)); err != nil {
+		return err
+	}
+	return s.finishFile()
+}
+
+func (s *fileSystemSaver) saveMetadata(ctx context.Context) error {
+	err := s.snap.Export(ctx, s.add)
+	if err != nil {
+		return err
+	}
+	return s.finishFile()
+}
+
+// add writes an object to the current file, and starts or finishes a file if necessary.
+func (s *fileSystemSaver) add(key string, data []byte) (err error) {
+	if s.file == nil {
+		s.number++
+		if s.file, err = archive.CreateFileSystemFile(s.fs, s.dir, s.header(0), s.source, s.number); err != nil {
+			return err
+		}
+	}
+	s.Progress.Bytes.Add(int64(len(data)))
+	s.Progress.Objects.Add(1)
+	if err := s.file.Add(key, data); err != nil || s.file.Size() < s.FileBytes {
+		return err
+	}
+	return s.finishFile()
+}
+
+func (s *fileSystemSaver) finishFile() error {
+	if s.file == nil {
+		return nil
+	}
+	f, err := s.file.Finish()
+	s.file, s.saved.Files = nil, append(s.saved.Files, f)
+	return err
+}
