@@ -164,6 +164,10 @@ func (c *Client) Close() error {
 	return c.peer.Close()
 }
 
+// Done returns a channel that is closed when the client is closed. A retry loop can use it to tell a
+// closed client from a cluster without a quorum.
+func (c *Client) Done() <-chan struct{} { return c.peer.Done() }
+
 // Process returns the client's underlying mesh peer. It is meant for other packages of this module,
 // which know the peer's type.
 //

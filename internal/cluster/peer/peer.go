@@ -155,6 +155,9 @@ func (p *Peer) Close() error {
 	return err
 }
 
+// Done returns a channel that is closed when the peer is closed.
+func (p *Peer) Done() <-chan struct{} { return p.ctx.Done() }
+
 // Now returns the time since the process started. Deadlines are measured on this clock.
 func (p *Peer) Now() time.Duration { return time.Since(p.began) }
 

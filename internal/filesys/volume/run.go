@@ -116,8 +116,10 @@ func signal(c chan<- struct{}) {
 
 // loop runs the machine whenever it has work or its timer fires, and stops it at the end.
 func (v *Volume) loop() {
-	for {
+	for clientClosed := v.store.metadata.Client().Done(); ; {
 		select {
+		case <-clientClosed: // No request can succeed any more, so calls must not wait.
+			v.stop(errClientClosed)
 		case <-v.work:
 			v.run(func(m *mount.Machine) bool { return m.NeedsRun() })
 		case <-v.timer.C:

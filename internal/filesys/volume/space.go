@@ -158,7 +158,7 @@ func (v *Volume) Space(ctx context.Context) (Space, error) {
 		switch {
 		case !at.IsZero() && (waited || time.Since(at) < busyPollPause):
 			return space, nil
-		case waited && (foci.KindOf(err) == foci.Denied || foci.KindOf(err) == foci.Closed):
+		case waited && foci.KindOf(err) == foci.Denied:
 			return Space{}, err
 		}
 		p.request()

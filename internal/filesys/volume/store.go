@@ -35,7 +35,6 @@ type store struct {
 	// data, accepted and metadata are views of one session, with the three write priorities.
 	data, accepted, metadata *client.Session
 	fetches                  chan struct{} // fetches is a semaphore. The machine limits its own requests.
-	onClientClosed           func()
 
 	requests, failures atomic.Uint64
 	fetched, stored    atomic.Uint64
@@ -43,10 +42,10 @@ type store struct {
 	warned             atomic.Pointer[time.Time] // warned is when a failure was last logged.
 }
 
-func newStore(c *client.Client, bucket string, log *slog.Logger, onClientClosed func()) *store {
+func newStore(c *client.Client, bucket string, log *slog.Logger) *store {
 	s := session(c)
 	return &store{
-		bucket: bucket, log: log, metadata: s, onClientClosed: onClientClosed,
+		bucket: bucket, log: log, metadata: s,
 		data:     s.With(client.SessionOptions{FileSystem: client.FileSystemData}),
 		accepted: s.With(client.SessionOptions{FileSystem: client.FileSystemAccepted}),
 		fetches:  make(chan struct{}, maxFetches),
@@ -188,11 +187,7 @@ func (s *store) fetch(ctx context.Context, block fsformat.BlockID, start, end in
 func (s *store) finish(ctx context.Context, r *mount.Request, err error) mount.Status {
 	s.requests.Add(1)
 	status := statusOf(r, err)
-	switch {
-	case status == mount.OK, status == mount.NotFound, status == mount.Conflict, ctx.Err() != nil:
-	case foci.KindOf(err) == foci.Closed:
-		s.onClientClosed()
-	default:
+	if status != mount.OK && status != mount.NotFound && status != mount.Conflict && ctx.Err() == nil {
 		s.failed(r.Key, err)
 	}
 	return status

@@ -119,7 +119,7 @@ func start(c *client.Client, bucket string, super fsformat.Superblock, o Options
 		}),
 	}
 	v.ctx, v.stop = context.WithCancelCause(context.Background())
-	v.store = newStore(c, bucket, v.log, func() { v.stop(errClientClosed) })
+	v.store = newStore(c, bucket, v.log)
 	v.blocks = newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes))
 	v.space = newSpacePoller(v)
 	v.goroutines.Go(v.loop)
