@@ -65,6 +65,9 @@ var openers = []opener{
 }
 
 func fileFunction(name string) bool {
+	if strings.HasSuffix(name, "Error") { // a type, such as os.LinkError
+		return false
+	}
 	for _, p := range []string{
 		"Open", "Create", "ReadFile", "WriteFile", "ReadDir", "Mkdir", "Remove", "Rename",
 		"Link", "Symlink", "Truncate", "Chmod", "Chtimes", "Chown", "Stat", "Lstat", "DirFS", "CopyFS",

@@ -1,0 +1,52 @@
+// Package focifs opens a Foci file system from a Go program, without FUSE and on any operating
+// system.
+//
+//	fsys, err := focifs.Open(ctx, c, "home", focifs.Options{})
+//	defer fsys.Close()
+//	err = fsys.WriteFile("notes.txt", []byte("hello"), 0o644)
+//	b, err := fs.ReadFile(fsys, "notes.txt")
+//
+// An [FS] implements [io/fs.FS], and has write operations like those of [os.Root]. It is a mount like
+// any other, and may be used together with other FS values and with foci mount.
+//
+// # Names
+//
+// A name is a slash-separated path from the root, such as "a/b", and "." is the root. It has no
+// leading or trailing slash, and no empty, "." or ".." element. An element has at most 255 bytes.
+//
+// Package io/fs also requires names to be valid UTF-8, so the methods of its interfaces (Open, Stat,
+// Lstat, ReadDir, ReadFile and ReadLink) refuse other names with [io/fs.ErrInvalid]. All other methods
+// accept any bytes except NUL. To read a file, directory or link whose name is not UTF-8, use
+// [FS.OpenFile] or [FS.Readlink].
+//
+// Symbolic links never lead out of the file system: an absolute target starts at its root, and ".."
+// in the root is the root.
+//
+// # Consistency
+//
+// Opening a file and every change by name see all operations that any mount completed earlier, along
+// the whole path. Stat, Lstat, ReadLink and reads of extended attributes may be up to
+// Options.AttrTimeout old. So may the reads of an open file, unless it is locked.
+//
+// Changes are stored in the background, and are durable after [File.Sync], [FS.Sync] or [FS.Close].
+// If the program dies, it loses only its most recent changes.
+//
+// # Permissions
+//
+// The client's credential decides whether the file system can be read and written. Modes and owners
+// are stored for the users of foci mount, but this package does not enforce them and applies no umask.
+//
+// # Errors
+//
+// An error about a file is an [*io/fs.PathError], or an [*os.LinkError] if it concerns two names. Its
+// cause is a [syscall.Errno], so errors.Is(err, fs.ErrNotExist) and errors.Is(err, syscall.EDQUOT)
+// work. Other causes are [io/fs.ErrInvalid], [io/fs.ErrClosed] and the error of a context.
+//
+// While the cluster has no quorum, operations wait. Use [FS.WithContext] to limit the wait.
+//
+// # Implementation
+//
+// An FS runs two background goroutines, and one more for each request to the cluster. Close waits for
+// them. A File holds its own mutex during the operations that use its offset, and takes the file
+// system's mutex under it.
+package focifs

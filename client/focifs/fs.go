@@ -1,0 +1,175 @@
+package focifs
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+)
+
+// Causes of the errors of [Create] and [Open]. Test for them with [errors.Is].
+var (
+	// ErrExists means that the bucket already holds a file system.
+	ErrExists = volume.ErrExists
+	// ErrNotFileSystem means that the bucket does not exist or is an ordinary bucket.
+	ErrNotFileSystem = volume.ErrNotFileSystem
+)
+
+// Owner is a numeric user and group.
+type Owner struct{ UID, GID uint32 }
+
+// orProcess returns the owner, or the effective user and group of the process if o is nil. Windows
+// has no such numbers, so they are 0 there.
+func (o *Owner) orProcess() Owner {
+	if o != nil {
+		return *o
+	}
+	return Owner{uint32(max(os.Geteuid(), 0)), uint32(max(os.Getegid(), 0))}
+}
+
+// CreateOptions configure a new file system. The zero value of each field selects its default.
+type CreateOptions struct {
+	// Groups store the file system. The default is the cluster's default groups.
+	Groups []foci.Group
+	// Quota limits the file system's bucket. The default is no limit.
+	Quota *client.Quota
+	// LeaseTTL is how long a dead mount delays the others. The default is 10 s.
+	LeaseTTL time.Duration
+	// TrashGrace is how long a deleted file stays readable for other mounts that have it open. The
+	// default is 10 minutes.
+	TrashGrace time.Duration
+	// Mode has the permissions of the root directory. The default is 0o755.
+	Mode fs.FileMode
+	// Owner owns the root directory. The default is the user and group of the process.
+	Owner *Owner
+}
+
+// Create makes an empty file system in a new bucket. It requires administrator rights. If it is
+// interrupted, call it again.
+func Create(ctx context.Context, c *client.Client, name string, o CreateOptions) error {
+	owner := o.Owner.orProcess()
+	return volume.Create(ctx, c, name, volume.CreateOptions{
+		Groups: o.Groups, Quota: o.Quota, TTL: o.LeaseTTL, Grace: o.TrashGrace,
+		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID,
+	})
+}
+
+// Options configure an [FS]. The zero value of each field selects its default.
+type Options struct {
+	// ReadOnly makes every change fail with EROFS. It is required if the credential may only read
+	// the bucket. A read-only FS cannot take locks, and reports ENOLCK.
+	ReadOnly bool
+	// AttrTimeout is how long cached attributes and names are used. The default is 1 s, and
+	// [client.Off] disables this cache.
+	AttrTimeout time.Duration
+	// CacheBytes limits the cache of file content. The default is 256 MiB.
+	CacheBytes int64
+	// MaxDirty is how many written bytes may wait to be stored before writers block. The default is
+	// 64 MiB.
+	MaxDirty int64
+	// Owner owns the files that the FS creates. The default is the user and group of the process.
+	Owner *Owner
+	// Logger receives messages for operators. If it is nil, nothing is logged.
+	Logger *slog.Logger
+}
+
+// FS is an open file system. It is safe for concurrent use and must be closed.
+type FS struct {
+	*mounted
+	ctx context.Context
+}
+
+// mounted is the state that the views of a file system share.
+type mounted struct {
+	volume *volume.Volume
+	owner  Owner
+	// lockOwners counts the opened files. Each one owns its locks under its own number.
+	lockOwners atomic.Uint64
+}
+
+var (
+	_ fs.StatFS     = (*FS)(nil)
+	_ fs.ReadDirFS  = (*FS)(nil)
+	_ fs.ReadFileFS = (*FS)(nil)
+	_ fs.ReadLinkFS = (*FS)(nil)
+)
+
+// Open opens the file system in a bucket. The context limits only this call. Close the FS before
+// the client.
+func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, error) {
+	v, err := volume.Open(ctx, c, name, volume.Options{
+		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty, Logger: o.Logger,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &FS{&mounted{volume: v, owner: o.Owner.orProcess()}, context.Background()}, nil
+}
+
+// WithContext returns a view of the same file system whose operations fail when ctx ends. Files that
+// are opened through the view inherit the context. An interrupted operation has changed nothing,
+// unless it has several steps, such as a large write or RemoveAll. Closing a view closes the file system.
+func (f *FS) WithContext(ctx context.Context) *FS { return &FS{f.mounted, ctx} }
+
+// Sync waits until all earlier changes through this file system are durable.
+func (f *FS) Sync() error {
+	return pathError("sync", ".", f.do(func(c *mount.Call) error { return c.Sync(nil) }))
+}
+
+// Close stores all changes, releases all locks and closes all files. If the view's context ends
+// first, Close returns an error, and the changes since the last sync may be lost.
+func (f *FS) Close() error { return f.volume.Close(f.ctx) }
+
+// Space is the capacity of a file system, in bytes.
+type Space struct {
+	Total int64 // Total is the quota, or the sum of Used and Free if that is less.
+	Free  int64 // Free is how much may still be written, given the quota and the disks.
+	Used  int64 // Used includes metadata, and deleted files that are still in the trash.
+}
+
+// Space returns the capacity of the file system. The result may be about a second old.
+func (f *FS) Space() (Space, error) {
+	space, err := f.volume.Space(f.ctx)
+	return Space(space), pathError("statfs", ".", err)
+}
+
+// do runs one operation of the volume, unless the context has ended.
+func (f *FS) do(op func(c *mount.Call) error) error {
+	if err := f.ctx.Err(); err != nil {
+		return err
+	}
+	return f.volume.Do(f.ctx, op)
+}
+
+// cause translates an internal error to the error that callers see.
+func cause(err error) error {
+	if errno, ok := err.(mount.Errno); ok {
+		return volume.Errno(errno)
+	}
+	if errors.Is(err, volume.ErrClosed) {
+		return fs.ErrClosed
+	}
+	return err
+}
+
+func pathError(op, name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fs.PathError{Op: op, Path: name, Err: cause(err)}
+}
+
+func linkError(op, oldname, newname string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &os.LinkError{Op: op, Old: oldname, New: newname, Err: cause(err)}
+}
