@@ -71,7 +71,7 @@ func (r *request) setAttr(in *fuse.SetAttrIn) (a mount.Attr, err error) {
 	case change == mount.AttrChange{}:
 		// The kernel sends an empty change for chown(-1, -1), and before it writes to a setuid file. It has not
 		// checked permissions, and the write clears the bits itself.
-		if a, err = r.getAttr(); err != nil || in.Uid != 0 && in.Uid != a.UID {
+		if a, err = r.getAttr(); err != nil || r.caller.Uid != 0 && r.caller.Uid != a.UID {
 			return a, err
 		}
 		lose = setID

@@ -43,7 +43,7 @@ func TestRandomOperations(t *testing.T) {
 				w, g := want.step(), got.step()
 				if history = append(history, w); g != w {
 					t.Fatalf("step %d differs (replay with -seed %d -seeds 1):\n%s\nbut the mount has\n%s",
-						i, seed, strings.Join(history[max(0, i-30):], "\n"), g)
+						i, seed, strings.Join(history[max(0, i-12):], "\n"), g)
 				}
 			}
 			for _, dir := range []string{got.root, c.mount().path(name)} {
@@ -237,7 +237,8 @@ func describe(path string) (string, error) {
 		return "", err
 	}
 	xattrs := slices.DeleteFunc(strings.Split(string(buf[:n]), "\x00"), func(name string) bool {
-		return name == "" || strings.HasPrefix(name, "security.") // A security module may label local files.
+		// A security module may label local files. asUser keeps the capability for which ext4 lists "trusted.".
+		return !strings.HasPrefix(name, "user.")
 	})
 	slices.Sort(xattrs)
 	var content any
