@@ -59,7 +59,11 @@ func mountBucket(t *testing.T, nodes int, o Options) *fixture {
 	f.Mounted, err = Mount(f.session.With(client.SessionOptions{Timeout: 300 * time.Millisecond}), bucket, f.dir, o)
 	f.check(err)
 	t.Cleanup(func() {
-		testwait.Until(t, patience, "the unmount", f.Unmount)
+		// MNT_FORCE also ends the copies of the mount that the namespaces of other tests may hold.
+		if syscall.Unmount(f.dir, syscall.MNT_FORCE|syscall.MNT_DETACH) != nil {
+			testwait.Until(t, patience, "the unmount", f.Unmount)
+		}
+		f.Wait()
 	})
 	return f
 }

@@ -25,7 +25,7 @@ type Options struct {
 	// CacheBytes limits the memory for read-ahead of all open files. Zero means DefaultCacheBytes.
 	CacheBytes int64
 	// MaxInodes is the number of inodes above which the kernel is asked to forget the oldest. Zero means
-	// 200,000.
+	// 100,000.
 	MaxInodes  int
 	AllowOther bool         // AllowOther lets other users access the mount.
 	Extra      []string     // Extra lists further mount options for the kernel, such as noexec.
@@ -38,7 +38,7 @@ type Options struct {
 const DefaultCacheBytes = 256 << 20
 
 const (
-	defaultMaxInodes = 200_000
+	defaultMaxInodes = 100_000
 	maxRead          = 1 << 20
 	statfsBlock      = 4096
 	// usageTimeout limits statfs, which df and umount call. They should not hang without a quorum.
