@@ -1,5 +1,6 @@
 // Package metrics serves a node's link, channel, transaction, backend and process metrics at
-// /metrics in the Prometheus format. It also serves the /healthz and /readyz probes.
+// /metrics in the Prometheus format. It also serves the /healthz and /readyz probes. [ServeMount]
+// serves the metrics of foci mount in the same way.
 //
 // Each scrape reads snapshots from a [Source], so the package keeps no counters of its own and
 // costs nothing when it is disabled. docs/reference/metrics.md lists every metric, and a test

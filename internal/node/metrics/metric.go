@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"strings"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/foci-store/foci/internal/base/latency"
@@ -15,13 +17,17 @@ type metric struct {
 	desc   *prometheus.Desc
 }
 
-// all lists this package's metric families in the order of the documentation.
-var all []*metric
+// all lists a node's metric families, and ofMounts those of a mount, in the order of the documentation.
+var all, ofMounts []*metric
 
 func family(kind prometheus.ValueType, name, help string, labels ...string) *metric {
 	m := &metric{name: "foci_" + name, help: help, kind: kind, labels: labels}
 	m.desc = prometheus.NewDesc(m.name, help, labels, nil)
-	all = append(all, m)
+	if strings.HasPrefix(name, "mount_") {
+		ofMounts = append(ofMounts, m)
+	} else {
+		all = append(all, m)
+	}
 	return m
 }
 

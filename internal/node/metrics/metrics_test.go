@@ -136,10 +136,14 @@ func TestAddresses(t *testing.T) {
 func TestDocument(t *testing.T) {
 	const path = "../../../docs/reference/metrics.md"
 	var b strings.Builder
-	b.WriteString(preface)
-	for _, m := range all {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m.name, m.kindName(), strings.Join(m.labels, ", "), m.help)
+	table := func(text string, families []*metric) {
+		b.WriteString(text)
+		for _, m := range families {
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m.name, m.kindName(), strings.Join(m.labels, ", "), m.help)
+		}
 	}
+	table(preface, all)
+	table(mountPreface, ofMounts)
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)

@@ -27,7 +27,7 @@ const (
 	maxScrapes   = 2 // concurrent scrapes; further scrapes get 503
 )
 
-// Server serves the metrics of one node.
+// Server serves the metrics of one node or one mount.
 type Server struct {
 	http  *http.Server
 	addr  net.Addr
@@ -54,15 +54,20 @@ func Loopback(addr string) bool {
 //
 // Serve fails with the errors of [CheckAddr], and with Busy if it cannot listen on addr.
 func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
+	probes := func(mux *http.ServeMux, _ *Token) { answerProbes(mux, source) }
+	return serve(addr, token, collector{source}, log, append(also[:len(also):len(also)], probes)...)
+}
+
+// serve serves the metrics of c, of the Go runtime and of the process.
+func serve(addr string, token *Token, c prometheus.Collector, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
 	if err := CheckAddr(addr, token != nil); err != nil {
 		return nil, err
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collector{source}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	mux := http.NewServeMux()
 	scrape := promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes, Timeout: writeTimeout / 2})
 	mux.Handle("GET /metrics", token.guard(scrape))
-	answerProbes(mux, source)
 	for _, add := range also {
 		add(mux, token)
 	}
