@@ -6,7 +6,8 @@
 // outcome is unknown, which means that the operation may or may not have taken effect.
 //
 // SIGINT and SIGTERM stop a command within a second, with status 130 and 143. The serve and up
-// commands shut down gracefully, which can take longer. A second signal exits immediately.
+// commands shut down gracefully, which can take longer. A second signal exits immediately. The mount
+// command first stores all changes, and gives up at a second signal only if there is no quorum.
 package main
 
 import (

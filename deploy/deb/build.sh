@@ -36,6 +36,11 @@ cp "$deploy/prometheus/foci.rules.yml" "$deploy/grafana/foci.json" "$share/doc/f
 install -D -m 644 "$deploy/systemd/foci.service" "$root/lib/systemd/system/foci.service"
 install -D -m 644 "$deploy/systemd/foci.sysusers.conf" "$root/usr/lib/sysusers.d/foci.conf"
 install -D -m 644 "$deploy/deb/foci.toml" "$root/etc/foci/foci.toml"
+# mount and umount find their helpers by the type: foci in /etc/fstab, and fuse.foci in the mount table.
+mkdir "$root/sbin"
+for helper in mount.foci mount.fuse.foci umount.foci umount.fuse.foci; do
+  ln -s /usr/bin/foci "$root/sbin/$helper"
+done
 
 cat > "$root/DEBIAN/control" <<END
 Package: foci
@@ -45,6 +50,7 @@ Maintainer: Foci <https://github.com/foci-store/foci>
 Section: admin
 Priority: optional
 Depends: systemd
+Recommends: fuse3
 Installed-Size: $(du -sk "$root" | cut -f1)
 Description: masterless, append-only object store
  Foci gives several machines with disks one key space, in which every write is

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/debug"
 	"sync/atomic"
 	"syscall"
@@ -21,7 +22,11 @@ import (
 // Main runs a command line on the process's standard streams and returns the exit status.
 // args does not include the program name.
 func Main(args []string) int {
-	return start(&app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}, args)
+	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr}
+	if helper := helpers[filepath.Base(os.Args[0])]; helper != nil {
+		return helper(a, args)
+	}
+	return start(a, args)
 }
 
 // start runs a command line, cancels it on SIGINT or SIGTERM, and returns the exit status.
@@ -31,7 +36,9 @@ func start(a *app, args []string) int {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		s := <-signals
-		signal.Reset(os.Interrupt, syscall.SIGTERM) // A second signal terminates the process immediately.
+		if !a.keepSignals.Load() {
+			signal.Reset(os.Interrupt, syscall.SIGTERM) // A second signal terminates the process immediately.
+		}
 		cancel(signalCause(s.(syscall.Signal)))
 	}()
 	return run(ctx, a, args)
@@ -136,7 +143,7 @@ var commandGroups = []struct {
 		bucketCommand, userCommand, credentialCommand,
 	}},
 	{"File systems", []func(*app) *cobra.Command{
-		fsCommand,
+		fsCommand, mountCommand, umountCommand,
 	}},
 	{"Cluster", []func(*app) *cobra.Command{
 		upCommand, downCommand, initCommand, serveCommand, contextCommand,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -22,6 +23,8 @@ const (
 // stuck in a system call.
 type shutdown struct {
 	abandon chan error // abandon holds the first reason to stop waiting for the command.
+
+	keepSignals atomic.Bool // keepSignals reports that the command handles a second signal itself.
 
 	mu    sync.Mutex    // guards the fields below
 	grace time.Duration // grace is the grace period after a signal. Zero means exitGrace.

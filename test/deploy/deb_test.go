@@ -33,6 +33,14 @@ func TestDebPackage(t *testing.T) {
 			t.Error(err)
 		}
 	}
+	for _, helper := range []string{"sbin/mount.foci", "sbin/umount.fuse.foci"} {
+		if target, err := os.Readlink(filepath.Join(root, helper)); target != "/usr/bin/foci" {
+			t.Errorf("%s links to %q: %v", helper, target, err)
+		}
+	}
+	if got := run(t, dpkg, "-f", deb, "Recommends"); got != "fuse3\n" {
+		t.Errorf("the package recommends %q", got)
+	}
 	foci, dir := filepath.Join(root, "usr/bin/foci"), filepath.Join(t.TempDir(), "foci")
 	if got := run(t, foci, "version"); !strings.HasPrefix(got, "foci 1.2.3 ") {
 		t.Errorf("foci version prints %q", got)

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"os"
+	"os/user"
+	"strings"
+
+	"github.com/foci-store/foci/internal/cli/mounting"
+)
+
+// helpers maps the names under which mount(8) and umount(8) run this program to their main functions. In
+// /etc/fstab the type is foci or fuse.foci, and in the kernel's mount table it is fuse.foci.
+var helpers = map[string]func(*app, []string) int{
+	"mount.foci":       mountHelper,
+	"mount.fuse.foci":  mountHelper,
+	"umount.foci":      unmountHelper,
+	"umount.fuse.foci": unmountHelper,
+}
+
+// The exit statuses of mount(8), which passes on the status of its helper.
+const (
+	helperUsage  = 1
+	helperFailed = 32
+)
+
+// mountHelper runs foci mount --background for mount(8).
+func mountHelper(a *app, args []string) int {
+	r, err := mounting.ParseMountHelper(args, os.Geteuid() == 0)
+	if err != nil {
+		a.printError(err, helperUsage)
+		return helperUsage
+	}
+	if len(r.Skipped) > 0 {
+		a.message("skipping unsupported mount options: %s", strings.Join(r.Skipped, ","))
+	}
+	if r.Fake {
+		return statusDone
+	}
+	// mount -a does not always recognize a mount, because it may take the name for a path.
+	if mounting.IsMounted(r.Bucket, r.Dir) {
+		a.message("%s is already mounted at %s", r.Bucket, r.Dir)
+		return statusDone
+	}
+	// mount(8) removes HOME from the environment. The contexts and the log are located through it.
+	if me, err := user.Current(); err == nil && os.Getenv("HOME") == "" {
+		_ = os.Setenv("HOME", me.HomeDir) // The name is valid.
+	}
+	args = append([]string{"mount", "--background"}, r.Flags...)
+	return helperStatus(start(a, append(args, "--", r.Bucket, r.Dir)))
+}
+
+// unmountHelper runs foci umount for umount(8), which would otherwise return before the changes are stored.
+func unmountHelper(a *app, args []string) int {
+	args, err := mounting.ParseUnmountHelper(args)
+	if err != nil {
+		a.printError(err, helperUsage)
+		return helperUsage
+	}
+	return helperStatus(start(a, append([]string{"umount"}, args...)))
+}
+
+func helperStatus(status int) int {
+	switch status {
+	case statusDone:
+		return statusDone
+	case statusUsage:
+		return helperUsage
+	}
+	return helperFailed
+}

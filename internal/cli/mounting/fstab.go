@@ -1,0 +1,170 @@
+package mounting
+
+import (
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci"
+)
+
+// valueOptions maps each fstab option that has a value to the flag of foci mount. The context's option
+// has a prefix because mount(8) takes context= for an SELinux option, and does not pass it on.
+var valueOptions = map[string]string{
+	"foci_context": "context", "remote": "remote", "cluster": "cluster", "credential": "credential", "tables": "tables",
+	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends",
+	"attr_timeout": "attr-timeout", "cache_size": "cache-size", "max_dirty": "max-dirty",
+	"metrics": "metrics", "metrics_token": "metrics-token", "log": "log",
+}
+
+// satisfiedOptions need no action: mount(8) or systemd handles them, or they describe every Foci mount.
+var satisfiedOptions = []string{
+	"defaults", "auto", "noauto", "nofail", "_netdev", "user", "users", "nouser", "owner", "group", "comment",
+	"async", "noatime", "nodiratime", "default_permissions",
+}
+
+// Request is what mount(8) asks of its helper.
+type Request struct {
+	Bucket, Dir string
+	Flags       []string // Flags are the flags for foci mount.
+	Fake        bool     // Fake asks to check the request without mounting.
+	Skipped     []string // Skipped lists the unknown options that mount -s allows the helper to skip.
+}
+
+// ParseMountHelper parses the arguments of mount.foci: NAME DIR [-sfnv] [-o OPTIONS] [-t TYPE].
+//
+// mount(8) passes nosuid and nodev, but not their opposites, which are its defaults. If privileged is
+// true, the request starts with those defaults.
+func ParseMountHelper(args []string, privileged bool) (r Request, err error) {
+	f := helperFlags("mount.foci")
+	f.BoolVarP(&r.Fake, "fake", "f", false, "")
+	sloppy, lists := f.BoolP("sloppy", "s", false, ""), f.StringArrayP("options", "o", nil, "")
+	if err := parseHelper(f, args, 2, "NAME DIR [-sfnv] [-o OPTIONS]"); err != nil {
+		return r, err
+	}
+	if r.Bucket, err = bucketOfSource(f.Arg(0)); err != nil {
+		return r, err
+	}
+	r.Dir = f.Arg(1)
+	if privileged {
+		r.Flags = []string{"--options=suid,dev"}
+	}
+	options, err := splitOptions(strings.Join(*lists, ","))
+	if err != nil {
+		return r, err
+	}
+	for _, option := range options {
+		if err := r.add(option, *sloppy); err != nil {
+			return r, err
+		}
+	}
+	if !slices.ContainsFunc(r.Flags, func(f string) bool { return strings.HasPrefix(f, "--context=") || strings.HasPrefix(f, "--remote=") }) {
+		return r, &foci.Error{
+			Kind: foci.Invalid, Msg: "the mount options name no cluster",
+			Fix: "add foci_context=NAME, or remote=HOST:PORT and credential=FILE; mount does not pass on context=, which belongs to SELinux",
+		}
+	}
+	return r, nil
+}
+
+// add translates one option.
+func (r *Request) add(option string, sloppy bool) error {
+	name, value, hasValue := strings.Cut(option, "=")
+	switch flag := valueOptions[name]; {
+	case flag != "" && value == "":
+		return foci.Errorf(foci.Invalid, "the mount option %s needs a value, as in %[1]s=VALUE", name)
+	case flag != "":
+		r.Flags = append(r.Flags, "--"+flag+"="+value)
+	case option == "ro":
+		r.Flags = append(r.Flags, "--read-only")
+	case option == "rw":
+		r.Flags = append(r.Flags, "--read-only=false")
+	case option == "allow_other":
+		r.Flags = append(r.Flags, "--allow-other")
+	case slices.Contains(KernelOptions, option):
+		r.Flags = append(r.Flags, "--options="+option)
+	case slices.Contains(satisfiedOptions, name) && (!hasValue || name == "user" || name == "comment"):
+	case strings.HasPrefix(option, "x-"), strings.HasPrefix(option, "X-"): // These belong to other programs.
+	case option == "remount":
+		return &foci.Error{Kind: foci.Invalid, Msg: "the options of a running mount cannot be changed", Fix: "unmount it and mount it again"}
+	case name == "context":
+		return &foci.Error{Kind: foci.Invalid, Msg: "the mount option context= belongs to SELinux and is not supported", Fix: "select a Foci context with foci_context=NAME"}
+	case sloppy:
+		r.Skipped = append(r.Skipped, option)
+	default:
+		return &foci.Error{Kind: foci.Invalid, Msg: "the mount option " + foci.Clip(option) + " is not supported", Fix: "remove it; foci help mount lists the options"}
+	}
+	return nil
+}
+
+// splitOptions splits a list at its commas. Double quotes protect commas, and are removed.
+func splitOptions(list string) (options []string, err error) {
+	var option []byte
+	quoted := false
+	for _, c := range []byte(list + ",") {
+		switch {
+		case c == '"':
+			quoted = !quoted
+		case c != ',' || quoted:
+			option = append(option, c)
+		case len(option) > 0:
+			options, option = append(options, string(option)), option[:0]
+		}
+	}
+	if quoted {
+		return nil, foci.Errorf(foci.Invalid, "the mount options %.80q lack a closing quote", list)
+	}
+	return options, nil
+}
+
+// bucketOfSource returns the bucket that the first field of an fstab line names. If the current directory
+// has a file of that name, mount(8) passes the file's path instead: in /, "home" arrives as "/home".
+func bucketOfSource(source string) (string, error) {
+	name := strings.TrimPrefix(source, "foci://")
+	if strings.HasPrefix(source, "/") {
+		name = filepath.Base(source)
+		local, _ := filepath.Abs(name) // After an error, the comparison fails.
+		if resolved, _ := filepath.EvalSymlinks(local); resolved != source {
+			return "", &foci.Error{Kind: foci.Invalid, Msg: foci.Clip(source) + " is a path, not the name of a file system or bucket", Fix: "write the name as foci://NAME"}
+		}
+	}
+	return name, foci.ValidateBucket(name)
+}
+
+// ParseUnmountHelper parses the arguments of umount.fuse.foci, DIR [-flnv] [-t TYPE], and returns the
+// arguments for foci umount.
+func ParseUnmountHelper(args []string) ([]string, error) {
+	f := helperFlags("umount.fuse.foci")
+	force, lazy := f.BoolP("force", "f", false, ""), f.BoolP("lazy", "l", false, "")
+	if err := parseHelper(f, args, 1, "DIR [-flnv]"); err != nil {
+		return nil, err
+	}
+	switch {
+	case *force:
+		return []string{"--force", "--", f.Arg(0)}, nil
+	case *lazy:
+		return []string{"--lazy", "--", f.Arg(0)}, nil
+	}
+	return []string{"--", f.Arg(0)}, nil
+}
+
+// helperFlags returns the flags that both helpers take and that need no action. The helpers never write
+// /etc/mtab, and the type has already selected the helper.
+func helperFlags(name string) *pflag.FlagSet {
+	f := pflag.NewFlagSet(name, pflag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	f.BoolP("no-mtab", "n", false, "")
+	f.BoolP("verbose", "v", false, "")
+	f.StringP("types", "t", "", "")
+	return f
+}
+
+func parseHelper(f *pflag.FlagSet, args []string, operands int, usage string) error {
+	if err := f.Parse(args); err != nil || f.NArg() != operands {
+		return &foci.Error{Kind: foci.Invalid, Msg: "the arguments are not supported", Err: err, Fix: "want " + f.Name() + " " + usage}
+	}
+	return nil
+}

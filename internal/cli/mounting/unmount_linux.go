@@ -1,0 +1,107 @@
+package mounting
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// stopDelay is how long a mount process may take to notice that it was unmounted.
+const stopDelay = 5 * time.Second
+
+// Unmount stores the changes of the mount at dir, unmounts it, and waits until its process has ended
+// the session. The note is not empty if the mount was removed but its process did not confirm that.
+func Unmount(ctx context.Context, dir string, o UnmountOptions) (note string, err error) {
+	table, err := readMountTable()
+	if err != nil {
+		return "", err
+	}
+	resolved, err := table.resolve(dir)
+	e := table.at(resolved)
+	if err != nil || e.fsType != fsType {
+		return "", &foci.Error{Kind: foci.Invalid, Op: "unmount", Where: dir, Msg: "Foci is not mounted here", Err: err, Fix: "list the mounts with findmnt -t " + fsType}
+	}
+	if o.Lazy {
+		return "", removeMount(e.dir, true)
+	}
+	u := unmounting{entry: e, force: o.Force, process: watch(e)}
+	if u.process != nil {
+		defer u.process.conn.Close()
+	}
+	if o.Force && u.process != nil && u.process.pid != 0 {
+		return "", u.stopProcess()
+	}
+	flushErr := u.flush()
+	if ctx.Err() != nil {
+		return "", foci.Errorf(foci.Canceled, "%s is still mounted: %w", e.dir, context.Cause(ctx))
+	}
+	if u.process == nil && isStale(e.dir) {
+		return "removed a stale mount; its process had died, so changes after the last fsync may be lost", removeMount(e.dir, true)
+	}
+	note, err = u.remove(table.elsewhere(e))
+	return note, errors.Join(flushErr, err)
+}
+
+// unmounting is the state of one call to Unmount.
+type unmounting struct {
+	entry   mountEntry
+	force   bool
+	process *watcher // process is nil if the mount process cannot be reached.
+}
+
+// stopProcess makes the mount process unmount, and waits for it.
+func (u *unmounting) stopProcess() error {
+	if err := syscall.Kill(u.process.pid, syscall.SIGTERM); err != nil {
+		return fmt.Errorf("cannot stop the mount process %d: %w", u.process.pid, err)
+	}
+	return u.process.result()
+}
+
+// flush stores all changes while the mount still exists. An fsync covers all earlier operations of a
+// mount. Root cannot open the private mount of another user, and relies on the mount process then.
+func (u *unmounting) flush() error {
+	if u.entry.readOnly {
+		return nil
+	}
+	root, err := os.Open(u.entry.dir)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	if err == nil {
+		err = errors.Join(root.Sync(), root.Close())
+	}
+	if err != nil {
+		return &foci.Error{Kind: foci.OutcomeUnknown, Op: "unmount", Where: u.entry.dir, Msg: "some changes were not stored", Err: err, Fix: "see the log of the mount"}
+	}
+	return nil
+}
+
+// remove unmounts, and waits for the mount process unless the file system stays in use.
+func (u *unmounting) remove(mountedElsewhere bool) (note string, err error) {
+	dir := u.entry.dir
+	switch err := removeMount(dir, false); {
+	case err == errBusy && u.force:
+		return "the mount process keeps running until the last open file is closed", removeMount(dir, true)
+	case err == errBusy:
+		return "", &foci.Error{
+			Kind: foci.Busy, Op: "unmount", Where: dir, Msg: "programs still use the mount, so it stays mounted",
+			Fix: "find them with fuser -vm " + dir + ", or run foci umount --force, which makes their open files fail",
+		}
+	case err != nil:
+		return "", err
+	case mountedElsewhere:
+		return "the mount process keeps running, because the file system has another mount point", nil
+	case u.process == nil:
+		return "the mount process cannot be reached from here, and ends its session in the background", nil
+	case !u.process.stopsWithin(stopDelay):
+		// A new mount namespace, such as a container's, gets its own copy of every mount.
+		return fmt.Sprintf("the mount process keeps running, because another mount namespace has a copy of the mount; stop it with kill %d", u.process.pid), nil
+	}
+	return "", u.process.result()
+}
