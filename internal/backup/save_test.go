@@ -120,7 +120,7 @@ func TestSaveAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if restored != saved {
+	if !reflect.DeepEqual(restored, saved) {
 		t.Errorf("restored %+v, saved %+v", restored, saved)
 	}
 	same(t, "books", from, to)
