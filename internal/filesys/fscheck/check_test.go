@@ -1,0 +1,203 @@
+package fscheck
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+var garbage = []byte("garbage")
+
+// damageCases lists ways to damage the populated file system, each with a problem that must be reported.
+var damageCases = []struct {
+	name   string
+	kind   Kind
+	path   string // "inode" stands for any path that the root does not reach
+	damage func(f *fixture)
+}{
+	{"damaged inode page", MissingInode, "/a/one", func(f *fixture) { f.set(f.inos["a/one"].Page().Key(), garbage) }},
+	{"damaged directory", MissingInode, "/a/b", func(f *fixture) { f.set(f.inos["a/b"].Page().Key(), garbage) }},
+	{"damaged root", MissingInode, "/", func(f *fixture) { f.set(fsformat.Root.Page().Key(), garbage) }},
+	{"damaged map page", MissingPage, "/a/sparse", func(f *fixture) { f.set(f.mapPage("a/sparse").Key(), garbage) }},
+	{"damaged trash", DamagedObject, "", func(f *fixture) { f.set(fsformat.TrashID{Due: 1 << 46}.Key(), garbage) }},
+	{"damaged counter", DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, garbage) }},
+	{"missing counter", DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, nil) }},
+	{"damaged session", DamagedObject, "", func(f *fixture) { f.set(fsformat.SessionID(9000).Key(), garbage) }},
+	{"missing part of a directory", MissingPage, "/wide", func(f *fixture) { f.set(f.inos["wide"].Page().Child(3).Key(), nil) }},
+	{"missing inode", MissingInode, "/a/small", func(f *fixture) {
+		f.setRow(f.inos["a/small"].Page(), f.inos["a/small"].RowKey(fsformat.InodeRow), "")
+	}},
+	{"name of a removed file", MissingInode, "/a/one", func(f *fixture) { f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 }) }},
+	{"type", WrongType, "/a/one", func(f *fixture) {
+		f.setEntry("a", "one", fsformat.Entry{Ino: f.inos["a/one"], Mode: fsformat.ModeFIFO})
+	}},
+	{"links of a file", WrongLinks, "/a/two", func(f *fixture) { f.setEntry("a/b", "link", fsformat.Entry{}) }},
+	{"links of a directory", WrongLinks, "/a", func(f *fixture) { f.editInode("a", func(n *fsformat.Inode) { n.Nlink++ }) }},
+	{"second name of a directory", WrongLinks, "/a/b/c", func(f *fixture) {
+		f.setEntry("a", "again", fsformat.Entry{Ino: f.inos["a/b/c"], Mode: fsformat.ModeDir})
+	}},
+	{"parent", WrongParent, "/a/b", func(f *fixture) { f.editInode("a/b", func(n *fsformat.Inode) { n.Parent = fsformat.Root }) }},
+	{"hash", WrongHash, "/a/lost", func(f *fixture) {
+		f.setRow(f.inos["a"].Page(), fsformat.EntryKey(77, "lost"), fsformat.Entry{Ino: f.inos["a/one"], Mode: fsformat.ModeRegular}.Encode())
+	}},
+	{"entry in a split page", WrongHash, "/wide/x", func(f *fixture) {
+		f.setEntry("wide", "x", fsformat.Entry{Ino: f.inos["a/one"], Mode: fsformat.ModeRegular})
+	}},
+	{"entry count", WrongSize, "/wide", func(f *fixture) { f.editInode("wide", func(n *fsformat.Inode) { n.Size-- }) }},
+	{"extent beyond the size", WrongSize, "/a/one", func(f *fixture) { f.editInode("a/one", func(n *fsformat.Inode) { n.Size-- }) }},
+	{"inline beyond the size", WrongSize, "/a/small", func(f *fixture) { f.editInode("a/small", func(n *fsformat.Inode) { n.Size-- }) }},
+	{"size of a link", WrongSize, "/a/symlink", func(f *fixture) { f.editInode("a/symlink", func(n *fsformat.Inode) { n.Size++ }) }},
+	{"used bytes", WrongSize, "/a/sparse", func(f *fixture) { f.editInode("a/sparse", func(n *fsformat.Inode) { n.Used++ }) }},
+	{"detached cycle", Cycle, "inode", func(f *fixture) {
+		f.setEntry("a", "b", fsformat.Entry{})
+		f.setEntry("a/b/c", "b", fsformat.Entry{Ino: f.inos["a/b"], Mode: fsformat.ModeDir})
+		f.editInode("a/b", func(n *fsformat.Inode) { n.Parent = f.inos["a/b/c"] })
+	}},
+	{"unreachable directory", Unreachable, "inode", func(f *fixture) { f.setEntry(".", "a", fsformat.Entry{}) }},
+	{"unreachable file", Unreachable, "inode", func(f *fixture) { f.setEntry("a", "one", fsformat.Entry{}) }},
+	{"extent of a link", StrayRow, "/a/symlink", func(f *fixture) { f.setExtent("a/symlink", 0, f.extent("a/one")) }},
+	{"stripe in the wrong page", StrayRow, "/a/one", func(f *fixture) { f.setExtent("a/one", 9, f.extent("a/one")) }},
+	{"short block", BadExtent, "/a/one", func(f *fixture) { f.set(f.extent("a/one").Block.Key(), content[1:]) }},
+	{"missing block", MissingBlock, "/a/b/three", func(f *fixture) { f.set(f.extent("a/b/three").Block.Key(), nil) }},
+	{"shared block", UsedTwice, "/a/b/three", func(f *fixture) { f.setExtent("a/b/three", 0, f.extent("a/one")) }},
+	{"block in the trash", UsedInTrash, "/a/one", func(f *fixture) { f.trash(fsformat.Garbage{Blocks: []fsformat.BlockID{f.extent("a/one").Block}}) }},
+	{"directory in the trash", UsedInTrash, "/a/b", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.inos["a/b"].Page()}}) }},
+	{"map page in the trash", UsedInTrash, "/a/sparse", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.mapPage("a/sparse")}}) }},
+	{"counter behind", WrongCounter, "", func(f *fixture) {
+		id := fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(5000, 1)}
+		f.set(id.Key(), (&fsformat.Page{ID: id}).Encode())
+	}},
+}
+
+func TestCheckFindsDamage(t *testing.T) {
+	base := newFixture(t, time.Hour)
+	base.populate()
+	r := base.clean()
+	if want := int64(4*len(content) + len("small") + len("one") + farOffset); r.Directories != 5 || r.Files != wideFiles+6 || r.Blocks != 4 || r.Bytes != want {
+		t.Errorf("report %+v, want %d bytes", r, want)
+	}
+	leak := fsformat.BlockID{Session: base.extent("a/one").Block.Session, Seq: 999}.Key()
+	base.store(leak, garbage)
+	for _, c := range damageCases {
+		t.Run(c.name, func(t *testing.T) {
+			f := *base
+			f.T = t
+			c.damage(&f)
+			r := f.check(Options{Reclaim: true})
+			if !slices.ContainsFunc(r.Problems, func(p Problem) bool {
+				return p.Kind == c.kind && (p.Path == c.path || c.path == "inode" && p.Path[0] != '/')
+			}) {
+				t.Errorf("problems %+v, want %s at %q", r.Problems, c.kind, c.path)
+			}
+			if r.Reclaimed || f.get(leak) == nil {
+				t.Error("a block was reclaimed from a damaged file system")
+			}
+		})
+	}
+	base.store(leak, nil)
+	base.clean()
+}
+
+func TestReclaimDeletesLeaksAndTrash(t *testing.T) {
+	f := newFixture(t, time.Hour)
+	f.populate()
+	m := f.mount()
+	for _, name := range []string{"a/sparse", "a/b/c"} {
+		f.must(m.Remove(name))
+	}
+	f.must(m.RemoveAll("wide"))
+	f.must(m.Truncate("a/b/three", 0))
+	f.must(m.Close())
+	if r := f.clean(); r.TrashBlocks != 2 || r.TrashBytes != int64(2*len(content)) {
+		t.Errorf("report %+v, want two blocks in the trash", r)
+	}
+
+	writer := f.extent("a/one").Block.Session
+	block := fsformat.BlockID{Session: writer, Seq: 999}
+	page := fsformat.Page{ID: fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(writer, 9999)}}
+	gone := []string{block.Key(), page.ID.Key(), f.extent("a/one").Block.Key(), f.mapPage("a/sparse").Key(), f.inos["wide"].Page().Child(0).Key()}
+	f.store(block.Key(), garbage)
+	f.store(page.ID.Key(), page.Encode())
+	f.setEntry("a", "one", fsformat.Entry{})
+	f.editInode("a", func(n *fsformat.Inode) { n.Size-- })
+	f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 })
+	r := f.check(Options{Reclaim: true})
+	if r.Damage != 0 || r.LeakedBlocks != 1 || r.LeakedBytes != int64(len(garbage)) || r.LeakedPages != 1 || r.LeakedInodes != 1 || !r.Reclaimed {
+		t.Errorf("report %+v, want one leak of each kind", r)
+	}
+	for _, key := range gone {
+		if f.get(key) != nil {
+			t.Errorf("%s was not deleted", key)
+		}
+	}
+	if r := f.clean(); r.TrashBlocks != 0 || r.Files != 4 || r.Blocks != 1 {
+		t.Errorf("report %+v, want four files and no trash", r)
+	}
+}
+
+// churn creates, rewrites, moves and removes files and directories until ctx ends.
+func churn(ctx context.Context, m *focifs.FS, name string) error {
+	for i := 0; ctx.Err() == nil; i++ {
+		dir, moved := fmt.Sprint("x/", name, i), fmt.Sprint("y/", name, i)
+		steps := []func() error{
+			func() error { return m.Mkdir(dir, 0o755) },
+			func() error { return m.WriteFile(dir+"/f", content, 0o644) },
+			func() error { return m.WriteFile(dir+"/g", content, 0o644) },
+			m.Sync,
+			func() error { return m.Rename(dir+"/g", "y/"+name) },
+			func() error { return m.WriteFile(dir+"/f", content[1:], 0o644) },
+			func() error { return m.Rename(dir, moved) },
+			func() error { return m.RemoveAll(fmt.Sprint("y/", name, i-2)) },
+		}
+		for _, step := range steps {
+			if err := step(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Reclaiming while mounts write must not mistake their new blocks for leaks.
+func TestCheckWhileMountsAreBusy(t *testing.T) {
+	f := newFixture(t, time.Millisecond)
+	first, second := f.mount(), f.mount()
+	f.must(first.Mkdir("x", 0o755))
+	f.must(first.Mkdir("y", 0o755))
+	ctx, stop := context.WithCancel(t.Context())
+	var busy errgroup.Group
+	busy.Go(func() error { return churn(ctx, first, "first") })
+	busy.Go(func() error { return churn(ctx, second, "second") })
+	for checked := 0; checked < 5 && !t.Failed(); {
+		r := f.check(Options{Reclaim: true})
+		if r.Damage > 0 || r.HasLeaks() {
+			t.Errorf("report %+v", r)
+		}
+		if r.Blocks > 0 {
+			checked++
+		}
+	}
+	stop()
+	f.must(busy.Wait())
+	f.clean()
+}
+
+func TestCheckRecoversKilledMount(t *testing.T) {
+	f := newFixture(t, time.Hour)
+	m := f.mount()
+	f.must(m.MkdirAll("a/b", 0o755))
+	f.must(m.WriteFile("a/b/synced", content, 0o644))
+	f.must(m.Sync())
+	f.must(m.WriteFile("a/unsynced", make([]byte, 9<<20), 0o644))
+	kill(m)
+	if r := f.clean(); r.Directories != 3 || r.Files == 0 || r.Bytes < int64(len(content)) {
+		t.Errorf("report %+v lacks the synced file", r)
+	}
+}
