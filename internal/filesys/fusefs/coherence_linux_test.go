@@ -238,3 +238,23 @@ func TestDirectWritesReachReadersOnSameMount(t *testing.T) {
 		t.Errorf("an open reader got %q, %v", got, err)
 	}
 }
+
+// The kernel decides EEXIST itself, from a lookup that does not say what it is for.
+func TestExclusiveCreateSeesRemoval(t *testing.T) {
+	a, b := twoMounts(t)
+	for name, create := range map[string]func(path string) error{
+		"mkdir": func(path string) error { return os.Mkdir(path, 0o755) },
+		"open": func(path string) error {
+			f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL, 0o644)
+			if err != nil {
+				return err
+			}
+			return f.Close()
+		},
+	} {
+		must(t, create(a.path(name)))
+		wantErrno(t, name, create(b.path(name)), unix.EEXIST)
+		must(t, os.Remove(a.path(name)))
+		must(t, create(b.path(name)))
+	}
+}

@@ -26,6 +26,12 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 			c.Fresh()
 		}
 		a, err := c.Lookup(r.ino, name)
+		if err == nil && fs.nodes.cached(link{r.ino, name}, a.Ino) {
+			// The kernel asks again for a cached name when it is about to create that name. It fails with EEXIST
+			// on its own if the lookup succeeds, so the result must be current.
+			c.Fresh()
+			a, err = c.Lookup(r.ino, name)
+		}
 		if err == nil {
 			fs.entry(link{r.ino, name}, &a, out)
 		} else if !retrying && errors.Is(err, mount.ENOENT) {

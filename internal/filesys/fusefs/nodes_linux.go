@@ -10,13 +10,21 @@ import (
 )
 
 const (
-	// tick is the unit of the expiry times in the node table. It lets 32 bits cover 13 years.
-	tick = 100 * time.Millisecond
+	// tick is the unit of an instant.
+	tick = 10 * time.Millisecond
+	// aliasGrace is added to an alias's expiry, because the kernel starts a timeout only when it has the response.
+	aliasGrace = instant(250 * time.Millisecond / tick)
 	// maxAliases limits the additional names that are remembered for one inode.
 	maxAliases = 8
 	// maxPath limits the names that one open revalidates.
 	maxPath = 1024
 )
+
+// instant is a time in ticks. It wraps around, so a name that is 248 days old may look cached again, which costs
+// only a revalidation.
+type instant uint32
+
+func (i instant) before(other instant) bool { return int32(other-i) > 0 }
 
 // link is a name in a directory. The zero value is no name.
 type link struct {
@@ -27,19 +35,19 @@ type link struct {
 // node describes what the kernel has cached about an inode. The kernel can know millions of inodes, so a
 // node takes only 48 bytes.
 type node struct {
-	link           // link is the name under which the kernel last found the inode.
-	pages   uint64 // pages is the Stamp of the content in the page cache, or unknownPages.
-	lookups uint32 // lookups counts the kernel's references. It may wrap around.
-	expires uint32 // expires is the tick from which the kernel looks link up again.
-	attrs   uint32 // attrs is a fingerprint of the oldest attributes that the kernel may still use.
-	sized   uint32 // sized is the folded Stamp of the last attributes that were sent to the kernel.
+	link            // link is the name under which the kernel last found the inode.
+	pages   uint64  // pages is the Stamp of the content in the page cache, or unknownPages.
+	lookups uint32  // lookups counts the kernel's references. It may wrap around.
+	expires instant // expires is the time from which the kernel looks link up again.
+	attrs   uint32  // attrs is a fingerprint of the oldest attributes that the kernel may still use.
+	sized   uint32  // sized is the folded Stamp of the last attributes that were sent to the kernel.
 }
 
 // alias is an earlier name of an inode that the kernel may still have cached: a hard link, or the name
 // from before another mount renamed the inode.
 type alias struct {
 	link
-	expires uint32
+	expires instant
 }
 
 // nodeTable tracks the inodes that the kernel knows.
@@ -60,7 +68,7 @@ func newNodeTable() *nodeTable {
 	}
 }
 
-func (t *nodeTable) now() uint32 { return uint32(time.Since(t.start) / tick) }
+func (t *nodeTable) now() instant { return instant(time.Since(t.start) / tick) }
 
 // found records that the kernel is about to receive an inode under a name.
 func (t *nodeTable) found(l link, a *mount.Attr) {
@@ -82,8 +90,7 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 	}
 	n.lookups++
 	n.sized = fold(a.Stamp)
-	// The two extra ticks cover rounding and the time until the kernel has the response.
-	n.expires = t.now() + uint32(a.Valid/tick) + 2
+	n.expires = t.now() + instant(a.Valid/tick) + 2 // Both terms are rounded down.
 }
 
 // forget drops count of the kernel's references to an inode.
@@ -140,6 +147,16 @@ func (t *nodeTable) named(ino mount.Ino) (link, bool) {
 	return link{}, false
 }
 
+// cached reports whether the kernel has received an inode under a name that has not expired yet.
+func (t *nodeTable) cached(l link, ino mount.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.nodes[ino]; n != nil && n.link == l {
+		return t.now().before(n.expires)
+	}
+	return slices.ContainsFunc(t.aliases[ino], func(a alias) bool { return a.link == l })
+}
+
 // path returns the names through which the kernel may have reached an inode.
 func (t *nodeTable) path(ino mount.Ino) []mount.Link {
 	t.mu.Lock()
@@ -160,7 +177,7 @@ func (t *nodeTable) appendLinks(path []mount.Link, ino mount.Ino) []mount.Link {
 		path = append(path, mount.Link{Dir: n.dir, Name: n.name, Ino: ino})
 	}
 	for _, a := range t.aliases[ino] {
-		if t.now() < a.expires {
+		if t.now().before(a.expires) {
 			path = append(path, mount.Link{Dir: a.dir, Name: a.name, Ino: ino})
 		}
 	}
@@ -174,17 +191,17 @@ func (t *nodeTable) demote(ino mount.Ino, n *node) {
 	if l.dir == 0 {
 		return
 	}
-	now := t.now()
-	if now >= n.expires {
+	now, expires := t.now(), n.expires+aliasGrace
+	if !now.before(expires) {
 		return
 	}
-	list := append(t.aliases[ino], alias{l, n.expires})
+	list := append(t.aliases[ino], alias{l, expires})
 	t.aliases[ino] = slices.Delete(list, 0, max(0, len(list)-maxAliases))
 	if len(t.aliases) < t.sweepAt {
 		return
 	}
 	for ino, list := range t.aliases {
-		if !slices.ContainsFunc(list, func(a alias) bool { return now < a.expires }) {
+		if !slices.ContainsFunc(list, func(a alias) bool { return now.before(a.expires) }) {
 			delete(t.aliases, ino)
 		}
 	}
