@@ -72,6 +72,12 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Sna
 	opening, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
 	if s.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose}); err != nil {
+		if foci.KindOf(err) == foci.Denied {
+			err = &foci.Error{
+				Kind: foci.Denied, Where: "file system " + bucket, Msg: "pausing the mounts needs the right to write to the bucket",
+				Fix: "pass a credential with that right, with --credential",
+			}
+		}
 		return nil, err
 	}
 	if err := s.copyFrozen(ctx); err != nil {

@@ -1,9 +1,8 @@
 package snapshot
 
 import (
-	"os"
-
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // spoolMemory is the most data that a spool keeps in memory.
@@ -13,7 +12,7 @@ const spoolMemory = 32 << 20
 type spool struct {
 	limit   int
 	tail    []byte
-	file    *os.File
+	file    *vfs.TempFile
 	written int64 // written is the size of the file.
 }
 
@@ -36,10 +35,9 @@ func (s *spool) add(data []byte) (span, error) {
 
 func (s *spool) flush() (err error) {
 	if s.file == nil {
-		if s.file, err = os.CreateTemp("", "foci-snapshot-"); err != nil {
+		if s.file, err = vfs.CreateTemp("foci-snapshot-"); err != nil {
 			return err
 		}
-		_ = os.Remove(s.file.Name()) // A killed process then leaves no file. On Windows, close removes it.
 	}
 	n, err := s.file.Write(s.tail)
 	s.written, s.tail = s.written+int64(n), s.tail[:0]
@@ -61,7 +59,6 @@ func (s *spool) read(at span) ([]byte, error) {
 func (s *spool) close() {
 	if s.file != nil {
 		_ = s.file.Close() // The content is no longer needed.
-		_ = os.Remove(s.file.Name())
 	}
 }
 
