@@ -44,6 +44,9 @@ type progress struct {
 	job        *task
 	freezing   bool // freezing reports that the call has begun a freeze and not yet returned.
 	confirmed  bool // confirmed reports that the freeze was still valid when the call began.
+	// doubting reports that the call has found pages that disagree, first at doubtedAt.
+	doubting  bool
+	doubtedAt time.Duration
 }
 
 // abort is the panic value that ends an attempt.
@@ -262,9 +265,22 @@ func (c *Call) retry(ino Ino, missing fsformat.PageID) {
 }
 
 // damaged fails the call because a page lacks something that must exist.
+//
+// If the mount's clock stood still, as on a suspended virtual machine, the mount may have lost its leases
+// without knowing it. Its own pages then disagree with the stored ones, although nothing is damaged. The call
+// therefore first waits for a heartbeat, which either succeeds or ends the session.
 func (c *Call) damaged(id fsformat.PageID) {
-	c.m.reportDamage(id.Key())
-	c.m.needsRun = true
+	m := c.m
+	if !m.cfg.ReadOnly && m.stuck == 0 {
+		if !c.doubting {
+			c.doubting, c.doubtedAt, m.beatWanted, m.needsRun = true, m.now, true, true
+		}
+		if m.beatSent < c.doubtedAt {
+			c.wait()
+		}
+	}
+	m.reportDamage(id.Key())
+	m.needsRun = true
 	c.fail(EIO)
 }
 
