@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -84,19 +85,30 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 	inParallel(t, g.Blocks, m.deleteBlock)
 	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) { complete = m.deletePage(t, id) && complete })
 	slices.Sort(g.Inodes)
+	var open fsformat.Garbage
 	inParallel(t, g.Inodes, func(t *task, ino Ino) {
 		err := t.call(func(c *Call) error {
 			reaped, err := c.reap(ino)
 			deleted = deleted || reaped
 			return err
 		})
-		complete = complete && err == nil
+		if err == errStillOpen {
+			open.Inodes = append(open.Inodes, ino)
+		} else if err != nil {
+			complete = false
+		}
 	})
-	if len(g.Inodes) > 0 {
+	if len(open.Inodes) < len(g.Inodes) {
 		m.commit(t, m.lastSlot())
 	}
-	if complete {
+	// Open files stay in this object. A new object for them would be duplicated whenever two mounts work on the
+	// trash at once, and would keep the janitor busy while the store is full.
+	switch {
+	case !complete:
+	case open.Len() == 0:
 		m.deleteGarbage(t, key)
+	case open.Len() < g.Len():
+		t.do(Request{Kind: Put, Key: key, Data: open.Encode(), Priority: Essential})
 	}
 	return deleted
 }
@@ -147,20 +159,24 @@ func (m *Machine) deletePage(t *task, id fsformat.PageID) bool {
 	return ok
 }
 
-// reap removes the rows of a file without names, and frees its content. If the file is still open, reap puts
-// it back into the trash.
+// errStillOpen means that a file without names cannot be removed yet.
+var errStillOpen = errors.New("the file is still open")
+
+// reap removes the rows of a file without names, and frees its content. It fails with errStillOpen if this
+// mount or the file's keeper has the file open.
 func (c *Call) reap(ino Ino) (reaped bool, err error) {
 	defer c.finish(&err)
 	c.enterToChange()
 	m := c.m
+	if m.files[ino] != nil {
+		return false, errStillOpen
+	}
 	n := c.tryLeaseNode(ino)
 	if n == nil || n.Nlink > 0 || ino.IsDir() {
 		return false, nil
 	}
-	if m.files[ino] != nil || n.Keeper != 0 && n.Keeper != m.id && c.sessionAlive(n.Keeper) {
-		g := m.garbage(false)
-		g.Inodes = append(g.Inodes, ino)
-		return false, nil
+	if n.Keeper != 0 && n.Keeper != m.id && c.sessionAlive(n.Keeper) {
+		return false, errStillOpen
 	}
 	c.erase(n, 0, fsformat.MaxFileSize, true)
 	for _, row := range slices.Clone(n.page.WithPrefix(ino.RowPrefix())) {
