@@ -104,8 +104,10 @@ func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 	dir := c.leaseDir(dirIno)
 	at := c.locate(dirIno, name, c.lease)
 	c.require(at.exists(), ENOENT)
-	if wantDir && at.Ino.IsDir() && mutant.On(mutant.RmdirWithoutLease) {
+	if mutant.On(mutant.RmdirWithoutLease) && wantDir && at.Ino.IsDir() && !c.m.page(at.Ino.Page()).held() {
 		c.require(c.readNode(at.Ino).Size == 0, ENOTEMPTY)
+		g := c.m.garbage(false)
+		g.Pages = append(g.Pages, at.Ino.Page())
 	} else {
 		c.dropName(c.leaseRemovable(at.Ino, wantDir))
 	}

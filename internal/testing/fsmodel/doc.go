@@ -2,8 +2,8 @@
 // fssim checks the real one, so it shares no code with it and has no pages, leases or journal.
 //
 // Operations address files by inode number. The caller chooses the number of each new inode and
-// supplies the time. An operation that fails changes nothing, and returns the errno that Linux
-// returns. Permissions are not checked. An inode whose last name was removed stays, with a link
+// supplies the time. An operation that fails changes nothing, and returns an errno that POSIX
+// allows. Permissions are not checked. An inode whose last name was removed stays, with a link
 // count of 0, as if some process held it open forever.
 //
 // [FS.Clone] is cheap, because an operation replaces the inodes that it changes and never modifies

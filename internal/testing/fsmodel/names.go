@@ -8,12 +8,12 @@ const MaxName = 255
 // entry returns the inode that a name refers to, or 0 if the directory has no such name.
 func (fs *FS) entry(dir Ino, name string) (Ino, error) {
 	switch d := fs.inodes[dir]; {
+	case len(name) > MaxName:
+		return 0, ENAMETOOLONG
 	case d == nil:
 		return 0, ESTALE
 	case !d.IsDir():
 		return 0, ENOTDIR
-	case len(name) > MaxName:
-		return 0, ENAMETOOLONG
 	case name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\x00"):
 		return 0, EINVAL
 	case d.Nlink == 0:
@@ -104,12 +104,11 @@ func (fs *FS) Create(dir Ino, name string, ino Ino, n NewInode, now Time) error 
 // Link gives a file another name.
 func (fs *FS) Link(ino, dir Ino, name string, now Time) error {
 	n := fs.inodes[ino]
-	if n == nil {
-		return ESTALE
-	}
 	switch err := fs.vacant(dir, name); {
 	case err != nil:
 		return err
+	case n == nil:
+		return ESTALE
 	case n.IsDir():
 		return EPERM
 	case n.Nlink == 0:
@@ -164,6 +163,9 @@ const (
 func (fs *FS) Rename(fromDir Ino, from string, toDir Ino, to string, flags uint32, now Time) (moved, other Ino, err error) {
 	if flags > Exchange {
 		return 0, 0, EINVAL
+	}
+	if len(to) > MaxName {
+		return 0, 0, ENAMETOOLONG
 	}
 	if moved, err = fs.Lookup(fromDir, from); err != nil {
 		return 0, 0, err

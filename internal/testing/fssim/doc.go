@@ -1,0 +1,25 @@
+// Package fssim is a deterministic simulator for the file system. It runs several [mount.Machine]
+// values against a simulated object store, injects faults, and compares the result of every call
+// with package fsmodel. The seed decides everything, so a failing run can be repeated.
+//
+// A run has these phases:
+//
+//  1. Workers on two to four hosts make random calls while hosts crash and pause, requests are lost
+//     or delayed, and the store fills up. Some runs take a backup meanwhile.
+//  2. The faults stop, and every call must finish.
+//  3. One host is killed while it holds leases, and another must continue within one TTL plus the
+//     time for the replay.
+//  4. A new mount reads the whole tree, and then deletes it. No block or page may remain.
+//  5. The backup is restored into an empty store, and must equal the model at the time of the freeze.
+//
+// The checks rest on three rules:
+//
+//   - A changing call takes effect in the attempt that succeeds. It is applied to the model at that
+//     instant, and must succeed there too.
+//   - Any other result must match a state of the model in the call's window. The window ends with the
+//     call. It starts with the call, or earlier by as much as the guarantees allow a cache to lag.
+//   - When the store shows that a session has ended, the changes in its uncommitted slots are removed
+//     from the model. All other changes must still succeed without them, and no Sync may have covered them.
+//
+// Workers are coroutines, and only one of them runs at a time. There are no locks.
+package fssim

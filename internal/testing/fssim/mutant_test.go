@@ -1,0 +1,87 @@
+package fssim
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// These patterns match the violations that show real harm. A mutant must cause such a violation, and not
+// only a leak or a stuck call, which could be a side effect of the way in which the rule is switched off.
+const (
+	missingData   = `needs block`
+	wrongResult   = `but the states of the model|listing that lacks`
+	brokenTree    = `damaged or missing|input/output error`
+	lostAfterSync = `sync .* is not committed`
+)
+
+// caughtBy holds, for each mutant, the expected violation and a seed that shows it. A change of the
+// simulator or of the machine moves these seeds, so the test searches onward from them.
+var caughtBy = map[mutant.Name]struct {
+	seed      uint64
+	violation string
+}{
+	mutant.SlotBeforeBlocks:        {1, missingData},
+	mutant.CheckpointAhead:         {1, wrongResult},
+	mutant.ReplayWithoutLease:      {1, wrongResult},
+	mutant.ReplayWithoutApplied:    {1, wrongResult},
+	mutant.TakeoverWithoutSeal:     {1, lostAfterSync},
+	mutant.SealFromStart:           {1, wrongResult},
+	mutant.SweepCheckpointedBlocks: {1, missingData},
+	mutant.RmdirWithoutLease:       {1, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
+	mutant.ParentBeforeChild:       {1, brokenTree},
+	mutant.MoveWithoutRenameLease:  {1, `rename .* succeeded, but the model gives: EINVAL`},
+	mutant.ReleaseBeforeFlush:      {1, wrongResult},
+	mutant.UnknownSlotFailed:       {1, missingData},
+	mutant.FreeBeforeCommit:        {1, missingData},
+}
+
+// searchSeeds is the number of seeds within which each mutant must be caught.
+const searchSeeds = 10_000
+
+// TestMutantsAreCaught shows that each rule of the protocol is necessary: some seed passes with the
+// rule and fails without it. With -v, it prints the seeds for caughtBy and the violations.
+func TestMutantsAreCaught(t *testing.T) {
+	if !mutant.Available {
+		t.Skip("needs the build tag mutants")
+	}
+	for _, name := range slices.Sorted(maps.Keys(caughtBy)) {
+		t.Run(string(name), func(t *testing.T) {
+			first, expected := caughtBy[name].seed, regexp.MustCompile(caughtBy[name].violation)
+			for seed := first; seed < first+searchSeeds; seed++ {
+				restore := mutant.Choose(name)
+				_, violation := Run(seed, nil)
+				restore()
+				if violation == nil || !expected.MatchString(violation.Error()) {
+					continue
+				}
+				if _, err := Run(seed, nil); err != nil {
+					t.Fatalf("seed %d also fails with the rule: %v", seed, err)
+				}
+				t.Logf("seed %d: %v\nto see it again: %s", seed, violation, replay(seed, name))
+				return
+			}
+			t.Errorf("none of %d seeds shows %q without the rule", searchSeeds, expected)
+		})
+	}
+}
+
+func TestEachMutantHasASeed(t *testing.T) {
+	source, err := os.ReadFile("../../core/mutant/filesystem.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := regexp.MustCompile(`Name = "([^"]+)"`).FindAllSubmatch(source, -1)
+	for _, m := range names {
+		if _, ok := caughtBy[mutant.Name(m[1])]; !ok {
+			t.Errorf("mutant %s is missing from caughtBy", m[1])
+		}
+	}
+	if len(names) != len(caughtBy) {
+		t.Errorf("found %d mutants, and caughtBy has %d", len(names), len(caughtBy))
+	}
+}
