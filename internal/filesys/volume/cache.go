@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 const (
@@ -33,7 +34,8 @@ type span struct {
 
 	done   chan struct{} // done is closed when status and data are set.
 	status mount.Status
-	data   *buffer.Buffer
+	data   []byte
+	buffer *buffer.Buffer // buffer holds data. It is nil if data is shared with the machine.
 
 	// cached and cost are guarded by the cache's mutex. cost is zero until the span has its data.
 	cached bool
@@ -42,7 +44,7 @@ type span struct {
 
 func (s *span) release() {
 	if s.refs.Add(-1) == 0 {
-		s.data.Free()
+		s.buffer.Free()
 	}
 }
 
@@ -98,6 +100,9 @@ func (c *blockCache) reserve(block fsformat.BlockID, start, end int) (s *span, i
 // findOrInsert returns the span that contains start. A new span does not overlap any other.
 func (c *blockCache) findOrInsert(block fsformat.BlockID, start, end int) (*span, bool) {
 	from, to := start/fetchAlign*fetchAlign, (end+fetchAlign-1)/fetchAlign*fetchAlign
+	if from == 0 && to > fetchAlign {
+		to = max(to, wire.MaxInline) // A block up to this size then arrives in one round trip instead of two.
+	}
 	spans, _ := c.blocks.Get(block)
 	for _, s := range spans {
 		switch {
@@ -122,7 +127,9 @@ func (c *blockCache) complete(s *span, data *buffer.Buffer, status mount.Status)
 	defer s.release()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.data, s.status = data, status
+	if s.status = status; status == mount.OK {
+		s.data, s.buffer = data.B, data
+	}
 	close(s.done)
 	c.pendingSpans--
 	c.pendingBytes -= s.end - s.start
@@ -143,7 +150,7 @@ func (c *blockCache) complete(s *span, data *buffer.Buffer, status mount.Status)
 
 // add inserts a whole block. The cache keeps data, which must not change any more.
 func (c *blockCache) add(block fsformat.BlockID, data []byte) {
-	s := &span{block: block, end: len(data), done: make(chan struct{}), status: mount.OK, data: buffer.Of(data), cached: true}
+	s := &span{block: block, end: len(data), done: make(chan struct{}), status: mount.OK, data: data, cached: true}
 	s.refs.Store(1)
 	close(s.done)
 	c.mu.Lock()
@@ -155,7 +162,7 @@ func (c *blockCache) add(block fsformat.BlockID, data []byte) {
 
 // charge counts the memory of a span, and evicts blocks until the cache is within its limit.
 func (c *blockCache) charge(s *span) {
-	s.cost = int64(cap(s.data.B)) + spanOverhead
+	s.cost = int64(cap(s.data)) + spanOverhead
 	c.bytes += s.cost
 	for c.bytes > c.limit {
 		c.blocks.RemoveOldest()

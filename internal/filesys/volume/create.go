@@ -46,20 +46,30 @@ func Create(ctx context.Context, c *client.Client, bucket string, o CreateOption
 		Geometry: fsformat.DefaultGeometry,
 	}
 	_, _ = rand.Read(super.ID[:]) // never fails
-	if err := o.validate(); err != nil {
+	if err := cmp.Or(foci.ValidateBucket(bucket), o.validate()); err != nil {
 		return err
 	}
 	if err := ensureBucket(ctx, c, bucket, o.Groups); err != nil {
 		return err
 	}
-	s := session(c)
 	objects := mount.Format(super, cmp.Or(o.Mode, DefaultMode), o.UID, o.GID)
+	for {
+		// After a conflict with a concurrent Create, one of the calls must still finish the work.
+		if err := format(ctx, c, bucket, objects, o.Quota); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// format sets the quota, which may be nil, and stores the objects of a new file system.
+func format(ctx context.Context, c *client.Client, bucket string, objects []mount.Object, quota *client.Quota) error {
+	s := session(c)
 	versions, err := leftovers(ctx, s, bucket, objects)
 	if err != nil {
 		return err
 	}
-	if o.Quota != nil {
-		if err := c.SetBucket(ctx, bucket, client.BucketSettings{Quota: o.Quota, Why: "the quota of a new file system"}); err != nil {
+	if quota != nil {
+		if err := c.SetBucket(ctx, bucket, client.BucketSettings{Quota: quota, Why: "the quota of a new file system"}); err != nil {
 			return err
 		}
 	}
@@ -68,9 +78,6 @@ func Create(ctx context.Context, c *client.Client, bucket string, o CreateOption
 		known := versions[object.Key]
 		_, err := s.Put(ctx, foci.Name{Bucket: bucket, Key: object.Key}, bytes.NewReader(object.Data), int64(len(object.Data)),
 			client.PutOptions{IfAbsent: known.IsZero(), IfVersion: known})
-		if foci.KindOf(err) == foci.PreconditionFailed {
-			return bucketError(foci.Invalid, bucket, ErrExists, "another client has just created it")
-		}
 		if err != nil {
 			return err
 		}
@@ -95,14 +102,37 @@ func (o *CreateOptions) validate() error {
 
 // ensureBucket creates a file system bucket, or waits for the one that an earlier call began to create.
 func ensureBucket(ctx context.Context, c *client.Client, bucket string, groups []foci.Group) error {
-	b := c.Bucket(bucket)
-	if !c.HasBucket(bucket) || !b.FileSystem {
-		return c.CreateBucket(ctx, bucket, client.BucketOptions{Groups: groups, FileSystem: true, Why: "a new file system"})
+	if !isFileSystem(c, bucket) {
+		err := c.CreateBucket(ctx, bucket, client.BucketOptions{Groups: groups, FileSystem: true, Why: "a new file system"})
+		if foci.KindOf(err) != foci.Invalid {
+			return err
+		}
+		if awaitOtherCreator(ctx, c, bucket); !isFileSystem(c, bucket) {
+			return err
+		}
 	}
-	if len(groups) > 0 && !slices.Equal(slices.Sorted(slices.Values(groups)), slices.Sorted(slices.Values(b.Groups))) {
+	if len(groups) > 0 && !slices.Equal(slices.Sorted(slices.Values(groups)), slices.Sorted(slices.Values(c.Bucket(bucket).Groups))) {
 		return bucketError(foci.Invalid, bucket, ErrExists, "it is stored on other groups; use another name, or remove it with foci fs rm")
 	}
 	return c.AwaitBucket(ctx, bucket)
+}
+
+// awaitOtherCreator waits briefly for the bucket to appear in the client's layout. The keepers may have
+// refused to create it because another client has just done so, in a layout that is still on its way.
+func awaitOtherCreator(ctx context.Context, c *client.Client, bucket string) {
+	const wait, pause = time.Second, 20 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for s := session(c); ctx.Err() == nil; time.Sleep(pause) {
+		// A read brings the layout up to date.
+		if _, _ = s.Stat(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey}); c.HasBucket(bucket) {
+			return
+		}
+	}
+}
+
+func isFileSystem(c *client.Client, bucket string) bool {
+	return c.HasBucket(bucket) && c.Bucket(bucket).FileSystem
 }
 
 // leftovers returns the versions of the objects that an interrupted Create has stored. It fails if
@@ -142,7 +172,7 @@ func Superblock(ctx context.Context, c *client.Client, bucket string) (fsformat.
 	switch {
 	case err != nil && kind != foci.NotFound && kind != foci.Corrupt:
 		return fsformat.Superblock{}, err
-	case !c.HasBucket(bucket) || !c.Bucket(bucket).FileSystem:
+	case !isFileSystem(c, bucket):
 		return fsformat.Superblock{}, bucketError(foci.NotFound, bucket, ErrNotFileSystem, "list the file systems with foci fs ls, or create one with foci fs create")
 	case kind == foci.NotFound:
 		return fsformat.Superblock{}, bucketError(foci.NotFound, bucket, ErrNotFormatted, "repeat foci fs create or foci fs rm")

@@ -163,12 +163,12 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 		if s.status != mount.OK {
 			return s, nil
 		}
-		if len(s.data.B) < part.from+len(part.to) {
-			v.log.Error("a block is shorter than its file says; run foci fs check", "key", s.block.Key(), "size", s.start+len(s.data.B))
+		if len(s.data) < part.from+len(part.to) {
+			v.log.Error("a block is shorter than its file says; run foci fs check", "key", s.block.Key(), "size", s.start+len(s.data))
 			v.blocks.remove(s.block)
 			return nil, mount.EIO
 		}
-		copy(part.to, s.data.B[part.from:])
+		copy(part.to, s.data[part.from:])
 	}
 	return nil, nil
 }

@@ -8,10 +8,12 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -131,6 +133,31 @@ func TestCreate(t *testing.T) {
 	_, err = s.Remove(ctx, foci.Name{Bucket: "home", Key: fsformat.SuperKey})
 	must(t, err)
 	want("create over files", volume.Create(ctx, c, "home", volume.CreateOptions{}), foci.Invalid)
+}
+
+// TestConcurrentCreate checks that programs which all create a file system at their start can use it.
+func TestConcurrentCreate(t *testing.T) {
+	t.Parallel()
+	dial, ctx := newCluster(t, 3), t.Context()
+	var group errgroup.Group
+	var created atomic.Int32
+	for _, c := range []*client.Client{dial(), dial(), dial(), dial()} {
+		group.Go(func() error {
+			if err := volume.Create(ctx, c, "shared", volume.CreateOptions{}); err == nil {
+				created.Add(1)
+			} else if !errors.Is(err, volume.ErrExists) {
+				return err
+			}
+			v, err := volume.Open(ctx, c, "shared", volume.Options{})
+			if err != nil {
+				return err
+			}
+			return v.Close(ctx)
+		})
+	}
+	if must(t, group.Wait()); created.Load() != 1 {
+		t.Errorf("%d calls created the file system", created.Load())
+	}
 }
 
 func TestReadsFetchLittleAndOnce(t *testing.T) {
