@@ -33,6 +33,7 @@ type Call struct {
 	listed       uint64 // listed is the name hash up to which ReadDir has found only empty pages.
 	holeChecks   int
 	lockWait     lockWait
+	unlocking    bool // unlocking reports that the call drops locks, which would stay forever if it failed.
 	progress
 }
 
@@ -119,6 +120,7 @@ func (c *Call) waitFor(awaited *page, pin bool) {
 
 // suspend ends the attempt. It keeps the given leases, and keeps the pages that the attempt used in the cache.
 func (c *Call) suspend(keep []*page) {
+	c.require(!c.m.denied || c.unlocking, EACCES)
 	c.pin(keep)
 	for _, p := range c.seen {
 		if !slices.Contains(c.used, p) {

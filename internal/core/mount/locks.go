@@ -185,6 +185,7 @@ func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error)
 func (c *Call) dropLocks(h *Handle, owner lockOwner) {
 	all := fsformat.Lock{Session: c.m.id, Owner: owner.id, End: math.MaxUint64, Flock: owner.flock}
 	if c.m.working() && slices.ContainsFunc(h.file.locks, func(l fsformat.Lock) bool { return sameOwner(l, all) }) {
+		c.unlocking = true
 		c.enterToChange()
 		if n := c.tryLeaseNode(h.ino); n != nil {
 			c.saveLocks(h, n, withoutRange(n.locks(), all))

@@ -13,6 +13,8 @@ type session struct {
 	lost  Errno // lost is set when the session must be abandoned, and says why.
 	// stuck is set while the store refuses even metadata for lack of space.
 	stuck Errno
+	// denied is set while the store has been denying a request for a TTL. Calls then fail instead of waiting.
+	denied bool
 
 	record       fsformat.Session // record is the content for the next write of the session object.
 	stored       fsformat.Session // stored is the content of the last successful write.
@@ -169,6 +171,8 @@ func (c *Call) Shutdown() error {
 	switch {
 	case m.fatal == 0 && m.stuck != 0:
 		return m.stuck
+	case m.fatal == 0 && m.denied:
+		return EACCES
 	case m.fatal == 0:
 		return ErrWait
 	case m.fatal != EBADF:

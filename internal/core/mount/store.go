@@ -39,14 +39,17 @@ func (m *Machine) backoff(failures int) time.Duration {
 // attempt. A conditional write that reports Conflict may have been applied by an earlier attempt.
 func (t *task) do(r Request) (Response, time.Duration) {
 	m := t.m
-	refused := false
+	refused, deniedSince := false, never
 	for failures := 0; ; failures++ {
 		asked := m.now
 		response := t.send(r)
+		if response.Status != Denied && deniedSince != never {
+			deniedSince, m.denied = never, false
+		}
 		switch response.Status {
 		case Denied:
-			m.fail(EACCES)
-			t.halt()
+			deniedSince = min(deniedSince, m.now)
+			m.noteDenial(t, deniedSince)
 		case NoSpace, OverQuota:
 			if r.Priority != Essential {
 				return response, asked
@@ -64,6 +67,17 @@ func (t *task) do(r Request) (Response, time.Duration) {
 		}
 		t.sleep(m.backoff(failures))
 	}
+}
+
+// noteDenial handles a request that the store has denied since the given time. A mount that has never worked
+// stops. Any other mount keeps its changes and retries, because a denial can pass: a certificate is renewed, or
+// a single node has denied the request while there was no quorum.
+func (m *Machine) noteDenial(t *task, since time.Duration) {
+	if !m.ready && m.generation == 0 {
+		m.fail(EACCES)
+		t.halt()
+	}
+	m.denied = m.denied || m.now-since >= m.cfg.Super.TTL
 }
 
 func (t *task) get(key string) object { return t.getChanged(key, revision{}) }
