@@ -57,7 +57,8 @@ func (m *Machine) watchFreeze(t *task, obj object) {
 			wait = m.cfg.pollInterval()
 		}
 		known := newer(seen, obj.version)
-		if seen = t.await(fsformat.FreezeKey, known, wait); seen != known {
+		// On a slow link, the short wait during a freeze always ends before its response arrives.
+		if seen = t.await(fsformat.FreezeKey, known, wait); seen != known || m.freeze.Owner != 0 {
 			obj = m.readFreeze(t)
 		}
 	}
