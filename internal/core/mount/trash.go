@@ -80,35 +80,35 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 		}
 		return false
 	}
-	complete := true
-	deleted = len(g.Blocks)+len(g.Pages) > 0
+	var left fsformat.Garbage // left holds the files that are open, and whatever could not be deleted.
 	inParallel(t, g.Blocks, m.deleteBlock)
-	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) { complete = m.deletePage(t, id) && complete })
+	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) {
+		if !m.deletePage(t, id) {
+			left.Pages = append(left.Pages, id)
+		}
+	})
+	deleted = len(g.Blocks)+len(g.Pages) > len(left.Pages)
 	slices.Sort(g.Inodes)
-	var open fsformat.Garbage
 	inParallel(t, g.Inodes, func(t *task, ino Ino) {
 		err := t.call(func(c *Call) error {
 			reaped, err := c.reap(ino)
 			deleted = deleted || reaped
 			return err
 		})
-		if err == errStillOpen {
-			open.Inodes = append(open.Inodes, ino)
-		} else if err != nil {
-			complete = false
+		if err != nil {
+			left.Inodes = append(left.Inodes, ino)
 		}
 	})
-	if len(open.Inodes) < len(g.Inodes) {
+	if len(left.Inodes) < len(g.Inodes) {
 		m.commit(t, m.lastSlot())
 	}
 	// Open files stay in this object. A new object for them would be duplicated whenever two mounts work on the
 	// trash at once, and would keep the janitor busy while the store is full.
 	switch {
-	case !complete:
-	case open.Len() == 0:
+	case left.Len() == 0:
 		m.deleteGarbage(t, key)
-	case open.Len() < g.Len():
-		t.do(Request{Kind: Put, Key: key, Data: open.Encode(), Priority: Essential})
+	case left.Len() < g.Len():
+		t.do(Request{Kind: Put, Key: key, Data: left.Encode(), Priority: Essential})
 	}
 	return deleted
 }

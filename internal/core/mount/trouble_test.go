@@ -39,3 +39,21 @@ func TestFreezeEndsOnASlowLink(t *testing.T) {
 	backup.must((*Call).EndFreeze)
 	check(t, "unlink", a.try(w.super.TTL, unlinking("f")), error(ENOENT))
 }
+
+func TestDamagedTrashDoesNotRepeatDeletions(t *testing.T) {
+	w := newWorld(t)
+	a := w.mount()
+	dir := a.mkdir(fsformat.Root, "d")
+	f := a.create("f", longText)
+	a.must(syncing(f))
+	a.must(writing(f, 0, longText))
+	a.must(func(c *Call) error { return c.Rmdir(fsformat.Root, "d") })
+	a.must((*Call).Shutdown)
+	w.put(dir.Page().Key(), []byte("damaged"))
+	b := w.mount()
+	w.run(2 * w.super.Grace)
+	deleted := b.Stats().BlocksDeleted
+	check(t, "blocks were deleted", deleted > 0, true)
+	w.run(2 * w.super.Grace)
+	check(t, "deletions", b.Stats().BlocksDeleted, deleted)
+}
