@@ -159,7 +159,8 @@ func (c *Call) Ready() (err error) {
 }
 
 // Shutdown stores all changes and ends the session. Later calls fail with EBADF. Shutdown reports lost
-// changes that no other call has reported.
+// changes that no other call has reported. If the store refuses even metadata, Shutdown gives compaction one TTL
+// to free some space.
 func (c *Call) Shutdown() error {
 	m := c.m
 	if !m.closing {
@@ -169,7 +170,7 @@ func (c *Call) Shutdown() error {
 		m.fail(EBADF)
 	}
 	switch {
-	case m.fatal == 0 && m.stuck != 0:
+	case m.fatal == 0 && m.stuck != 0 && m.now-c.start >= m.cfg.Super.TTL:
 		return m.stuck
 	case m.fatal == 0 && m.denied:
 		return EACCES

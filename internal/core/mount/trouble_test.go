@@ -57,3 +57,19 @@ func TestDamagedTrashDoesNotRepeatDeletions(t *testing.T) {
 	w.run(2 * w.super.Grace)
 	check(t, "deletions", b.Stats().BlocksDeleted, deleted)
 }
+
+func TestShutdownOutlastsABriefLackOfSpace(t *testing.T) {
+	w := newWorld(t)
+	a := w.mount()
+	a.create("f", "x")
+	a.refuse = refusing(NoSpace)
+	check(t, "unmount", a.try(w.super.TTL/2, (*Call).Shutdown), ErrWait)
+	a.refuse = nil
+	a.must((*Call).Shutdown)
+
+	b := w.mount()
+	b.expect("f", "x", nil)
+	b.must(unlinking("f"))
+	b.refuse = refusing(NoSpace)
+	check(t, "unmount of a store that stays full", b.do((*Call).Shutdown), error(ENOSPC))
+}
