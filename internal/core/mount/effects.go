@@ -107,10 +107,11 @@ type EventKind uint8
 
 // The kinds of events.
 const (
-	SessionStarted   EventKind = iota // the mount has opened Event.Session
-	SessionLost                       // the mount has abandoned Event.Session; Err is set if changes were lost
-	SessionRecovered                  // the mount has replayed the journal of Event.Session
-	ObjectDamaged                     // the object Event.Key cannot be read
+	SessionStarted    EventKind = iota // the mount has opened Event.Session
+	SessionLost                        // the mount has abandoned Event.Session; Err is set if changes were lost
+	SessionRecovered                   // the mount has replayed the journal of Event.Session
+	ObjectDamaged                      // the object Event.Key cannot be read
+	FileSystemRemoved                  // the mount has stopped, because the bucket no longer holds its file system
 )
 
 // Event is something that an operator should see in the log.
@@ -129,6 +130,8 @@ func (e Event) String() string {
 		return fmt.Sprintf("session %d ended unexpectedly, and its changes since the last flush may be lost: %v", e.Session, e.Err)
 	case e.Kind == SessionLost:
 		return fmt.Sprintf("session %d ended unexpectedly; its locks are lost, but all its changes are stored", e.Session)
+	case e.Kind == FileSystemRemoved:
+		return "the file system has been removed or replaced; unmount it"
 	case e.Kind == SessionRecovered:
 		return fmt.Sprintf("recovered session %d", e.Session)
 	}

@@ -59,6 +59,7 @@ func New(cfg Config) *Machine {
 	}
 	if cfg.ReadOnly {
 		m.ready = true
+		m.spawn(m.watchReadOnly)
 	} else {
 		m.spawn(func(t *task) { m.startSession(t, 0) })
 	}
@@ -103,6 +104,13 @@ func (m *Machine) fail(errno Errno) {
 	if m.fatal == 0 {
 		m.fatal = errno
 	}
+}
+
+// failRemoved stops a mount whose file system has been removed. It does not return.
+func (m *Machine) failRemoved(t *task) {
+	m.emit(Event{Kind: FileSystemRemoved})
+	m.fail(ESTALE)
+	t.halt()
 }
 
 // Position returns the journal slot that will hold a change which is made now.

@@ -15,6 +15,22 @@ type tail struct {
 	refreshing bool
 }
 
+// watchReadOnly does the periodic work of a read-only mount. The file system can be removed under such a mount,
+// and a new one would reuse the numbers of the cached pages and blocks. A journal must be dropped once its session
+// has ended, even if no call reads one of its pages again.
+func (m *Machine) watchReadOnly(t *task) {
+	for {
+		t.sleep(m.cfg.Super.TTL)
+		obj := t.get(fsformat.SuperKey)
+		if super, err := fsformat.DecodeSuperblock(obj.data); obj.missing() || err == nil && super.ID != m.cfg.Super.ID {
+			m.failRemoved(t)
+		}
+		for _, id := range slices.Sorted(maps.Keys(m.tails)) {
+			m.refreshTail(t, m.peer(id), m.now-m.cfg.Super.TTL)
+		}
+	}
+}
+
 // loadWithJournal reads a page for a read-only mount. Such a mount cannot recall a lease, so it applies the
 // holder's committed slots to its own copy of the page.
 func (m *Machine) loadWithJournal(t *task, p *page) {

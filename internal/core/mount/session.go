@@ -147,8 +147,25 @@ func (m *Machine) restart() {
 	m.emit(event)
 	m.stats.SessionsLost++
 	m.generation++
+	record, ending := m.record, m.ending
 	m.session = newSession()
-	m.spawn(func(t *task) { m.startSession(t, event.Session) })
+	m.spawn(func(t *task) {
+		if !ending {
+			m.confirmFileSystem(t, event.Session, record)
+		}
+		m.startSession(t, event.Session)
+	})
+}
+
+// confirmFileSystem stops the mount if its file system was removed while the mount was paused or cut off. The
+// object of a lost session is never deleted otherwise. In a new or restored file system, the session's ID may
+// belong to another mount.
+func (m *Machine) confirmFileSystem(t *task, id fsformat.SessionID, own fsformat.Session) {
+	obj := t.get(id.Key())
+	s, err := fsformat.DecodeSession(obj.data)
+	if obj.missing() || err == nil && (s.Started != own.Started || s.PID != own.PID || s.Host != own.Host) {
+		m.failRemoved(t)
+	}
 }
 
 // Ready waits until the session is open.

@@ -73,3 +73,39 @@ func TestShutdownOutlastsABriefLackOfSpace(t *testing.T) {
 	b.refuse = refusing(NoSpace)
 	check(t, "unmount of a store that stays full", b.do((*Call).Shutdown), error(ENOSPC))
 }
+
+func TestMountsDoNotJoinANewFileSystem(t *testing.T) {
+	w := newWorld(t)
+	old, reader := w.mount(), w.mountWith(Config{ReadOnly: true})
+	old.must(syncing(old.create("f", longText)))
+	reader.expect("f", longText, nil)
+	old.paused = true
+
+	for _, key := range w.keys("") {
+		w.put(key, nil)
+	}
+	w.super.ID[0]++
+	for _, o := range Format(w.super, 0o755, 0, 0) {
+		w.put(o.Key, o.Data)
+	}
+	a := w.mount()
+	a.must(syncing(a.create("g", "new")))
+	old.paused = false
+	w.run(2 * w.super.TTL)
+	check(t, "sessions that the new mount has lost", a.Stats().SessionsLost, 0)
+	old.expect("g", "", ESTALE)
+	reader.expect("g", "", ESTALE)
+}
+
+func TestReadOnlyMountForgetsEndedJournals(t *testing.T) {
+	w := newWorld(t)
+	reader := w.mountWith(Config{ReadOnly: true})
+	for _, name := range []string{"a", "b", "c"} {
+		a := w.mount()
+		a.must(syncing(a.create(name, longText)))
+		reader.expect(name, longText, nil)
+		a.must((*Call).Shutdown)
+	}
+	w.run(2 * w.super.TTL)
+	check(t, "journals in memory", len(reader.tails), 0)
+}

@@ -141,7 +141,7 @@ func (v *Volume) loop() {
 func (v *Volume) run(prepare func(m *mount.Machine) bool) {
 	for _, e := range v.runLocked(prepare) {
 		level := slog.LevelInfo
-		if e.Kind == mount.SessionLost || e.Kind == mount.ObjectDamaged {
+		if e.Kind == mount.SessionLost || e.Kind == mount.ObjectDamaged || e.Kind == mount.FileSystemRemoved {
 			level = slog.LevelError
 		}
 		v.log.Log(v.ctx, level, e.String())
