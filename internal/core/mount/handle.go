@@ -60,6 +60,32 @@ func (m *Machine) failHandles() {
 	}
 }
 
+// maxIncomplete limits how many incomplete files the mount remembers from earlier sessions.
+const maxIncomplete = 1 << 16
+
+// noteIncomplete remembers the files whose uncommitted writes end with the session, and that have no handle to
+// report it. Their writer may be about to rename them over good files.
+func (m *Machine) noteIncomplete() {
+	if len(m.incomplete) > maxIncomplete {
+		clear(m.incomplete)
+	}
+	for _, p := range m.leased {
+		for _, undo := range []map[string]string{p.undoOpen, p.undoFlushing} {
+			for key, old := range undo {
+				row := fsformat.Row{Key: key}
+				if p.ID.Kind != fsformat.InodePage || row.Kind() != fsformat.InodeRow || old == "" {
+					continue
+				}
+				ino := row.Ino(p.ID)
+				n, f := nodeIn(p, ino), m.files[ino]
+				if n != nil && n.Changes != fsformat.DecodeInode(old).Changes && (f == nil || f.changedIn <= m.committed) {
+					m.incomplete[ino] = m.lost
+				}
+			}
+		}
+	}
+}
+
 func (c *Call) newHandle(ino Ino) *Handle {
 	m := c.m
 	f := m.files[ino]

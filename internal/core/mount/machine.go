@@ -39,6 +39,8 @@ type Machine struct {
 	peers      map[fsformat.SessionID]*peer
 	files      map[Ino]*openFile
 	loss       lossReport
+	// incomplete holds the files that lost writes after they were closed, with the cause.
+	incomplete map[Ino]Errno
 	space      space
 	stats      Stats
 
@@ -49,13 +51,14 @@ type Machine struct {
 // New returns a mount that starts to open its session at the first Run.
 func New(cfg Config) *Machine {
 	m := &Machine{
-		cfg:       cfg.withDefaults(),
-		now:       -1,
-		scheduler: newScheduler(),
-		session:   newSession(),
-		peers:     map[fsformat.SessionID]*peer{},
-		files:     map[Ino]*openFile{},
-		space:     space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo},
+		cfg:        cfg.withDefaults(),
+		now:        -1,
+		scheduler:  newScheduler(),
+		session:    newSession(),
+		peers:      map[fsformat.SessionID]*peer{},
+		incomplete: map[Ino]Errno{},
+		files:      map[Ino]*openFile{},
+		space:      space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo},
 	}
 	if cfg.ReadOnly {
 		m.ready = true

@@ -17,6 +17,7 @@ const (
 var renamePage = fsformat.PageID{Kind: fsformat.RenamePage}
 
 // Rename moves a name. It returns the inode that was moved, and the inode that was replaced or exchanged, if any.
+// The first rename of a file that lost writes after it was closed fails, and so reports that loss.
 func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, flags RenameFlags) (moved, other Ino, err error) {
 	defer c.finish(&err)
 	c.enterToChange()
@@ -41,6 +42,10 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 		}
 	}
 	source := c.leaseTarget(from.Ino)
+	if errno := c.m.incomplete[from.Ino]; errno != 0 {
+		delete(c.m.incomplete, from.Ino)
+		c.fail(errno)
+	}
 	switch {
 	case flags == Exchange:
 		c.move(c.leaseTarget(to.Ino), fromIno)

@@ -143,6 +143,7 @@ func (m *Machine) restart() {
 		event.Err = m.lost
 		m.loss = lossReport{count: m.loss.count + 1, errno: m.lost}
 	}
+	m.noteIncomplete()
 	m.failHandles()
 	m.emit(event)
 	m.stats.SessionsLost++

@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -108,4 +109,32 @@ func TestReadOnlyMountForgetsEndedJournals(t *testing.T) {
 	}
 	w.run(2 * w.super.TTL)
 	check(t, "journals in memory", len(reader.tails), 0)
+}
+
+func renaming(from, to string) func(*Call) error {
+	return func(c *Call) error {
+		_, _, err := c.Rename(fsformat.Root, from, fsformat.Root, to, 0)
+		return err
+	}
+}
+
+func TestIncompleteFileDoesNotReplaceAGoodOne(t *testing.T) {
+	w := newWorld(t)
+	a := w.mount()
+	a.create("f", "good content")
+	tmp := a.create("tmp", "first half, ")
+	a.must(syncing(tmp))
+	a.refuse = func(r Request) Status {
+		if r.Kind == Put && strings.HasPrefix(r.Key, fsformat.BlockPrefix) {
+			return NoSpace
+		}
+		return OK
+	}
+	a.must(writing(tmp, AtEnd, "second half"))
+	a.must(func(c *Call) error { return c.Flush(tmp, 0) })
+	a.must(releasing(tmp))
+	w.run(w.super.TTL)
+	check(t, "rename", a.do(renaming("tmp", "f")), error(ENOSPC))
+	a.expect("f", "good content", nil)
+	check(t, "second rename", a.do(renaming("tmp", "f")), nil)
 }

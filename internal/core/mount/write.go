@@ -107,7 +107,9 @@ func (c *Call) truncate(n *node, size int64) {
 	if size < n.Size {
 		c.erase(n, size, fsformat.MaxFileSize, false)
 	}
-	n.Size = size
+	if n.Size = size; size == 0 {
+		delete(c.m.incomplete, n.ino)
+	}
 	c.modify(n)
 }
 

@@ -187,6 +187,9 @@ func (w *worker) renameName(from, to item, flags mount.RenameFlags) {
 		now := w.host.wall()
 		defer c.noteKept(to)()
 		moved, other, err := c.Rename(from.ino, from.name, to.ino, to.name, flags)
+		if err == mount.EIO && w.host.losses > 0 {
+			return err // the file has lost writes
+		}
 		return c.changed(err, func(fs *fsmodel.FS) error {
 			m, o, err := fs.Rename(fsmodel.Ino(from.ino), from.name, fsmodel.Ino(to.ino), to.name, uint32(flags), now)
 			if err != nil {
