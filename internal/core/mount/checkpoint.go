@@ -137,6 +137,7 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 		case p.recalled:
 			m.reviewLeasesAt(due)
 		case p.pins == 0:
+			p.usedAt = m.lastUse(p)
 			optional = append(optional, p)
 		default:
 			m.reviewLeasesAt(m.now + m.cfg.IdleRelease)
@@ -162,6 +163,18 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 		unpinned = append(unpinned, p)
 	}
 	return unpinned
+}
+
+// lastUse returns when a leased page was last used. All pages of a directory count as used while the directory
+// changes. In a large directory each page is changed rarely, and taking its lease again for each change would slow
+// the changes down until all pages look idle.
+func (m *Machine) lastUse(p *page) time.Duration {
+	if p.ID.Depth > 0 {
+		if first := m.pages[p.ID.Ino(0).Page()]; first != nil && first.held() {
+			return max(p.usedAt, first.usedAt)
+		}
+	}
+	return p.usedAt
 }
 
 // release stores pages and gives up their leases.

@@ -28,6 +28,21 @@ func TestCallsUnderALeaseDoNotWait(t *testing.T) {
 	check(t, "slots for all calls", a.Stats().SlotsWritten, 1)
 }
 
+func TestBusyDirectoryKeepsAllItsLeases(t *testing.T) {
+	a := newWorld(t).mount()
+	for i := range 40 {
+		a.must(releasing(a.create(fmt.Sprint("old", i), "")))
+	}
+	for i := range 20 {
+		a.w.run(time.Second)
+		began := a.w.now
+		a.must(releasing(a.create(fmt.Sprint("new", i), "")))
+		check(t, "time spent waiting", a.w.now-began, 0)
+	}
+	a.w.run(10 * time.Second)
+	check(t, "leases of an idle mount", a.Stats().Leases, 0)
+}
+
 func TestOpenSeesUnflushedWrites(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.mountWith(Config{FlushInterval: time.Hour}), w.mountWith(Config{AttrTimeout: time.Hour})
