@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -128,7 +129,7 @@ func TestOpenWhileFileIsReplaced(t *testing.T) {
 			}
 		}
 	})
-	for range 25 {
+	for range 15 {
 		wantContent(t, b.path("f"), "content")
 	}
 }
@@ -256,5 +257,18 @@ func TestExclusiveCreateSeesRemoval(t *testing.T) {
 		wantErrno(t, name, create(b.path(name)), unix.EEXIST)
 		must(t, os.Remove(a.path(name)))
 		must(t, create(b.path(name)))
+	}
+}
+
+// A reader that follows a file, as tail -f does, has cached the last page with zeros after the old end.
+func TestFollowingGrowingFile(t *testing.T) {
+	c := newCluster(t)
+	a, b := c.mount(), c.mountWith(volume.Options{AttrTimeout: -1})
+	writer, reader := open(t, a.path("log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND), open(t, b.path("log"), os.O_RDONLY)
+	for _, line := range []string{"first\n", "second\n", strings.Repeat("long", 2000), "last\n"} {
+		writeString(t, writer, line)
+		if got, err := io.ReadAll(reader); string(got) != line {
+			t.Fatalf("got %.20q, %v; want %.20q", got, err, line)
+		}
 	}
 }

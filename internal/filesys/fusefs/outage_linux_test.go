@@ -74,3 +74,39 @@ func TestUmountCommandWaitsForFlush(t *testing.T) {
 		t.Error("umount returned before the changes were durable")
 	}
 }
+
+func TestKillWithoutQuorum(t *testing.T) {
+	c := newCluster(t)
+	m := c.mount()
+	f := open(t, m.path("f"), os.O_CREATE|os.O_WRONLY|os.O_APPEND|unix.O_DSYNC)
+	must(t, f.Sync())
+	must(t, c.Stop(0))
+	defer func() { must(t, c.Start(0)) }()
+
+	cmd := exec.Command("echo", "line")
+	cmd.Stdout = f
+	must(t, cmd.Start())
+	testwait.True(t, patience, "the write to reach the volume", func() bool { return unflushed(m) })
+	must(t, cmd.Process.Kill())
+	if err := testwait.Return(t, patience, "the process to end", cmd.Wait); err == nil {
+		t.Error("a synchronous write succeeded without a quorum")
+	}
+}
+
+func TestInterruptedCloseStillUnlocks(t *testing.T) {
+	c := newCluster(t)
+	a, b := c.mount(), c.mount()
+	holder, waiter := open(t, a.path("f"), os.O_CREATE|os.O_RDWR), open(t, b.path("f"), os.O_RDWR)
+	second, err := unix.Open(a.path("f"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	must(t, err)
+	must(t, lockRange(holder, unix.F_SETLK, unix.F_WRLCK, 0, 0))
+	// The attempt moves the file's lease to b, so that a cannot unlock without the cluster.
+	wantErrno(t, "conflicting lock", lockRange(waiter, unix.F_SETLK, unix.F_WRLCK, 0, 0), unix.EAGAIN)
+	must(t, c.Stop(0))
+
+	closing := start(func() error { return unix.Close(second) })
+	closing.signalUntil(t, unix.SIGALRM, "close to be interrupted", closing.returned)
+	must(t, c.Start(0))
+	wantErrno(t, "close", <-closing.result, unix.EINTR)
+	must(t, testwait.Return(t, patience, "the lock", func() error { return lockRange(waiter, unix.F_SETLKW, unix.F_WRLCK, 0, 0) }))
+}
