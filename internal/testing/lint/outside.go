@@ -27,6 +27,7 @@ var openers = []opener{
 			"internal/cli/contexts",     // the user's own files: contexts
 			"internal/cli/localcluster", // creates the cluster directory for foci up
 			"internal/cli/transfer",     // reads and writes the user's files for foci cp
+			"internal/cli/mounting",     // checks the mount point and /dev/fuse, and reads the mount table
 			"internal/filesys/fusefs",   // reads the status of calling threads in /proc, and sets the read-ahead in /sys
 			"examples",                  // the user's own files
 			"test",                      // drives whole processes
@@ -45,6 +46,7 @@ var openers = []opener{
 			"internal/transport/beacon",          // multicast
 			"internal/cli/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
 			"internal/cli/localcluster/ports.go", // checks for busy ports before foci up starts nodes
+			"internal/cli/mounting",              // the local socket on which foci umount waits for a mount
 			"internal/node/metrics",              // accepts scrapers' connections and never dials
 			"internal/s3",                        // accepts S3 clients' connections and never dials
 			"internal/testing/testports",         // holds ports for tests
