@@ -84,8 +84,14 @@ func TestOpenSeesChangedNames(t *testing.T) {
 	write(t, a.path("d/e/g"), "new name in a new directory")
 	wantContent(t, b.path("d/e/g"), "new name in a new directory")
 
-	must(t, os.Remove(a.path("d/e/g")))
-	_, err = os.ReadFile(b.path("d/e/g"))
+	must(t, os.Mkdir(a.path("d/next"), 0o755))
+	write(t, a.path("d/next/h"), "new name in an exchanged directory")
+	must(t, unix.Renameat2(unix.AT_FDCWD, a.path("d/next"), unix.AT_FDCWD, a.path("d/e"), unix.RENAME_EXCHANGE))
+	wantContent(t, b.path("d/e/h"), "new name in an exchanged directory")
+
+	wantContent(t, b.path("d/next/g"), "new name in a new directory")
+	must(t, os.Remove(a.path("d/next/g")))
+	_, err = os.ReadFile(b.path("d/next/g"))
 	wantErrno(t, "removed file", err, unix.ENOENT)
 }
 

@@ -52,15 +52,36 @@ func (r *request) missing(c *mount.Call) error {
 	if !ok {
 		return mount.ENOENT
 	}
-	dir, err := c.GetAttr(r.ino)
-	if mustWait(err) {
+	switch current, err := r.stillNamed(c, l); {
+	case mustWait(err):
 		return err
-	}
-	if err == nil && dir.Nlink > 0 && dir.Parent == l.dir {
+	case current:
 		return mount.ENOENT
 	}
 	r.fs.nodes.outdated(r.ino, l, r.caller.Pid)
 	return mount.ESTALE
+}
+
+// stillNamed reports whether the request's directory still has a name. Every create begins with a failed lookup,
+// so stillNamed reads the parent only if the directory's last change may have been a rename.
+func (r *request) stillNamed(c *mount.Call, l link) (bool, error) {
+	dir, err := c.GetAttr(r.ino)
+	if err != nil || dir.Nlink == 0 || dir.Parent != l.dir {
+		return false, err
+	}
+	if dir.Ctime == dir.Mtime {
+		return true, nil
+	}
+	sum, checked := fingerprint(&dir), false
+	if r.fs.nodes.update(r.ino, func(n *node) { checked = n.attrs == sum }); checked {
+		return true, nil
+	}
+	c.Fresh()
+	if a, err := c.Lookup(l.dir, l.name); err != nil || a.Ino != r.ino {
+		return false, err
+	}
+	r.fs.nodes.update(r.ino, func(n *node) { n.attrs = sum })
+	return true, nil
 }
 
 func (fs *fileSystem) Forget(ino, count uint64) { fs.nodes.forget(mount.Ino(ino), count) }

@@ -39,7 +39,7 @@ type node struct {
 	pages   uint64  // pages is the Stamp of the content in the page cache, or unknownPages.
 	lookups uint32  // lookups counts the kernel's references. It may wrap around.
 	expires instant // expires is the time from which the kernel looks link up again.
-	attrs   uint32  // attrs is a fingerprint of the oldest attributes that the kernel may still use.
+	attrs   uint32  // attrs is a fingerprint of the attributes when the kernel's view was last known to be current.
 	sized   uint32  // sized is the folded Stamp of the last attributes that were sent to the kernel.
 }
 
