@@ -65,10 +65,11 @@ func TestFullDisks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, quickReclaim)
 	for _, n := range c.Nodes {
-		disk := filepath.Join(n.Dir, "data")
-		must(t, os.Mkdir(disk, 0o700))
-		must(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=160m"))
-		t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+		must(t, os.Rename(n.Dir, n.Dir+".setup"))
+		must(t, os.Mkdir(n.Dir, 0o700))
+		must(t, syscall.Mount("tmpfs", n.Dir, "tmpfs", 0, "size=160m"))
+		t.Cleanup(func() { _ = syscall.Unmount(n.Dir, syscall.MNT_DETACH) })
+		must(t, os.CopyFS(n.Dir, os.DirFS(n.Dir+".setup")))
 	}
 	fillAndRecover(t, c.start(), syscall.ENOSPC, 160<<20)
 }
