@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
 const (
@@ -28,8 +29,16 @@ type Object struct {
 	Err error
 }
 
-// Get returns the content and the version of an object.
+// Get returns the content and the version of an object. It fails with Corrupt if no replica has an intact copy.
 func Get(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Version, error) {
+	data, version, err := get(ctx, s, n)
+	if volume.IsDamaged(err) && foci.KindOf(err) != foci.Corrupt {
+		err = &foci.Error{Kind: foci.Corrupt, Where: n.String(), Msg: "no replica has an intact copy", Err: foci.Cause(err)}
+	}
+	return data, version, err
+}
+
+func get(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Version, error) {
 	r, err := s.Get(ctx, n, client.GetOptions{})
 	if err != nil {
 		return nil, foci.Version{}, err

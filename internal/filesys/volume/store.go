@@ -229,7 +229,7 @@ func statusOf(r *mount.Request, err error) mount.Status {
 		return mount.OverQuota
 	case isRefused(r, err, foci.ErrNoSpace):
 		return mount.NoSpace
-	case kind == foci.Corrupt, kind == foci.NoQuorum && isCorruptEverywhere(err):
+	case IsDamaged(err):
 		return mount.Damaged
 	}
 	return mount.Unavailable
@@ -255,6 +255,13 @@ func isRefused(r *mount.Request, err, cause error) bool {
 		}
 	}
 	return 2*refused >= len(replicas)
+}
+
+// IsDamaged reports whether an error of the client means that an object has no intact copy. The client
+// usually gives such an error the kind NoQuorum.
+func IsDamaged(err error) bool {
+	kind := foci.KindOf(err)
+	return kind == foci.Corrupt || kind == foci.NoQuorum && isCorruptEverywhere(err)
 }
 
 // isCorruptEverywhere reports whether all replicas responded, and each copy that they have is damaged.
