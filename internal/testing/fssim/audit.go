@@ -11,6 +11,9 @@ import (
 
 // audit reads everything. Each call compares its result with the model, as all calls do.
 func (w *worker) audit() {
+	if !w.host.ReadOnly && w.Chance(0.6) {
+		w.reclaim(true) // This shows whether the trash lists anything that is still in use.
+	}
 	w.stat(fsformat.Root)
 	w.auditInode(link{Ino: fsformat.Root}, mount.Attr{Mode: fsmodel.ModeDir})
 }
@@ -51,7 +54,11 @@ func (s *sim) checkEmpty() {
 	left := slices.Concat(s.store.keys(fsformat.BlockPrefix), s.store.keys(fsformat.PagePrefix), s.store.keys(fsformat.TrashPrefix))
 	left = slices.DeleteFunc(left, func(key string) bool {
 		p, isPage := fsformat.ParsePageKey(key)
-		return s.mayLeak[key] || isPage && (p.Kind == fsformat.RenamePage || p.Kind == fsformat.DirectoryPage && p.Ino(0) == fsformat.Root)
+		// A mount that survives the loss of its session must delete its own stray blocks.
+		if writer, stray := s.strays[key]; stray && (isPage || writer == nil || !writer.unmounted) {
+			return true
+		}
+		return isPage && (p.Kind == fsformat.RenamePage || p.Kind == fsformat.DirectoryPage && p.Ino(0) == fsformat.Root)
 	})
 	if len(left) > 0 {
 		s.fail("all files are deleted, but the store still holds %q", left)

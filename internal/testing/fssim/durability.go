@@ -85,4 +85,5 @@ func (c *call) succeeds(err error) error {
 func (w *worker) shutdown() {
 	c := w.call("shutdown")
 	c.do(func() error { return c.synced(c.Shutdown()) })
+	w.host.unmounted = true
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // shortage is a period in which the store is full.
@@ -19,7 +20,15 @@ type shortage struct {
 // key, so that faults also hit the rare steps of the protocol. A host with uncommitted changes is at
 // a higher risk too.
 func (s *sim) ambush(h *host, r *mount.Request) {
-	if !s.stormy || s.faultsLeft == 0 || h.stopped {
+	if !s.stormy || h.stopped {
+		return
+	}
+	if s.recoveryFaults > 0 && h.recovers(r) && s.Chance(0.15) {
+		s.recoveryFaults--
+		oneOf[fault](s, (*sim).crash, (*sim).pause, (*sim).suspendHost)(s, h)
+		return
+	}
+	if s.faultsLeft == 0 {
 		return
 	}
 	rate := s.faultRate
@@ -33,6 +42,26 @@ func (s *sim) ambush(h *host, r *mount.Request) {
 		s.faultsLeft--
 		pick(s, s.faults)(s, h)
 	}
+}
+
+// recovers reports whether a request is a write that is part of the recovery of another session.
+func (h *host) recovers(r *mount.Request) bool {
+	own, _ := h.machine.Position()
+	if r.Kind != mount.Swap && r.Kind != mount.Remove {
+		return false
+	}
+	if id, ok := parseSession(r.Key); ok {
+		return id != own
+	}
+	if id, _, ok := parseSlot(r.Key); ok {
+		return id != own
+	}
+	id, ok := fsformat.ParsePageKey(r.Key)
+	if !ok {
+		return false
+	}
+	p, _ := fsformat.DecodePage(id, r.Data)
+	return p.Holder != 0 && p.Holder != own
 }
 
 // fault harms a host or the store.

@@ -175,17 +175,16 @@ func (h *history) makeVoid(id fsformat.SessionID) {
 	}
 }
 
-// writtenByZombie reports whether an object belongs to a session that has already ended. Recovery may
-// have swept that session, so nothing is certain to delete the object.
+// writtenByZombie reports whether an object belongs to a session that has already been recovered.
 func (h *history) writtenByZombie(key string, data []byte) bool {
 	switch {
 	case strings.HasPrefix(key, fsformat.BlockPrefix):
 		b, _ := fsformat.ParseBlockKey(key)
-		return h.session(b.Session).ended
+		return h.session(b.Session).void
 	case strings.HasPrefix(key, fsformat.PagePrefix):
 		id, _ := fsformat.ParsePageKey(key)
 		p, _ := fsformat.DecodePage(id, data)
-		return p.Born != 0 && h.session(p.Holder).ended
+		return p.Born != 0 && h.session(p.Holder).void
 	}
 	return false
 }

@@ -22,6 +22,8 @@ type host struct {
 	workers []*process
 	waiting []*call
 	stopped bool
+	// unmounted reports that Shutdown has completed.
+	unmounted bool
 
 	runAt    time.Duration // runAt is the time of the next scheduled Run, or -1.
 	monoZero time.Duration // monoZero is the simulated time at which the monotonic clock showed zero.

@@ -1,9 +1,11 @@
 package fssim
 
 import (
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // maxLatency is the longest one-way delay of a message that no fault affects.
@@ -82,8 +84,9 @@ func (s *sim) landLate(r *request) {
 		return
 	}
 	s.counts.AppliedLate++
-	if s.execute(r, true).Status == mount.OK && r.Kind == mount.Put {
-		s.mayLeak[r.Key] = true // The block may have been deleted already.
+	revives := strings.HasPrefix(r.Key, fsformat.BlockPrefix) && !s.store.object(r.Key).exists
+	if s.execute(r, true); revives {
+		s.strays[r.Key] = nil // The block may have been deleted or swept already.
 	}
 }
 
@@ -108,7 +111,7 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 		s.afterSwap(r, unknown)
 	}
 	if len(r.Data) > 0 && resp.Status == mount.OK && s.history.writtenByZombie(r.Key, r.Data) {
-		s.mayLeak[r.Key] = true
+		s.strays[r.Key] = r.from
 	}
 	return resp
 }

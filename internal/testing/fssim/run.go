@@ -45,10 +45,12 @@ type sim struct {
 	faultsUntil   time.Duration // faultsUntil is the time from which no known fault delays a call.
 	noQuorumUntil time.Duration
 	full          shortage
-	restarting    int             // restarting counts the crashed hosts that will mount again.
-	lateWrites    int             // lateWrites counts the writes that may still land.
-	graceWaived   bool            // graceWaived reports that the trash may have been emptied early.
-	mayLeak       map[string]bool // mayLeak holds the keys that were written after their owner had given them up.
+	restarting    int  // restarting counts the crashed hosts that will mount again.
+	lateWrites    int  // lateWrites counts the writes that may still land.
+	graceWaived   bool // graceWaived reports that the trash may have been emptied early.
+	// strays holds the blocks and pages that were stored after their session was recovered, with the host
+	// that wrote each. The host is nil for a block that landed after its writer had given up.
+	strays map[string]*host
 }
 
 // Run simulates one seed, and returns the first violation that it finds. If trace is not nil, it
@@ -88,7 +90,7 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 // reset starts with a new store that holds the objects, and a model in the matching state.
 func (s *sim) reset(objects []mount.Object, model *fsmodel.FS) {
 	s.history = &history{sim: s, states: []state{{s.Now, model}}, sessions: map[fsformat.SessionID]*session{}}
-	s.store, s.mayLeak = &store{objects: map[string]*object{}, changed: s.history.stored}, map[string]bool{}
+	s.store, s.strays = &store{objects: map[string]*object{}, changed: s.history.stored}, map[string]*host{}
 	for _, o := range objects {
 		s.store.write(o.Key, o.Data, true)
 	}

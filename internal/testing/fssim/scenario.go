@@ -23,16 +23,17 @@ type scenario struct {
 	takesBackup      bool
 	reclaimsAll      bool
 
-	faulty        bool
-	faults        []fault
-	faultsLeft    int
-	faultRate     float64 // faultRate is the chance of a fault before each request.
-	ambushPrefix  string
-	lossRate      float64 // lossRate is the share of requests with an unknown outcome.
-	slowRate      float64 // slowRate is the share of messages that take up to one TTL.
-	confirmRate   float64 // confirmRate is the share of swaps after which the version changes again.
-	interruptRate float64
-	maxSkew       time.Duration
+	faulty         bool
+	faults         []fault
+	faultsLeft     int
+	recoveryFaults int     // recoveryFaults is the number of further faults that hit a recovering host.
+	faultRate      float64 // faultRate is the chance of a fault before each request.
+	ambushPrefix   string
+	lossRate       float64 // lossRate is the share of requests with an unknown outcome.
+	slowRate       float64 // slowRate is the share of messages that take up to one TTL.
+	confirmRate    float64 // confirmRate is the share of swaps after which the version changes again.
+	interruptRate  float64
+	maxSkew        time.Duration
 }
 
 // pick returns a random element.
@@ -83,6 +84,7 @@ func (s *sim) chooseFaults() {
 		s.faults = append(s.faults, pick(s, allFaults))
 	}
 	s.faultsLeft, s.faultRate = 1+s.Rand.IntN(6), oneOf(s, 0.001, 0.003, 0.01)
+	s.recoveryFaults = oneOf(s, 0, 1, 3)
 	s.ambushPrefix = oneOf(s, fsformat.PagePrefix, fsformat.BlockPrefix, fsformat.SessionPrefix, fsformat.JournalPrefix, fsformat.RecallPrefix, fsformat.TrashPrefix)
 	s.lossRate, s.slowRate = oneOf(s, 0, 0, 0.01, 0.08), oneOf(s, 0, 0, 0.005, 0.03)
 }
