@@ -74,7 +74,7 @@ func fsStat(a *app) *cobra.Command {
 		Short: "Print a file system's settings, size and mounts",
 		Long: `Print a file system's settings, size, quota and trash, and list its mounts. The size includes the
 metadata and the trash. Mounts empty the trash, so an unmounted file system keeps its trash until you
-run foci fs check --reclaim.
+run foci fs check --reclaim. A deleted file appears in the trash after its mount's next checkpoint.
 
 A mount is "expired" if it has not renewed its lease within the TTL. The next mount or check recovers
 its changes. Read-only mounts are not listed, because they write nothing to the cluster.
