@@ -138,3 +138,27 @@ func TestIncompleteFileDoesNotReplaceAGoodOne(t *testing.T) {
 	a.expect("f", "good content", nil)
 	check(t, "second rename", a.do(renaming("tmp", "f")), nil)
 }
+
+func TestCloseOnAFullStoreDropsItsLock(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.mountWith(Config{CacheBytes: 2 * pageOverhead}), w.mount()
+	locking := func(f *Handle) func(*Call) error {
+		return func(c *Call) error {
+			_, err := c.SetLock(f, Lock{Type: WriteLock, Flock: true}, false)
+			return err
+		}
+	}
+	f := a.create("f", "")
+	a.must(locking(f))
+	a.refuse = refusing(NoSpace)
+	for name := "d"; a.do(func(c *Call) error {
+		_, err := c.Create(fsformat.Root, name, NewNode{Mode: fsformat.ModeDir})
+		return err
+	}) == nil; name += "d" {
+	}
+	check(t, "close", a.try(w.super.TTL/4, releasing(f)), ErrWait)
+	a.refuse = nil
+	a.must(releasing(f))
+	g, _ := b.open("f")
+	b.must(locking(g))
+}
