@@ -2,6 +2,7 @@ package mount
 
 import (
 	"cmp"
+	"encoding/binary"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -68,8 +69,11 @@ func Format(s fsformat.Superblock, mode, uid, gid uint32) []Object {
 	root := fsformat.Page{ID: fsformat.Root.Page()}
 	root.Set(fsformat.Root.RowKey(fsformat.InodeRow), inode.Encode())
 	rename := fsformat.Page{ID: renamePage}
+	// Session IDs start at a random number. A mount of an earlier file system in the same bucket may still be sending
+	// blocks, and must not overwrite the blocks of a new session that has the same ID.
+	counter := fsformat.Counter{Last: fsformat.SessionID(binary.LittleEndian.Uint32(s.ID[:])) & (fsformat.MaxSession / 4)}
 	return []Object{
-		{fsformat.CounterKey, fsformat.Counter{}.Encode()},
+		{fsformat.CounterKey, counter.Encode()},
 		{rename.ID.Key(), rename.Encode()},
 		{root.ID.Key(), root.Encode()},
 		{fsformat.SuperKey, s.Encode()},

@@ -281,3 +281,23 @@ func FuzzDamagedPages(f *testing.F) {
 		ends(a.do((*Call).Shutdown))
 	})
 }
+
+func TestLateBlockDoesNotReachANewFileSystem(t *testing.T) {
+	w := newWorld(t)
+	old := w.mount()
+	old.hold = func(r Request) bool { return r.Kind == Put }
+	old.create("f", "the old content")
+	w.run(time.Second / 2)
+	old.paused = true
+
+	clear(w.objects)
+	w.super.ID[1]++
+	for _, o := range Format(w.super, 0o755, 0, 0) {
+		w.put(o.Key, o.Data)
+	}
+	a := w.mount()
+	a.must(syncing(a.create("f", "the new content")))
+	old.paused, old.hold = false, nil
+	w.run(step)
+	a.expect("f", "the new content", nil)
+}

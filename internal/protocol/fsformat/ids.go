@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// SessionID identifies a session: one mount, from its start until it ends or is recovered. IDs start
-// at 1 and are never reused.
+// SessionID identifies a session: one mount, from its start until it ends or is recovered. IDs are
+// positive and are never reused.
 type SessionID uint32
 
 // MaxSession is the highest session ID. It keeps inode numbers below 2^63.
