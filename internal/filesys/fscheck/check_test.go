@@ -71,7 +71,7 @@ var damageCases = []struct {
 	{"directory in the trash", UsedInTrash, "/a/b", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.inos["a/b"].Page()}}) }},
 	{"map page in the trash", UsedInTrash, "/a/sparse", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.mapPage("a/sparse")}}) }},
 	{"counter behind", WrongCounter, "", func(f *fixture) {
-		id := fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(5000, 1)}
+		id := fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(fsformat.MaxSession, 1)}
 		f.set(id.Key(), (&fsformat.Page{ID: id}).Encode())
 	}},
 }
