@@ -32,7 +32,7 @@ type Cut struct {
 	keep  int            // keep is the number of bases to keep, including the current base.
 	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
 	at    foci.Version
-	gaps  bool // gaps is [Retention.Gaps], until an append is added.
+	gaps  bool // gaps starts as [Retention.Gaps], and becomes false when an append is added.
 	Fenced
 }
 

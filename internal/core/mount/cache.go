@@ -31,7 +31,8 @@ type snapshot struct {
 	fsformat.Page
 	revision revision
 	state    pageState
-	// validAt is a time before which every operation on the page, by any mount, is included in the rows.
+	// validAt says how recent the rows are. They include every change that any mount made to the page before
+	// that time.
 	validAt time.Duration
 }
 

@@ -13,12 +13,12 @@ import (
 // helpers that collect and check end the attempt by panicking with an abort, which the method's deferred
 // finish turns into its error.
 //
-// A call that waits for a page keeps the leases that sort before that page, and lets all others go. Mounts
-// therefore cannot wait for each other in a cycle, and a call keeps what it has gained.
+// A call that waits for a page keeps the leases that sort before that page, and unpins all others. Mounts
+// therefore cannot wait for each other in a cycle, and a call does not lose its progress.
 type Call struct {
 	m     *Machine
 	start time.Duration
-	since time.Duration // since is the oldest validAt that the call accepts.
+	since time.Duration // since is the oldest page.validAt that the call accepts.
 	// losses is the value of lossReport.count when the call began.
 	losses uint64
 
@@ -41,11 +41,11 @@ type Call struct {
 type progress struct {
 	generation uint64
 	admitted   bool   // admitted reports that the call has passed the limits on memory.
-	syncSlot   uint64 // syncSlot is one more than the slot that Sync waits for, or 0.
+	syncSlot   uint64 // syncSlot-1 is the slot that Sync waits for. syncSlot is 0 before the first attempt.
 	job        *task
 	freezing   bool // freezing reports that the call has begun a freeze and not yet returned.
 	confirmed  bool // confirmed reports that the freeze was still valid when the call began.
-	// doubting reports that the call has found pages that disagree, first at doubtedAt.
+	// doubting reports that the call has found inconsistent pages. doubtedAt is when that first happened.
 	doubting  bool
 	doubtedAt time.Duration
 }
@@ -100,7 +100,7 @@ func (c *Call) require(ok bool, errno Errno) {
 	}
 }
 
-// wait ends the attempt and lets all leases go.
+// wait ends the attempt and unpins all leases.
 func (c *Call) wait() { c.suspend(nil) }
 
 // waitFor ends the attempt to wait for a page. If pin is set, the call also keeps that page's lease once the
@@ -162,8 +162,9 @@ func (c *Call) enterWritable() {
 	c.require(!c.m.cfg.ReadOnly, EROFS)
 }
 
-// enterToChange starts an attempt that changes rows. It waits during a freeze and while too much is unstored.
-// A call passes the memory limits only once, so that the pages which it needs cannot hold it up.
+// enterToChange starts an attempt that changes rows. It waits during a freeze and while too much data is not
+// stored yet. The memory limits are checked only until the call has passed them once. Otherwise the pages
+// that the call loads could block the call itself.
 func (c *Call) enterToChange() {
 	c.enterWritable()
 	m := c.m

@@ -32,7 +32,7 @@ type checkpoints struct {
 	committedBlocks uint64 // committedBlocks is the NextBlock of the last committed slot.
 }
 
-// untrimmed sums up the committed slots that no checkpoint has begun to trim.
+// untrimmed summarizes the committed slots that no checkpoint has begun to trim.
 type untrimmed struct {
 	slots, bytes int
 	since        time.Duration
@@ -166,8 +166,8 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 }
 
 // lastUse returns when a leased page was last used. All pages of a directory count as used while the directory
-// changes. In a large directory each page is changed rarely, and taking its lease again for each change would slow
-// the changes down until all pages look idle.
+// changes. In a large directory, each single page changes rarely. If its lease were released, the next change
+// would have to take the lease again. Changes would then become slower, and even more pages would look idle.
 func (m *Machine) lastUse(p *page) time.Duration {
 	if p.ID.Depth > 0 {
 		if first := m.pages[p.ID.Ino(0).Page()]; first != nil && first.held() {

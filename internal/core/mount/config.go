@@ -20,13 +20,13 @@ type Config struct {
 	// AttrTimeout is how old the result of a lookup or a stat may be. Zero disables caching.
 	AttrTimeout time.Duration
 
-	// Zero selects the default for each of the following fields.
+	// For each of the following fields, zero selects the default that ends the field's comment.
 
 	FlushInterval      time.Duration // FlushInterval is how long a change may wait for its journal slot; 100 ms.
 	CheckpointInterval time.Duration // CheckpointInterval is how long a slot may wait for a checkpoint; 10 s.
 	MinHold            time.Duration // MinHold is how long a mount keeps a new lease despite recalls; 20 ms.
 	IdleRelease        time.Duration // IdleRelease is how long a mount keeps a lease that it does not use; 5 s.
-	JanitorInterval    time.Duration // JanitorInterval is the pause between looks at the trash; the TTL.
+	JanitorInterval    time.Duration // JanitorInterval is the time between scans of the trash; one TTL.
 	MaxDirty           int64         // MaxDirty limits the bytes of file data that are not stored yet; 64 MiB.
 	CacheBytes         int64         // CacheBytes limits the memory of cached pages; 96 MiB.
 }

@@ -15,7 +15,8 @@ type defragmenter struct {
 	defragErrors map[stripeRef]Errno // defragErrors holds the reason why the last rewrite of a stripe failed.
 }
 
-// hardExtentFactor times Geometry.MaxExtents is the number of extents at which writes wait for the rewrite.
+// hardExtentFactor limits fragmentation. Writes to a stripe wait for its rewrite while the stripe has more
+// than hardExtentFactor * Geometry.MaxExtents extents.
 const hardExtentFactor = 8
 
 // needsRewrite reports whether a stripe has too many extents, or wastes more space than a rewrite would take.
@@ -115,8 +116,8 @@ func (m *Machine) rewrite(t *task, ref stripeRef) error {
 	return t.call(func(c *Call) error { return c.installRewrite(ref, old, data, unreadable) })
 }
 
-// installRewrite replaces the old extents of a stripe, as far as they are still in use, with a block that holds
-// data. Holes between the old extents become zeros in the block.
+// installRewrite stores data as a new block, and maps to that block the parts of the old extents that are still
+// in use. Holes between the old extents become zeros in the block.
 func (c *Call) installRewrite(ref stripeRef, old []fsformat.Extent, data []byte, unreadable []fsformat.BlockID) (err error) {
 	defer c.finish(&err)
 	m := c.m

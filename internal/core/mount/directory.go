@@ -75,7 +75,7 @@ func (c *Call) locate(dir Ino, name string, obtain func(fsformat.PageID) *page) 
 	return p
 }
 
-// readRecent reads a page within the call's limit on age.
+// readRecent returns a page that is recent enough for the call.
 func (c *Call) readRecent(id fsformat.PageID) *page { return c.read(id, c.since) }
 
 // leaseDir returns a directory whose entries the call may change.

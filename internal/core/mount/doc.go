@@ -13,8 +13,8 @@
 //  5. Run [Call.Shutdown] to store everything, and call [Machine.Stop].
 //
 // An operation runs against cached pages. If it lacks a page or a lease, it starts a task that fetches the
-// page, and returns ErrWait without having changed anything. The attempt that finds everything in place
-// makes all changes at once, so operations are atomic without locks.
+// page, and returns ErrWait without having changed anything. The first attempt that has all pages and
+// leases makes all changes at once, so operations are atomic without locks.
 //
 // A task is a sequence of requests, such as a checkpoint or a recovery. Tasks are coroutines, so each
 // sequence reads from top to bottom. They run only inside Run, one at a time and in a fixed order, and the

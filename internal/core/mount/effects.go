@@ -71,7 +71,7 @@ const (
 	OK          Status = iota
 	NotFound           // the object does not exist
 	Conflict           // the condition of a write was not met
-	Unavailable        // the request failed for now; a write may have been applied, or may still be
+	Unavailable        // the request failed temporarily; a write may have been applied, or may be applied later
 	NoSpace            // the disks are full
 	OverQuota          // the bucket has reached its quota
 	Denied             // the credential lacks the right

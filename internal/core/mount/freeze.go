@@ -5,7 +5,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// freezing holds the mount's part in a freeze, which gives a backup or a check a stable view of the pages.
+// freezing holds the mount's state for a freeze. A freeze gives a backup or a check a stable view of the
+// pages.
 //
 // The owner creates the freeze object. Each mount then stops changing pages and deleting garbage, checkpoints,
 // and writes the freeze's ID into its session object. The owner waits for that in every session. A mount
@@ -57,7 +58,8 @@ func (m *Machine) watchFreeze(t *task, obj object) {
 			wait = m.cfg.pollInterval()
 		}
 		known := newer(seen, obj.version)
-		// On a slow link, the short wait during a freeze always ends before its response arrives.
+		// During a freeze the wait is short, and on a slow link it always times out before the response arrives.
+		// The object is therefore read again after every such wait.
 		if seen = t.await(fsformat.FreezeKey, known, wait); seen != known || m.freeze.Owner != 0 {
 			obj = m.readFreeze(t)
 		}

@@ -10,10 +10,10 @@ import (
 type Handle struct {
 	ino  Ino
 	file *openFile // file is nil after Release.
-	// losses is the value of lossReport.count up to which the handle need not report.
+	// losses is the value of lossReport.count when the handle was opened or last reported a loss.
 	losses uint64
 	wrote  bool
-	owners []lockOwner // owners have taken locks through the handle.
+	owners []lockOwner // owners lists the lock owners that have taken locks through the handle.
 }
 
 // Ino returns the handle's inode number.
@@ -25,7 +25,7 @@ type openFile struct {
 	openedAt  time.Duration // openedAt is when the last Open began.
 	changedIn uint64        // changedIn is the slot of the last change.
 	locks     []fsformat.Lock
-	kept      bool  // kept reports that the inode names this session as its keeper.
+	kept      bool  // kept reports that Inode.Keeper names this session.
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
 }
 
@@ -63,8 +63,8 @@ func (m *Machine) failHandles() {
 // maxIncomplete limits how many incomplete files the mount remembers from earlier sessions.
 const maxIncomplete = 1 << 16
 
-// noteIncomplete remembers the files whose uncommitted writes end with the session, and that have no handle to
-// report it. Their writer may be about to rename them over good files.
+// noteIncomplete remembers the files that lose uncommitted writes when the session ends, and that have no open
+// handle to report the loss. The program that wrote such a file may be about to rename it over a good file.
 func (m *Machine) noteIncomplete() {
 	if len(m.incomplete) > maxIncomplete {
 		clear(m.incomplete)

@@ -15,7 +15,7 @@ import (
 // A change goes to the cached page at once, and the open batch notes the row. A flush closes the batch,
 // waits for its blocks, and writes the rows' current values as one slot. These invariants hold:
 //
-//  1. A batch contains only complete operations, and all operations before its last one.
+//  1. A batch contains only complete operations, and no operation is committed before an earlier one.
 //  2. A slot is written only after every block that it refers to.
 //  3. Only one slot is in flight, and it is resent until its outcome is known.
 //
@@ -60,8 +60,8 @@ func (m *Machine) extendBatch(n int) *batch {
 	return b
 }
 
-// garbage returns the list for things that a change makes unreachable. They stay readable for the grace
-// period unless due is set.
+// garbage returns the list for the blocks, pages and inodes that a change makes unreachable. They stay
+// readable for the grace period unless due is set.
 func (m *Machine) garbage(due bool) *fsformat.Garbage {
 	b := m.extendBatch(16)
 	if due {

@@ -59,8 +59,8 @@ func unusable(id fsformat.PageID, state pageState, at time.Duration) snapshot {
 	return snapshot{Page: fsformat.Page{ID: id}, state: state, validAt: at}
 }
 
-// settle decides whether a page that was read is current, which it is unless a session may have changes to
-// it in memory or in its journal. It returns that session, or nil.
+// settle checks whether a page that was read is current. If a session may have newer changes to the page in
+// memory or in its journal, settle returns that session. Otherwise it returns nil.
 func (m *Machine) settle(s *snapshot) (holder *peer) {
 	if s.state != pageLoaded || s.Holder == 0 {
 		return nil

@@ -102,7 +102,7 @@ func (m *Machine) Stop() {
 	m.stopTasks()
 }
 
-// fail stops the mount for good.
+// fail stops the mount permanently.
 func (m *Machine) fail(errno Errno) {
 	if m.fatal == 0 {
 		m.fatal = errno

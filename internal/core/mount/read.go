@@ -35,7 +35,7 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 	n := c.readNode(h.ino)
 	c.requireRegular(n)
 	buf = buf[:min(int64(len(buf)), max(n.Size-off, 0))]
-	done := 0 // buf is filled or assigned to pieces up to here
+	done := 0 // buf[:done] is filled, or is covered by pieces
 	if inline := n.inline(); off < int64(len(inline)) {
 		done = copy(buf, inline[off:])
 	}
@@ -60,8 +60,8 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 }
 
 // confirmHole makes sure that the inode is as new as a map page in which the call has found a hole. Otherwise
-// the hole could be the result of a later truncation, and the file would never have had zeros there. The call
-// gives up after a few tries, because a busy writer can keep both pages changing.
+// the hole could come from a later truncation, and the read would return zeros that the file never contained.
+// The call gives up after a few tries, because a busy writer can keep both pages changing.
 func (c *Call) confirmHole(n *node, mapPage *page) {
 	if mapPage == nil || mapPage == n.page || n.page.held() || n.page.validAt >= mapPage.arrivedAt || c.holeChecks == 3 {
 		return

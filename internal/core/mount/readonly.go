@@ -11,7 +11,7 @@ import (
 // tail is a read-only mount's copy of the slots that another session has not checkpointed yet.
 type tail struct {
 	slotRange
-	validAt    time.Duration // validAt is a time before which every committed slot is included.
+	validAt    time.Duration // validAt is the time up to which the copy includes all committed slots.
 	refreshing bool
 }
 
@@ -40,7 +40,7 @@ func (m *Machine) loadWithJournal(t *task, p *page) {
 	if holder := m.settle(&s); holder != nil {
 		sessions = append(sessions, holder.id)
 	} else if s.state == pageMissing {
-		// The reference to the page may come from the slot that created the page.
+		// The page may be so new that it exists only in another session's journal.
 		sessions = slices.Sorted(maps.Keys(m.tails))
 	}
 	if len(sessions) == 0 {

@@ -106,7 +106,8 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 		journal.first = 1
 	}
 	intact := m.seal(t, &journal)
-	// A faster recovery deletes the slots after it has finished. The seal above may then be in the wrong slot.
+	// A faster recovery deletes the slots after it has finished. The seal that this recovery has written may
+	// then be in the wrong slot.
 	if m.readPeer(t, p); p.ended || p.damaged {
 		return
 	}

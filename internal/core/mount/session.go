@@ -13,7 +13,7 @@ type session struct {
 	lost  Errno // lost is set when the session must be abandoned, and says why.
 	// stuck is set while the store refuses even metadata for lack of space.
 	stuck Errno
-	// denied is set while the store has been denying a request for a TTL. Calls then fail instead of waiting.
+	// denied is set once the store has denied a request for a whole TTL. Calls then fail instead of waiting.
 	denied bool
 
 	record       fsformat.Session // record is the content for the next write of the session object.
@@ -158,9 +158,9 @@ func (m *Machine) restart() {
 	})
 }
 
-// confirmFileSystem stops the mount if its file system was removed while the mount was paused or cut off. The
-// object of a lost session is never deleted otherwise. In a new or restored file system, the session's ID may
-// belong to another mount.
+// confirmFileSystem stops the mount if its file system was removed while the mount was paused or cut off.
+// Only such a removal deletes the object of a lost session. The object must also describe this mount, because
+// a new or restored file system may have given the same ID to another mount.
 func (m *Machine) confirmFileSystem(t *task, id fsformat.SessionID, own fsformat.Session) {
 	obj := t.get(id.Key())
 	s, err := fsformat.DecodeSession(obj.data)

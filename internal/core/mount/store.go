@@ -70,8 +70,8 @@ func (t *task) do(r Request) (Response, time.Duration) {
 }
 
 // noteDenial handles a request that the store has denied since the given time. A mount that has never worked
-// stops. Any other mount keeps its changes and retries, because a denial can pass: a certificate is renewed, or
-// a single node has denied the request while there was no quorum.
+// stops. Any other mount keeps its changes and retries, because a denial can be temporary: a certificate may be
+// renewed, or a single node may have denied the request while there was no quorum.
 func (m *Machine) noteDenial(t *task, since time.Duration) {
 	if !m.ready && m.generation == 0 {
 		m.fail(EACCES)
@@ -82,7 +82,7 @@ func (m *Machine) noteDenial(t *task, since time.Duration) {
 
 func (t *task) get(key string) object { return t.getChanged(key, revision{}) }
 
-// getChanged reads an object, but not its content if the object still has the known revision.
+// getChanged reads an object. It skips the content if the object still has the known revision.
 func (t *task) getChanged(key string, known revision) object {
 	r, asked := t.do(Request{Kind: Get, Key: key, Version: known.version})
 	switch {

@@ -140,7 +140,8 @@ func (m *Machine) mapRange(index uint32) (from, to int64) {
 }
 
 // erase turns the file range [from, to) into a hole. A map page that lies within the range goes to the trash
-// unread, so erase needs at most two leases besides the inode's. It takes them before it changes anything.
+// without being read, so erase needs at most two leases besides the inode's. It takes them before it changes
+// anything.
 func (c *Call) erase(n *node, from, to int64, due bool) {
 	m := c.m
 	pages := []*page{n.page}

@@ -14,7 +14,7 @@ const (
 	ZeroRange = 0x10
 )
 
-// largeWrite is the size from which a write at the end of a large file is expected to be followed by more.
+// largeWrite is the smallest write that suggests a sequential writer, which is likely to fill whole stripes.
 const largeWrite = 32 << 10
 
 func (c *Call) requireRegular(n *node) {

@@ -85,8 +85,8 @@ func DecodeCounter(b []byte) (c Counter, err error) {
 	return c, err
 }
 
-// SessionState is a stage in the life of a session. A session that ends cleanly deletes its object
-// instead of leaving Live.
+// SessionState is a stage in the life of a session. A session that ends cleanly stays Live until it deletes
+// its object.
 type SessionState uint8
 
 // The states, in the order in which a session passes through them.
@@ -103,9 +103,10 @@ type Session struct {
 	Beat  uint64 // Beat grows with every write by the session's mount.
 	// First is the first slot that may hold changes which are not in the stored pages. Earlier slots are deleted.
 	First uint64
-	// NextBlock is the [Slot.NextBlock] of the slot before First. From Recovered on, it is that of the last slot.
+	// NextBlock is the [Slot.NextBlock] of the slot before First. In the states Recovered and Swept, it is the
+	// NextBlock of the last slot.
 	NextBlock uint64
-	Seal      uint64 // Seal is the slot that holds the seal. It is set from Recovered on.
+	Seal      uint64 // Seal is the slot that holds the seal. It is set in the states Recovered and Swept.
 	// Frozen is the [Freeze.ID] of the freeze for which the mount has checkpointed and stopped its changes.
 	Frozen uint64
 
@@ -115,8 +116,8 @@ type Session struct {
 }
 
 // Disowns reports whether a page that the session holds is a leftover that must be treated as missing.
-// Recovery confirms every page that a remaining slot created. A page that is unconfirmed after the
-// recovery was therefore stored by a delayed writer, after the real page had been deleted.
+// Recovery confirms every page that an untrimmed slot created, by clearing [Page.Born]. If Born still names
+// such a slot after the recovery, a delayed write has stored the page after the real page was deleted.
 func (s *Session) Disowns(p *Page) bool { return s.State >= Recovered && p.Born >= s.First }
 
 // Encode returns the content of the session's object.
@@ -146,7 +147,7 @@ func DecodeSession(b []byte) (s Session, err error) {
 type Recall struct {
 	Page   PageID
 	Tenure uint64 // Tenure identifies the lease, so that an old recall does not affect a later lease.
-	Write  bool   // Write reports that the requester wants the lease, and does not only want to read.
+	Write  bool   // Write reports that the requester wants to take the lease. It is false for a reader.
 }
 
 // EncodeRecalls returns the content of a session's recall list.
