@@ -1,9 +1,9 @@
-// Command fs compares a Foci file system with MooseFS and with the limit of FUSE, using the same
-// single-threaded workloads. Foci and MooseFS each run three storage servers on this machine and
-// keep three copies. MooseFS is measured twice, because by default its servers do not flush the
-// disk on fsync. The limit is go-fuse's loopback file system on the local disk, with passthrough
-// off. The large transfers are also measured with foci put and foci get. One system runs at a
-// time, and every run uses new directories.
+// Command fs compares a Foci file system with MooseFS and with the best speed that FUSE allows, using the
+// same single-threaded workloads. Foci and MooseFS each run three storage servers on this machine and keep
+// three copies. MooseFS is measured twice, because by default its servers do not flush the disk on fsync.
+// The baseline for FUSE is go-fuse's loopback file system on the local disk, with passthrough off. The
+// large transfers are also measured with foci put and foci get. One system runs at a time, and every run
+// uses new directories.
 //
 // The command needs Linux and root. It runs all servers in a private network namespace. It skips
 // MooseFS if its programs are not in PATH. To install them on Debian and run the comparison:

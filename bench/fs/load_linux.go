@@ -30,7 +30,7 @@ type workload struct {
 	run           func(*server) (float64, error)
 	onObjects     func(*server) (float64, error) // the same work with foci put or foci get
 	lowerIsBetter bool
-	// target is the least ratio to the column that against names. If against is empty, target is
+	// target is the required speedup over the column named in the field against. If against is empty, target is
 	// a bound for the figure itself.
 	target  float64
 	against string

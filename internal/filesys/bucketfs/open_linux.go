@@ -60,10 +60,10 @@ func (fs *fileSystem) openVersion(ctx context.Context, e *entry, o client.OpenOp
 	return f, nil
 }
 
-// maxReopens bounds the threads that reopens remembers.
+// maxReopens limits the number of threads that a reopens table records.
 const maxReopens = 4096
 
-// reopens remembers the threads whose last open failed with ESTALE, and the key of that open.
+// reopens records each thread whose last open failed with ESTALE, with the key that the thread tried to open.
 type reopens struct {
 	mu   sync.Mutex
 	keys map[uint32]string

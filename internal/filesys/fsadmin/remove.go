@@ -70,8 +70,8 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 	return s, nil
 }
 
-// requireAdmin fails unless the client could remove the bucket after it has deleted the objects. Only an
-// administrator may list a reserved bucket.
+// requireAdmin fails unless the client could remove the bucket after it has deleted the objects. It tests
+// the right by listing a reserved bucket, which only an administrator may do.
 func requireAdmin(ctx context.Context, c *client.Client) error {
 	_, err := c.Session(client.SessionOptions{}).ListPage(ctx, reserved.Bucket, client.ListOptions{Limit: 1})
 	if err != nil && foci.KindOf(err) == foci.Denied {

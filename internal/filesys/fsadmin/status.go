@@ -24,7 +24,7 @@ const (
 	Damaged    State = "damaged"    // the superblock cannot be read
 )
 
-// Summary describes a file system with a few requests.
+// Summary holds the facts about a file system that take only a few requests to collect.
 type Summary struct {
 	Name   string        `json:"name"`
 	State  State         `json:"state"`
@@ -83,7 +83,7 @@ type Status struct {
 	Thawed bool `json:"thawed,omitempty"`
 }
 
-// Trash counts what waits for its deletion.
+// Trash counts the items that are waiting to be deleted.
 type Trash struct {
 	Files  int64     `json:"files"`  // removed files, with all their blocks
 	Blocks int64     `json:"blocks"` // blocks that were overwritten or truncated

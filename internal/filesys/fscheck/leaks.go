@@ -18,8 +18,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// findWriters notes which sessions have blocks. It must run before the freeze: a session that has no
-// object during the freeze may be about to start, unless it has already stored a block.
+// findWriters notes which sessions have blocks. It must run before the freeze. A session that has no
+// session object during the freeze has either ended or not started yet. If it had blocks before the freeze,
+// it has ended.
 func (c *checker) findWriters() error {
 	c.writers = map[string]bool{}
 	for item, err := range c.session.List(c.ctx, c.Name, client.ListOptions{Prefix: fsformat.BlockPrefix, Delimiter: "/"}) {
@@ -37,8 +38,8 @@ func (c *checker) isRunning(id fsformat.SessionID) bool {
 	return ok && s.State < fsformat.Recovered || c.snap.Damaged[id.Key()] != nil
 }
 
-// isSettled reports whether the snapshot decides the future of a block. A block that is not settled may
-// belong to a change after the freeze, or its session's cleanup will delete it.
+// isSettled reports whether the snapshot is enough to tell if a block is leaked. A block that is not
+// settled may belong to a change after the freeze, or may still be deleted by its session's cleanup.
 func (c *checker) isSettled(b fsformat.BlockID) bool {
 	if s, ok := c.snap.Sessions[b.Session]; ok {
 		return s.State == fsformat.Swept || b.Seq < s.NextBlock

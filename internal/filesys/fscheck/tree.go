@@ -33,7 +33,8 @@ func (c *checker) addDirectory(p *fsformat.Page) {
 	}
 }
 
-// walkTree walks all directories. Of a subtree that the root does not reach, it reports only the top.
+// walkTree walks all directories. If a subtree is unreachable from the root, only its top directory is
+// reported.
 func (c *checker) walkTree() {
 	if root := c.dirs[fsformat.Root]; root == nil {
 		id := fsformat.Root.Page()

@@ -69,8 +69,9 @@ func (r *request) setAttr(in *fuse.SetAttrIn) (a mount.Attr, err error) {
 	var lose privileges
 	switch {
 	case change == mount.AttrChange{}:
-		// The kernel sends an empty change for chown(-1, -1), and before it writes to a setuid file. It has not
-		// checked permissions, and the write clears the bits itself.
+		// The kernel sends an empty change for chown(-1, -1), and before it writes to a setuid file. The kernel
+		// has not checked permissions, so only root and the owner may clear the setuid and setgid bits here. A
+		// write clears them in any case.
 		if a, err = r.getAttr(); err != nil || r.caller.Uid != 0 && r.caller.Uid != a.UID {
 			return a, err
 		}

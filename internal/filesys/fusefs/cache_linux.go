@@ -133,8 +133,9 @@ func (fs *fileSystem) bypassed(f *openFile, off, length int64) {
 	}
 }
 
-// dropMisplaced drops the pages from off on, after an append through the page cache has landed elsewhere.
-// The writer holds the lock of such a page until it has the response, so this happens in the background.
+// dropMisplaced drops the pages from off on, after an append was stored at a different offset than the
+// kernel assumed. The writer holds the lock of such a page until it has the response, so this happens in
+// the background.
 func (fs *fileSystem) dropMisplaced(f *openFile, off int64) {
 	t := fs.nodes
 	t.mu.Lock()

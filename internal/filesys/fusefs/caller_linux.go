@@ -41,7 +41,7 @@ type signalKind int
 
 const (
 	handledSignal signalKind = iota // any other signal, or an unknown one
-	routineSignal                   // only signals that programs receive all the time and that ask them to stop nothing
+	routineSignal                   // only frequent signals that do not ask a program to stop, such as SIGURG
 	fatalSignal                     // the thread is being killed
 )
 

@@ -18,8 +18,9 @@ var noWait = func() <-chan struct{} {
 	return c
 }()
 
-// queueClose appends a step to the closes of a file. The step may run when previous is closed, and must close
-// done. Closes can outlast their requests, so without this order one of them could drop a later lock.
+// queueClose appends a step to the closes of a file. The step may run once the channel previous is closed,
+// and must then close the channel done. The work of a close can continue after its request has ended. Without
+// this order, that work could drop a lock that was taken later.
 func (t *nodeTable) queueClose(f *openFile) (previous <-chan struct{}, done chan struct{}) {
 	previous, done = f.closed, make(chan struct{})
 	f.closed = done

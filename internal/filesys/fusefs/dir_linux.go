@@ -85,8 +85,9 @@ func list(c *mount.Call, dir mount.Ino, after uint64, limit int) ([]mount.DirEnt
 	return append(dots[after:], entries...), nil
 }
 
-// lookupAll returns the attributes of entries, or ErrWait. The attributes are zero for "." and "..", which the
-// kernel does not take references to, and for a damaged inode, so that its name can still be listed.
+// lookupAll returns the attributes of entries, or ErrWait. The attributes are zero for "." and "..", because
+// the kernel takes no references to them. They are also zero for a damaged inode, so that its name can still
+// be listed.
 func lookupAll(c *mount.Call, dir mount.Ino, entries []mount.DirEntry) ([]mount.Attr, error) {
 	attrs := make([]mount.Attr, len(entries))
 	for i, e := range entries {

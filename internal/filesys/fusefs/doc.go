@@ -7,11 +7,11 @@
 // The kernel caches names and attributes for as long as the volume allows. It caches no missing names
 // and buffers no writes, except for shared memory mappings. Opening a file restores consistency:
 //
-//  1. The kernel may have found the file through outdated names, and it does not say through which. The
+//  1. The kernel may have found the file through outdated names, and it does not say which names it used. The
 //     node table therefore remembers the names that the kernel knows, and the volume revalidates them.
 //  2. If a name is outdated, the open fails with ESTALE. The kernel then repeats the system call once and
-//     looks up every name again. The retry table recognizes that second attempt, whose lookups bypass
-//     the volume's cache, so that its open needs no check that could fail again.
+//     looks up every name again. The retry table recognizes that second attempt and makes its lookups bypass
+//     the volume's cache. The second open therefore needs no revalidation, which could fail again.
 //  3. If another mount has changed the content, the kernel drops the file's cached pages.
 //
 // Taking a lock also drops outdated pages and attributes.

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 )
 
-// releaseDelay is how long after a close its release request is still expected.
+// releaseDelay is how long the kernel may take to send the release request after a close.
 const releaseDelay = 100 * time.Millisecond
 
 func lockOf(in *fuse.LkIn) mount.Lock {
@@ -23,7 +23,8 @@ func lockOf(in *fuse.LkIn) mount.Lock {
 		l.Type = mount.WriteLock
 	}
 	if in.LkFlags&fuse.LK_FLOCK != 0 {
-		// The kernel may reuse its owner for a new handle before the old handle is released.
+		// The handle serves as the lock owner, because the kernel may reuse its own owner ID for a new handle
+		// before the old handle is released.
 		l.Flock, l.Owner = true, in.Fh
 	}
 	return l

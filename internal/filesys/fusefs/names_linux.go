@@ -27,7 +27,7 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		}
 		a, err := c.Lookup(r.ino, name)
 		if err == nil && fs.nodes.cached(link{r.ino, name}, a.Ino) {
-			// The kernel asks again for a cached name when it is about to create that name. It fails with EEXIST
+			// The kernel looks up a cached name again when it is about to create that name. It fails with EEXIST
 			// on its own if the lookup succeeds, so the result must be current.
 			c.Fresh()
 			a, err = c.Lookup(r.ino, name)
@@ -148,8 +148,8 @@ func (r *request) remove(name string, remove func(c *mount.Call, dir mount.Ino, 
 	var ino mount.Ino
 	first := true
 	return r.do(func(c *mount.Call) error {
-		// The kernel has just looked the name up. If the result is no longer cached, the name stays in the
-		// node table, which costs the next open of a hard link a retry.
+		// The kernel has just looked the name up. If the result is no longer cached, the removed name stays in
+		// the node table. The next open through another hard link then needs one retry.
 		if first {
 			a, _ := c.Lookup(r.ino, name)
 			ino, first = a.Ino, false

@@ -38,9 +38,9 @@ type node struct {
 	link            // link is the name under which the kernel last found the inode.
 	pages   uint64  // pages is the Stamp of the content in the page cache, or unknownPages.
 	lookups uint32  // lookups counts the kernel's references. It may wrap around.
-	expires instant // expires is the time from which the kernel looks link up again.
+	expires instant // expires is when the kernel's cache entry for link expires.
 	attrs   uint32  // attrs is a fingerprint of the attributes when the kernel's view was last known to be current.
-	sized   uint32  // sized is the folded Stamp of the last attributes that were sent to the kernel.
+	sized   uint32  // sized is the Stamp of the last attributes that were sent to the kernel, reduced to 32 bits.
 }
 
 // alias is an earlier name of an inode that the kernel may still have cached: a hard link, or the name
@@ -124,8 +124,8 @@ func (t *nodeTable) moved(ino mount.Ino, from, to link) {
 }
 
 // outdated records that another mount has changed a name. The name stays an alias until it expires, because
-// the kernel's retry may take another path and leave the name in its cache. Threads without an ID cannot be
-// told apart in a retry, so for them the name is dropped at once.
+// the kernel's retry may take another path and leave the name in its cache. If the thread has no ID, its
+// retry cannot be recognized, so the name is dropped at once.
 func (t *nodeTable) outdated(ino mount.Ino, l link, thread uint32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

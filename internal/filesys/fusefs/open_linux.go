@@ -35,7 +35,7 @@ type handle struct {
 	listed atomic.Int64 // listed counts the directory entries that were returned.
 
 	// The node table's mutex protects the following fields.
-	owners   []uint64      // owners have taken byte-range locks through the handle and have not closed it.
+	owners   []uint64      // owners lists the lock owners that have taken byte-range locks and not closed the handle.
 	flocked  bool          // flocked reports that the handle has taken a flock lock.
 	released chan struct{} // released is closed after the last close. It is nil unless a lock may wait for it.
 }
@@ -167,9 +167,9 @@ func (fs *fileSystem) Create(cancel <-chan struct{}, in *fuse.CreateIn, name str
 	}
 }
 
-// openExisting opens a file that another mount has created since the kernel looked for it. The kernel takes
-// the file for a new one, so it neither checks permissions nor truncates. Unless the caller clearly has
-// access to a regular file, ESTALE makes the kernel start over and decide.
+// openExisting opens a file that another mount has created since the kernel looked for it. The kernel
+// assumes that the file is new, so it neither checks permissions nor truncates. Unless the caller clearly
+// has access to a regular file, ESTALE makes the kernel start over and decide.
 func (r *request) openExisting(name string, flags uint32) (h *mount.Handle, a mount.Attr, err error) {
 	err = r.do(func(c *mount.Call) (err error) {
 		c.Fresh()

@@ -57,8 +57,9 @@ func (r *request) do(f func(c *mount.Call) error) error {
 	return r.wait(func(cancel <-chan struct{}) error { return r.fs.volume.DoCancel(cancel, f) })
 }
 
-// wait calls run, which must be repeatable. The kernel reports every signal as an interrupt, so wait
-// calls an interrupted run again, and ends that second call only if the signal calls for it.
+// wait calls run, which must be repeatable. The kernel reports every signal as an interrupt, so wait calls
+// run again after an interrupt. That second call is aborted only if the signal is fatal or the request's
+// patience runs out.
 func (r *request) wait(run func(cancel <-chan struct{}) error) error {
 	err := run(r.cancel)
 	if !interrupted(err) {

@@ -20,8 +20,8 @@ import (
 type Options struct {
 	// Purpose, such as "(foci backup)", stands in for the mount point in the list of mounts.
 	Purpose string
-	// Patience is how long to wait for the mounts or the cluster, in addition to the time that the
-	// recovery of a dead mount must wait. Zero means 2 minutes.
+	// Patience is how long to wait for the mounts or the cluster, in addition to the time that it takes to
+	// detect a dead mount. Zero means 2 minutes.
 	Patience time.Duration
 }
 
@@ -94,8 +94,8 @@ func (s *Snapshot) copyFrozen(ctx context.Context) error {
 		return err
 	}
 	s.Time = time.Now()
-	// The sessions come first. A session that is recovered later must not disown a page that was read
-	// before the recovery confirmed it.
+	// Read the sessions before the pages. Otherwise a recovery between the two reads could make a valid page
+	// look disowned; see fsformat.Session.Disowns.
 	if err := Fetch(ctx, s.session, s.bucket, fsformat.SessionPrefix, s.addSession); err != nil {
 		return err
 	}

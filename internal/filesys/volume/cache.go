@@ -19,7 +19,7 @@ const (
 	fetchAlign = 64 << 10
 	// spanOverhead estimates the memory of a span besides its content.
 	spanOverhead = 384
-	// maxPendingSpans and maxPendingBytes limit the fetches in progress beyond which nothing is read ahead.
+	// Read-ahead pauses while the fetches in progress exceed maxPendingSpans or maxPendingBytes.
 	maxPendingSpans = 24
 	maxPendingBytes = 48 << 20
 )

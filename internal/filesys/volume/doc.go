@@ -16,7 +16,7 @@
 //   - One polls the quota and the free space.
 //   - One for each request of the machine performs the request, delivers the response, and runs the
 //     machine.
-//   - One for each range of a block that is being fetched.
+//   - One for each range of a block fetches that range.
 //
 // The machine's background tasks are coroutines, which must not be resumed on a locked OS thread.
 // Callers may have locked their thread, so only the package's own goroutines run or stop the machine.

@@ -20,7 +20,7 @@ func (v *Volume) Do(ctx context.Context, f func(c *mount.Call) error) error {
 	if ran == nil {
 		return err
 	}
-	// Done allocates a channel on its first call, so only an operation that waits calls it.
+	// ctx.Done allocates a channel on its first call, so it is called only if the operation has to wait.
 	if err = v.wait(ctx.Done(), call, ran, f); err == ErrInterrupted {
 		return ctx.Err()
 	}
@@ -160,8 +160,8 @@ func (v *Volume) runLocked(prepare func(m *mount.Machine) bool) (events []mount.
 	}
 	out := v.machine.Run()
 	v.wakeCalls()
-	// The scheduler runs the goroutine that was started last first, so requests start after the
-	// waiting calls were woken.
+	// Go's scheduler prefers the goroutine that became runnable last. Starting the requests after waking the
+	// calls therefore lets a request run first.
 	for _, r := range out.Requests {
 		v.goroutines.Go(func() { v.perform(&r) })
 	}

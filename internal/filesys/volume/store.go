@@ -211,8 +211,8 @@ func (s *store) lastError() error {
 	return nil
 }
 
-// statusOf translates the result of a request for the machine. Any error that may pass, and any
-// error that is not understood, becomes Unavailable: the machine then assumes nothing and retries.
+// statusOf translates the result of a request for the machine. Any temporary or unknown error becomes
+// Unavailable: the machine then assumes nothing and retries.
 func statusOf(r *mount.Request, err error) mount.Status {
 	if err == nil {
 		return mount.OK

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// errInterrupted is the result of a call that its worker gave up.
+// errInterrupted is the result of a call that its worker has interrupted.
 var errInterrupted = errors.New("interrupted")
 
 // worker is a process that makes calls on one host, one at a time.

@@ -36,7 +36,7 @@ func same(equal bool) error {
 }
 
 // zombie reports whether the host still uses a session that has ended, because its clock stood
-// still. Its results mean nothing, but they must never reach the store.
+// still. The results of such a host are not checked, but its changes must never reach the store.
 func (c *call) zombie() bool {
 	c.session, _ = c.host.machine.Position()
 	return c.host.unnoticed > 0 && c.history.session(c.session).ended
@@ -105,7 +105,7 @@ func withoutChange(fs *fsmodel.FS, apply func(*fsmodel.FS) error) error {
 	return same(after.Changed(fs) == nil)
 }
 
-// saw checks the result of a reading call, and returns it. The function result repeats the call in a
+// saw checks the result of a reading call, and returns it. The callback named result repeats the call in a
 // state of the model, and returns errDiffers if that gives another value. The first item is what the
 // call reads.
 func (c *call) saw(err error, result func(*fsmodel.FS) error, items ...item) error {
@@ -195,7 +195,7 @@ func (c *call) mayBeGone(i ino) bool {
 	return c.graceOver(c.history.unlinkedFor(i))
 }
 
-// graceOver reports whether data may be deleted that became unreachable some time ago.
+// graceOver reports whether data that has been unreachable for the given time may be deleted.
 func (s *sim) graceOver(ago time.Duration) bool {
 	return s.graceWaived || ago >= s.super.Grace-2*s.maxSkew-time.Millisecond
 }
