@@ -52,7 +52,7 @@ type BucketOptions struct {
 	// from sessions without SessionOptions.FileSystem. The bucket keeps no history, so Retention
 	// must be nil, and it cannot have versioning. All nodes must support file systems.
 	//
-	// RemoveBucket requires FileSystem to be set exactly if the bucket holds a file system.
+	// For RemoveBucket, FileSystem must be true if the bucket holds a file system, and false otherwise.
 	FileSystem bool
 	// DryRun only checks whether the bucket can be created.
 	DryRun bool

@@ -11,8 +11,8 @@ import (
 // dirBatch is the most entries that are read from a directory at a time.
 const dirBatch = 1024
 
-// ReadDir implements [fs.ReadDirFile]. The entries come in a fixed order that is not that of their
-// names. An entry that exists during the whole listing is returned exactly once.
+// ReadDir implements [fs.ReadDirFile]. The entries come in a fixed order, but are not sorted by name. An
+// entry that exists during the whole listing is returned exactly once.
 func (f *File) ReadDir(n int) ([]fs.DirEntry, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -24,9 +24,9 @@
 //
 // # Consistency
 //
-// Opening a file and every change by name see all operations that any mount completed earlier, along
+// Calls that open a file or change it by its path see all operations that any mount completed earlier, along
 // the whole path. Stat, Lstat, ReadLink and reads of extended attributes may be up to
-// Options.AttrTimeout old. So may the reads of an open file, unless it is locked.
+// Options.AttrTimeout old. Reads of an open file may return data of the same age, unless the file is locked.
 //
 // Changes are stored in the background, and are durable after [File.Sync], [FS.Sync] or [FS.Close].
 // If the program dies, it loses only its most recent changes.

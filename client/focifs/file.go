@@ -33,7 +33,7 @@ type openFile struct {
 	closed    atomic.Bool
 
 	mu sync.Mutex // guards the field below
-	// offset is the position of Read and Write. In a directory, it is that of the last entry returned.
+	// offset is the position of Read and Write. In a directory, it is the offset of the last entry returned.
 	offset int64
 }
 

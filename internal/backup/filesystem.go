@@ -42,8 +42,9 @@ func holdsFileSystem(l *layout.Snapshot, bucket string) bool {
 	return b.FileSystem && !b.Removed
 }
 
-// withoutFileSystems removes the objects of file systems from ascending ids, so that the scan of a
-// token range does not download their content. It asks only one owner, so some may remain.
+// withoutFileSystems removes the objects of file systems from ids, which must be sorted, so that the scan
+// of a token range does not download their content. It asks only one replica, so some of those objects may
+// remain.
 func (r *reader) withoutFileSystems(ctx context.Context, ids []foci.ID) (others []foci.ID, err error) {
 	if len(fileSystems(r.peer.Layout())) == 0 {
 		return ids, nil

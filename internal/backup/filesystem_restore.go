@@ -97,8 +97,9 @@ func (r *restoring) put(ctx context.Context, n foci.Name, data []byte, o client.
 	})
 }
 
-// writeSuperblocks makes the file systems mountable. All their other objects must be stored, and the
-// marker must say so, because a repeated run must not overwrite the changes of a mount.
+// writeSuperblocks makes the file systems mountable. Call it only after the marker records that all their
+// other objects are stored. Otherwise a repeated run could store those objects again, and overwrite the
+// changes of a mount.
 func (r *restoring) writeSuperblocks(ctx context.Context) error {
 	for i := range r.m.FileSystems {
 		s := &r.m.FileSystems[i]

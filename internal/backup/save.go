@@ -308,8 +308,8 @@ func report(m *archive.Manifest) Report {
 	return r
 }
 
-// numFiles returns the number of files in a backup. Where files are numbered, those of the token ranges
-// precede those of the file systems.
+// numFiles returns the number of files in a backup. When files are addressed by index, the files of the
+// token ranges come before the files of the file systems.
 func numFiles(m *archive.Manifest) int {
 	return len(m.Files) + len(m.FileSystemFiles())
 }

@@ -55,8 +55,8 @@ func Spawn(ctx context.Context, args []string, stderr io.Writer) (ready Ready, e
 // Detach separates a process that [Spawn] started from its parent and its terminal. From then on,
 // standard error goes to log, which also receives the trace of a crash.
 //
-// The process leaves its process group only after it has mounted, because an automount point blocks
-// every other group until then.
+// The process leaves its process group only after it has mounted, because until then an automount point
+// blocks all processes outside that group.
 func Detach(ready Ready, log *os.File) error {
 	if _, err := unix.Setsid(); err != nil {
 		return os.NewSyscallError("setsid", err)

@@ -28,7 +28,7 @@ const (
 // mount, stores all changes and ends the session. An error means that changes may be lost, or that the
 // mount could not be removed.
 //
-// Storing the changes waits for a quorum. A second signal ends the wait as soon as the cluster does not
+// Storing the changes waits for a quorum. A second signal ends the wait only if the cluster does not
 // respond, and a third signal ends it in any case.
 func (m *Mount) Run(ctx context.Context, signals <-chan os.Signal) error {
 	log, received := m.cfg.Logger, 0

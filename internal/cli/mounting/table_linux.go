@@ -70,8 +70,8 @@ func (t mountTable) elsewhere(e mountEntry) bool {
 	return slices.ContainsFunc(t, func(o mountEntry) bool { return o.device == e.device && o.dir != e.dir })
 }
 
-// resolve returns dir as the mount table spells it. It avoids touching a mount point, which may be
-// stale or may be waiting for a quorum.
+// resolve returns the path under which the mount table would list dir. It avoids touching a mount point,
+// which may be stale or may be waiting for a quorum.
 func (t mountTable) resolve(dir string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -64,7 +64,8 @@ func (u *unmounting) stopProcess() error {
 }
 
 // flush stores all changes while the mount still exists. An fsync covers all earlier operations of a
-// mount. Root cannot open the private mount of another user, and relies on the mount process then.
+// mount. Root cannot open the private mount of another user. In that case flush does nothing, and the mount
+// process stores the changes when it stops.
 func (u *unmounting) flush() error {
 	if u.entry.readOnly {
 		return nil

@@ -89,8 +89,8 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 	return diskReport{disk: reply.Disk, share: share}
 }
 
-// estimate returns the space of the disk that fills up first. Each byte of content adds to a disk the
-// sum of the shares of its backends, so a disk that holds three replicas fills three times as fast.
+// estimate returns the space of the disk that fills up first. A disk fills at a rate that is the sum of its
+// backends' shares, so a disk that holds three replicas fills three times as fast.
 func estimate(reports []diskReport) Space {
 	shares := map[uint64]float64{}
 	for _, r := range reports {

@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// hiddenFileSystemsMark is the name of the bucket entry that marks a layout from which the file system
-// marks were removed. It differs from reducedMark, because clients of protocol 3 must accept the layout.
+// hiddenFileSystemsMark names a placeholder bucket. A layout has this bucket if its FileSystem fields were
+// cleared for an older client. It differs from reducedMark, because clients of protocol 3 must accept the
+// layout.
 const hiddenFileSystemsMark = "foci.hidden-file-systems"
 
 // fileSystemRetention is the retention of a file system's bucket. A file system rewrites its metadata
@@ -78,8 +79,8 @@ func (l *Layout) hideFileSystems() {
 	l.setBucket(hiddenFileSystemsMark, Bucket{Groups: l.DefaultGroups, Removed: true})
 }
 
-// CheckRemoval fails unless a request to remove a bucket says correctly whether the bucket holds a file
-// system. Any request may cancel a creation.
+// CheckRemoval validates a request to remove a bucket. The request must state correctly whether the bucket
+// holds a file system. Any request may cancel a creation.
 func (l *Layout) CheckRemoval(name string, fileSystem bool) error {
 	switch b, known := l.Buckets[name]; {
 	case b.FileSystem == fileSystem || b.Creating != nil:

@@ -15,9 +15,9 @@ const (
 	minSealedGarbage = foci.MaxPayload / 4 // least garbage for which the open segment is sealed early
 )
 
-// sealIfFreed seals the open segment if it has enough garbage, and either the compaction is thorough, or
-// chunks or objects of a file system were freed. Only sealed segments are compacted, and on an idle backend
-// the open segment would never reach its size.
+// sealIfFreed seals the open segment if it has enough garbage. It acts only in a thorough compaction, or
+// after a chunk or a file system's object was freed. Only sealed segments are compacted, and on an idle
+// backend the open segment would never reach its size.
 func (k *compactor) sealIfFreed(requested bool) error {
 	freedSince := &k.history.heads.freedSince
 	since := freedSince.Load()
