@@ -39,9 +39,9 @@ const fsCreateHelp = `Create an empty file system in a new bucket. Each of its g
 belongs to the user who runs this command. If the command is interrupted, run it again.
 
 The lease TTL is how long the other mounts wait for a mount that has died. A mount that cannot reach
-the cluster for that long may lose the changes that it has not synced. The trash grace period is how
-long a deleted file stays readable on other hosts that have it open, and keeps using space. These two
-settings and the groups cannot be changed later. Change the quota with foci bucket set.
+the cluster for that long may lose the changes that it has not synced. The trash grace period is
+how long a deleted file keeps using space, and stays readable on other hosts that have it open.
+These two settings and the groups cannot be changed later. Change the quota with foci bucket set.
 
 This command needs an administrator credential. Every node must support file systems.
 
@@ -61,7 +61,7 @@ func fsCreate(a *app) *cobra.Command {
 	f := c.Flags()
 	groups := f.UintSlice("groups", nil, "groups that store the file system, such as 1,2,3 (default: the layout's default groups)")
 	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
-	f.DurationVar(&o.TTL, "lease-ttl", volume.DefaultTTL, "time after which other mounts take over from a silent mount")
+	f.DurationVar(&o.TTL, "lease-ttl", volume.DefaultTTL, "time without a heartbeat after which a mount counts as dead")
 	f.DurationVar(&o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := bucketName(args[0])

@@ -61,7 +61,7 @@ func fsCheck(a *app) *cobra.Command {
 			return e
 		}),
 	}
-	c.Flags().BoolVar(&o.Reclaim, "reclaim", false, "delete what is leaked, and empty the trash without waiting for the grace period")
+	c.Flags().BoolVar(&o.Reclaim, "reclaim", false, "delete leaked data, and empty the trash without waiting for the grace period")
 	r.add(a, c)
 	return c
 }

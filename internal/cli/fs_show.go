@@ -76,7 +76,7 @@ func fsStat(a *app) *cobra.Command {
 metadata and the trash. Mounts empty the trash, so an unmounted file system keeps its trash until you
 run foci fs check --reclaim. A deleted file appears in the trash after its mount's next checkpoint.
 
-A mount is "expired" if it has not renewed its lease within the TTL. The next mount or check recovers
+A mount is "expired" if it has sent no heartbeat for one lease TTL. The next mount or check recovers
 its changes. Read-only mounts are not listed, because they write nothing to the cluster.
 
   # Show which hosts have mounted home

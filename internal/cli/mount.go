@@ -42,7 +42,7 @@ type mountFlags struct {
 	spawned             bool // spawned reports that this process is the child of foci mount --background.
 }
 
-const mountHelp = `Mount a file system from foci fs create, or an ordinary bucket, at a directory. An ordinary bucket is
+const mountHelp = `Mount a file system (see foci fs create) or an ordinary bucket at a directory. An ordinary bucket is
 read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
 
   # Mount a file system until Ctrl-C
@@ -52,8 +52,9 @@ read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
   # Browse the objects of a bucket
   foci mount photos /mnt/photos
 
-SIGINT, SIGTERM, SIGHUP and unmounting store all changes before the process exits. Without a quorum
-the process waits, and a second signal makes it give up. If changes are lost, the exit status is not 0.
+After SIGINT, SIGTERM, SIGHUP or an unmount, the process stores all changes and exits. Without a
+quorum the process waits, and a second signal makes it give up. If changes are lost, the exit
+status is not 0.
 
 In /etc/fstab, use the type foci:
 
