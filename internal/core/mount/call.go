@@ -33,7 +33,7 @@ type Call struct {
 	listed       uint64 // listed is the name hash up to which ReadDir has found only empty pages.
 	holeChecks   int
 	lockWait     lockWait
-	unlocking    bool // unlocking reports that the call drops locks, which would stay forever if it failed.
+	unlocking    bool // unlocking reports that the call drops locks or a keeper, which would stay if it failed.
 	progress
 }
 
@@ -171,7 +171,7 @@ func (c *Call) enterToChange() {
 	if m.changesFrozen() {
 		c.wait()
 	}
-	if c.admitted {
+	if c.admitted || c.unlocking {
 		return
 	}
 	u := &m.untrimmed

@@ -193,6 +193,7 @@ func (c *Call) cleanUp(h *Handle) (err error) {
 		c.dropLocks(h, h.owners[0])
 	}
 	if f := h.file; f.kept && f.handles == 1 && c.m.working() {
+		c.unlocking = true
 		c.enterToChange()
 		if n := c.tryLeaseNode(h.ino); n != nil {
 			n.Keeper, n.changed = 0, true
