@@ -31,7 +31,6 @@ type Call struct {
 	suspect      Ino // suspect is the inode that the last retry was for, and retries counts those retries.
 	retries      int
 	listed       uint64 // listed is the name hash up to which ReadDir has found only empty pages.
-	holeChecks   int
 	lockWait     lockWait
 	unlocking    bool // unlocking reports that the call drops locks or a keeper, which would stay if it failed.
 	progress
@@ -48,6 +47,7 @@ type progress struct {
 	// doubting reports that the call has found inconsistent pages. doubtedAt is when that first happened.
 	doubting  bool
 	doubtedAt time.Duration
+	holeCheck holeCheck
 }
 
 // abort is the panic value that ends an attempt.

@@ -1,6 +1,10 @@
 package mount
 
-import "github.com/foci-store/foci/internal/protocol/fsformat"
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
 
 // Piece is a part of a file that is stored in a block.
 type Piece struct {
@@ -12,7 +16,11 @@ type Piece struct {
 // readMap returns a map page that is at least as new as the inode that refers to it. Every change of a map
 // page also changes the inode's page, so the map page needs no timeout of its own.
 func (c *Call) readMap(n *node, id fsformat.PageID) *page {
-	p := c.read(id, n.page.arrivedAt)
+	since := n.page.arrivedAt
+	if h := &c.holeCheck; h.rounds > 0 && h.epoch == n.Epoch && h.changes == n.Changes {
+		since = h.since // the inode's page is newer, but the file's content is the same
+	}
+	p := c.read(id, since)
 	if p.state != pageLoaded {
 		p = c.read(id, max(c.since, n.page.arrivedAt))
 	}
@@ -32,6 +40,9 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 	c.enter()
 	c.useHandle(h)
 	c.require(off >= 0, EINVAL)
+	if c.holeCheck.rounds >= maxHoleChecks && !c.m.cfg.ReadOnly {
+		c.lease(h.ino.Page())
+	}
 	n := c.readNode(h.ino)
 	c.requireRegular(n)
 	buf = buf[:min(int64(len(buf)), max(n.Size-off, 0))]
@@ -59,14 +70,28 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 	return len(buf), pieces, nil
 }
 
+// holeCheck is the state of a read that has found a hole in a map page.
+type holeCheck struct {
+	rounds int
+	// epoch and changes identify the content that the inode had in the last round, and since is when it arrived.
+	epoch, changes uint64
+	since          time.Duration
+}
+
+// maxHoleChecks is the number of rounds after which a read takes the inode's lease, to hold up a writer that keeps
+// both pages changing. A read-only mount cannot do that, and repeats the check until the writer pauses.
+const maxHoleChecks = 3
+
 // confirmHole makes sure that the inode is as new as a map page in which the call has found a hole. Otherwise
 // the hole could come from a later truncation, and the read would return zeros that the file never contained.
-// The call gives up after a few tries, because a busy writer can keep both pages changing.
 func (c *Call) confirmHole(n *node, mapPage *page) {
-	if mapPage == nil || mapPage == n.page || n.page.held() || n.page.validAt >= mapPage.arrivedAt || c.holeChecks == 3 {
+	if mapPage == nil || mapPage == n.page || n.page.held() || n.page.validAt >= mapPage.arrivedAt {
 		return
 	}
-	c.holeChecks++
+	h := &c.holeCheck
+	if h.rounds == 0 || h.epoch != n.Epoch || h.changes != n.Changes {
+		*h = holeCheck{h.rounds + 1, n.Epoch, n.Changes, n.page.arrivedAt}
+	}
 	c.since = max(c.since, mapPage.arrivedAt)
 	c.readNode(n.ino)
 }
