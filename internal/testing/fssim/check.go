@@ -60,6 +60,9 @@ func (c *call) changed(err error, apply func(*fsmodel.FS) error, items ...item) 
 	}
 	c.checkUsable()
 	defer c.noteLocks()
+	if _, ok := c.host.written[items[0].ino]; !ok && !c.onlyLocks {
+		c.host.written[items[0].ino] = c.host.losses
+	}
 	session, slot := c.host.machine.Position()
 	ch := &change{call: c, session: session, slot: slot, apply: apply}
 	if c.zombie() {

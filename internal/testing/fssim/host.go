@@ -38,6 +38,7 @@ type host struct {
 	losses  int            // losses counts the sessions that the machine has reported as lost.
 	known   []link         // known lists the inodes whose numbers the machine has returned.
 	handles []*handle      // handles lists the open files.
+	written map[ino]int    // written holds the value of losses at the first change of each inode.
 	floors  map[item]int   // floors holds, for each item, the oldest state that the host may still see.
 	stamps  map[ino]cached // stamps holds the content that a kernel would have cached.
 }
@@ -52,7 +53,7 @@ func (h *host) String() string { return fmt.Sprintf("host %d", h.id) }
 func (s *sim) newHost(readOnly bool) *host {
 	h := &host{
 		Config: s.config, sim: s, id: len(s.hosts) + 1, runAt: -1, monoZero: s.Now - s.UpTo(time.Hour),
-		skew: s.Between(-s.maxSkew, s.maxSkew), floors: map[item]int{}, stamps: map[ino]cached{},
+		skew: s.Between(-s.maxSkew, s.maxSkew), written: map[ino]int{}, floors: map[item]int{}, stamps: map[ino]cached{},
 		known: []link{{Ino: fsformat.Root}},
 	}
 	h.ReadOnly, h.Nonce, h.Host = readOnly, s.Rand.Uint64(), h.String()

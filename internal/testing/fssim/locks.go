@@ -134,7 +134,9 @@ func (w *worker) release(h *handle) {
 	c.patience, c.onlyLocks = 0, true
 	c.do(func() error {
 		err := c.changed(c.Release(h.Handle), c.unlockAll(h, true), item{ino: h.ino})
-		if err != mount.ErrWait {
+		if err != nil && err != mount.ErrWait {
+			c.fail("%v failed, so its locks may stay forever: %v", c, err)
+		} else if err == nil {
 			is := func(o *handle) bool { return o == h }
 			w.handles, w.host.handles = slices.DeleteFunc(w.handles, is), slices.DeleteFunc(w.host.handles, is)
 		}

@@ -187,8 +187,8 @@ func (w *worker) renameName(from, to item, flags mount.RenameFlags) {
 		now := w.host.wall()
 		defer c.noteKept(to)()
 		moved, other, err := c.Rename(from.ino, from.name, to.ino, to.name, flags)
-		if err == mount.EIO && w.host.losses > 0 {
-			return err // the file has lost writes
+		if err == mount.EIO && c.mayBeIncomplete(from) {
+			return err
 		}
 		return c.changed(err, func(fs *fsmodel.FS) error {
 			m, o, err := fs.Rename(fsmodel.Ino(from.ino), from.name, fsmodel.Ino(to.ino), to.name, uint32(flags), now)
@@ -198,6 +198,14 @@ func (w *worker) renameName(from, to item, flags mount.RenameFlags) {
 			return same(ino(m) == moved && ino(o) == other)
 		}, from, to)
 	})
+}
+
+// mayBeIncomplete reports whether a name refers to a file that the host changed in a session which it
+// has lost. A rename of that file may report the loss.
+func (c *call) mayBeIncomplete(it item) bool {
+	found, _ := c.history.current().Lookup(fsmodel.Ino(it.ino), it.name)
+	losses, written := c.host.written[ino(found)]
+	return written && !ino(found).IsDir() && losses < c.host.losses
 }
 
 func (w *worker) list() { w.listDirectory(w.directory()) }

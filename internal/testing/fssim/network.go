@@ -100,6 +100,7 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 	if s.tracing() && r.writes() {
 		s.trace("%v: %s %s %s", r.from, r.Kind, r.Key, describeObject(r.Key, r.Data))
 	}
+	creates := len(r.Data) > 0 && !s.store.object(r.Key).exists
 	resp := s.store.perform(&r.Request)
 	if s.tracing() && (!r.writes() || resp.Status != mount.OK) {
 		s.trace("%v: %s %s: %s %v", r.from, r.Kind, r.Key, resp.Status, resp.Keys)
@@ -110,7 +111,7 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 	case conditional(&r.Request):
 		s.afterSwap(r, unknown)
 	}
-	if len(r.Data) > 0 && resp.Status == mount.OK && s.history.writtenByZombie(r.Key, r.Data) {
+	if creates && resp.Status == mount.OK && s.history.writtenByZombie(r.Key, r.Data) {
 		s.strays[r.Key] = r.from
 	}
 	return resp
