@@ -189,7 +189,7 @@ func (c *Call) enterToChange() {
 
 // waitForStore ends the attempt to wait for writes, unless the store has no space for them.
 func (c *Call) waitForStore() {
-	c.require(c.m.stuck == 0 || c.unlocking, c.m.stuck)
+	c.require(c.m.stuck == 0, c.m.stuck)
 	c.wait()
 }
 
