@@ -10,8 +10,10 @@ import (
 type Handle struct {
 	ino  Ino
 	file *openFile // file is nil after Release.
-	// losses is the value of lossReport.count when the handle was opened or last reported a loss.
-	losses uint64
+	// losses is the value of lossReport.count when the handle was opened or an fsync of it last reported a loss.
+	// lossesAtClose is the value when a close last reported a loss.
+	losses, lossesAtClose uint64
+
 	wrote  bool
 	owners []lockOwner // owners lists the lock owners that have taken locks through the handle.
 }
@@ -31,10 +33,13 @@ type openFile struct {
 
 // lossReport describes the last time that the mount lost changes. As with write-back errors on Linux, each
 // handle that was open then reports the loss once. If none does, a later handle reports it.
+//
+// A report by a close does not replace the report by an fsync, because the kernel discards the result of the
+// closes that exec and exit make.
 type lossReport struct {
-	count    uint64
-	errno    Errno
-	reported bool
+	count                     uint64
+	errno                     Errno
+	reported, reportedAtClose bool
 }
 
 // reportLoss returns the error of a loss that the call must report, or 0. The handle may be nil.
@@ -46,6 +51,16 @@ func (c *Call) reportLoss(h *Handle) Errno {
 	if l.reported = true; h != nil {
 		h.losses = l.count
 	}
+	return l.errno
+}
+
+// reportLossAtClose is like reportLoss, but leaves the loss for an fsync to report again.
+func (c *Call) reportLossAtClose(h *Handle) Errno {
+	l := &c.m.loss
+	if l.count == 0 || (l.reported || l.reportedAtClose) && c.losses == l.count && max(h.losses, h.lossesAtClose) == l.count {
+		return 0
+	}
+	l.reportedAtClose, h.lossesAtClose = true, l.count
 	return l.errno
 }
 
@@ -163,7 +178,7 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	c.require(h.file != nil, EBADF)
 	c.dropLocks(h, lockOwner{id: owner})
 	if h.wrote {
-		if errno := c.reportLoss(h); errno != 0 {
+		if errno := c.reportLossAtClose(h); errno != 0 {
 			return errno
 		}
 		c.require(c.m.fatal == 0, c.m.fatal)

@@ -177,7 +177,7 @@ func (c *Call) Ready() (err error) {
 }
 
 // Shutdown stores all changes and ends the session. Later calls fail with EBADF. Shutdown reports lost
-// changes that no other call has reported. If the store refuses even metadata, Shutdown gives compaction one TTL
+// changes that no Sync has reported. If the store refuses even metadata, Shutdown gives compaction one TTL
 // to free some space.
 func (c *Call) Shutdown() error {
 	m := c.m

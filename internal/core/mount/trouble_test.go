@@ -162,3 +162,25 @@ func TestCloseOnAFullStoreDropsItsLock(t *testing.T) {
 	g, _ := b.open("f")
 	b.must(locking(g))
 }
+
+// The kernel ignores the result of the closes that exec and exit make.
+func TestCloseDoesNotHideALossFromSync(t *testing.T) {
+	w := newWorld(t)
+	a := w.mount()
+	log := a.create("log", "line")
+	a.must(syncing(log))
+	a.refuse = func(r Request) Status {
+		if r.Kind == Put && strings.HasPrefix(r.Key, fsformat.BlockPrefix) {
+			return NoSpace
+		}
+		return OK
+	}
+	a.must(releasing(a.create("lost", longText)))
+	w.run(w.super.TTL)
+	closing := func(c *Call) error { return c.Flush(log, 0) }
+	check(t, "close of an inherited descriptor", a.do(closing), error(ENOSPC))
+	check(t, "second close", a.do(closing), nil)
+	check(t, "fsync of the mount", a.do(syncing(nil)), error(ENOSPC))
+	check(t, "fsync of the file", a.do(syncing(log)), error(ENOSPC))
+	check(t, "second fsync", a.do(syncing(log)), nil)
+}
