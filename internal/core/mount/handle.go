@@ -152,7 +152,6 @@ func (c *Call) StaleLink() int { return c.staleLink }
 // Sync waits until all changes that the mount has made so far are durable. The handle may be nil.
 func (c *Call) Sync(h *Handle) (err error) {
 	defer c.finish(&err)
-	m := c.m
 	c.require(h == nil || h.file != nil, EBADF)
 	if errno := c.reportLoss(h); errno != 0 {
 		return errno
@@ -161,6 +160,21 @@ func (c *Call) Sync(h *Handle) (err error) {
 	if h != nil {
 		c.useHandle(h)
 	}
+	c.awaitEarlierChanges()
+	return nil
+}
+
+// Drain waits like Sync, but does not report lost changes. It is for callers that cannot pass an error on.
+func (c *Call) Drain() (err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.awaitEarlierChanges()
+	return nil
+}
+
+// awaitEarlierChanges waits until the changes from before the call are committed.
+func (c *Call) awaitEarlierChanges() {
+	m := c.m
 	if c.syncSlot == 0 {
 		c.syncSlot = m.lastSlot() + 1
 	}
@@ -168,7 +182,6 @@ func (c *Call) Sync(h *Handle) (err error) {
 		m.flushUpTo(slot)
 		c.waitForStore()
 	}
-	return nil
 }
 
 // Flush handles the close of a file descriptor. It drops the owner's fcntl locks on the file, and reports lost

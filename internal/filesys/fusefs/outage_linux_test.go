@@ -8,7 +8,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -60,10 +64,33 @@ func TestSynchronousWrites(t *testing.T) {
 	}
 }
 
-func TestUmountCommandWaitsForFlush(t *testing.T) {
+func requireUmount(t *testing.T) {
 	if version, _ := exec.Command("umount", "--version").Output(); !bytes.Contains(version, []byte("util-linux")) {
 		t.Skip("this test needs umount from util-linux")
 	}
+}
+
+// umount ignores the result of its statfs, so that request must not use up the report of a loss.
+func TestUmountCommandDoesNotHideALoss(t *testing.T) {
+	requireUmount(t)
+	c := newCluster(t)
+	m := c.mount()
+	// A seal in the first slot of the journal makes the mount lose its first change.
+	s, seal := c.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}), (&fsformat.Slot{Seal: true}).Encode()
+	for item, err := range s.List(t.Context(), bucket, client.ListOptions{Prefix: fsformat.SessionPrefix}) {
+		must(t, err)
+		id, _ := fsformat.ParseSessionKey(item.Key)
+		_, err = s.Put(t.Context(), foci.Name{Bucket: bucket, Key: id.SlotKey(1)}, bytes.NewReader(seal), int64(len(seal)), client.PutOptions{})
+		must(t, err)
+	}
+	must(t, os.Mkdir(m.path("lost"), 0o755))
+	testwait.True(t, patience, "the loss of the session", func() bool { return m.volume.Stats().Mount.SessionsLost > 0 })
+	run(t, exec.Command("umount", m.dir))
+	wantErrno(t, "fsync after umount", volume.Errno(m.volume.Do(t.Context(), func(c *mount.Call) error { return c.Sync(nil) })), unix.EIO)
+}
+
+func TestUmountCommandWaitsForFlush(t *testing.T) {
+	requireUmount(t)
 	m := newCluster(t).mount()
 	write(t, m.path("f"), "content")
 	run(t, exec.Command("umount", m.dir))
