@@ -66,6 +66,8 @@ func testErrors(t *testing.T, fsys *focifs.FS) {
 		"a negative size":          {fsys.Truncate("errors/file", -1), syscall.EINVAL},
 		"a negative owner":         {fsys.Chown("errors/file", -2, 0), syscall.EINVAL},
 		"a missing xattr":          {errorOf(fsys.GetXattr("errors/file", "user.none")), syscall.ENODATA},
+		"an access control list":   {fsys.SetXattr("errors/file", "system.posix_acl_access", nil), syscall.EOPNOTSUPP},
+		"an xattr of no namespace": {fsys.SetXattr("errors/file", "origin", nil), syscall.EOPNOTSUPP},
 		"an ended context":         {fsys.WithContext(ended).Mkdir("errors/late", 0o755), context.Canceled},
 	} {
 		wantError(t, what, c.got, c.want)

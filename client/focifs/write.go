@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -263,7 +264,11 @@ func (f *FS) ListXattr(name string) (attrs []string, err error) {
 }
 
 // SetXattr creates or replaces an extended attribute. A file's attributes may have 16 KiB in all.
+// It fails with EOPNOTSUPP unless attr begins with "user.", "trusted." or "security.".
 func (f *FS) SetXattr(name, attr string, value []byte) error {
+	if err := volume.CheckXattr(attr); err != nil {
+		return pathError("setxattr", name, err)
+	}
 	w := walk{path: name}
 	return pathError("setxattr", name, f.resolve(fresh, func(c *mount.Call) error { return c.SetXattr(w.attr.Ino, attr, value, 0) }, &w))
 }

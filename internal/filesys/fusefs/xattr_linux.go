@@ -6,24 +6,12 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
 )
-
-// checkXattr refuses the namespaces that a mount does not implement. These include "system.", which holds
-// access control lists: the kernel would not enforce a list that was merely stored.
-func checkXattr(name string) error {
-	space, rest, ok := strings.Cut(name, ".")
-	switch {
-	case !ok || space != "user" && space != "trusted" && space != "security":
-		return mount.EOPNOTSUPP
-	case rest == "":
-		return mount.EINVAL
-	}
-	return nil
-}
 
 // doXattr is like do for a request that names an extended attribute.
 func (r *request) doXattr(name string, f func(c *mount.Call) error) error {
-	if err := checkXattr(name); err != nil {
+	if err := volume.CheckXattr(name); err != nil {
 		return err
 	}
 	return r.do(f)
@@ -59,7 +47,7 @@ func (fs *fileSystem) ListXAttr(cancel <-chan struct{}, in *fuse.InHeader, dest 
 		}
 		var list []byte
 		for _, name := range names {
-			if checkXattr(name) == nil && (in.Uid == 0 || !strings.HasPrefix(name, "trusted.")) {
+			if volume.CheckXattr(name) == nil && (in.Uid == 0 || !strings.HasPrefix(name, "trusted.")) {
 				list = append(append(list, name...), 0)
 			}
 		}
