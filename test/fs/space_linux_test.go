@@ -101,6 +101,10 @@ func fillAndRecover(t *testing.T, c *cluster, full syscall.Errno, capacity int) 
 	if t.Logf("%q after %d of %d MiB", full, stored>>20, capacity>>20); stored < capacity/2 {
 		t.Fatal("less than half of the capacity was usable")
 	}
+	// If the last file failed before its fsync, a loss may be unreported, and would fail the unmount.
+	if err := syncPath(m.Dir); !errors.Is(err, full) {
+		must(t, err)
+	}
 
 	m.remount()
 	for i, size := range sizes {
