@@ -24,9 +24,13 @@
 //
 // # Consistency
 //
-// Calls that open a file or change it by its path see all operations that any mount completed earlier, along
-// the whole path. Stat, Lstat, ReadLink and reads of extended attributes may be up to
-// Options.AttrTimeout old. Reads of an open file may return data of the same age, unless the file is locked.
+// Calls that open, change, rename or remove an existing file see all operations that any mount
+// completed earlier, along the whole path. The following may be up to Options.AttrTimeout old:
+//
+//   - The results of Stat, Lstat, ReadLink, GetXattr and ListXattr.
+//   - The data that a read of an open file returns, unless the file is locked.
+//   - The path to the directory in which a file, directory or symbolic link is created. If another
+//     mount has just renamed that directory, the new name appears in the renamed directory.
 //
 // Changes are stored in the background, and are durable after [File.Sync], [FS.Sync] or [FS.Close].
 // If the program dies, it loses only its most recent changes.

@@ -52,6 +52,17 @@ func testReplacedDirectory(t *testing.T, a, b *focifs.FS) {
 	must(t, b.Remove("site/live/css/main"))
 	wantContent(t, a, "site/next/css/main", []byte("new"))
 	wantError(t, "the removed file", errorOf(a.Open("site/live/css/main")), fs.ErrNotExist)
+
+	// A creation must not fail because its cached path leads to a removed directory.
+	for _, create := range []func() error{
+		func() error { return b.WriteFile("site/live/css/new", nil, 0o644) },
+		func() error { return b.Mkdir("site/live/css/new", 0o755) },
+	} {
+		must(t, errors.Join(a.RemoveAll("site/live"), a.MkdirAll("site/live/css", 0o755)))
+		must(t, create())
+		must(t, errorOf(a.ReadDir("site/live/css")))
+		must(t, errorOf(a.Stat("site/live/css/new")))
+	}
 }
 
 func testAppend(t *testing.T, a, b *focifs.FS) {

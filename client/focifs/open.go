@@ -50,11 +50,22 @@ func (f *File) open(perm fs.FileMode) (created bool, err error) {
 	case os.O_CREATE:
 		w.mode = followOrAbsent
 	}
+	create := func(c *mount.Call) (err error) {
+		if w.attr.Ino != 0 {
+			return mount.EEXIST
+		}
+		f.handle, f.opened, err = c.CreateFile(w.dir, w.name, f.fs.newNode(fsformat.ModeRegular, perm))
+		return err
+	}
+	if f.flag&os.O_CREATE != 0 && !f.fs.volume.ReadOnly() {
+		if err := f.fs.resolve(cached, create, &w); !dependsOnPath(err) {
+			return true, err
+		}
+	}
 	err = f.fs.resolve(fresh, func(c *mount.Call) (err error) {
 		switch created = w.attr.Ino == 0; {
 		case created:
-			f.handle, f.opened, err = c.CreateFile(w.dir, w.name, f.fs.newNode(fsformat.ModeRegular, perm))
-			if err == mount.EEXIST && w.mode != parentOnly { // Another caller was faster, so resolve the path again.
+			if err = create(c); err == mount.EEXIST && w.mode != parentOnly { // Another caller was faster, so resolve the path again.
 				return mount.ESTALE
 			}
 		case w.mode == parentOnly:

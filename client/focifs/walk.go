@@ -131,6 +131,14 @@ func (f *FS) resolve(want freshness, op func(c *mount.Call) error, walks ...*wal
 	return err
 }
 
+// dependsOnPath reports whether a creation that failed on a cached path might succeed on the current one.
+//
+// A creation tries the cached path first, as the kernel does for a mount. Revalidating the path would
+// add a round trip to every new file.
+func dependsOnPath(err error) bool {
+	return err == mount.ENOENT || err == mount.EEXIST || err == mount.ENOTDIR || err == syscall.ELOOP
+}
+
 // resolution is the progress of resolve across the attempts of one call.
 //
 // Revalidating a path element by element would take a round trip for each. A fresh resolution

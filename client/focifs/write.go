@@ -33,13 +33,17 @@ func (f *FS) newNode(fileType uint32, perm fs.FileMode) mount.NewNode {
 // create makes a directory or a symbolic link.
 func (f *FS) create(name string, node mount.NewNode) error {
 	w := walk{path: name, mode: parentOnly}
-	return f.resolve(fresh, func(c *mount.Call) error {
+	create := func(c *mount.Call) error {
 		if w.name == "" {
 			return mount.EEXIST
 		}
 		_, err := c.Create(w.dir, w.name, node)
 		return err
-	}, &w)
+	}
+	if err := f.resolve(cached, create, &w); !dependsOnPath(err) {
+		return err
+	}
+	return f.resolve(fresh, create, &w)
 }
 
 // Mkdir creates a directory.
