@@ -130,6 +130,7 @@ func (v *Volume) loop() {
 			v.stopped = true
 			v.timer.Stop()
 			v.machine.Stop()
+			v.machine, v.final = nil, v.machine.Stats() // A closed volume does not keep its cached pages.
 			v.wakeCalls()
 			return
 		}

@@ -60,6 +60,7 @@ type Volume struct {
 	mu      sync.Mutex // guards the fields below
 	machine *mount.Machine
 	stopped bool          // stopped reports that the machine must not be used any more.
+	final   mount.Stats   // final has the statistics of the stopped machine.
 	ran     chan struct{} // ran is closed after the next run. It is nil if no call is waiting.
 	timer   *time.Timer
 	wake    time.Duration // wake is when the timer fires, or 0 if it is not set.
@@ -181,6 +182,8 @@ func (v *Volume) Stats() Stats {
 	s.CacheBytes, s.CacheHits, s.CacheMisses = v.blocks.stats()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	s.Mount = v.machine.Stats()
+	if s.Mount = v.final; !v.stopped {
+		s.Mount = v.machine.Stats()
+	}
 	return s
 }
