@@ -61,7 +61,11 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Logf("%d seeds: %+v", budget(), total)
 	for field, n := range sum.Fields() {
-		if n.Int() == 0 && budget() >= 200 && !t.Failed() {
+		enough := 200
+		if field.Name == "ZombieChanges" {
+			enough = 1000 // About one seed in 100 has any.
+		}
+		if n.Int() == 0 && budget() >= enough && !t.Failed() {
 			t.Errorf("no %s in %d seeds", field.Name, budget())
 		}
 	}
