@@ -25,19 +25,19 @@ var caughtBy = map[mutant.Name]struct {
 	seed      uint64
 	violation string
 }{
-	mutant.SlotBeforeBlocks:        {1, missingData},
-	mutant.CheckpointAhead:         {1, wrongResult},
-	mutant.ReplayWithoutLease:      {1, wrongResult},
-	mutant.ReplayWithoutApplied:    {1, wrongResult},
-	mutant.TakeoverWithoutSeal:     {1, lostAfterSync},
-	mutant.SealFromStart:           {1, wrongResult},
-	mutant.SweepCheckpointedBlocks: {1, missingData},
-	mutant.RmdirWithoutLease:       {1, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
-	mutant.ParentBeforeChild:       {1, brokenTree},
-	mutant.MoveWithoutRenameLease:  {1, `rename .* succeeded, but the model gives: EINVAL`},
-	mutant.ReleaseBeforeFlush:      {1, wrongResult},
-	mutant.UnknownSlotFailed:       {1, missingData},
-	mutant.FreeBeforeCommit:        {1, missingData},
+	mutant.SlotBeforeBlocks:        {290, missingData},
+	mutant.CheckpointAhead:         {168, wrongResult},
+	mutant.ReplayWithoutLease:      {12, wrongResult},
+	mutant.ReplayWithoutApplied:    {170, wrongResult},
+	mutant.TakeoverWithoutSeal:     {61, lostAfterSync},
+	mutant.SealFromStart:           {3, wrongResult},
+	mutant.SweepCheckpointedBlocks: {11, missingData},
+	mutant.RmdirWithoutLease:       {635, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
+	mutant.ParentBeforeChild:       {11, brokenTree},
+	mutant.MoveWithoutRenameLease:  {103, `rename .* succeeded, but the model gives: EINVAL`},
+	mutant.ReleaseBeforeFlush:      {2, wrongResult},
+	mutant.UnknownSlotFailed:       {111, missingData},
+	mutant.FreeBeforeCommit:        {187, missingData},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.
