@@ -81,16 +81,7 @@ func runInNamespace() error {
 // enterNamespace drops the namespace's copies of other tests' mounts, which would keep those mounts
 // alive. It also makes background processes children of this process, so that tests can wait for them.
 func enterNamespace() {
-	own, _ := os.Readlink("/proc/self/ns/mnt")
-	if parent, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", os.Getppid())); own == parent {
-		panic(binaryVariable + " is set outside a private mount namespace")
-	}
-	table, _ := os.ReadFile("/proc/self/mounts")
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); fields[2] == "fuse.foci" {
-			_ = unix.Unmount(fields[1], unix.MNT_DETACH)
-		}
-	}
+	process.DropInheritedMounts()
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		panic(err)
 	}

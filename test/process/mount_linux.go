@@ -2,9 +2,11 @@ package process
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -21,6 +23,7 @@ func SmallDisk(t *testing.T) string {
 		againWithMounts(t)
 		return ""
 	}
+	DropInheritedMounts()
 	disk := filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(disk, 0o755); err != nil {
 		t.Fatal(err)
@@ -30,6 +33,22 @@ func SmallDisk(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	return disk
+}
+
+// DropInheritedMounts removes the copies of Foci mounts from a new private mount namespace. Such a
+// copy would keep the mount of a concurrent test alive after that test has unmounted it.
+// DropInheritedMounts panics if the process shares its mount namespace with its parent.
+func DropInheritedMounts() {
+	own, _ := os.Readlink("/proc/self/ns/mnt")
+	if parent, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/mnt", os.Getppid())); own == parent {
+		panic("this process is not in a private mount namespace")
+	}
+	table, _ := os.ReadFile("/proc/self/mounts")
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); fields[2] == "fuse.foci" {
+			_ = syscall.Unmount(fields[1], syscall.MNT_DETACH) // the mount may have ended meanwhile
+		}
+	}
 }
 
 // againWithMounts reruns the test in a child process with a private mount namespace.
