@@ -165,6 +165,7 @@ func (h *host) stop() {
 	for _, p := range h.workers {
 		p.kill()
 	}
+	h.sim.counts.Defragmented += int(h.machine.Stats().StripesDefragmented)
 	h.machine.Stop()
 }
 

@@ -200,11 +200,11 @@ func (s *sim) trace(format string, args ...any) {
 
 // Counts says how often things happened, so that a test can tell that the runs are not trivial.
 type Counts struct {
-	Calls, Changes, Interrupted, Syncs, Locks, Requests                  int
-	Crashes, Pauses, Suspensions, Partitions, QuorumLosses               int
-	UnknownApplied, AppliedLate, Confirmations, Refused                  int
-	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges int
-	SplitPages, MapPages, TrashLists, DeletedBlocks, Takeovers, Backups  int
+	Calls, Changes, Interrupted, Syncs, Locks, Requests                               int
+	Crashes, Pauses, Suspensions, Partitions, QuorumLosses                            int
+	UnknownApplied, AppliedLate, Confirmations, Refused                               int
+	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges              int
+	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups int
 }
 
 // observe counts a change of the store.
