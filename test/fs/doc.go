@@ -5,6 +5,6 @@
 // they use larger sizes and repeat each fault 50 times. They need Linux, root and /dev/fuse. A test
 // that needs a missing program is skipped; .ci/steps.sh lists the Debian packages.
 //
-// Tests that keep the CPU busy run one at a time. Tests that mostly wait for leases to expire run
+// Tests that keep the CPU busy run one at a time. Tests that mostly wait for leases run
 // afterwards, in parallel.
 package fs

@@ -16,6 +16,7 @@ import (
 // reader has usually cached the previous content. The kinds of change include those that keep the
 // file's size or give its name to another inode.
 func TestCloseToOpen(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
 	sizes := []int{10, 2048, 5000, 100, 70_000, 0, 3}
@@ -60,6 +61,7 @@ func writeWith(path string, flags int, data []byte) error {
 // TestConcurrentAppends appends numbered lines to one file from two writers on each of two mounts.
 // One writer keeps the file open, and the other opens it for each line.
 func TestConcurrentAppends(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
 	lines := sized(2000, 20_000)
@@ -109,6 +111,7 @@ func TestConcurrentAppends(t *testing.T) {
 // TestSQLiteWriters runs a sqlite3 process on each of two mounts. Each transaction adds a row and
 // increments a shared counter, so a stale read shows as a wrong count even if the file stays valid.
 func TestSQLiteWriters(t *testing.T) {
+	t.Parallel()
 	need(t, "sqlite3")
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}

@@ -42,12 +42,13 @@ func TestGitAndGo(t *testing.T) {
 	m.finish()
 }
 
-// TestRsync copies the Go source tree and a tree with every kind of file. After a remount, rsync
-// must find no difference in content, links, owners, modes, nanosecond times or extended attributes.
+// TestRsync copies a tree with every kind of file, and the source of the Go tools or, in the full
+// test, the whole Go distribution. After a remount, rsync must find no difference in content,
+// links, owners, modes, nanosecond times or extended attributes.
 func TestRsync(t *testing.T) {
 	need(t, "rsync")
 	m := startCluster(t).mount()
-	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src", "."))
+	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/cmd", "."))
 	trees := map[string]string{"go": goSource, "kinds": everyKindOfFile(t)}
 	for name, source := range trees {
 		run(t, m.Dir, "rsync", "-aHX", source+"/", m.path(name))
