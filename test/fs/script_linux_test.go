@@ -129,8 +129,6 @@ type tree struct {
 
 func newTree() tree { return tree{map[string]int{}, map[int][]step{}} }
 
-func (t tree) clone() tree { return tree{maps.Clone(t.inodes), maps.Clone(t.changes)} }
-
 func isDir(path string) bool { return strings.Contains(path, "-dir") }
 
 // apply changes the tree, or returns false if the step is impossible.
