@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -157,10 +156,10 @@ func (c *call) value(key, version string) (string, bool) {
 	}
 	switch key {
 	case "aws:sourceip":
-		host, _, err := net.SplitHostPort(c.r.RemoteAddr)
-		return host, err == nil
+		addr := c.clientAddr()
+		return addr.String(), addr.IsValid()
 	case "aws:securetransport":
-		return strconv.FormatBool(c.r.TLS != nil), true
+		return strconv.FormatBool(c.secure()), true
 	case "aws:currenttime":
 		return c.cfg.Now().UTC().Format(time.RFC3339), true
 	case "aws:epochtime":
