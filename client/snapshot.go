@@ -63,7 +63,7 @@ func (r *Reader) unchanged() (paxos.Condition, error) {
 
 // s3ContentFields lists the S3 metadata fields that describe the content and become stale when it
 // changes.
-var s3ContentFields = []string{"size", "md5", "checksum", "sum", "etag", "parts", "upload", "version", "written", "written_for", "long_key"}
+var s3ContentFields = []string{"size", "md5", "checksum", "sum", "etag", "parts", "part_sums", "upload", "version", "written", "written_for", "long_key"}
 
 // inherited returns the metadata that an update carries over to the new content.
 func inherited(meta []byte) []byte {

@@ -53,7 +53,7 @@ func (c *call) getObjectAttributes() error {
 	if err != nil {
 		return err
 	}
-	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
+	if err := c.checkRead(&info, a); err != nil {
 		return err
 	}
 	out := new(s3xml.Attributes)
@@ -72,8 +72,8 @@ func (c *call) getObjectAttributes() error {
 				out.Checksum = sums
 			}
 		case "ObjectParts":
-			if sizes, err := objmeta.ParseSizes(a.Parts); err == nil && a.Joined != "" {
-				out.ObjectParts = &s3xml.PartCount{TotalPartsCount: sizes.Count()}
+			if out.ObjectParts, err = c.objectParts(a); err != nil {
+				return err
 			}
 		}
 	}

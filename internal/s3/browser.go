@@ -45,7 +45,9 @@ func (c *call) preflight() error {
 		return c.forbidden(method)
 	}
 	h := c.w.Header()
-	h.Set("Access-Control-Allow-Headers", strings.Join(headers, ", "))
+	if len(headers) > 0 {
+		h.Set("Access-Control-Allow-Headers", strings.Join(headers, ", "))
+	}
 	if rule.MaxAgeSeconds > 0 {
 		h.Set("Access-Control-Max-Age", strconv.Itoa(rule.MaxAgeSeconds))
 	}
@@ -161,11 +163,8 @@ func (c *call) postObject() error {
 	if err := c.refuseFileSystem(); err != nil {
 		return err
 	}
-	for name, value := range fields { // The fields correspond to the headers of a PUT.
-		c.r.Header.Set(name, value)
-	}
-	if fields["content-type"] == "" {
-		c.r.Header.Del("Content-Type") // This is the form's type, not the file's.
+	if err := c.useFormFields(fields); err != nil {
+		return err
 	}
 	a, err := c.newObject()
 	if err != nil {
@@ -226,8 +225,8 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 	if p.Max >= 0 {
 		maxSize = min(maxSize, p.Max)
 	}
-	var expected content
-	if err := expected.findSum(c.r.Header); err != nil {
+	expected, err := formChecksums(c.r.Header)
+	if err != nil {
 		return err
 	}
 	ticket, err := c.budget.Upload(c.r.Context(), c.r.ContentLength, c.body)
@@ -243,6 +242,8 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 			return s3err.EntityTooLarge.About("ProposedSize", d.Size).About("MaxSizeAllowed", maxSize)
 		case d.Size < p.Min:
 			return s3err.EntityTooSmall.About("ProposedSize", d.Size).About("MinSizeAllowed", p.Min)
+		case expected.md5 != "" && !d.MD5Is(expected.md5):
+			return s3err.BadDigest
 		case expected.sum != "" && expected.sum != d.Sum():
 			return s3err.BadDigest.With("The %s you specified did not match the calculated checksum.", expected.algorithm)
 		}
@@ -253,6 +254,8 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 		return err
 	}
 	showNewVersion(c.w.Header(), res.VersionID)
+	a.ShowSum(c.w.Header())
+	c.showNewExpiration(res.Version, a)
 	return c.answerPost(a.ETag(&client.Info{Written: res.Version}), fields)
 }
 
@@ -260,9 +263,9 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 func (c *call) answerPost(etag string, fields map[string]string) error {
 	h := c.w.Header()
 	h.Set("ETag", objmeta.Quoted(etag))
-	location := c.base() + "/" + c.bucket + "/" + (&url.URL{Path: c.key}).EscapedPath()
+	location := c.base() + strings.TrimSuffix(c.r.URL.EscapedPath(), "/") + "/" + (&url.URL{Path: c.key}).EscapedPath()
 	h.Set("Location", location)
-	if to, err := url.Parse(fields["success_action_redirect"]); err == nil && to.IsAbs() {
+	if to, err := url.Parse(cmp.Or(fields["success_action_redirect"], fields["redirect"])); err == nil && to.IsAbs() {
 		q := to.Query()
 		q.Set("bucket", c.bucket)
 		q.Set("key", c.key)

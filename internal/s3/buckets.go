@@ -84,7 +84,7 @@ func (c *call) createBucket() error {
 	if err != nil {
 		return err
 	}
-	list, err := s3xml.ReadCreateBucket(c.claim.Body(c.r.Body))
+	list, err := c.readCreateBucket()
 	if err != nil {
 		return err
 	}
@@ -112,6 +112,22 @@ func (c *call) createBucket() error {
 	c.w.Header().Set("X-Amz-Bucket-Arn", "arn:aws:s3:::"+c.bucket)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
+}
+
+// readCreateBucket reads and verifies the body of CreateBucket, and returns the bucket's tags.
+func (c *call) readCreateBucket() ([]s3xml.Tag, error) {
+	if c.r.ContentLength <= 0 { // This call does not require a Content-Length.
+		return s3xml.ReadCreateBucket(c.claim.Body(c.r.Body))
+	}
+	in, err := c.content("")
+	if err != nil {
+		return nil, err
+	}
+	tags, err := s3xml.ReadCreateBucket(in)
+	if err != nil {
+		return nil, err
+	}
+	return tags, in.rest()
 }
 
 // forgetBucket drops the cached state of the request's bucket.
@@ -181,6 +197,8 @@ func (c *call) headBucket() error {
 		return err
 	}
 	c.w.Header().Set("X-Amz-Bucket-Region", region)
+	c.w.Header().Set("X-Amz-Bucket-Arn", "arn:aws:s3:::"+c.bucket)
+	c.w.Header().Set("X-Amz-Access-Point-Alias", "false")
 	c.w.WriteHeader(http.StatusOK)
 	return nil
 }
@@ -239,6 +257,9 @@ func (c *call) listBuckets() error {
 		return err
 	}
 	out := &s3xml.Buckets{Owner: owner, Prefix: prefix}
+	if only := c.query.Get("bucket-region"); only != "" && only != region {
+		return c.answer(http.StatusOK, out)
+	}
 	for b, err := range c.s.Buckets(ctx) {
 		if err != nil {
 			return err

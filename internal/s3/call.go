@@ -122,6 +122,9 @@ func (c *call) serve() error {
 	if err := c.refuseFileSystem(); err != nil {
 		return err
 	}
+	if err := c.checkFields(); err != nil {
+		return err
+	}
 	if c.mayReadDocument() {
 		release, err := c.budget.Document(c.r.Context(), c.body)
 		if err != nil {
@@ -241,7 +244,7 @@ func (c *call) fail(err error) {
 		c.w.WriteHeader(f.Status)
 		return
 	}
-	_ = c.answer(f.Status, &s3xml.Error{Code: f.Code, Message: f.Msg, Details: f.Details, Resource: c.r.URL.Path, RequestID: c.id})
+	_ = c.answer(f.Status, &s3xml.Error{Code: f.Code, Message: f.Msg, Details: c.details(f), Resource: c.r.URL.Path, RequestID: c.id})
 }
 
 // answer sends an XML document.

@@ -25,7 +25,8 @@ const minPart = 5 << 20
 // completion describes the object that an upload created.
 type completion struct {
 	*objmeta.Attributes
-	id client.VersionID
+	id      client.VersionID
+	written foci.Version
 	// used lists the numbers of the object's parts. It is nil if another request completed the upload.
 	used []int
 }
@@ -101,7 +102,7 @@ func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expe
 		return nil, err
 	}
 	res, err := c.join(u, parts, a, when)
-	done := &completion{Attributes: a, id: res.VersionID}
+	done := &completion{Attributes: a, id: res.VersionID, written: res.Version}
 	for _, p := range parts {
 		done.used = append(done.used, p.Number)
 	}
@@ -115,7 +116,7 @@ func (c *call) completed() (*completion, bool) {
 		return nil, false
 	}
 	a := objmeta.Of(&info)
-	return &completion{Attributes: a, id: info.VersionID}, a.Upload != "" && a.Upload == c.query.Get("uploadId")
+	return &completion{Attributes: a, id: info.VersionID, written: info.Written}, a.Upload != "" && a.Upload == c.query.Get("uploadId")
 }
 
 // end removes the records of a completed upload and frees its unused parts. Records that remain after a
@@ -130,6 +131,7 @@ func (c *call) end(u *upload.Upload, used []int) {
 
 func (c *call) answerCompleted(a *completion) error {
 	showNewVersion(c.w.Header(), a.id)
+	c.showNewExpiration(a.written, a.Attributes)
 	out := &s3xml.Completed{Location: c.base() + c.r.URL.EscapedPath(), Bucket: c.bucket, Key: c.key, ETag: objmeta.Quoted(a.Joined)}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
 		*at, out.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
@@ -231,6 +233,7 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	default:
 		a.Algorithm, a.Sum = u.Algorithm, u.Algorithm.Composite(sums)
 	}
+	a.KeepPartSums(sums)
 	return a, nil
 }
 

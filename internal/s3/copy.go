@@ -188,6 +188,7 @@ func sourceError(err error) error {
 
 func (c *call) answerCopied(res client.Result, a *objmeta.Attributes) error {
 	showNewVersion(c.w.Header(), res.VersionID)
+	c.showNewExpiration(res.Version, a)
 	out := &s3xml.Copied{CopyResult: copied(res.Version, a.ETag(&client.Info{Written: res.Version}))}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
 		*at, out.ChecksumType = a.Sum, objmeta.SumType(a.Sum)
@@ -206,7 +207,8 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	}
 	replace, tags := h.Get("X-Amz-Metadata-Directive") == "REPLACE", h.Get("X-Amz-Tagging-Directive") == "REPLACE"
 	restores := from.version != "" && c.versioned(c.bucket)
-	if !replace && !tags && !restores && from.info.Name == c.name() {
+	changes := replace || tags || a.Redirect != "" || h.Get("X-Amz-Storage-Class") != ""
+	if !changes && !restores && from.info.Name == c.name() {
 		return s3err.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
 	given, redirect := a.Tags, a.Redirect

@@ -1,14 +1,17 @@
 package s3
 
 import (
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // getObject handles GetObject.
@@ -32,19 +35,53 @@ func (c *call) getObject() error {
 	defer r.Close()
 	c.showVersion(r.VersionID)
 	a := objmeta.Of(&r.Info)
-	if err := objmeta.CheckConditions(c.r.Header, "", &r.Info, a); err != nil {
+	if err := c.checkRead(&r.Info, a); err != nil {
 		return err
 	}
-	a.Show(c.w.Header(), &r.Info, c.query)
+	c.show(&r.Info, a, id)
 	c.showChecksum(a)
 	ticket.Shrink(r.Size)
 	c.send(http.StatusOK, r.Size, r)
 	return nil
 }
 
+// checkRead evaluates the conditional headers of a read. If the object is not modified, checkRead
+// sets the headers with which a cache refreshes its copy.
+func (c *call) checkRead(info *client.Info, a *objmeta.Attributes) error {
+	err := objmeta.CheckConditions(c.r.Header, "", info, a)
+	if errors.Is(err, s3err.NotModified) {
+		a.ShowCaching(c.w.Header(), info, c.query)
+	}
+	return err
+}
+
+// show sets the response headers that describe an object. id is the version ID in the request, or "".
+func (c *call) show(info *client.Info, a *objmeta.Attributes, id string) {
+	a.Show(c.w.Header(), info, c.query)
+	if id == "" && info.Appends == 0 { // Expiration applies only to current objects without appends.
+		c.showExpiration(a.Created(info), info.Size, a)
+	}
+}
+
+// showRangeChecksum adds the checksum of the requested part or, if the range covers the whole object,
+// the object's checksum. It adds nothing unless the client asked for a checksum.
+func (c *call) showRangeChecksum(a *objmeta.Attributes, want *objmeta.Range, whole bool) {
+	switch sum := a.PartSum(want.Part()); {
+	case sum != "" && c.wantsChecksum():
+		c.w.Header().Set(a.Algorithm.Header(), sum)
+		c.w.Header().Set("X-Amz-Checksum-Type", objmeta.SumType(a.Sum))
+	case whole:
+		c.showChecksum(a)
+	}
+}
+
+func (c *call) wantsChecksum() bool {
+	return strings.EqualFold(c.r.Header.Get("X-Amz-Checksum-Mode"), "ENABLED")
+}
+
 // showChecksum adds the object's checksum to the response if the client asked for it.
 func (c *call) showChecksum(a *objmeta.Attributes) {
-	if c.r.Header.Get("X-Amz-Checksum-Mode") == "ENABLED" {
+	if c.wantsChecksum() {
 		a.ShowSum(c.w.Header())
 	}
 }
@@ -128,11 +165,11 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	info := o.Info()
 	shrink(info.Size)
 	c.showVersion(info.VersionID)
-	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
+	if err := c.checkRead(&info, a); err != nil {
 		return err
 	}
 	if want == nil || objmeta.RangeIsOld(c.r.Header, &info, a) {
-		a.Show(c.w.Header(), &info, c.query)
+		c.show(&info, a, id)
 		c.showChecksum(a)
 		r := o.Range(0, -1)
 		defer r.Close()
@@ -143,10 +180,8 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	if err != nil {
 		return err
 	}
-	a.Show(c.w.Header(), &info, c.query)
-	if length == info.Size {
-		c.showChecksum(a)
-	}
+	c.show(&info, a, id)
+	c.showRangeChecksum(a, want, length == info.Size)
 	if length == 0 { // part 1, or the last bytes, of an empty object
 		c.send(http.StatusOK, 0, http.NoBody)
 		return nil
@@ -167,11 +202,14 @@ func (c *call) headObject() error {
 	if err != nil {
 		return err
 	}
-	if err := objmeta.CheckConditions(c.r.Header, "", &info, a); err != nil {
+	if err := c.checkRead(&info, a); err != nil {
 		return err
 	}
 	status, length := http.StatusOK, info.Size
-	if want != nil && !objmeta.RangeIsOld(c.r.Header, &info, a) {
+	if want != nil && objmeta.RangeIsOld(c.r.Header, &info, a) {
+		want = nil
+	}
+	if want != nil {
 		if _, length, err = want.Resolve(c.w.Header(), &info, a); err != nil {
 			return err
 		}
@@ -179,10 +217,8 @@ func (c *call) headObject() error {
 			status = http.StatusPartialContent
 		}
 	}
-	a.Show(c.w.Header(), &info, c.query)
-	if length == info.Size {
-		c.showChecksum(a)
-	}
+	c.show(&info, a, id)
+	c.showRangeChecksum(a, want, length == info.Size)
 	c.w.Header().Set("Content-Length", strconv.FormatInt(length, 10))
 	c.w.WriteHeader(status)
 	return nil

@@ -73,8 +73,8 @@ var handlers = map[string]handler{
 	"PutBucketPolicy":       {rights.Write, policyDocument.put},
 	"DeleteBucketPolicy":    {rights.Write, policyDocument.delete},
 
-	"GetBucketLifecycleConfiguration": {rights.Read, lifecycleDocument.get},
-	"PutBucketLifecycleConfiguration": {rights.Write, lifecycleDocument.put},
+	"GetBucketLifecycleConfiguration": {rights.Read, (*call).getLifecycle},
+	"PutBucketLifecycleConfiguration": {rights.Write, (*call).putLifecycle},
 	"DeleteBucketLifecycle":           {rights.Write, lifecycleDocument.delete},
 
 	"GetBucketWebsite":           {rights.Read, unsupportedSetting(s3err.NoSuchWebsite)},

@@ -26,6 +26,7 @@ func (c *call) listParts() error {
 	if c.query.Get("part-number-marker") == "" {
 		marker = 0
 	}
+	c.showAbortDate(u.Began)
 	out := &s3xml.Parts{
 		Bucket: c.bucket, Key: c.key, UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard,
 		PartNumberMarker: marker, MaxParts: limit, ChecksumAlgorithm: string(u.Algorithm),
@@ -100,9 +101,13 @@ func (c *call) listUploads() error {
 }
 
 func (c *call) openUpload(u *upload.Upload, encode func(string) string) s3xml.OpenUpload {
-	return s3xml.OpenUpload{
+	out := s3xml.OpenUpload{
 		Key: encode(u.Name.Key), UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard, Initiated: s3xml.Time(u.Began),
 	}
+	if u.Algorithm != "" {
+		out.ChecksumAlgorithm, out.ChecksumType = string(u.Algorithm), uploadSumType(u)
+	}
+	return out
 }
 
 // markerGroup returns the marker if it is a common prefix, which stands for all of its keys.

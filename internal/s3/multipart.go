@@ -40,6 +40,7 @@ func (c *call) createUpload() error {
 		h.Set("X-Amz-Checksum-Algorithm", string(u.Algorithm))
 		h.Set("X-Amz-Checksum-Type", uploadSumType(u))
 	}
+	c.showAbortDate(c.cfg.Now())
 	return c.answer(http.StatusOK, &s3xml.UploadInitiated{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
 }
 

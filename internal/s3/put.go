@@ -59,6 +59,7 @@ func (c *call) putObject() error {
 	h.Set("X-Amz-Object-Size", strconv.FormatInt(in.size, 10))
 	showNewVersion(h, res.VersionID)
 	a.ShowSum(h)
+	c.showNewExpiration(res.Version, a)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
 }

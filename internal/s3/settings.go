@@ -3,6 +3,7 @@ package s3
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/xml"
 	"io"
 	"net/http"
@@ -34,6 +35,11 @@ type document struct {
 
 var (
 	corsDocument = &document{kind: reserved.CORS, missing: s3err.NoSuchCORS, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
+		if err := s3xml.CheckCORSElements(bytes.NewReader(text)); err != nil {
+			return nil, err
+		}
+		return s3xml.ReadCORS(bytes.NewReader(text))
+	}, readStored: func(_ string, text []byte) (any, error) {
 		return s3xml.ReadCORS(bytes.NewReader(text))
 	}}
 	tagsDocument = &document{kind: reserved.Tags, missing: s3err.NoSuchTagSet, status: http.StatusNoContent, read: func(_ string, text []byte) (any, error) {
@@ -47,7 +53,7 @@ var (
 		return s3xml.ReadLifecycle(bytes.NewReader(text))
 	}, readStored: func(_ string, text []byte) (any, error) {
 		return s3xml.ReadStoredLifecycle(bytes.NewReader(text))
-	}}
+	}, trim: func(text []byte) []byte { return s3xml.AddRuleIDs(text, rand.Text) }}
 	policyDocument = &document{
 		kind: reserved.Policy, missing: s3err.NoSuchPolicy, status: http.StatusNoContent, media: "application/json",
 		read:       func(bucket string, text []byte) (any, error) { return iam.ParsePolicy(bucket, text) },

@@ -115,6 +115,7 @@ func (c *call) missing(id string, err error) error {
 		h.Set("X-Amz-Delete-Marker", "true")
 		h.Set("X-Amz-Version-Id", string(marker.ID))
 		if id != "" {
+			h.Set("Allow", http.MethodDelete)
 			h.Set("Last-Modified", time.Unix(0, marker.Written.Time).UTC().Format(http.TimeFormat))
 		}
 	}

@@ -27,15 +27,23 @@ func (r rule) due(since time.Time, days int) bool {
 // selects reports whether a version meets the size and tag conditions of the rule's filter. A delete
 // marker has size zero and no tags.
 func (r rule) selects(size int64, meta []byte) bool {
-	f := &r.Filter
-	if len(f.Tags) > 0 {
-		tags, err := url.ParseQuery(objmeta.Decode(meta).Tags)
-		for _, t := range f.Tags {
-			if err != nil || !tags.Has(t.Key) || tags.Get(t.Key) != t.Value {
-				return false
-			}
-		}
+	return r.selectsSize(size) && (len(r.Filter.Tags) == 0 || r.selectsTags(objmeta.Decode(meta).Tags))
+}
+
+// selectsTags reports whether URL-encoded tags meet the tag conditions of the rule's filter.
+func (r rule) selectsTags(text string) bool {
+	if len(r.Filter.Tags) == 0 {
+		return true
 	}
+	tags, err := url.ParseQuery(text)
+	return err == nil && !slices.ContainsFunc(r.Filter.Tags, func(t s3xml.Tag) bool {
+		return !tags.Has(t.Key) || tags.Get(t.Key) != t.Value
+	})
+}
+
+// selectsSize reports whether a size meets the size conditions of the rule's filter.
+func (r rule) selectsSize(size int64) bool {
+	f := &r.Filter
 	return !slices.ContainsFunc(f.LargerThan, func(bound int64) bool { return size <= bound }) &&
 		!slices.ContainsFunc(f.SmallerThan, func(bound int64) bool { return size >= bound })
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
@@ -53,6 +55,9 @@ type Content struct {
 	Joined    string             `json:"etag,omitempty"`     // ETag of a multipart object
 	Parts     string             `json:"parts,omitempty"`    // sizes of the parts; see Sizes
 	Upload    string             `json:"upload,omitempty"`   // ID of the upload that created the object
+
+	// PartSums holds the concatenated checksums of the parts. It is empty if they do not fit.
+	PartSums []byte `json:"part_sums,omitempty"`
 }
 
 // ContentOf returns the attributes of content that d has read completely.
@@ -109,6 +114,11 @@ func (a *Attributes) EncodeChanged() ([]byte, error) { return a.encode(foci.MaxM
 
 func (a *Attributes) encode(maxBytes int) ([]byte, error) {
 	b, err := json.Marshal(a)
+	if err == nil && len(b) > maxBytes && a.PartSums != nil { // The client's attributes take precedence.
+		shorter := *a
+		shorter.PartSums = nil
+		b, err = json.Marshal(&shorter)
+	}
 	if err == nil && len(b) > maxBytes {
 		err = s3err.MetadataTooLarge.With("the metadata is %d bytes long; the limit is %d", len(b), maxBytes)
 	}
@@ -123,17 +133,17 @@ const metaPrefix = "X-Amz-Meta-"
 // FromHeaders reads and validates the attributes in the headers of a request.
 func FromHeaders(h http.Header) (*Attributes, error) {
 	a := &Attributes{
-		ContentType: h.Get("Content-Type"), CacheControl: h.Get("Cache-Control"), ContentDisposition: h.Get("Content-Disposition"),
-		ContentLanguage: h.Get("Content-Language"), Expires: h.Get("Expires"), Tags: h.Get("X-Amz-Tagging"),
+		ContentType: h.Get("Content-Type"), CacheControl: list(h, "Cache-Control"), ContentDisposition: h.Get("Content-Disposition"),
+		ContentLanguage: list(h, "Content-Language"), Expires: h.Get("Expires"), Tags: h.Get("X-Amz-Tagging"),
 		Redirect: h.Get("X-Amz-Website-Redirect-Location"),
 	}
 	var codings []string
-	for coding := range strings.SplitSeq(h.Get("Content-Encoding"), ",") {
-		if coding = strings.TrimSpace(coding); coding != "" && coding != "aws-chunked" {
+	for coding := range strings.SplitSeq(list(h, "Content-Encoding"), ",") {
+		if !strings.EqualFold(strings.TrimSpace(coding), "aws-chunked") { // This coding describes only the request.
 			codings = append(codings, coding)
 		}
 	}
-	a.ContentEncoding = strings.Join(codings, ",")
+	a.ContentEncoding = strings.TrimSpace(strings.Join(codings, ","))
 	for name, values := range h {
 		if name, ok := strings.CutPrefix(name, metaPrefix); ok && name != "" {
 			if a.Metadata == nil {
@@ -152,7 +162,45 @@ func FromHeaders(h http.Header) (*Attributes, error) {
 	if size > maxMetadata {
 		return nil, s3err.MetadataTooLarge
 	}
+	if err := a.checkText(); err != nil {
+		return nil, err
+	}
 	return a, checkTagging(a.Tags)
+}
+
+// list returns the value of a header that may be sent as several lines.
+func list(h http.Header, name string) string { return strings.Join(h.Values(name), ",") }
+
+// checkText fails if an attribute would not come back unchanged. JSON cannot store invalid UTF-8, and a
+// form field can contain characters that a response header cannot.
+func (a *Attributes) checkText() error {
+	for _, h := range [...]struct{ name, value string }{
+		{"Content-Type", a.ContentType},
+		{"Cache-Control", a.CacheControl},
+		{"Content-Disposition", a.ContentDisposition},
+		{"Content-Encoding", a.ContentEncoding},
+		{"Content-Language", a.ContentLanguage},
+		{"Expires", a.Expires},
+		{"x-amz-website-redirect-location", a.Redirect},
+	} {
+		if !validValue(h.value) {
+			return errValue(h.name, h.value)
+		}
+	}
+	for name, value := range a.Metadata {
+		if !validValue(value) {
+			return errValue("x-amz-meta-"+name, value)
+		}
+	}
+	return nil
+}
+
+func validValue(text string) bool {
+	return utf8.ValidString(text) && httpguts.ValidHeaderFieldValue(text)
+}
+
+func errValue(name, value string) error {
+	return s3err.Argument(name, value, "The value of %.100s must be UTF-8 without control characters. Encode the value, for example as in RFC 2047.", name)
 }
 
 // checkTagging checks the tags in a header.

@@ -15,24 +15,29 @@ func CheckConditions(h http.Header, prefix string, info *client.Info, a *Attribu
 	etag, at := a.ETag(info), a.Modified(info).Truncate(time.Second)
 	if match := h.Get(prefix + "If-Match"); match != "" {
 		if !containsETag(match, etag) {
-			return s3err.PreconditionFailed
+			return unmet(prefix, "If-Match")
 		}
 	} else if since, ok := TimeIn(h, prefix+"If-Unmodified-Since"); ok && at.After(since) {
-		return s3err.PreconditionFailed
+		return unmet(prefix, "If-Unmodified-Since")
 	}
-	unchanged := false
+	unchanged, condition := false, "If-None-Match"
 	if none := h.Get(prefix + "If-None-Match"); none != "" {
 		unchanged = containsETag(none, etag)
 	} else if since, ok := TimeIn(h, prefix+"If-Modified-Since"); ok {
-		unchanged = !at.After(since)
+		unchanged, condition = !at.After(since), "If-Modified-Since"
 	}
 	switch {
 	case !unchanged:
 		return nil
 	case prefix != "":
-		return s3err.PreconditionFailed
+		return unmet(prefix, condition)
 	}
 	return s3err.NotModified
+}
+
+// unmet returns a PreconditionFailed error that names the header whose condition does not hold.
+func unmet(prefix, header string) error {
+	return s3err.PreconditionFailed.About("Condition", strings.ToLower(prefix)+header)
 }
 
 // containsETag reports whether a comma-separated list of ETags contains etag or "*".
@@ -64,7 +69,7 @@ func RangeIsOld(h http.Header, info *client.Info, a *Attributes) bool {
 		return false
 	}
 	if at, err := http.ParseTime(only); err == nil {
-		return a.Modified(info).Truncate(time.Second).After(at)
+		return !a.Modified(info).Truncate(time.Second).Equal(at)
 	}
 	return !containsETag(only, a.ETag(info))
 }

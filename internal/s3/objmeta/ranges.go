@@ -113,6 +113,14 @@ func resolvePart(number int, h http.Header, info *client.Info, a *Attributes) (f
 	return from, length, nil
 }
 
+// Part returns the number of the requested part, or 0 if the range is nil or not a part.
+func (s *Range) Part() int {
+	if s == nil {
+		return 0
+	}
+	return s.part
+}
+
 // Bounded reports whether the range specifies both its first and its last byte.
 func (s *Range) Bounded() bool { return s != nil && s.suffix == 0 && s.last < 1<<63-1 }
 

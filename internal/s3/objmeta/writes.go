@@ -63,18 +63,17 @@ func (e *Expected) Condition() func(*client.Info, *Attributes) error {
 // Validate fails unless an object meets the precondition. info is nil if the object does not exist. An
 // object with appends never meets it, because the object has no version for a compare-and-set.
 func (e *Expected) Validate(info *client.Info, a *Attributes) error {
-	unmet := func(name string) error { return s3err.PreconditionFailed.About("Condition", name) }
 	switch {
 	case info == nil:
 		return e.Missing
 	case e.Absent:
-		return unmet("If-None-Match")
+		return unmet("", "If-None-Match")
 	case info.Appends > 0 || e.ETag != "" && !containsETag(e.ETag, a.ETag(info)):
-		return unmet("If-Match")
+		return unmet("", "If-Match")
 	case e.Size != "" && e.Size != strconv.FormatInt(info.Size, 10):
-		return unmet("If-Match-Size")
+		return unmet("", "If-Match-Size")
 	case !e.Modified.IsZero() && !e.Modified.Truncate(time.Second).Equal(a.Modified(info).Truncate(time.Second)):
-		return unmet("If-Match-Last-Mod-Time")
+		return unmet("", "If-Match-Last-Mod-Time")
 	}
 	return nil
 }

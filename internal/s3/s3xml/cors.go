@@ -93,3 +93,20 @@ func matches(pattern, text string) bool {
 	}
 	return len(text) >= len(before)+len(after) && strings.HasPrefix(text, before) && strings.HasSuffix(text, after)
 }
+
+var corsSchema = schema{"CORSRule": {"ID", "AllowedOrigin*", "AllowedMethod*", "AllowedHeader*", "ExposeHeader*", "MaxAgeSeconds"}}
+
+// CheckCORSElements fails if the body of PutBucketCors has an element that [ReadCORS] would ignore.
+// Do not call it for a stored configuration, which an earlier release may have accepted.
+func CheckCORSElements(r io.Reader) error {
+	return read(r, "CORSConfiguration", func(x *xml.Decoder, start *xml.StartElement) error {
+		if start.Name.Local != "CORSRule" {
+			return errElement(start.Name, "CORSConfiguration")
+		}
+		var e element
+		if err := x.DecodeElement(&e, start); err != nil {
+			return err
+		}
+		return corsSchema.check(&e)
+	})
+}

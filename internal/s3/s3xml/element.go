@@ -65,7 +65,7 @@ func (s schema) check(e *element) error {
 		switch {
 		case slices.Contains(allowed, c.name()+"*"):
 		case !slices.Contains(allowed, c.name()):
-			return s3err.MalformedXML.With("<%s> is not allowed in <%s>; check its spelling and position", foci.Clip(c.name()), e.name())
+			return errElement(c.XMLName, e.name())
 		case e.child(c.name()) != c:
 			return s3err.MalformedXML.With("<%s> has more than one <%s>; remove all but one", e.name(), c.name())
 		}
@@ -74,4 +74,20 @@ func (s schema) check(e *element) error {
 		}
 	}
 	return nil
+}
+
+// errElement returns the error for an element that its parent may not contain.
+func errElement(name xml.Name, parent string) error {
+	return s3err.MalformedXML.With("<%s> is not allowed in <%s>; check its spelling and position", foci.Clip(name.Local), parent)
+}
+
+// unknown captures a child element that no other field of a struct decodes. Tag the field with ",any".
+type unknown struct{ XMLName xml.Name }
+
+// check fails if an element was captured.
+func (u unknown) check(parent string) error {
+	if u.XMLName.Local == "" {
+		return nil
+	}
+	return errElement(u.XMLName, parent)
 }

@@ -20,6 +20,8 @@ func FuzzRequest(f *testing.F) {
 			t.Errorf("%d parts", len(parts))
 		}
 		_, _ = ReadCreateBucket(strings.NewReader(text))
+		_ = CheckCORSElements(strings.NewReader(text))
+		_, _ = ReadTagging(strings.NewReader(text))
 		_, _ = ReadACL(strings.NewReader(text))
 		_ = ReadLock(strings.NewReader(text))
 		if rules, err := ReadLifecycle(strings.NewReader(text)); err == nil && len(rules) == 0 {

@@ -49,7 +49,7 @@ func ReadLifecycle(r io.Reader) ([]LifecycleRule, error) {
 	for i := range rules {
 		err = cmp.Or(err, rules[i].Problem)
 	}
-	return rules, err
+	return rules, cmp.Or(err, checkRuleIDs(rules))
 }
 
 // ReadStoredLifecycle reads a configuration that may have been stored without the checks of
@@ -210,6 +210,9 @@ func (r *LifecycleRule) parseExpiration(e *element) {
 		given++
 	}
 	inactive := given == 0 && e.child("Days") == nil && e.child("Date") == nil
+	if given == 0 && e.child("Days") != nil {
+		r.disable(s3err.InvalidArgument.With("'Days' for Expiration action must be a positive integer"))
+	}
 	if given != 1 && !inactive {
 		r.disable(s3err.MalformedXML.With("<Expiration> needs exactly one of <Days>, <Date> and <ExpiredObjectDeleteMarker>"))
 	}

@@ -1,6 +1,9 @@
 package s3xml
 
 import (
+	"bytes"
+	"crypto/rand"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -9,6 +12,7 @@ import (
 // has no rule with a problem.
 func FuzzLifecycle(f *testing.F) {
 	for _, rule := range []string{
+		"<ID/><Expiration><Days>1</Days></Expiration>",
 		"<Prefix>a</Prefix><Filter/><Expiration><Days>1</Days></Expiration>",
 		"<Filter><And><Tag><Key>a</Key></Tag><ObjectSizeLessThan>9</ObjectSizeLessThan></And></Filter><Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>",
 		"<NoncurrentVersionExpiration><NoncurrentDays>-1</NoncurrentDays></NoncurrentVersionExpiration>",
@@ -18,6 +22,12 @@ func FuzzLifecycle(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		_, refused := ReadLifecycle(strings.NewReader(text))
+		if refused == nil {
+			named, err := ReadLifecycle(bytes.NewReader(AddRuleIDs([]byte(text), rand.Text)))
+			if err != nil || slices.ContainsFunc(named, func(r LifecycleRule) bool { return r.ID == "" }) {
+				t.Errorf("after AddRuleIDs: %+v, %v", named, err)
+			}
+		}
 		rules, err := ReadStoredLifecycle(strings.NewReader(text))
 		if err != nil && refused == nil {
 			t.Errorf("an accepted configuration cannot be read once stored: %v", err)

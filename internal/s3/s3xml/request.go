@@ -43,10 +43,17 @@ func ReadDelete(r io.Reader) (*Delete, error) {
 			if len(d.Objects) == MaxDeletes {
 				return s3err.MalformedXML.With("the request has more than %d keys", MaxDeletes)
 			}
-			d.Objects = append(d.Objects, ObjectIdentifier{})
-			return x.DecodeElement(&d.Objects[len(d.Objects)-1], e)
+			var o struct {
+				ObjectIdentifier
+				Unknown unknown `xml:",any"` // Ignoring a misspelled VersionId would delete the current object.
+			}
+			if err := x.DecodeElement(&o, e); err != nil {
+				return err
+			}
+			d.Objects = append(d.Objects, o.ObjectIdentifier)
+			return o.Unknown.check("Object")
 		}
-		return x.Skip()
+		return errElement(e.Name, "Delete")
 	})
 	return &d, err
 }
@@ -63,7 +70,7 @@ func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 	var parts []Part
 	err := read(r, "CompleteMultipartUpload", func(x *xml.Decoder, e *xml.StartElement) error {
 		if e.Name.Local != "Part" {
-			return x.Skip()
+			return errElement(e.Name, "CompleteMultipartUpload")
 		}
 		if len(parts) == limit {
 			return s3err.MalformedXML.With("the request has more than %d parts", limit)
@@ -81,8 +88,14 @@ func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 // tags. It accepts any region.
 func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 	err = read(r, "CreateBucketConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
-		if e.Name.Local != "Tags" {
+		switch e.Name.Local {
+		case "Tags":
+		case "LocationConstraint":
 			return x.Skip()
+		case "Location", "Bucket":
+			return refuseDirectoryBucket(x, e)
+		default:
+			return errElement(e.Name, "CreateBucketConfiguration")
 		}
 		var set struct{ Tag []Tag }
 		err := x.DecodeElement(&set, e)
@@ -93,6 +106,17 @@ func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 		return nil, nil
 	}
 	return tags, err
+}
+
+// refuseDirectoryBucket fails unless an element that describes a directory bucket is empty.
+func refuseDirectoryBucket(x *xml.Decoder, start *xml.StartElement) error {
+	var e struct {
+		Child unknown `xml:",any"`
+	}
+	if err := x.DecodeElement(&e, start); err != nil || e.Child.XMLName.Local == "" {
+		return err
+	}
+	return s3err.NotImplemented("a directory bucket (<" + start.Name.Local + ">)")
 }
 
 // read calls the given callback for every child of the root element. It fails with MalformedXML if

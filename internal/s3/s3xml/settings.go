@@ -32,14 +32,14 @@ func ReadVersioning(r io.Reader) (status string, err error) {
 		case "MfaDelete", "MFADelete":
 			return x.DecodeElement(&mfa, e)
 		}
-		return x.Skip()
+		return errElement(e.Name, "VersioningConfiguration")
 	})
 	switch {
 	case err != nil:
 		return "", err
 	case mfa == Enabled:
 		return "", s3err.NotImplemented("MFA delete")
-	case status != Enabled && status != Suspended:
+	case status != Enabled && status != Suspended, mfa != "" && mfa != "Disabled":
 		return "", s3err.MalformedXML
 	}
 	return status, nil
@@ -189,16 +189,30 @@ type PolicyStatus struct {
 
 // Attributes is the response to GetObjectAttributes.
 type Attributes struct {
-	XMLName      xml.Name   `xml:"http://s3.amazonaws.com/doc/2006-03-01/ GetObjectAttributesResponse"`
-	ETag         string     `xml:",omitempty"`
-	Checksum     *Checksums `xml:",omitempty"`
-	ObjectParts  *PartCount `xml:",omitempty"`
-	StorageClass string     `xml:",omitempty"`
-	ObjectSize   *int64     `xml:",omitempty"`
+	XMLName      xml.Name     `xml:"http://s3.amazonaws.com/doc/2006-03-01/ GetObjectAttributesResponse"`
+	ETag         string       `xml:",omitempty"`
+	Checksum     *Checksums   `xml:",omitempty"`
+	ObjectParts  *ObjectParts `xml:",omitempty"`
+	StorageClass string       `xml:",omitempty"`
+	ObjectSize   *int64       `xml:",omitempty"`
 }
 
-// PartCount is how many parts an object was uploaded in.
-type PartCount struct{ TotalPartsCount int }
+// ObjectParts is one page of the parts of a multipart object.
+type ObjectParts struct {
+	TotalPartsCount      int `xml:"PartsCount"`
+	PartNumberMarker     int
+	NextPartNumberMarker int
+	MaxParts             int
+	IsTruncated          bool
+	Parts                []ObjectPart `xml:"Part"`
+}
+
+// ObjectPart is one part in [ObjectParts].
+type ObjectPart struct {
+	PartNumber int
+	Size       int64
+	Checksums
+}
 
 // Versions is the response to ListObjectVersions.
 type Versions struct {

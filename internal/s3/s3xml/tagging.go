@@ -34,8 +34,17 @@ const maxTags = 1000 // parser limit; the limits of objects and buckets are lowe
 func ReadTagging(r io.Reader) (url.Values, error) {
 	tags := url.Values{}
 	err := read(r, "Tagging", func(x *xml.Decoder, e *xml.StartElement) error {
-		var set struct{ Tag []Tag }
+		if e.Name.Local != "TagSet" {
+			return errElement(e.Name, "Tagging")
+		}
+		var set struct {
+			Tag     []Tag
+			Unknown unknown `xml:",any"`
+		}
 		if err := x.DecodeElement(&set, e); err != nil {
+			return err
+		}
+		if err := set.Unknown.check("TagSet"); err != nil {
 			return err
 		}
 		if len(set.Tag) > maxTags {

@@ -72,6 +72,9 @@ type OpenUpload struct {
 	Owner        Owner
 	StorageClass string
 	Initiated    Time
+
+	ChecksumAlgorithm string `xml:",omitempty"`
+	ChecksumType      string `xml:",omitempty"`
 }
 
 // Posted is the response to a form upload that asks for status 201.

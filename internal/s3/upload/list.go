@@ -32,7 +32,7 @@ func (s Store) openAfter(ctx context.Context, bucket, prefix, after string) iter
 	base := uploads + bucket + "/"
 	from, _ := escape(prefix)
 	return func(yield func(*Upload, error) bool) {
-		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: base + from, After: after}) {
+		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: base + from, After: after, Meta: true}) {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -58,6 +58,10 @@ func (s Store) opened(ctx context.Context, bucket string, item *client.Item, bas
 	}
 	u := &Upload{Name: foci.Name{Bucket: bucket, Key: key}, ID: id, Began: item.Modified}
 	if key != "" {
+		var stored Upload
+		if json.Unmarshal(item.Meta, &stored) == nil { // An unreadable record must still be listed, so that it can be removed.
+			u.Algorithm, u.Whole = stored.Algorithm, stored.Whole
+		}
 		return u, nil
 	}
 	info, err := s.Stat(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
