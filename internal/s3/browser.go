@@ -84,13 +84,11 @@ func (c *call) addCORSHeaders(origin string) {
 
 func (c *call) allow(rule *s3xml.CORSRule, origin string) {
 	h := c.w.Header()
-	credentials := "false"
 	if len(rule.AllowedOrigin) == 1 && rule.AllowedOrigin[0] == "*" {
 		origin = "*"
 	} else {
-		credentials = "true"
+		h.Set("Access-Control-Allow-Credentials", "true")
 	}
-	h.Set("Access-Control-Allow-Credentials", credentials)
 	h.Set("Access-Control-Allow-Origin", origin)
 	h.Set("Access-Control-Allow-Methods", strings.Join(rule.AllowedMethod, ", "))
 	exposed := rule.ExposeHeader

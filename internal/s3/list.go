@@ -23,7 +23,8 @@ func (c *call) listObjects() error {
 	if err != nil {
 		return err
 	}
-	out := &s3xml.Listing{Marker: encode(marker)}
+	shown := encode(marker)
+	out := &s3xml.Listing{Marker: &shown}
 	next, err := c.list(out, marker, true, encode)
 	if err != nil {
 		return err

@@ -190,3 +190,27 @@ func TestBucketResponses(t *testing.T) {
 	d.want(d.do("GET", "/no-such-bucket", ""), 404, "<BucketName>no-such-bucket</BucketName>")
 	d.want(d.do("GET", "/bucket-responses/a?uploadId=none", ""), 404, "<UploadId>none</UploadId>")
 }
+
+func TestListingsHaveEmptyElements(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("empty-elements")
+	d.want(d.do("GET", "/empty-elements", ""), 200, "<Prefix></Prefix><Marker></Marker><MaxKeys>")
+	d.want(d.do("GET", "/empty-elements?list-type=2", ""), 200, "<Prefix></Prefix><KeyCount>")
+}
+
+func TestCORSCredentials(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("credentials")
+	rule := func(origin string) string {
+		return xmlElement("CORSRule", xmlElement("AllowedOrigin", origin)+"<AllowedMethod>GET</AllowedMethod>")
+	}
+	d.want(d.do("PUT", "/credentials?cors", xmlElement("CORSConfiguration", rule("https://a.test")+rule("*"))), 200, "")
+	for origin, want := range map[string][]string{
+		"https://a.test": {"Access-Control-Allow-Origin: https://a.test", "Access-Control-Allow-Credentials: true"},
+		"https://b.test": {"Access-Control-Allow-Origin: *", "Access-Control-Allow-Credentials"},
+	} {
+		preflight := d.want(d.send(d.request("OPTIONS", "/credentials", "", "Origin: "+origin, "Access-Control-Request-Method: GET")), 200, "")
+		d.wantHeaders(preflight, append(want, "Access-Control-Allow-Methods: GET", "Access-Control-Allow-Headers")...)
+		d.wantHeaders(d.do("GET", "/credentials", "", "Origin: "+origin), want...)
+	}
+}

@@ -63,13 +63,13 @@ type Location struct {
 type Listing struct {
 	XMLName               xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ ListBucketResult"`
 	Name                  string
-	Prefix                string `xml:",omitempty"`
-	Marker                string `xml:",omitempty"` // used only by version 1 of ListObjects
-	NextMarker            string `xml:",omitempty"`
-	StartAfter            string `xml:",omitempty"`
-	ContinuationToken     string `xml:",omitempty"`
-	NextContinuationToken string `xml:",omitempty"`
-	KeyCount              *int   // used only by ListObjectsV2
+	Prefix                string
+	Marker                *string // used only by version 1 of ListObjects
+	NextMarker            string  `xml:",omitempty"`
+	StartAfter            string  `xml:",omitempty"`
+	ContinuationToken     string  `xml:",omitempty"`
+	NextContinuationToken string  `xml:",omitempty"`
+	KeyCount              *int    // used only by ListObjectsV2
 	MaxKeys               int
 	Delimiter             string `xml:",omitempty"`
 	EncodingType          string `xml:",omitempty"`
