@@ -112,8 +112,25 @@ need() {
   for pair; do
     command -v "${pair%=*}" >/dev/null || missing+=("${pair#*=}")
   done
-  [ ${#missing[@]} -gt 0 ] && command -v apt-get >/dev/null || return 0
-  (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "${missing[@]}") >/dev/null
+  [ ${#missing[@]} -eq 0 ] || apt_install "${missing[@]}"
+}
+
+# apt_install PACKAGE… installs packages, if apt-get is available.
+apt_install() {
+  command -v apt-get >/dev/null || return 0
+  (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@") >/dev/null
+}
+
+# need_nginx copies the nginx binary out of Debian's package. Installing the package would also enable
+# and start a system service.
+need_nginx() {
+  ! command -v nginx >/dev/null && command -v apt-get >/dev/null || return 0
+  local at status=0
+  at=$(mktemp -d)
+  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download nginx && dpkg-deb -x nginx_*.deb . &&
+    install usr/sbin/nginx /usr/local/bin/nginx) >/dev/null || status=1
+  rm -rf "$at"
+  return $status
 }
 
 # tools installs the programs without which some tests are skipped. With the argument "helm", it also
@@ -121,7 +138,9 @@ need() {
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
-    stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 || return 1
+    stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 npm=npm || return 1
+  /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
+  need_nginx || return 1
   if [ "${1:-}" = helm ] && ! command -v helm >/dev/null; then
     go install helm.sh/helm/v3/cmd/helm@v3.22.2 && PATH=$PATH:$(go env GOPATH)/bin
   fi

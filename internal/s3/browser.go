@@ -136,6 +136,9 @@ func (c *call) postObject() error {
 	if err != nil {
 		return err
 	}
+	if c.cfg.DisableSignatureV2 && sigv4.IsFormV2(fields) {
+		return s3err.UnsupportedSignature
+	}
 	p, err := sigv4.ParsePolicy(fields, c.bucket, c.cfg.Now())
 	if err != nil {
 		return err

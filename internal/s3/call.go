@@ -25,12 +25,13 @@ import (
 // call is the state of one S3 request.
 type call struct {
 	*Server
-	w     *limit.Writer
-	body  *limit.Body   // body is the Body of r.
-	r     *http.Request // r is a copy of the received request that handlers may modify.
-	sent  *http.Request // sent is the request as received, which the signature covers.
-	id    string
-	query url.Values
+	w      *limit.Writer
+	body   *limit.Body   // body is the Body of r.
+	r      *http.Request // r is a copy of the received request that handlers may modify.
+	sent   *http.Request // sent is the request as received, which the signature covers.
+	id     string
+	query  url.Values
+	origin origin
 
 	bucket, key string // empty if the request names none
 	op          *s3op.Operation
@@ -84,6 +85,9 @@ func (c *call) operation() string {
 
 // serve routes, authenticates and authorizes the request, and then runs its handler.
 func (c *call) serve() error {
+	if err := c.findOrigin(); err != nil {
+		return err
+	}
 	query, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil || !strings.HasPrefix(c.r.URL.Path, "/") {
 		return s3err.InvalidURI
@@ -156,8 +160,7 @@ func (c *call) notImplemented() error {
 // locate extracts the bucket and the key from the request's path and host.
 func (c *call) locate() s3op.Level {
 	path := c.r.URL.Path[1:]
-	host, _, _ := strings.Cut(c.r.Host, ":")
-	if bucket, ok := strings.CutSuffix(host, "."+c.cfg.Domain); ok && c.cfg.Domain != "" {
+	if bucket, ok := c.hostBucket(); ok {
 		c.bucket, c.key = bucket, path
 	} else {
 		c.bucket, c.key, _ = strings.Cut(path, "/")
@@ -171,9 +174,30 @@ func (c *call) locate() s3op.Level {
 	return s3op.Service
 }
 
+// hostBucket returns the bucket that the Host header names, if the request is virtual-hosted.
+func (c *call) hostBucket() (string, bool) {
+	host, _, _ := strings.Cut(c.r.Host, ":")
+	if bucket, ok := strings.CutSuffix(host, "."+c.cfg.Domain); ok && c.cfg.Domain != "" {
+		return bucket, true
+	}
+	return "", false
+}
+
+// parseClaim returns the request's unverified signature, or nil if the request is not signed.
+func (c *call) parseClaim() (*sigv4.Claim, error) {
+	if c.cfg.DisableSignatureV2 || !sigv4.IsV2(c.r.Header, c.query) {
+		return sigv4.Parse(c.r, c.query, c.cfg.Now())
+	}
+	bucket, hosted := c.hostBucket()
+	if hosted && bucket == "" {
+		return nil, s3err.InvalidBucketName // The signature would be that of a path-style request.
+	}
+	return sigv4.ParseV2(c.r, c.query, bucket, c.cfg.Now())
+}
+
 // authenticate verifies the request's signature and sets c.client.
 func (c *call) authenticate() (err error) {
-	if c.claim, err = sigv4.Parse(c.r, c.query, c.cfg.Now()); err != nil {
+	if c.claim, err = c.parseClaim(); err != nil {
 		return err
 	}
 	if c.claim == nil {
@@ -223,7 +247,7 @@ func (c *call) name() foci.Name { return foci.Name{Bucket: c.bucket, Key: c.key}
 
 // base returns the scheme and host by which the client reached this server.
 func (c *call) base() string {
-	if c.r.TLS != nil {
+	if c.secure() {
 		return "https://" + c.r.Host
 	}
 	return "http://" + c.r.Host
@@ -232,13 +256,13 @@ func (c *call) base() string {
 // fail logs err and sends it as an S3 error response.
 func (c *call) fail(err error) {
 	f := s3err.Of(err)
-	c.cfg.Log.Debug("s3", "id", c.id, "method", c.r.Method, "path", c.r.URL.Path, "err", err)
+	c.cfg.Log.Debug("s3", "id", c.id, "client", c.clientAddr(), "method", c.r.Method, "path", c.r.URL.Path, "err", err)
 	if f.Status == http.StatusServiceUnavailable {
 		c.w.Header().Set("Retry-After", "1")
 	}
 	// A refusal by admission control is routine, and a warning for each would flood the log.
 	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != s3err.SlowDown {
-		c.cfg.Log.Warn("an S3 request failed", "id", c.id, "method", c.r.Method, "path", foci.Clip(c.r.URL.Path), "err", err)
+		c.cfg.Log.Warn("an S3 request failed", "id", c.id, "client", c.clientAddr(), "method", c.r.Method, "path", foci.Clip(c.r.URL.Path), "err", err)
 	}
 	if f.Status == http.StatusNotModified {
 		c.w.WriteHeader(f.Status)

@@ -170,6 +170,6 @@ func TestUnsignedInputHasNoEffect(t *testing.T) {
 
 // Boto3 presigns with version 2 by default, and moves metadata into the query.
 func TestVersion2URLIsRefusedForItsSignature(t *testing.T) {
-	d := newDoor(t)
+	d := newDoorWith(t, func(c *Config) { c.DisableSignatureV2 = true })
 	d.want(d.send(d.request("PUT", "/version2/a?AWSAccessKeyId=k&Signature=s&Expires=1&x-amz-meta-a=1", "x")), 400, "AWS4-HMAC-SHA256")
 }

@@ -15,7 +15,7 @@ import (
 // signed query, so handlers and policies need not know how a value was sent.
 //
 // The parameters are merged before the signature is verified, because x-amz-copy-source selects
-// the operation. No handler runs unless the signature, which covers the query, is valid.
+// the operation. No handler runs unless the signature, which covers those parameters, is valid.
 func (c *call) route(level s3op.Level) error {
 	signed := sigv4.Signed(c.sent.Header, c.query)
 	if signed {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -40,6 +41,11 @@ type Config struct {
 	Listen string // IP:port, or :port for all addresses
 	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
 	TLS    *tls.Config
+
+	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
+	TrustedProxies []netip.Prefix
+	// DisableSignatureV2 makes the server refuse signature version 2.
+	DisableSignatureV2 bool
 
 	Session *client.Session
 	Ready   func() bool // Ready reports whether the session's client has a layout.

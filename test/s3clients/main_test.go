@@ -20,6 +20,7 @@ import (
 var (
 	binary   string
 	endpoint string // host:port
+	onlyV4   string // host:port of a gateway that refuses signature version 2
 	remote   string
 	pair     keys
 )
@@ -63,7 +64,7 @@ func serve(m *testing.M) (int, error) {
 	if pair, err = addUser(c.Remotes()[0], "foci"); err != nil {
 		return 0, err
 	}
-	endpoint, remote = c.s3[0], c.Remotes()[0]
+	endpoint, onlyV4, remote = c.s3[0], c.s3[nodes-1], c.Remotes()[0]
 	return m.Run(), nil
 }
 
@@ -74,7 +75,13 @@ type cluster struct {
 	release func()
 }
 
-// start starts a cluster below a directory.
+const s3Section = `[s3]
+listen = %q
+trusted_proxies = ["127.0.0.1"]
+disable_signature_v2 = %t
+`
+
+// start starts a cluster below a directory. The last node refuses signature version 2.
 func start(dir string) (*cluster, error) {
 	port, release, err := testports.Find(2 * nodes)
 	if err != nil {
@@ -90,7 +97,7 @@ func start(dir string) (*cluster, error) {
 		config := filepath.Join(n.Dir, "foci.toml")
 		text, err := os.ReadFile(config)
 		if err == nil {
-			err = os.WriteFile(config, fmt.Appendf(text, "[s3]\nlisten = %q\n", c.s3[i]), 0o600)
+			err = os.WriteFile(config, fmt.Appendf(text, s3Section, c.s3[i], i == nodes-1), 0o600)
 		}
 		if err == nil {
 			err = n.Start(binary, patience)

@@ -33,7 +33,7 @@ func runProgram(ctx context.Context, dir, name string, args ...string) (string, 
 		}
 	}
 	c.Env = append(c.Env, "HOME="+dir, "AWS_ACCESS_KEY_ID="+pair.AccessKey, "AWS_SECRET_ACCESS_KEY="+pair.SecretKey, "AWS_DEFAULT_REGION=us-east-1",
-		"RESTIC_PASSWORD=x", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
+		"AWS_EC2_METADATA_DISABLED=true", "RESTIC_PASSWORD=x", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
 	out, err := c.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)

@@ -30,8 +30,6 @@ const alone = "ListBuckets_"
 // for ever. It prints why tests fail.
 func TestVersitygw(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", "") // the suite has an HTTP client of its own, to which none can be added
-	conf := integration.NewS3Conf(integration.WithAccess(pair.AccessKey), integration.WithSecret(pair.SecretKey),
-		integration.WithRegion("us-east-1"), integration.WithEndpoint("http://"+endpoint), integration.WithVersioningEnabled())
 	tests := integration.GetIntTests()
 	for name, test := range unnamed {
 		tests[name] = test
@@ -53,7 +51,12 @@ func TestVersitygw(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var passed []string
+	usual, refusing := suiteConfig(endpoint), suiteConfig(onlyV4)
 	run := func(name string) {
+		conf := usual
+		if strings.HasSuffix(name, "_sigv2_not_supported") {
+			conf = refusing
+		}
 		if works(tests[name], conf) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -90,6 +93,12 @@ func TestVersitygw(t *testing.T) {
 			t.Errorf("%s fails", name)
 		}
 	}
+}
+
+// suiteConfig returns the suite's configuration for the gateway at host:port.
+func suiteConfig(at string) *integration.S3Conf {
+	return integration.NewS3Conf(integration.WithAccess(pair.AccessKey), integration.WithSecret(pair.SecretKey),
+		integration.WithRegion("us-east-1"), integration.WithEndpoint("http://"+at), integration.WithVersioningEnabled())
 }
 
 // unnamed are tests of the suite that its own table does not have.

@@ -43,6 +43,8 @@ foci.toml; every setting is optional:
   domain = "s3.example.org"   # photos.s3.example.org names the bucket photos; default: path-style requests only
   cert = "s3.pem"             # certificate for HTTPS; default: plain HTTP
   key = "s3.key"
+  trusted_proxies = ["10.0.0.5"]  # addresses or networks whose X-Forwarded-For and -Proto count; default: none
+  disable_signature_v2 = false    # true: accept only signature version 4
 
   [auth]
   deny = "deny"               # denied certificates and names; reloaded when it changes

@@ -3,6 +3,7 @@ package settings
 import (
 	"net"
 	"net/netip"
+	"reflect"
 	"strconv"
 
 	"github.com/foci-store/foci"
@@ -22,13 +23,39 @@ type S3 struct {
 	// neither. Without them, the gateway serves plain HTTP.
 	Cert string `toml:"cert,omitempty"`
 	Key  string `toml:"key,omitempty"`
+
+	// TrustedProxies lists the IP addresses and networks of reverse proxies. The gateway takes the
+	// client's address and scheme from the X-Forwarded-For and X-Forwarded-Proto headers of these peers.
+	TrustedProxies []string `toml:"trusted_proxies,omitempty"`
+
+	// DisableSignatureV2 makes the gateway refuse signature version 2.
+	DisableSignatureV2 bool `toml:"disable_signature_v2,omitempty"`
+}
+
+// Proxies returns TrustedProxies as networks.
+func (s *S3) Proxies() ([]netip.Prefix, error) {
+	var networks []netip.Prefix
+	for _, text := range s.TrustedProxies {
+		network, err := netip.ParsePrefix(text)
+		if addr, notAddr := netip.ParseAddr(text); notAddr == nil && addr.Zone() == "" {
+			network, err = addr.Prefix(addr.BitLen())
+		}
+		switch {
+		case err != nil || network.Addr().Is4In6():
+			return nil, foci.Errorf(foci.Invalid, "s3.trusted_proxies %.80q: want an IP address or a network, like 10.0.0.5 or 10.0.0.0/24", text)
+		case network != network.Masked():
+			return nil, foci.Errorf(foci.Invalid, "s3.trusted_proxies %q is ambiguous: write %s for one proxy, or %s for the network", text, network.Addr(), network.Masked())
+		}
+		networks = append(networks, network)
+	}
+	return networks, nil
 }
 
 // check validates the section. It allows a non-loopback address only if allowPublic is true,
 // which it is when the configuration has a cluster key or sets insecure.
 func (s *S3) check(allowPublic bool) error {
 	switch host, port, err := net.SplitHostPort(s.Listen); {
-	case s.Listen == "" && *s != (S3{}):
+	case s.Listen == "" && !reflect.ValueOf(*s).IsZero():
 		return foci.Errorf(foci.Invalid, "[s3] has no listen address: set listen to IP:port, like 127.0.0.1:9000")
 	case s.Listen == "":
 		return nil
@@ -39,7 +66,8 @@ func (s *S3) check(allowPublic bool) error {
 	case !allowPublic && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
 		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to authenticate clients: set key, or set insecure to allow anyone access", s.Listen)
 	}
-	return nil
+	_, err := s.Proxies()
+	return err
 }
 
 func hostOr(host, other string) string {

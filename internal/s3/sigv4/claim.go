@@ -34,6 +34,7 @@ const (
 type Claim struct {
 	AccessKey string
 	Presigned bool // Presigned reports whether the signature is in the URL.
+	Version2  bool // Version2 reports whether the signature is of version 2.
 
 	date      string // yyyymmdd
 	region    string // any region is accepted
@@ -42,11 +43,13 @@ type Claim struct {
 	signature string
 	payload   string // hash of the body in hex, or a keyword that says how the body is signed
 
+	textsV2 []string // textsV2 holds the equivalent strings that a version 2 client may have signed.
+
 	key []byte // key is the signing key, set by Verify.
 }
 
 // Parse returns the claim of a request, or nil if the request is not signed. It fails if the claim
-// is malformed, has expired, or is too far from the server's clock.
+// is malformed, is not of version 4, has expired, or is too far from the server's clock.
 func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 	var c *Claim
 	var err error
@@ -116,7 +119,7 @@ func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
 	at, err := time.Parse(timestamp, c.time)
 	switch {
 	case err != nil:
-		return s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header.")
+		return errNoDate
 	case !strings.HasPrefix(c.time, c.date) && c.Presigned:
 		return queryError("Invalid credential date \"%.20s\". This date is not the same as X-Amz-Date: \"%s\".", c.date, c.time[:8])
 	case !strings.HasPrefix(c.time, c.date):
@@ -126,8 +129,18 @@ func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
 			About("X-Amz-Expires", int64(expires/time.Second)).About("Expires", at.Add(expires).Format(time.RFC3339))
 	case c.Presigned && at.Sub(now) > maxSkew:
 		return s3err.AccessDenied.With("Request is not valid yet.")
-	case !c.Presigned && now.Sub(at).Abs() > maxSkew:
-		return s3err.SkewedTime.About("RequestTime", c.time).About("ServerTime", now.UTC().Format(time.RFC3339)).About("MaxAllowedSkewMilliseconds", maxSkew.Milliseconds())
+	case !c.Presigned:
+		return checkSkew(c.time, at, now)
+	}
+	return nil
+}
+
+var errNoDate = s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header.")
+
+// checkSkew fails if the request's time, which the client wrote as text, is too far from now.
+func checkSkew(text string, at, now time.Time) error {
+	if now.Sub(at).Abs() > maxSkew {
+		return s3err.SkewedTime.About("RequestTime", text).About("ServerTime", now.UTC().Format(time.RFC3339)).About("MaxAllowedSkewMilliseconds", maxSkew.Milliseconds())
 	}
 	return nil
 }

@@ -21,15 +21,19 @@ type Policy struct {
 	fields map[string]string
 }
 
-// signed lists the fields that a signed form must have.
-var signed = [...]string{"policy", "x-amz-signature", "x-amz-credential", "x-amz-date", "x-amz-algorithm"}
+// signed lists the fields that a form with a version 4 signature must have.
+var signed = []string{"policy", "x-amz-signature", "x-amz-credential", "x-amz-date", "x-amz-algorithm"}
 
 // ParsePolicy parses the policy in a form's fields and checks the other fields against it. The
 // field names must be in lower case. ParsePolicy returns nil if the form is not signed.
 func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Policy, error) {
+	required, free := signed, map[string]bool{"policy": true, "x-amz-signature": true, "file": true}
+	if IsFormV2(fields) {
+		required, free = signedV2, map[string]bool{"policy": true, "signature": true, "awsaccesskeyid": true, "file": true}
+	}
 	missing := ""
 	count := 0
-	for _, name := range signed {
+	for _, name := range required {
 		if _, ok := fields[name]; ok {
 			count++
 		} else {
@@ -50,7 +54,6 @@ func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Polic
 	if err != nil {
 		return nil, err
 	}
-	free := map[string]bool{"policy": true, "x-amz-signature": true, "file": true}
 	for _, c := range conditions {
 		name, err := p.check(c, bucket)
 		if err != nil {
@@ -68,6 +71,10 @@ func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Polic
 
 // claim parses the credential and signature fields of the form.
 func (p *Policy) claim() error {
+	if IsFormV2(p.fields) {
+		p.Claim = &Claim{Version2: true, AccessKey: p.fields["awsaccesskeyid"], signature: p.fields["signature"], textsV2: []string{p.text}}
+		return nil
+	}
 	algorithm, credential, date := p.fields["x-amz-algorithm"], p.fields["x-amz-credential"], p.fields["x-amz-date"]
 	p.Claim = &Claim{time: date, signature: p.fields["x-amz-signature"]}
 	if algorithm != "AWS4-HMAC-SHA256" {
@@ -124,6 +131,9 @@ func (p *Policy) read(now time.Time) ([]json.RawMessage, error) {
 
 // Verify fails unless one of the secrets has signed the policy.
 func (p *Policy) Verify(secrets *Secrets) error {
+	if p.Claim.Version2 {
+		return p.Claim.verifyV2(secrets)
+	}
 	for _, key := range secrets.keysFor(p.Claim) {
 		if equal(p.Claim.signature, sign(key, p.text)) {
 			return nil

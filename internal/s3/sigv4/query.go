@@ -15,8 +15,8 @@ const amzPrefix = "x-amz-"
 // signatureParameters carry the signature of a presigned URL and do not stand for headers.
 var signatureParameters = []string{"x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-expires", "x-amz-signature", "x-amz-signedheaders"}
 
-// Signed reports whether a request claims a signature. [Parse] accepts only version 4, which covers
-// the query.
+// Signed reports whether a request claims a signature. Both versions cover the parameters
+// that [MergeQuery] merges.
 func Signed(h http.Header, query url.Values) bool {
 	return h.Get("Authorization") != "" || query.Has("X-Amz-Algorithm") || presignedV2(query)
 }
@@ -41,6 +41,12 @@ func HeaderParameters(query url.Values) []string {
 // It also refuses a parameter that is repeated with another value: a signature does not cover
 // the order of parameters, so the order must not decide which value applies.
 func MergeQuery(h http.Header, query url.Values) (http.Header, error) {
+	if IsV2(h, query) {
+		var err error
+		if h, err = mergeV2(h, query); err != nil {
+			return nil, err
+		}
+	}
 	names := HeaderParameters(query)
 	if len(names) == 0 {
 		return h, nil
@@ -54,7 +60,7 @@ func MergeQuery(h http.Header, query url.Values) (http.Header, error) {
 			case strings.ContainsFunc(name, invalidInName):
 				return nil, s3err.Argument(name, value, "The query parameter %.100q is not a valid header name. Use only letters, digits and hyphens.", name)
 			case strings.ContainsFunc(value, invalidInValue):
-				return nil, s3err.Argument(name, value, "The query parameter %.100s is not a valid header value. Remove its control characters.", name)
+				return nil, invalidValue(name, value)
 			case given != nil && strings.Join(given, ",") != value:
 				return nil, s3err.Argument(name, value, "The query parameter %.100s conflicts with a header or parameter of the same name. Send only one value.", name)
 			}
@@ -62,6 +68,10 @@ func MergeQuery(h http.Header, query url.Values) (http.Header, error) {
 		}
 	}
 	return merged, nil
+}
+
+func invalidValue(name, value string) error {
+	return s3err.Argument(name, value, "The query parameter %.100s is not a valid header value. Remove its control characters.", name)
 }
 
 // invalidInName reports whether r is outside the token characters of RFC 9110.

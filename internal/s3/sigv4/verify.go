@@ -15,6 +15,9 @@ import (
 // Verify fails unless one of the secrets has signed the request. Several secrets are valid during a
 // key rotation.
 func (c *Claim) Verify(r *http.Request, secrets *Secrets) error {
+	if c.Version2 {
+		return c.verifyV2(secrets)
+	}
 	if err := c.checkSigned(r); err != nil {
 		return err
 	}
@@ -31,24 +34,29 @@ func (c *Claim) Verify(r *http.Request, secrets *Secrets) error {
 }
 
 func (c *Claim) verifyCanonical(r *http.Request, secrets *Secrets) error {
-	text, err := c.canonical(r)
+	canonical, err := c.canonical(r)
 	if err != nil {
 		return err
 	}
-	sum := sha256.Sum256([]byte(text))
-	text = algorithm + "\n" + c.time + "\n" + c.scopeText() + "\n" + hex.EncodeToString(sum[:])
+	sum := sha256.Sum256([]byte(canonical))
+	text := algorithm + "\n" + c.time + "\n" + c.scopeText() + "\n" + hex.EncodeToString(sum[:])
 	for _, key := range secrets.keysFor(c) {
 		if equal(c.signature, sign(key, text)) {
 			c.key = key
 			return nil
 		}
 	}
-	return c.mismatch(text)
+	canonical = canonical[:min(len(canonical), maxShown)]
+	return c.mismatch(text).About("CanonicalRequest", canonical).About("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
 }
+
+// maxShown limits the canonical request in an error. A request can list one header many times as
+// signed, which makes its canonical form far larger than the request.
+const maxShown = 16 << 10
 
 // mismatch returns SignatureDoesNotMatch with the string to sign, so that the client can compare it
 // with its own.
-func (c *Claim) mismatch(text string) error {
+func (c *Claim) mismatch(text string) *s3err.Fault {
 	return s3err.SignatureDoesNotMatch.About("AWSAccessKeyId", c.AccessKey).About("StringToSign", text).
 		About("SignatureProvided", c.signature).About("StringToSignBytes", fmt.Sprintf("% x", text))
 }

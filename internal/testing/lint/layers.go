@@ -69,7 +69,7 @@ var layers = []layer{
 	{"internal/s3/reserved", 1},
 	{"internal/s3/ttlcache", 1},
 	{"internal/s3/limit", 5},
-	{"internal/s3/s3op", 5},
+	{"internal/s3/s3op", 4},
 	{"internal/s3/sigv4", 5},
 	{"internal/s3/iam", 6},
 	{"internal/s3/s3xml", 7},

@@ -1,0 +1,63 @@
+package s3clients
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// TestBoto3 runs boto3 with its default settings, which presign with signature version 2.
+func TestBoto3(t *testing.T) {
+	script, err := filepath.Abs("testdata/boto3_client.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Debian's package is visible only to the system's Python, which may not be the first in PATH.
+	for _, python := range []string{"/usr/bin/python3", "python3"} {
+		if exec.CommandContext(t.Context(), python, "-c", "import boto3").Run() == nil {
+			t.Log(program(t, t.TempDir(), python, script, "http://"+endpoint))
+			return
+		}
+	}
+	if os.Getenv("CI") == "" {
+		t.Skip("boto3 is not installed")
+	}
+	t.Fatal("boto3 is not installed")
+}
+
+// TestS3cmdVersion2 runs a multipart upload and a multi-delete with version 2 signatures in headers.
+func TestS3cmdVersion2(t *testing.T) {
+	dir, content := t.TempDir(), random(6<<20)
+	s3cmd := func(args ...string) {
+		program(t, dir, "s3cmd", append([]string{
+			"--signature-v2", "--no-ssl", "--host", endpoint, "--host-bucket", endpoint,
+			"--access_key", pair.AccessKey, "--secret_key", pair.SecretKey, "--multipart-chunk-size-mb", "5", "--no-progress",
+		}, args...)...)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "file"), content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s3cmd("mb", "s3://s3cmd-v2")
+	s3cmd("put", "file", "s3://s3cmd-v2/a +&b")
+	s3cmd("get", "s3://s3cmd-v2/a +&b", "back")
+	got, err := os.ReadFile(filepath.Join(dir, "back"))
+	same(t, "the download", got, content, err)
+	s3cmd("rb", "--recursive", "--force", "s3://s3cmd-v2")
+}
+
+// TestJavaScriptSDK runs the AWS SDK for JavaScript v3 with its default settings.
+func TestJavaScriptSDK(t *testing.T) {
+	dir := t.TempDir()
+	program(t, dir, "npm", "--version")
+	if err := os.CopyFS(dir, os.DirFS("testdata/js")); err != nil {
+		t.Fatal(err)
+	}
+	// The installation keeps the user's environment, which has npm's registry settings and cache.
+	install := exec.CommandContext(t.Context(), "npm", "ci", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund")
+	install.Dir = dir
+	if out, err := install.CombinedOutput(); err != nil {
+		t.Fatalf("npm ci: %v\n%s", err, out)
+	}
+	program(t, dir, "node", "client.js", "http://"+endpoint)
+}
