@@ -38,6 +38,12 @@ func (c *call) authorize(right rights.Op) error {
 // the access key's rights, the policy and the ACL allows it. version is the version ID that the
 // operation accesses, or "".
 func (c *call) may(right rights.Op, call, version, bucket, key string) error {
+	return c.checkAccess(&access{right: right, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
+}
+
+// decide applies the key's rights, the policy and the ACLs to an access.
+func (c *call) decide(q *access) error {
+	call, bucket := q.call, q.name.Bucket
 	switch {
 	case foci.ValidateBucket(bucket) != nil && call == "CreateBucket":
 		return s3err.InvalidBucketName
@@ -48,7 +54,7 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	case c.client.Name == "" && signedOnly[call] != nil:
 		return signedOnly[call]
 	}
-	owns := c.client.Rights.Allows(right, bucket)
+	owns := q.implied || c.client.Rights.Allows(q.right, bucket)
 	if owns && strings.HasSuffix(call, "BucketPolicy") {
 		return nil // Otherwise a faulty policy could lock everyone out of correcting it.
 	}
@@ -56,8 +62,17 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	if err != nil {
 		return err
 	}
-	r := c.accessRequest(call, version, bucket, key)
+	r := c.accessRequest(q)
+	if !owns && policy != nil {
+		block, err := c.publicAccessBlock(bucket)
+		if err != nil {
+			return err
+		}
+		r.RestrictPublic = block.RestrictPublicBuckets
+	}
 	switch d := policy.Decide(r); {
+	case q.err != nil:
+		return q.err
 	case d == iam.Denied:
 		return c.explicitDeny(policy, r)
 	case d == iam.Allowed && strings.HasSuffix(call, "BucketPolicy"):
@@ -65,8 +80,7 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 	case d == iam.Allowed, owns:
 		return nil
 	}
-	acl, err := c.bucketACL(bucket)
-	if err != nil || acl.Allows(r) && call != "DeleteObjects" {
+	if allowed, err := c.aclAllows(q, r); err != nil || allowed && call != "DeleteObjects" {
 		return err
 	}
 	return c.explain(policy, s3err.AccessDenied)
@@ -75,19 +89,16 @@ func (c *call) may(right rights.Op, call, version, bucket, key string) error {
 // notDenied fails if the bucket's policy denies an action that the request performs as a side
 // effect. Unlike [call.may], it does not require an Allow.
 func (c *call) notDenied(call, version, bucket, key string) error {
-	policy, err := c.policy(bucket)
-	if r := c.accessRequest(call, version, bucket, key); err == nil && policy.Decide(r) == iam.Denied {
-		return c.explicitDeny(policy, r)
-	}
-	return err
+	return c.checkAccess(&access{implied: true, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
 }
 
-func (c *call) accessRequest(call, version, bucket, key string) *iam.Request {
-	r := &iam.Request{Principal: c.client.Name, Action: iam.Action(call, version != ""), Resource: bucket}
-	if key != "" {
-		r.Resource += "/" + key
+func (c *call) accessRequest(q *access) *iam.Request {
+	r := &iam.Request{Principal: c.client.Name, Action: iam.Action(q.call, q.version != ""), Resource: q.name.Bucket}
+	if q.name.Key != "" {
+		r.Resource += "/" + q.name.Key
 	}
-	r.Value = func(key string) (string, bool) { return c.value(key, version) }
+	r.Value = func(key string) (string, bool) { return c.value(q, key) }
+	r.Values = func(key string) ([]string, bool) { return c.extendedValues(q, key) }
 	return r
 }
 
@@ -116,15 +127,26 @@ func (c *call) policy(bucket string) (*iam.Policy, error) {
 	return policy, err
 }
 
-// bucketACL returns the ACL that is in force. BucketOwnerEnforced disables a stored ACL.
+// bucketACL returns the bucket's ACL as far as it is in force.
 func (c *call) bucketACL(bucket string) (iam.ACL, error) {
 	v, err := c.setting(c.r.Context(), aclDocument, bucket)
-	acl, _ := v.(iam.ACL)
-	if err != nil || len(acl) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	acl, _ := v.(iam.ACL)
+	return c.inForce(bucket, acl)
+}
+
+// inForce returns the grants of an ACL that the bucket's settings do not disable.
+func (c *call) inForce(bucket string, acl iam.ACL) (iam.ACL, error) {
+	if len(acl) == 0 {
+		return nil, nil
 	}
 	if owns, err := c.ownership(bucket); err != nil || owns == s3xml.Enforced {
 		return nil, err
+	}
+	if block, err := c.publicAccessBlock(bucket); err != nil || block.IgnorePublicAcls {
+		return acl.WithoutPublic(), err
 	}
 	return acl, nil
 }
@@ -146,8 +168,8 @@ var signedOnly = func() map[string]error {
 	return all
 }()
 
-// value returns the value of a condition key. version is the version ID that is accessed.
-func (c *call) value(key, version string) (string, bool) {
+// value returns the value of a condition key of the basic dialect.
+func (c *call) value(q *access, key string) (string, bool) {
 	one := func(values []string) (string, bool) {
 		if len(values) == 0 {
 			return "", false
@@ -171,10 +193,10 @@ func (c *call) value(key, version string) (string, bool) {
 	case "aws:referer":
 		return one(c.r.Header["Referer"])
 	case "s3:x-amz-acl":
-		name := c.requestedACL()
+		name := c.writeHeader(q, aclHeader)
 		return name, name != ""
 	case "s3:versionid":
-		return version, version != ""
+		return q.version, q.version != ""
 	}
 	return one(c.query[strings.TrimPrefix(key, "s3:")]) // prefix, delimiter, max-keys
 }
@@ -206,6 +228,26 @@ func (c *call) getOwnership() error {
 	return c.answer(http.StatusOK, out)
 }
 
+// checkOwnership refuses to disable ACLs while the bucket's ACL grants access to others, because
+// those users would lose their access without notice.
+func (c *call) checkOwnership(parsed any) error {
+	if parsed != s3xml.Enforced {
+		return nil
+	}
+	c.forgetBucket() // Another gateway may just have changed the ACL.
+	if owns, err := c.ownership(c.bucket); err != nil || owns == s3xml.Enforced {
+		return err
+	}
+	v, err := c.setting(c.r.Context(), aclDocument, c.bucket)
+	if acl, _ := v.(iam.ACL); len(acl) > 0 {
+		return s3err.ACLWithOwnership
+	}
+	return err
+}
+
+// putOwnership handles PutBucketOwnershipControls.
+func (c *call) putOwnership() error { return ownershipDocument.putChecked(c, c.checkOwnership) }
+
 // deleteOwnership handles DeleteBucketOwnershipControls, after which a bucket may have an ACL.
 func (c *call) deleteOwnership() error {
 	if err := c.requireBucket(c.bucket); err != nil {
@@ -232,40 +274,7 @@ func (c *call) getBucketACL() error {
 
 // putBucketACL handles PutBucketAcl.
 func (c *call) putBucketACL() error {
-	if err := c.requireBucket(c.bucket); err != nil {
-		return err
-	}
-	owns, err := c.ownership(c.bucket)
-	if err != nil {
-		return err
-	}
-	if owns == s3xml.Enforced {
-		return s3err.ACLNotSupported
-	}
-	in, err := c.content("")
-	if err != nil {
-		return err
-	}
-	acl, granted, err := iam.ParseGrantHeaders(c.r.Header)
-	name := c.r.Header.Get("X-Amz-Acl")
-	switch {
-	case err != nil:
-		return err
-	case in.size > 0 && (granted || name != ""):
-		return s3err.UnexpectedContent
-	case granted && name != "":
-		return s3err.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
-	case name != "":
-		acl, err = iam.Canned(name)
-	case granted:
-	case in.size == 0:
-		return s3err.MissingHeader
-	default:
-		acl, err = s3xml.ReadACL(in)
-	}
-	if err == nil {
-		err = in.rest()
-	}
+	acl, err := c.receiveACL(iam.Canned)
 	if err == nil {
 		err = c.keepACL(acl)
 	}
@@ -276,9 +285,55 @@ func (c *call) putBucketACL() error {
 	return nil
 }
 
+// receiveACL reads and validates the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
+func (c *call) receiveACL(canned func(string) (iam.ACL, error)) (iam.ACL, error) {
+	if err := c.requireBucket(c.bucket); err != nil {
+		return nil, err
+	}
+	if err := c.requireACLs(); err != nil {
+		return nil, err
+	}
+	in, err := c.content("")
+	if err != nil {
+		return nil, err
+	}
+	inHeaders := c.r.Header.Get(aclHeader) != "" || hasGrants(c.r.Header)
+	var acl iam.ACL
+	switch {
+	case in.size > 0 && inHeaders:
+		return nil, s3err.UnexpectedContent
+	case inHeaders:
+		acl, err = headerACL(c.r.Header, canned)
+	case in.size == 0:
+		return nil, s3err.MissingHeader
+	default:
+		acl, err = s3xml.ReadACL(in)
+	}
+	if err == nil {
+		err = in.rest()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return withoutOwner(acl), c.checkPublicACL(acl)
+}
+
+// requireACLs fails if the bucket's ownership setting disables ACLs.
+func (c *call) requireACLs() error {
+	owns, err := c.ownership(c.bucket)
+	if err == nil && owns == s3xml.Enforced {
+		return s3err.ACLNotSupported
+	}
+	return err
+}
+
+// withoutOwner removes the grants to the owner, who always has full control.
+func withoutOwner(acl iam.ACL) iam.ACL {
+	return slices.DeleteFunc(slices.Clone(acl), func(g iam.Grant) bool { return g.Grantee == ownerID })
+}
+
 func (c *call) keepACL(acl iam.ACL) error {
-	others := slices.DeleteFunc(slices.Clone(acl), func(g iam.Grant) bool { return g.Grantee == ownerID })
-	return c.keepXML(aclDocument, s3xml.NewACL(owner, others))
+	return c.keepXML(aclDocument, s3xml.NewACL(owner, withoutOwner(acl)))
 }
 
 // getPolicyStatus handles GetBucketPolicyStatus.

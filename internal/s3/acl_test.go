@@ -1,39 +1,158 @@
 package s3
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
-func TestPrivateObjectIsRefusedWhereTheACLSharesIt(t *testing.T) {
-	d := newDoor(t)
-	for bucket, header := range map[string]string{"acl-public": "X-Amz-Acl: public-read", "acl-shared": "X-Amz-Grant-Read: id=ben"} {
-		d.want(d.do("PUT", "/"+bucket, "", header), 200, "")
-		source, key := "/"+bucket+"/source", "/"+bucket+"/k"
-		d.want(d.do("PUT", source, "x"), 200, "")
-		for _, name := range []string{"private", "bucket-owner-read", "bucket-owner-full-control"} {
-			acl := "X-Amz-Acl: " + name
-			d.expect(400, "AccessControlListNotSupported", map[string]answer{
-				"put":    d.do("PUT", key, "secret", acl),
-				"copy":   d.do("PUT", key, "", acl, "X-Amz-Copy-Source: "+source),
-				"upload": d.do("POST", key+"?uploads", "", acl),
-				"form":   d.postForm(bucket, map[string]string{"key": "k", "acl": name}),
-			})
-			d.want(d.do("PUT", source+"?acl", "", acl), 501, "PutObjectAcl")
-		}
-		d.want(d.do("GET", key, ""), 404, "NoSuchKey")
-	}
-	d.want(d.as("ben", rights.Data()).do("PUT", "/acl-shared/own", "x", "X-Amz-Acl: private"), 200, "")
+// writeEachWay creates the objects put, copy, upload and form with a canned ACL.
+func (d *door) writeEachWay(bucket, acl string) []string {
+	d.t.Helper()
+	target, header := "/"+bucket, "X-Amz-Acl: "+acl
+	d.want(d.do("PUT", target+"/source", "x"), 200, "")
+	d.want(d.do("PUT", target+"/put", "x", header), 200, "")
+	d.want(d.do("PUT", target+"/copy", "", header, "X-Amz-Copy-Source: "+target+"/source"), 200, "")
+	id := d.begun(target+"/upload", header)
+	d.want(d.do("POST", target+"/upload?uploadId="+id, complete(d.part(target+"/upload", id, 1, "x"))), 200, "ETag")
+	d.want(d.postForm(bucket, map[string]string{"key": "form", "acl": acl}), 204, "")
+	return []string{target + "/put", target + "/copy", target + "/upload", target + "/form"}
 }
 
-func TestPrivateUploadIsNotCompletedInAPublicBucket(t *testing.T) {
+// readsOf reads an object in every way. The client is anonymous if its name is empty.
+func (d *door) readsOf(user, key string) map[string]answer {
+	send := func(method, target string, headers ...string) answer {
+		if user == "" {
+			return d.send(d.request(method, target, "", headers...))
+		}
+		return d.as(user, rights.Rights{}).do(method, target, "", headers...)
+	}
+	return map[string]answer{
+		"get " + key:        send("GET", key),
+		"head " + key:       send("HEAD", key),
+		"version " + key:    send("GET", key+"?versionId=null"),
+		"attributes " + key: send("GET", key+"?attributes", "X-Amz-Object-Attributes: ETag"),
+	}
+}
+
+func TestPrivateObjectStaysPrivateInASharedBucket(t *testing.T) {
 	d := newDoor(t)
-	d.want(d.do("PUT", "/acl-later", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
+	for bucket, c := range map[string]struct{ header, reader string }{"acl-public": {"X-Amz-Acl: public-read", ""}, "acl-shared": {"X-Amz-Grant-Read: id=ben", "ben"}} {
+		d.want(d.do("PUT", "/"+bucket, "", c.header), 200, "")
+		for _, name := range []string{"private", "bucket-owner-read", "bucket-owner-full-control"} {
+			for _, key := range d.writeEachWay(bucket, name) {
+				d.expect(403, "", d.readsOf(c.reader, key))
+				d.want(d.do("GET", key, ""), 200, "")
+			}
+		}
+		d.expect(200, "", d.readsOf(c.reader, "/"+bucket+"/source"))
+	}
+	d.want(d.send(d.request("GET", "/acl-public/put", "", "Range: bytes=0-0", "If-None-Match: *")), 403, "AccessDenied")
+	d.bucket("acl-thief")
+	thief := d.as("ben", rights.Rights{})
+	d.putPolicy("acl-thief", `{"Effect":"Allow","Principal":"ben","Action":"s3:PutObject","Resource":"ARN/*"}`)
+	d.want(thief.do("PUT", "/acl-thief/a", "", "X-Amz-Copy-Source: /acl-shared/source"), 200, "")
+	d.want(thief.do("PUT", "/acl-thief/a", "", "X-Amz-Copy-Source: /acl-shared/put"), 403, "AccessDenied")
+}
+
+func TestPublicObjectInAPrivateBucket(t *testing.T) {
+	d := newDoor(t)
+	d.want(d.do("PUT", "/acl-object", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
+	for _, key := range d.writeEachWay("acl-object", "public-read") {
+		d.expect(200, "", d.readsOf("", key))
+		d.want(d.do("GET", key+"?acl", ""), 200, "AllUsers")
+		d.expect(403, "AccessDenied", map[string]answer{"acl": d.unsigned(key + "?acl"), "tags": d.unsigned(key + "?tagging"), "put": d.send(d.request("PUT", key, "y"))})
+	}
+	d.expect(403, "AccessDenied", map[string]answer{"list": d.unsigned("/acl-object"), "other": d.unsigned("/acl-object/source"), "missing": d.unsigned("/acl-object/none")})
+	d.want(d.do("PUT", "/acl-object/put?tagging", oneTag), 200, "")
+	d.want(d.unsigned("/acl-object/put"), 200, "x")
+	d.want(d.do("PUT", "/acl-object/copy", "", "X-Amz-Copy-Source: /acl-object/put"), 200, "")
+	d.want(d.unsigned("/acl-object/copy"), 403, "AccessDenied")
+
+	// A user who may only write cannot publish.
+	d.putPolicy("acl-object", `{"Effect":"Allow","Principal":"ben","Action":"s3:PutObject","Resource":"ARN/*"}`)
+	ben := d.as("ben", rights.Rights{})
+	d.want(d.do("PUT", "/acl-object/granted", "x", "X-Amz-Grant-Full-Control: id=ben"), 200, "")
+	d.want(ben.do("PUT", "/acl-object/granted", "y", "X-Amz-Acl: public-read"), 403, "AccessDenied")
+	d.want(ben.do("PUT", "/acl-object/granted?acl", "", "X-Amz-Acl: public-read"), 200, "")
+	d.want(ben.do("PUT", "/acl-object/granted?acl", "", "X-Amz-Acl: private"), 403, "AccessDenied")
+	d.want(d.do("PUT", "/acl-object/bad", "x", "X-Amz-Acl: open"), 400, "InvalidArgument")
+	d.want(d.do("PUT", "/acl-object/bad", "x", "X-Amz-Grant-All: id=ben"), 400, "InvalidArgument")
+
+	d.want(d.do("PUT", "/acl-object?ownershipControls", enforcedOwnership), 200, "")
+	d.want(d.unsigned("/acl-object/put"), 403, "AccessDenied")
+	d.want(d.do("PUT", "/acl-object/put?acl", "", "X-Amz-Acl: public-read"), 400, "AccessControlListNotSupported")
+}
+
+func TestEachVersionHasItsOwnACL(t *testing.T) {
+	d := newDoor(t)
+	d.versioned("acl-versions")
+	d.want(d.do("DELETE", "/acl-versions?ownershipControls", ""), 204, "")
+	const key = "/acl-versions/k"
+	old := "versionId=" + d.want(d.do("PUT", key, "old"), 200, "").header.Get("X-Amz-Version-Id")
+	d.want(d.do("PUT", key, "new", "X-Amz-Acl: public-read"), 200, "")
+	d.want(d.unsigned(key+"?"+old), 403, "AccessDenied")
+	public := d.want(d.do("GET", key+"?acl", ""), 200, "AllUsers").body
+	d.want(d.do("PUT", key+"?acl&"+old, public), 200, "")
+	d.want(d.do("PUT", key+"?acl", "", "X-Amz-Acl: private"), 200, "")
+	d.want(d.unsigned(key+"?"+old), 200, "old")
+	d.want(d.unsigned(key), 403, "AccessDenied")
+}
+
+func TestObjectACLAndNativeWrites(t *testing.T) {
+	d := newDoor(t)
+	d.want(d.do("PUT", "/acl-native", "", "X-Amz-Acl: public-read"), 200, "")
+	ctx, n := t.Context(), foci.Name{Bucket: "acl-native", Key: "k"}
+	d.putNative(n.Bucket, n.Key)
+	d.want(d.do("GET", "/acl-native/k?acl", ""), 200, "AllUsers")
+	d.want(d.do("PUT", "/acl-native/k?acl", "", "X-Amz-Acl: private"), 200, "")
+	info, err := d.s.s.Stat(ctx, n)
+	d.check(err)
+	_, err = d.s.s.AppendIf(ctx, n, strings.NewReader("y"), 1, client.Condition{IfVersion: info.Version})
+	d.check(err)
+	_, err = d.s.s.Append(ctx, n, strings.NewReader("z"), 1)
+	d.check(err)
+	_, err = d.s.s.Copy(ctx, foci.Name{Bucket: n.Bucket, Key: "native"}, n, client.CopyOptions{})
+	d.check(err)
+	d.want(d.do("PUT", "/acl-native/s3", "", "X-Amz-Copy-Source: /acl-native/k", "X-Amz-Metadata-Directive: REPLACE"), 200, "")
+	for _, key := range []string{"k", "native", "s3"} {
+		d.want(d.do("GET", "/acl-native/"+key, ""), 200, "xyz")
+		d.expect(403, "", d.readsOf("", "/acl-native/"+key))
+	}
+	d.putNative(n.Bucket, n.Key)
+	d.want(d.unsigned("/acl-native/k"), 200, "x")
+}
+
+// The object is replaced between the decision and the read.
+func TestAccessIsDecidedOnTheVersionThatIsRead(t *testing.T) {
+	d := newDoor(t)
+	d.want(d.do("PUT", "/acl-race", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
+	d.want(d.do("PUT", "/acl-race/k", "x", "X-Amz-Acl: public-read"), 200, "")
+	r := d.request("GET", "/acl-race/k", "")
+	c := &call{Server: d.s, r: r, sent: r, bucket: "acl-race", key: "k", op: &s3op.Operation{Name: "GetObject"}, client: new(account.Client)}
+	d.check(c.authorize(rights.Read))
+	d.want(d.do("PUT", "/acl-race/k", "secret"), 200, "")
+	if _, _, err := c.open(c.name(), ""); !errors.Is(err, s3err.AccessDenied) {
+		t.Errorf("open returns %v, want AccessDenied", err)
+	}
+}
+
+func TestPrivateUploadStaysPrivateInABucketThatBecamePublic(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("acl-later")
 	id := d.begun("/acl-later/k", "X-Amz-Acl: private")
 	part := d.part("/acl-later/k", id, 1, "secret")
+	d.want(d.do("DELETE", "/acl-later?ownershipControls", ""), 204, "")
 	d.want(d.do("PUT", "/acl-later?acl", "", "X-Amz-Acl: public-read"), 200, "")
-	d.want(d.do("POST", "/acl-later/k?uploadId="+id, complete(part)), 400, "AccessControlListNotSupported")
+	d.want(d.do("POST", "/acl-later/k?uploadId="+id, complete(part)), 200, "ETag")
+	d.want(d.unsigned("/acl-later/k"), 403, "AccessDenied")
 }
 
 func TestPrivateObjectIsAcceptedWhereAPolicySharesIt(t *testing.T) {
@@ -44,13 +163,15 @@ func TestPrivateObjectIsAcceptedWhereAPolicySharesIt(t *testing.T) {
 	d.want(d.unsigned("/acl-policy/k"), 200, "x")
 }
 
+const enforcedOwnership = "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>"
+
 func TestEnforcedOwnershipDisablesTheACL(t *testing.T) {
 	d := newDoor(t)
 	d.want(d.do("PUT", "/acl-enforced", "", "X-Amz-Acl: public-read"), 200, "")
 	d.want(d.do("PUT", "/acl-enforced/k", "x"), 200, "")
 	d.want(d.unsigned("/acl-enforced/k"), 200, "x")
-	const enforced = "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>"
-	d.want(d.do("PUT", "/acl-enforced?ownershipControls", enforced), 200, "")
+	d.want(d.do("PUT", "/acl-enforced?ownershipControls", enforcedOwnership), 400, "InvalidBucketAclWithObjectOwnership")
+	d.plant("ownership/acl-enforced", enforcedOwnership) // as an earlier release could
 	d.want(d.unsigned("/acl-enforced/k"), 403, "AccessDenied")
 	d.want(d.do("PUT", "/acl-enforced/k", "x", "X-Amz-Acl: private"), 200, "")
 }

@@ -13,18 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// getObjectACL handles GetObjectAcl.
-func (c *call) getObjectACL() error {
-	id, err := c.asked()
-	if err != nil {
-		return err
-	}
-	if _, _, err := c.stat(id); err != nil {
-		return err
-	}
-	return c.answer(http.StatusOK, s3xml.NewACL(owner, nil))
-}
-
 // attributes lists the attribute names that GetObjectAttributes accepts.
 var attributes = []string{"ETag", "StorageClass", "ObjectSize", "Checksum", "ObjectParts"}
 
@@ -114,6 +102,9 @@ func (c *call) putObjectTagging() error {
 	if _, err := objmeta.ParseTags(tags.Encode()); err != nil {
 		return err
 	}
+	if err := c.authorizeTags(tags.Encode()); err != nil {
+		return err
+	}
 	return c.tag(tags.Encode(), http.StatusOK)
 }
 
@@ -122,6 +113,11 @@ func (c *call) deleteObjectTagging() error { return c.tag("", http.StatusNoConte
 
 // tag replaces an object's tags and keeps its content and other attributes.
 func (c *call) tag(tags string, status int) error {
+	return c.changeObject(func(a *objmeta.Attributes) { a.Tags = tags }, status)
+}
+
+// changeObject applies a change to the attributes of the requested version, and sends the status.
+func (c *call) changeObject(change func(*objmeta.Attributes), status int) error {
 	id, err := c.asked()
 	if err != nil {
 		return err
@@ -131,34 +127,34 @@ func (c *call) tag(tags string, status int) error {
 		return err
 	}
 	defer ticket.Release()
-	tagged, err := c.setTags(id, tags)
+	changed, err := c.changeAttributes(id, change)
 	if err != nil {
 		return c.missing(id, err)
 	}
-	c.showVersion(tagged)
+	c.showVersion(changed)
 	c.w.WriteHeader(status)
 	return nil
 }
 
-// setTags replaces the tags of a version, and returns its ID. An empty text selects the current
+// changeAttributes changes the attributes of a version, and returns its ID. An empty text selects the current
 // version.
-func (c *call) setTags(text, tags string) (client.VersionID, error) {
+func (c *call) changeAttributes(text string, change func(*objmeta.Attributes)) (client.VersionID, error) {
 	if err := c.requireMigrated(c.r.Context(), versionScope{bucket: c.bucket, key: c.key}); err != nil {
 		return "", err
 	}
 	for range writeAttempts {
 		if c.versioned(c.bucket) {
-			return c.tagVersion(text, tags)
+			return c.changeVersion(text, change)
 		}
-		if err := c.tagUnversioned(text, tags); !errors.Is(err, errChanged) {
+		if err := c.changeUnversioned(text, change); !errors.Is(err, errChanged) {
 			return client.NullVersion, err
 		}
 	}
 	return "", errContended
 }
 
-// tagVersion replaces tags in a versioned bucket. The version keeps its ID and its write time.
-func (c *call) tagVersion(text, tags string) (client.VersionID, error) {
+// changeVersion changes attributes in a versioned bucket. The version keeps its ID and its write time.
+func (c *call) changeVersion(text string, change func(*objmeta.Attributes)) (client.VersionID, error) {
 	var id client.VersionID
 	if text != "" { // A delete marker has its own error.
 		info, err := c.lookUp(c.name(), text)
@@ -169,7 +165,10 @@ func (c *call) tagVersion(text, tags string) (client.VersionID, error) {
 	}
 	v, err := c.s.SetMeta(c.r.Context(), c.name(), id, func(old []byte) ([]byte, error) {
 		a := objmeta.Decode(old)
-		a.Tags = tags
+		if err := c.confirm(c.name(), a); err != nil {
+			return nil, err
+		}
+		change(a)
 		return a.EncodeChanged()
 	})
 	return v.ID, err
@@ -177,10 +176,10 @@ func (c *call) tagVersion(text, tags string) (client.VersionID, error) {
 
 var errChanged = errors.New("the object or the versioning of its bucket changed during the request")
 
-// tagUnversioned replaces tags in an unversioned bucket. The store has no write time for such an
+// changeUnversioned changes attributes in an unversioned bucket. The store has no write time for such an
 // object other than its version, so the age is saved in the metadata. The write is conditional,
 // because that age must not be applied to newer content.
-func (c *call) tagUnversioned(id, tags string) error {
+func (c *call) changeUnversioned(id string, change func(*objmeta.Attributes)) error {
 	o, a, err := c.open(c.name(), id)
 	if err != nil {
 		return err
@@ -190,7 +189,7 @@ func (c *call) tagUnversioned(id, tags string) error {
 		return errChanged
 	}
 	info := o.Info()
-	a.Tags = tags
+	change(a)
 	a.KeepAge(&info)
 	options := client.PutOptions{Meta: a.EncodeChanged}
 	if info.Appends == 0 {

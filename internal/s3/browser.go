@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -144,7 +145,8 @@ func (c *call) postObject() error {
 		return err
 	}
 	if p == nil {
-		return s3err.AccessDenied
+		c.client = new(account.Client)
+		return c.acceptForm(file, &sigv4.Policy{Max: -1}, fields)
 	}
 	if err := c.find(p.Claim.AccessKey); err != nil {
 		return err
@@ -155,41 +157,49 @@ func (c *call) postObject() error {
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {
 		return s3err.AccessDenied.Because(err)
 	}
+	return c.acceptForm(file, p, fields)
+}
+
+// acceptForm authorizes and stores the form of an authenticated or anonymous client.
+func (c *call) acceptForm(file *multipart.Part, p *sigv4.Policy, fields map[string]string) error {
 	c.key = strings.ReplaceAll(fields["key"], "${filename}", file.FileName())
-	fields["x-amz-acl"] = cmp.Or(fields["x-amz-acl"], fields["acl"])
-	c.r.Header.Set(aclHeader, fields["x-amz-acl"]) // a policy condition may test it
+	if err := c.adoptFields(fields); err != nil {
+		return err
+	}
 	if err := c.authorize(rights.Write); err != nil {
 		return err
 	}
 	if err := c.refuseFileSystem(); err != nil {
 		return err
 	}
-	if err := c.useFormFields(fields); err != nil {
+	if err := c.checkFields(); err != nil {
 		return err
 	}
 	a, err := c.newObject()
 	if err != nil {
 		return err
 	}
-	if text := fields["tagging"]; text != "" {
-		if a.Tags, err = c.formTags(text); err != nil {
-			return err
-		}
-	}
 	return c.storeFile(file, p, a, fields)
 }
 
-// formTags authorizes and validates the tagging field of a form, and returns the encoded tags.
-func (c *call) formTags(text string) (string, error) {
-	if err := c.may(rights.Write, "PutObjectTagging", "", c.bucket, c.key); err != nil {
-		return "", err
+// adoptFields turns the fields of a form, including its ACL and tags, into the headers of an
+// equivalent PUT.
+func (c *call) adoptFields(fields map[string]string) error {
+	if err := c.useFormFields(fields); err != nil {
+		return err
 	}
-	tags, err := s3xml.ReadTagging(strings.NewReader(text))
+	h := c.r.Header
+	h.Set(aclHeader, cmp.Or(fields["x-amz-acl"], fields["acl"]))
+	if fields["tagging"] == "" {
+		return nil
+	}
+	tags, err := s3xml.ReadTagging(strings.NewReader(fields["tagging"]))
 	if err != nil {
-		return "", err
+		return err
 	}
+	h.Set(taggingHeader, tags.Encode())
 	_, err = objmeta.ParseTags(tags.Encode())
-	return tags.Encode(), err
+	return err
 }
 
 // readForm reads the form fields that precede the file. The file must be the form's last field.

@@ -32,6 +32,7 @@ func (d *door) configure(bucket string) {
 	d.want(d.do("PUT", target+"?tagging", oneTag), 204, "")
 	d.want(d.do("PUT", target+"?cors", "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"), 200, "")
 	d.want(d.do("PUT", target+"?lifecycle", "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"), 200, "")
+	d.blockPublic(bucket, "BlockPublicAcls")
 	d.begun(target + "/unfinished")
 	// This record comes after the upload, because a write would migrate the bucket into the layout.
 	d.plant("versioning/"+bucket, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
@@ -43,7 +44,7 @@ func (d *door) wantPristine(bucket string) {
 	d.t.Helper()
 	target := "/" + bucket
 	d.expect(403, "AccessDenied", map[string]answer{"anonymous get": d.unsigned(target + "/secret")})
-	for _, setting := range []string{"policy", "cors", "tagging", "lifecycle"} {
+	for _, setting := range []string{"policy", "cors", "tagging", "lifecycle", "publicAccessBlock"} {
 		d.expect(404, "NoSuch", map[string]answer{setting: d.do("GET", target+"?"+setting, "")})
 	}
 	d.expect(200, "BucketOwnerEnforced", map[string]answer{"ownership": d.do("GET", target+"?ownershipControls", "")})

@@ -38,6 +38,11 @@ type call struct {
 	claim       *sigv4.Claim
 	client      *account.Client
 
+	// provisional lists the allowed accesses that depend on an object; see [call.confirm].
+	provisional []*access
+	// newTags holds the encoded tags of a copy or of PutObjectTagging, once they are known.
+	newTags *string
+
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
 	placeholder checksum.Algorithm
 	// committed reports whether a long copy has already sent the status and the XML declaration;

@@ -87,14 +87,14 @@ func (c *call) completeOnce(u *upload.Upload, complete func() (*completion, erro
 
 // complete validates the parts that the client listed and makes them the object's content.
 func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expected, kind checksum.Algorithm, sum string) (*completion, error) {
-	if err := c.checkPrivate(u.ACL); err != nil {
-		return nil, err
-	}
 	parts, err := c.choose(u, named)
 	if err != nil {
 		return nil, err
 	}
 	a, err := joined(u, parts)
+	if err == nil {
+		err = c.completeACL(u, a)
+	}
 	if err == nil {
 		err = c.checkObjectSum(u, a, parts, kind, sum)
 	}

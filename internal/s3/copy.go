@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -196,7 +197,8 @@ func (c *call) answerCopied(res client.Result, a *objmeta.Attributes) error {
 	return c.answer(http.StatusOK, out)
 }
 
-// inherit copies the source's metadata and tags to a, unless the request replaces them.
+// inherit copies the source's metadata and tags to a, unless the request replaces them. It also
+// authorizes the tags that the copy gets.
 func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	h := c.r.Header
 	for _, what := range [...]string{"metadata", "tagging"} {
@@ -211,7 +213,7 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	if !changes && !restores && from.info.Name == c.name() {
 		return s3err.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
-	given, redirect := a.Tags, a.Redirect
+	given, redirect, acl := a.Tags, a.Redirect, a.ACL
 	if !replace {
 		*a = *from.a
 		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = objmeta.Content{}, "", 0, 0, nil
@@ -221,13 +223,16 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	if tags {
 		a.Tags = given
 	}
-	if tags || a.Tags == "" {
-		return nil
+	if a.ACL = acl; acl == "" && from.a.ACL != "" {
+		a.ACL = iam.Private // Grants are never copied, and the bucket's ACL must not publish the copy.
 	}
-	if err := c.notDenied("GetObjectTagging", from.version, from.info.Name.Bucket, from.info.Name.Key); err != nil {
+	if err := c.authorizeTags(a.Tags); err != nil || tags || a.Tags == "" {
 		return err
 	}
-	return c.notDenied("PutObjectTagging", "", c.bucket, c.key)
+	if err := c.checkAccess(&access{implied: true, call: "GetObjectTagging", version: from.version, name: from.info.Name, object: from.a}); err != nil {
+		return err
+	}
+	return c.checkAccess(&access{implied: true, call: "PutObjectTagging", name: c.name(), object: new(objmeta.Attributes)})
 }
 
 func copied(v foci.Version, etag string) s3xml.CopyResult {

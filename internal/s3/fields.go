@@ -86,8 +86,10 @@ func (c *call) checkHeader(name, value string) error {
 // example, browsers send "Cache-Control: max-age=0" with a form.
 var formHeaders = []string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Encoding", "Content-Language", "Content-Md5", "Expires"}
 
-// useFormFields turns the fields of a form into the corresponding headers of a PUT, and checks them.
+// useFormFields turns the fields of a form into the corresponding headers of a PUT. Other fields,
+// such as "referer", must not replace the headers that a policy tests.
 func (c *call) useFormFields(fields map[string]string) error {
+	c.r.Header = c.r.Header.Clone()
 	for _, name := range formHeaders {
 		c.r.Header.Del(name)
 	}
@@ -95,9 +97,11 @@ func (c *call) useFormFields(fields map[string]string) error {
 		if strings.HasPrefix(name, "x-amz-") && !httpguts.ValidHeaderFieldName(name) {
 			return s3err.Argument(name, value, "The form field %.100q is not a valid header name. Use only letters, digits and hyphens.", name)
 		}
-		c.r.Header.Set(name, value)
+		if strings.HasPrefix(name, "x-amz-") || strings.HasPrefix(name, "if-") || slices.Contains(formHeaders, http.CanonicalHeaderKey(name)) {
+			c.r.Header.Set(name, value)
+		}
 	}
-	return c.checkFields()
+	return nil
 }
 
 // formChecksums returns the checksums that a form's fields announce for its file. h holds the fields.

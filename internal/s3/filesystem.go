@@ -4,7 +4,7 @@ package s3
 // cluster change them later. The bucket of a file system refuses them.
 var changesObjects = map[string]bool{
 	"PutObject": true, "PostObject": true, "CopyObject": true, "DeleteObject": true, "DeleteObjects": true,
-	"PutObjectTagging": true, "DeleteObjectTagging": true,
+	"PutObjectTagging": true, "DeleteObjectTagging": true, "PutObjectAcl": true,
 	"CreateMultipartUpload": true, "UploadPart": true, "UploadPartCopy": true, "CompleteMultipartUpload": true,
 	"DeleteBucket": true, "PutBucketVersioning": true, "PutBucketLifecycleConfiguration": true,
 }

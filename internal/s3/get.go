@@ -33,8 +33,11 @@ func (c *call) getObject() error {
 		return c.missing("", err)
 	}
 	defer r.Close()
-	c.showVersion(r.VersionID)
 	a := objmeta.Of(&r.Info)
+	if err := c.confirm(c.name(), a); err != nil {
+		return err
+	}
+	c.showVersion(r.VersionID)
 	if err := c.checkRead(&r.Info, a); err != nil {
 		return err
 	}
@@ -121,7 +124,12 @@ func (c *call) open(n foci.Name, text string) (*client.Object, *objmeta.Attribut
 		_ = o.Close() // never fails
 		return nil, nil, errOtherVersion
 	}
-	return o, objmeta.Of(&info), nil
+	a := objmeta.Of(&info)
+	if err := c.confirm(n, a); err != nil {
+		_ = o.Close() // never fails
+		return nil, nil, err
+	}
+	return o, a, nil
 }
 
 // lookUp describes a version of an object. An empty text selects the current version.
@@ -151,8 +159,12 @@ func (c *call) stat(id string) (client.Info, *objmeta.Attributes, error) {
 	if err != nil {
 		return info, nil, c.missing(id, err)
 	}
+	a := objmeta.Of(&info)
+	if err := c.confirm(c.name(), a); err != nil {
+		return info, nil, err
+	}
 	c.showVersion(info.VersionID)
-	return info, objmeta.Of(&info), nil
+	return info, a, nil
 }
 
 // getRange handles a GetObject for a range or for a specific version.

@@ -65,13 +65,17 @@ var handlers = map[string]handler{
 	"PutBucketAcl":        {rights.Write, (*call).putBucketACL},
 
 	"GetBucketOwnershipControls":    {rights.Read, (*call).getOwnership},
-	"PutBucketOwnershipControls":    {rights.Write, ownershipDocument.put},
+	"PutBucketOwnershipControls":    {rights.Write, (*call).putOwnership},
 	"DeleteBucketOwnershipControls": {rights.Write, (*call).deleteOwnership},
 
 	"GetBucketPolicy":       {rights.Read, policyDocument.get},
 	"GetBucketPolicyStatus": {rights.Read, (*call).getPolicyStatus},
-	"PutBucketPolicy":       {rights.Write, policyDocument.put},
+	"PutBucketPolicy":       {rights.Write, (*call).putPolicy},
 	"DeleteBucketPolicy":    {rights.Write, policyDocument.delete},
+
+	"GetPublicAccessBlock":    {rights.Read, (*call).getPublicAccessBlock},
+	"PutPublicAccessBlock":    {rights.Write, publicAccessDocument.put},
+	"DeletePublicAccessBlock": {rights.Write, publicAccessDocument.delete},
 
 	"GetBucketLifecycleConfiguration": {rights.Read, (*call).getLifecycle},
 	"PutBucketLifecycleConfiguration": {rights.Write, (*call).putLifecycle},
@@ -106,6 +110,7 @@ var handlers = map[string]handler{
 	"CopyObject":    {rights.Write, (*call).copyObject},
 
 	"GetObjectAcl":        {rights.Read, (*call).getObjectACL},
+	"PutObjectAcl":        {rights.Write, (*call).putObjectACL},
 	"GetObjectAttributes": {rights.Read, (*call).getObjectAttributes},
 	"GetObjectTagging":    {rights.Read, (*call).getObjectTagging},
 	"PutObjectTagging":    {rights.Write, (*call).putObjectTagging},

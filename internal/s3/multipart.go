@@ -26,7 +26,7 @@ func (c *call) createUpload() error {
 	if err != nil {
 		return err
 	}
-	u := &upload.Upload{Name: c.name(), ACL: c.r.Header.Get(aclHeader)}
+	u := &upload.Upload{Name: c.name(), ACL: c.r.Header.Get(aclHeader), Headers: uploadHeaders(c.r.Header)}
 	if u.Object, err = a.Encode(); err != nil {
 		return err
 	}

@@ -1,58 +1,133 @@
 package s3
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-const aclHeader = "X-Amz-Acl"
+const (
+	aclHeader   = "X-Amz-Acl"
+	grantPrefix = "X-Amz-Grant-"
+)
 
-// checkObjectACL validates the ACL headers of a new object. Objects have no ACLs of their own, so
-// only an ACL that asks for a private object is accepted, subject to checkPrivate.
-func (c *call) checkObjectACL() error {
-	for name := range c.r.Header {
-		if strings.HasPrefix(name, "X-Amz-Grant-") {
-			return s3err.ACLNotSupported
-		}
+// aclAllows reports whether the ACL of the bucket or of the object grants an access.
+func (c *call) aclAllows(q *access, r *iam.Request) (bool, error) {
+	bucket := q.name.Bucket
+	acl, err := c.bucketACL(bucket)
+	if err != nil || !iam.UsesObjectACL(r.Action) {
+		return acl.Allows(r), err
 	}
-	switch name := c.r.Header.Get(aclHeader); name {
-	case "", "private", "bucket-owner-full-control", "bucket-owner-read":
-		return c.checkPrivate(name)
+	if owns, err := c.ownership(bucket); err != nil || owns == s3xml.Enforced {
+		return false, err
 	}
-	return s3err.ACLNotSupported
+	if q.object == nil && (c.op.Name == "GetObject" || c.op.Name == "HeadObject") && acl.Allows(r) {
+		q.provisional = true // A read from a public bucket needs no extra lookup: confirm sees the object.
+		return true, nil
+	}
+	a := c.objectOf(q)
+	if q.err != nil {
+		return false, q.err
+	}
+	acl, err = c.objectACL(bucket, a)
+	return acl.AllowsOnObject(r), err
 }
 
-// checkPrivate fails if a client asked for a canned ACL that keeps an object private, and the bucket's
-// ACL would let others read the object. A bucket policy that lets others read does not cause a
-// failure, because such a policy also overrides a private ACL in AWS.
-func (c *call) checkPrivate(name string) error {
-	if name == "" {
-		return nil
+// objectACL returns the ACL that is in force for an object: its own, or else the inherited one.
+func (c *call) objectACL(bucket string, a *objmeta.Attributes) (iam.ACL, error) {
+	if a.ACL != "" {
+		return c.inForce(bucket, iam.DecodeACL(a.ACL))
 	}
-	acl, err := c.bucketACL(c.bucket)
-	reader := acl.OtherReader(c.client.Name)
-	if err != nil || reader == "" {
+	acl, err := c.bucketACL(bucket)
+	return acl.Inherited(), err
+}
+
+func hasGrants(h http.Header) bool {
+	for name := range h {
+		if strings.HasPrefix(name, grantPrefix) && h.Get(name) != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// headerACL parses the canned ACL or the grants of a request that has at least one of them.
+func headerACL(h http.Header, canned func(string) (iam.ACL, error)) (iam.ACL, error) {
+	for name := range h {
+		permission, ok := strings.CutPrefix(name, grantPrefix)
+		if ok && !iam.ValidPermission(strings.ToUpper(strings.ReplaceAll(permission, "-", "_"))) {
+			return nil, s3err.Argument(strings.ToLower(name), h.Get(name), "The header does not name an ACL permission.")
+		}
+	}
+	acl, granted, err := iam.ParseGrantHeaders(h)
+	switch name := h.Get(aclHeader); {
+	case err != nil || name == "":
+		return acl, err
+	case granted:
+		return nil, s3err.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
+	default:
+		return canned(name)
+	}
+}
+
+// newObjectACL validates and authorizes the ACL headers of a new object. It returns the encoded ACL,
+// or "" if the request has none.
+func (c *call) newObjectACL() (string, error) {
+	h := c.r.Header
+	if h.Get(aclHeader) == "" && !hasGrants(h) {
+		return "", nil
+	}
+	acl, invalid := headerACL(h, iam.CannedForObject)
+	if acl = withoutOwner(acl); invalid == nil && len(acl) == 0 {
+		return iam.Private, nil // It is stored even while ACLs are disabled, because they can be enabled later.
+	}
+	if err := c.requireACLs(); err != nil {
+		return "", err
+	}
+	if invalid != nil {
+		return "", invalid
+	}
+	if err := c.mayOnNewObject("PutObjectAcl"); err != nil {
+		return "", err
+	}
+	return acl.Encode(), c.checkPublicACL(acl)
+}
+
+// completeACL checks the ACL of a multipart object against the bucket's present settings.
+func (c *call) completeACL(u *upload.Upload, a *objmeta.Attributes) error {
+	if u.ACL != "" && a.ACL == "" {
+		a.ACL = iam.Private // An earlier release created the upload, and it accepted only private ACLs.
+	}
+	return c.checkPublicACL(iam.DecodeACL(a.ACL))
+}
+
+// getObjectACL handles GetObjectAcl.
+func (c *call) getObjectACL() error {
+	id, err := c.asked()
+	if err != nil {
 		return err
 	}
-	if reader == iam.AllUsers {
-		reader = "everybody"
+	_, a, err := c.stat(id)
+	if err != nil {
+		return err
 	}
-	return s3err.ACLNotSupported.With("The ACL %s cannot be applied: objects have no ACLs, and the bucket's ACL lets %s read every object. "+
-		"Send no ACL, or make the bucket's ACL private.", name, reader)
+	acl, err := c.objectACL(c.bucket, a)
+	if err != nil {
+		return err
+	}
+	return c.answer(http.StatusOK, s3xml.NewACL(owner, acl))
 }
 
-// requestedACL returns the canned ACL of the request, or "". The parts and the completion of
-// a multipart upload have the ACL of the request that created the upload.
-func (c *call) requestedACL() string {
-	switch c.op.Name {
-	case "UploadPart", "UploadPartCopy", "CompleteMultipartUpload":
-		u, err := c.uploads().Find(c.r.Context(), c.name(), c.query.Get("uploadId"))
-		if err != nil {
-			return "" // the handler looks the upload up again and reports the error
-		}
-		return u.ACL
+// putObjectACL handles PutObjectAcl.
+func (c *call) putObjectACL() error {
+	acl, err := c.receiveACL(iam.CannedForObject)
+	if err != nil {
+		return err
 	}
-	return c.r.Header.Get(aclHeader)
+	return c.changeObject(func(a *objmeta.Attributes) { a.ACL = acl.Encode() }, http.StatusOK)
 }

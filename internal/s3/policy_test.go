@@ -51,6 +51,12 @@ func (d *door) postForm(bucket string, fields map[string]string) answer {
 	}
 	policy := fmt.Sprintf(`{"expiration":%q,"conditions":[%s]}`, time.Now().Add(time.Hour).UTC().Format(time.RFC3339), conditions)
 	maps.Copy(fields, sigv4.SignPolicy(base64.StdEncoding.EncodeToString([]byte(policy)), d.pair.AccessKey, d.pair.SecretKey, time.Now()))
+	return d.sendForm(bucket, fields)
+}
+
+// sendForm uploads a file with a form that has exactly the given fields.
+func (d *door) sendForm(bucket string, fields map[string]string) answer {
+	d.t.Helper()
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
 	for name, value := range fields {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
@@ -75,24 +74,30 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	if err := refuse(c.r.Header); err != nil {
 		return nil, err
 	}
-	if err := c.checkObjectACL(); err != nil {
+	if err := c.requireBucket(c.bucket); err != nil {
 		return nil, err
 	}
-	if err := c.requireBucket(c.bucket); err != nil {
+	acl, err := c.newObjectACL()
+	if err != nil {
 		return nil, err
 	}
 	if err := c.requireMigrated(c.r.Context(), versionScope{bucket: c.bucket, key: c.key}); err != nil {
 		return nil, err
 	}
 	if c.r.Header.Get("X-Amz-Tagging") != "" {
-		if err := c.may(rights.Write, "PutObjectTagging", "", c.bucket, c.key); err != nil {
+		if err := c.mayOnNewObject("PutObjectTagging"); err != nil {
 			return nil, err
 		}
 	}
 	if err := objmeta.CheckLock(c.r.Header, c.cfg.Now()); err != nil {
 		return nil, err
 	}
-	return objmeta.FromHeaders(c.r.Header)
+	a, err := objmeta.FromHeaders(c.r.Header)
+	if err != nil {
+		return nil, err
+	}
+	a.ACL = acl
+	return a, nil
 }
 
 // store writes the content of r to the object if the current object meets the given condition. size

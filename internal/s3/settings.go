@@ -28,7 +28,10 @@ type document struct {
 
 	// readStored, if not nil, is used instead of the read field to parse a stored setting, because
 	// an earlier release may have accepted the setting with fewer checks.
-	readStored func(bucket string, text []byte) (any, error)
+	// dialect is the value of the dialect field in the release that stored the setting.
+	readStored func(bucket string, text []byte, dialect string) (any, error)
+	// dialect is stored as the metadata of the setting's record.
+	dialect string
 	// trim, unless nil, normalizes a valid text before it is stored.
 	trim func(text []byte) []byte
 }
@@ -39,7 +42,7 @@ var (
 			return nil, err
 		}
 		return s3xml.ReadCORS(bytes.NewReader(text))
-	}, readStored: func(_ string, text []byte) (any, error) {
+	}, readStored: func(_ string, text []byte, _ string) (any, error) {
 		return s3xml.ReadCORS(bytes.NewReader(text))
 	}}
 	tagsDocument = &document{kind: reserved.Tags, missing: s3err.NoSuchTagSet, status: http.StatusNoContent, read: func(_ string, text []byte) (any, error) {
@@ -51,14 +54,17 @@ var (
 	}}
 	lifecycleDocument = &document{kind: reserved.Lifecycle, missing: s3err.NoSuchLifecycle, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		return s3xml.ReadLifecycle(bytes.NewReader(text))
-	}, readStored: func(_ string, text []byte) (any, error) {
+	}, readStored: func(_ string, text []byte, _ string) (any, error) {
 		return s3xml.ReadStoredLifecycle(bytes.NewReader(text))
 	}, trim: func(text []byte) []byte { return s3xml.AddRuleIDs(text, rand.Text) }}
 	policyDocument = &document{
 		kind: reserved.Policy, missing: s3err.NoSuchPolicy, status: http.StatusNoContent, media: "application/json",
-		read:       func(bucket string, text []byte) (any, error) { return iam.ParsePolicy(bucket, text) },
-		readStored: func(bucket string, text []byte) (any, error) { return iam.LoadPolicy(bucket, text), nil },
-		trim:       iam.TrimPolicy,
+		read: func(bucket string, text []byte) (any, error) { return iam.ParsePolicy(bucket, text) },
+		readStored: func(bucket string, text []byte, dialect string) (any, error) {
+			return iam.LoadPolicy(bucket, text, dialect), nil
+		},
+		dialect: iam.Dialect,
+		trim:    iam.TrimPolicy,
 	}
 	ownershipDocument = &document{kind: reserved.Ownership, missing: s3err.NoSuchOwnership, status: http.StatusOK, read: func(_ string, text []byte) (any, error) {
 		if len(text) == 0 { // An empty record means that the setting was deleted, which differs from the default.
@@ -102,10 +108,17 @@ func (c *call) receiveSetting() ([]byte, error) {
 }
 
 // put stores the request's body as the setting.
-func (d *document) put(c *call) error {
+func (d *document) put(c *call) error { return d.putChecked(c, nil) }
+
+// putChecked is like put. Unless check is nil, it must accept the parsed setting.
+func (d *document) putChecked(c *call, check func(parsed any) error) error {
 	text, err := c.receiveSetting()
+	var parsed any
 	if err == nil {
-		_, err = d.read(c.bucket, text)
+		parsed, err = d.read(c.bucket, text)
+	}
+	if err == nil && check != nil {
+		err = check(parsed)
 	}
 	if err != nil {
 		return err
@@ -125,7 +138,7 @@ func (c *call) keep(d *document, text []byte) error {
 	if err := c.pinBucket(c.r.Context()); err != nil {
 		return err
 	}
-	_, err := c.s.Put(c.r.Context(), d.record(c.bucket), bytes.NewReader(text), int64(len(text)), client.PutOptions{})
+	_, err := c.s.Put(c.r.Context(), d.record(c.bucket), bytes.NewReader(text), int64(len(text)), client.PutOptions{Meta: client.Meta([]byte(d.dialect))})
 	c.settings.Forget(d.kind + c.bucket)
 	return err
 }
@@ -186,30 +199,37 @@ func (c *call) drop(d *document) error {
 
 // read returns a bucket's setting, or nil if the bucket does not have that setting.
 func (s *Server) read(ctx context.Context, d *document, bucket string) ([]byte, error) {
+	text, _, err := s.readWithDialect(ctx, d, bucket)
+	return text, err
+}
+
+func (s *Server) readWithDialect(ctx context.Context, d *document, bucket string) (text []byte, dialect string, err error) {
 	r, err := s.s.Get(ctx, d.record(bucket), client.GetOptions{})
 	if err != nil {
 		if foci.KindOf(err) == foci.NotFound {
-			return nil, nil
+			return nil, "", nil
 		}
-		return nil, err
+		return nil, "", err
 	}
 	defer r.Close()
-	return io.ReadAll(r)
+	text, err = io.ReadAll(r)
+	return text, string(r.Meta), err
 }
 
 // setting returns a bucket's parsed setting, or nil if it has none. The result is cached, so it may
 // miss changes that other servers made within the last second.
 func (s *Server) setting(ctx context.Context, d *document, bucket string) (any, error) {
 	return s.settings.Find(ctx, d.kind+bucket, s.cfg.Now(), func(ctx context.Context) (any, error) {
-		text, err := s.read(ctx, d, bucket)
+		text, dialect, err := s.readWithDialect(ctx, d, bucket)
 		if err != nil || text == nil {
 			return nil, err
 		}
-		read := d.read
+		var v any
 		if d.readStored != nil {
-			read = d.readStored
+			v, err = d.readStored(bucket, text, dialect)
+		} else {
+			v, err = d.read(bucket, text)
 		}
-		v, err := read(bucket, text)
 		if err != nil {
 			return nil, s3err.Internal.Because(err) // The text was validated before it was stored.
 		}

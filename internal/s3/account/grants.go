@@ -57,7 +57,7 @@ func (u Users) grants(ctx context.Context, prefix, bucket, name string) (bool, e
 		return false, err
 	}
 	if prefix == reserved.Policy {
-		return iam.LoadPolicy(bucket, text).Grants(name), nil
+		return iam.LoadPolicy(bucket, text, string(r.Meta)).Grants(name), nil
 	}
 	acl, err := s3xml.ReadACL(bytes.NewReader(text))
 	return slices.ContainsFunc(acl, func(g iam.Grant) bool { return g.Grantee == name }), err

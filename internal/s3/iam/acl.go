@@ -23,7 +23,7 @@ const (
 // Grant gives one permission to a client, identified by its name, or to AllUsers.
 type Grant struct{ Grantee, Permission string }
 
-// ACL lists the permissions that a bucket's owner grants to others.
+// ACL lists the permissions that the owner of a bucket or an object grants to others.
 type ACL []Grant
 
 var permissions = []string{FullControl, Read, readACL, Write, writeACL}
@@ -76,32 +76,25 @@ func ParseGrantHeaders(h http.Header) (ACL, bool, error) {
 	return all, found, nil
 }
 
-// readActions and writeActions are the actions that READ and WRITE grant. Objects have no ACLs of
-// their own, so a bucket's ACL also covers its objects.
+// readActions and writeActions are the actions that READ and WRITE grant in a bucket's ACL, which
+// also covers the objects that have no ACL of their own.
 var (
 	readActions  = []string{"s3:ListBucket", "s3:ListBucketVersions", "s3:ListBucketMultipartUploads", "s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"}
 	writeActions = []string{"s3:PutObject", "s3:DeleteObject"}
 )
 
-// Allows reports whether the ACL grants a request.
+// appliesTo reports whether the grantee includes a user. The name of an anonymous client is empty.
+func (g Grant) appliesTo(user string) bool {
+	return g.Grantee == AllUsers || user != "" && g.Grantee == user
+}
+
+// Allows reports whether a bucket's ACL grants a request.
 func (a ACL) Allows(r *Request) bool {
 	return slices.ContainsFunc(a, func(g Grant) bool {
-		if g.Grantee != AllUsers && (r.Principal == "" || g.Grantee != r.Principal) {
+		if !g.appliesTo(r.Principal) {
 			return false
 		}
 		return (g.Permission == Read || g.Permission == FullControl) && slices.Contains(readActions, r.Action) ||
 			(g.Permission == Write || g.Permission == FullControl) && slices.Contains(writeActions, r.Action)
 	})
-}
-
-// OtherReader returns a grantee, other than the given user, whom the ACL allows to read the
-// bucket's objects. It returns AllUsers if the objects are public, and "" if there is none.
-func (a ACL) OtherReader(user string) string {
-	reader := ""
-	for _, g := range a {
-		if (g.Permission == Read || g.Permission == FullControl) && g.Grantee != user && reader != AllUsers {
-			reader = g.Grantee
-		}
-	}
-	return reader
 }

@@ -21,6 +21,14 @@ var actionForOperation = map[string]string{
 	"GetObjectLockConfiguration": "GetBucketObjectLockConfiguration", "PutObjectLockConfiguration": "PutBucketObjectLockConfiguration",
 	"GetBucketEncryption": "GetEncryptionConfiguration", "PutBucketEncryption": "PutEncryptionConfiguration", "DeleteBucketEncryption": "PutEncryptionConfiguration",
 	"GetBucketReplication": "GetReplicationConfiguration", "PutBucketReplication": "PutReplicationConfiguration", "DeleteBucketReplication": "PutReplicationConfiguration",
+	"GetPublicAccessBlock": "GetBucketPublicAccessBlock", "PutPublicAccessBlock": "PutBucketPublicAccessBlock", "DeletePublicAccessBlock": "PutBucketPublicAccessBlock",
+}
+
+// actionAliases maps action names that earlier releases accepted, in lower case, to AWS's names.
+var actionAliases = map[string]string{
+	"s3:getpublicaccessblock":    "s3:GetBucketPublicAccessBlock",
+	"s3:putpublicaccessblock":    "s3:PutBucketPublicAccessBlock",
+	"s3:deletepublicaccessblock": "s3:PutBucketPublicAccessBlock",
 }
 
 // versioned lists the actions that have a different name when the request has a version ID.

@@ -13,19 +13,33 @@ type condition struct {
 	key string // in lower case
 	// tests has one test for each value. The condition matches if any test passes.
 	tests []test
+	// restricts reports whether the condition limits a statement to known users or networks.
+	restricts bool
 }
 
-// holds evaluates the condition. If the request lacks the key, only negated operators and
-// operators with IfExists hold.
-func (c *condition) holds(r *Request) bool {
-	got, ok := r.lookup(c.key)
+// holds evaluates the condition for an Allow or a Deny. If the request lacks the key, only
+// ForAllValues, operators with IfExists, and negated operators without ForAnyValue hold.
+func (c *condition) holds(r *Request, deny bool) bool {
+	values, pending := r.values(c.key)
 	switch {
+	case pending:
+		return !deny
 	case c.null:
-		got = strconv.FormatBool(!ok)
-	case !ok:
-		return c.not || c.ifExists
+		values = []string{strconv.FormatBool(len(values) == 0)}
+	case len(values) == 0:
+		return c.ifExists || c.forAll || c.not && !c.forAny
 	}
-	return slices.ContainsFunc(c.tests, func(t test) bool { return t(r, got) }) != c.not
+	passed := 0
+	for _, got := range values {
+		if slices.ContainsFunc(c.tests, func(t test) bool { return t(r, got) }) != c.not {
+			passed++
+		}
+	}
+	// A plain operator sees several values if tag names differ only in case. It then fails closed.
+	if c.forAny || deny && !c.forAll {
+		return passed > 0
+	}
+	return passed == len(values)
 }
 
 // conditions parses the values of Condition. It omits invalid conditions, so the statement then
@@ -71,6 +85,10 @@ func parseBlock(block member) (operator, object, error) {
 
 func (p *parser) condition(op operator, m member, actions []string) (condition, error) {
 	c := condition{operator: op, key: strings.ToLower(m.name)}
+	if p.basic && (op.forAll || op.forAny || !isBasicKey(c.key)) {
+		return c, malformed("The condition %s on %.100s was not supported when the policy was stored", op.name, m.name)
+	}
+	c.restricts = true
 	if err := c.checkKey(m, actions); err != nil {
 		return c, err
 	}
@@ -91,6 +109,10 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 				return c, malformed("%s cannot compare %s with the network %s: use IpAddress or NotIpAddress", op.name, m.name, want)
 			}
 		}
+		if c.key == CopySource {
+			want = strings.TrimPrefix(want, "/") // The slash is optional in the header too.
+		}
+		c.restricts = c.restricts && c.isRestriction(want)
 		t, err := op.compile(want, p.variables)
 		if err != nil {
 			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, reason(err))
@@ -102,7 +124,7 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 
 // checkKey fails unless the key is supported and fits the operator and the actions.
 func (c *condition) checkKey(m member, actions []string) error {
-	info, known := keys[c.key]
+	info, known := describeKey(c.key)
 	if !known {
 		return unknownKey(m.name)
 	}
@@ -113,6 +135,9 @@ func (c *condition) checkKey(m member, actions []string) error {
 	}
 	if c.compares&(info.types|stringType) == 0 {
 		return malformed("The operator %s does not apply to the type of %s: use an operator of the key's type, or a String operator", c.name, m.name)
+	}
+	if info.set && !c.forAll && !c.forAny && !c.null {
+		return malformed("%s has several values: write ForAllValues:%s or ForAnyValue:%s", m.name, c.name, c.name)
 	}
 	return m.checkOnce()
 }

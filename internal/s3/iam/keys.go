@@ -14,7 +14,7 @@ const (
 	dateType
 	boolType
 	addressType
-	arnType // no supported key has this type
+	arnType
 
 	anyType = ^dataType(0)
 )
@@ -25,6 +25,8 @@ type keyInfo struct {
 	types dataType
 	// actions are the actions that define the key. Nil means all actions.
 	actions []string
+	// set reports whether a request can have several values.
+	set bool
 }
 
 func (k keyInfo) definedFor(action string) bool {
@@ -35,7 +37,7 @@ const sourceIP = "aws:sourceip"
 
 var listActions = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 
-// keys are the supported condition keys, in lower case. Each has at most one value in a
+// keys are the condition keys of the basic dialect, in lower case. Each has at most one value in a
 // request and can also be used as a policy variable.
 var keys = map[string]keyInfo{
 	sourceIP:              {types: addressType},
@@ -48,11 +50,80 @@ var keys = map[string]keyInfo{
 	"s3:prefix":           {actions: listActions},
 	"s3:delimiter":        {actions: listActions},
 	"s3:max-keys":         {actions: listActions, types: numberType},
-	"s3:x-amz-acl":        {actions: []string{"s3:PutObject", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl"}},
+	"s3:x-amz-acl":        {actions: aclActions},
 	"s3:versionid": {actions: []string{
 		"s3:GetObjectVersion", "s3:DeleteObjectVersion", "s3:GetObjectVersionAttributes", "s3:GetObjectVersionAcl", "s3:PutObjectVersionAcl",
 		"s3:GetObjectVersionTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectVersionTagging",
 	}},
+}
+
+// The extended keys that need more than a header's value. ExistingTag and RequestTag are followed by
+// the name of a tag.
+const (
+	ExistingTag    = "s3:existingobjecttag/"
+	RequestTag     = "s3:requestobjecttag/"
+	RequestTagKeys = "s3:requestobjecttagkeys"
+	CopySource     = "s3:x-amz-copy-source"
+	TLSVersion     = "s3:tlsversion"
+	RetentionDays  = "s3:object-lock-remaining-retention-days"
+)
+
+var (
+	putActions    = []string{"s3:PutObject"}
+	aclActions    = []string{"s3:PutObject", "s3:PutBucketAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl"}
+	tagActions    = []string{"s3:PutObject", "s3:PutObjectTagging", "s3:PutObjectVersionTagging"}
+	retainActions = []string{"s3:PutObject", "s3:PutObjectRetention"}
+)
+
+// extendedKeys are the condition keys that [Dialect] adds, in lower case. They cannot be used as
+// policy variables.
+var extendedKeys = map[string]keyInfo{
+	ExistingTag: {actions: []string{
+		"s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAttributes", "s3:GetObjectVersionAttributes",
+		"s3:GetObjectAcl", "s3:GetObjectVersionAcl", "s3:PutObjectAcl", "s3:PutObjectVersionAcl",
+		"s3:GetObjectTagging", "s3:GetObjectVersionTagging", "s3:PutObjectTagging", "s3:PutObjectVersionTagging",
+		"s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging",
+	}},
+	RequestTag:     {actions: tagActions},
+	RequestTagKeys: {actions: tagActions, set: true},
+	TLSVersion:     {types: numberType},
+
+	CopySource:                    {actions: putActions},
+	"s3:x-amz-metadata-directive": {actions: putActions},
+	"s3:x-amz-storage-class":      {actions: putActions},
+
+	"s3:x-amz-server-side-encryption":                    {actions: putActions},
+	"s3:x-amz-server-side-encryption-aws-kms-key-id":     {actions: putActions, types: arnType},
+	"s3:x-amz-server-side-encryption-customer-algorithm": {actions: putActions},
+
+	"s3:x-amz-grant-read":         {actions: aclActions},
+	"s3:x-amz-grant-write":        {actions: aclActions},
+	"s3:x-amz-grant-read-acp":     {actions: aclActions},
+	"s3:x-amz-grant-write-acp":    {actions: aclActions},
+	"s3:x-amz-grant-full-control": {actions: aclActions},
+
+	RetentionDays:                      {actions: retainActions, types: numberType},
+	"s3:object-lock-mode":              {actions: retainActions},
+	"s3:object-lock-retain-until-date": {actions: retainActions, types: dateType},
+	"s3:object-lock-legal-hold":        {actions: []string{"s3:PutObject", "s3:PutObjectLegalHold"}},
+}
+
+func isBasicKey(key string) bool {
+	_, ok := keys[key]
+	return ok
+}
+
+// describeKey looks up a condition key of either dialect, which is given in lower case.
+func describeKey(key string) (keyInfo, bool) {
+	if info, ok := keys[key]; ok {
+		return info, true
+	}
+	if family, tag, ok := strings.Cut(key, "/"); ok {
+		info, known := extendedKeys[key[:len(family)+1]]
+		return info, known && tag != "" && !strings.Contains(tag, "${")
+	}
+	info, ok := extendedKeys[key]
+	return info, ok
 }
 
 // unsupportedKeys are prefixes of the other condition keys that AWS defines.
@@ -62,7 +133,7 @@ var unsupportedKeys = strings.Fields(`
 	s3:access s3:authtype s3:buckettag s3:dataaccesspoint s3:existing s3:if- s3:inventory s3:job s3:location s3:object
 	s3:request s3:resource s3:signature s3:tls s3:x-amz-`)
 
-// unknownKey returns the error for a key that is not in keys. If AWS also refuses the key, the error
+// unknownKey returns the error for a key that is not supported. If AWS also refuses the key, the error
 // has AWS's message.
 func unknownKey(name string) error {
 	key := strings.ToLower(name)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -29,6 +30,8 @@ type operator struct {
 	ifExists bool
 	// null reports whether the operator tests the absence of the key instead of its value.
 	null bool
+	// forAll and forAny report whether the operator has the prefix ForAllValues: or ForAnyValue:.
+	forAll, forAny bool
 }
 
 // operators are the condition operators, without the suffix IfExists.
@@ -46,8 +49,8 @@ var operators = func() map[string]operator {
 	pair("StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase", stringType, compileString(false, pattern.matchFold))
 	pair("StringLike", "StringNotLike", stringType, compileString(true, pattern.match))
 	pair("IpAddress", "NotIpAddress", addressType, compileNetwork)
-	pair("ArnEquals", "ArnNotEquals", arnType, nil)
-	pair("ArnLike", "ArnNotLike", arnType, nil)
+	pair("ArnEquals", "ArnNotEquals", arnType, compileARN)
+	pair("ArnLike", "ArnNotLike", arnType, compileARN)
 	for suffix, accepts := range map[string]func(order int) bool{
 		"Equals":            func(order int) bool { return order == 0 },
 		"NotEquals":         func(order int) bool { return order == 0 },
@@ -64,15 +67,14 @@ var operators = func() map[string]operator {
 }()
 
 func parseOperator(name string) (operator, error) {
-	if strings.HasPrefix(name, "ForAllValues:") || strings.HasPrefix(name, "ForAnyValue:") {
-		return operator{}, malformed("The operator %.100s is not supported: every supported condition key has a single value, so remove the prefix", name)
-	}
 	base, ifExists := strings.CutSuffix(name, "IfExists")
+	base, forAll := strings.CutPrefix(base, "ForAllValues:")
+	base, forAny := strings.CutPrefix(base, "ForAnyValue:")
 	op, ok := operators[base]
-	if !ok || op.null && ifExists {
+	if !ok || forAll && forAny || op.null && (ifExists || forAll || forAny) {
 		return op, malformed("Invalid Condition type : %.100s", name)
 	}
-	op.name, op.ifExists = name, ifExists
+	op.name, op.ifExists, op.forAll, op.forAny = name, ifExists, forAll, forAny
 	return op, nil
 }
 
@@ -92,6 +94,20 @@ func compileString(wildcards bool, match func(pattern, string) bool) compiler {
 			return ok && match(resolved, got)
 		}, err
 	}
+}
+
+// arnFields is the number of colon-separated fields in an ARN.
+const arnFields = 6
+
+// compileARN matches each field of an ARN separately, so a wildcard does not span fields.
+func compileARN(want string, _ variableMode) (test, error) {
+	fields := strings.SplitN(want, ":", arnFields)
+	if len(fields) != arnFields || strings.Contains(want, "${") {
+		return nil, errors.New("write arn:PARTITION:SERVICE:REGION:ACCOUNT:RESOURCE, without variables")
+	}
+	return func(_ *Request, got string) bool {
+		return slices.EqualFunc(fields, strings.SplitN(got, ":", arnFields), func(want, got string) bool { return glob(want).match(got) })
+	}, nil
 }
 
 func compileBool(want string, _ variableMode) (test, error) {

@@ -32,12 +32,20 @@ func ParsePolicy(bucket string, text []byte) (*Policy, error) {
 // fails. Where ParsePolicy would refuse an element, the result fails closed: in an Allow statement
 // the element matches no request, and in a Deny statement it matches every request that it could
 // refer to.
-func LoadPolicy(bucket string, text []byte) *Policy {
-	p := parser{bucket: bucket}
+//
+// dialect is the dialect that was stored with the policy. Unless it is [Dialect], the elements that
+// this dialect added count as unsupported, so an upgrade cannot activate an Allow or narrow a Deny.
+func LoadPolicy(bucket string, text []byte, dialect string) *Policy {
+	p := parser{bucket: bucket, basic: dialect != Dialect}
 	policy := p.policy(text)
 	policy.degraded = p.err != nil
 	return policy
 }
+
+// Dialect names the policy language that [ParsePolicy] accepts. Store it with each policy. It adds
+// NotPrincipal, NotAction, NotResource, the set operators and extendedKeys to the basic dialect,
+// whose name is empty.
+const Dialect = "2"
 
 // TrimPolicy removes a byte order mark and white space from the start of a policy.
 func TrimPolicy(text []byte) []byte {
@@ -58,6 +66,7 @@ func invalid(message, value string) error {
 // ParsePolicy and LoadPolicy share one reading of the text.
 type parser struct {
 	bucket    string
+	basic     bool // basic reports whether the policy was stored without [Dialect].
 	variables variableMode
 	err       error
 }
@@ -155,15 +164,44 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 		p.failed(malformed("Each Statement must be a JSON object"))
 		return denyAll, true
 	}
-	ok = p.checkMembers(o, "Sid", "Effect", "Principal", "Action", "Resource", "Condition")
+	names := []string{"Sid", "Effect", "Principal", "Action", "Resource", "Condition"}
+	if !p.basic {
+		names = append(names, "NotPrincipal", "NotAction", "NotResource")
+	}
+	ok = p.checkMembers(o, names...)
 	p.checkLabel(o, "Sid")
 	s := statement{deny: p.denies(o.get("Effect"))}
-	s.principals = p.principals(o.get("Principal"), s.deny)
-	resources, actions := stringsOf(o.get("Resource")), stringsOf(o.get("Action"))
-	s.resources = p.resources(resources, s.deny)
+	element := func(name string) (values []json.RawMessage, not bool) {
+		values, negated := o.get(name), o.get("Not"+name)
+		switch {
+		case p.basic || negated == nil:
+			return values, false
+		case values != nil:
+			ok = !p.failed(malformed("A statement cannot have both %s and Not%s: remove one", name, name))
+			return nil, false
+		case name == "Principal" && !s.deny:
+			ok = !p.failed(malformed("NotPrincipal cannot be used in an Allow: list the users in Principal"))
+		}
+		return negated, true
+	}
+	var principals, actions, resources []json.RawMessage
+	principals, s.notPrincipal = element("Principal")
+	actions, s.notAction = element("Action")
+	resources, s.notResource = element("Resource")
+
+	// A negated list fails closed in the opposite direction: it must shrink in a Deny and grow in an Allow.
+	s.principals = p.principals(principals, s.deny != s.notPrincipal)
+	covered, named := stringsOf(resources), stringsOf(actions)
+	s.resources = p.resources(covered, s.deny != s.notResource)
+	if s.notAction || s.notResource {
+		covered = []string{"*"} // The listed actions need not fit the listed resources.
+	}
+	if s.notAction {
+		named = nil // The condition keys need not fit the excluded actions.
+	}
 	var complete bool
-	s.conditions, complete = p.conditions(o.get("Condition"), actions)
-	s.actions = p.actions(actions, resources, s.deny)
+	s.conditions, complete = p.conditions(o.get("Condition"), named)
+	s.actions = p.actions(stringsOf(actions), covered, s.deny != s.notAction)
 	return s, s.deny || ok && complete
 }
 
@@ -243,6 +281,7 @@ func (p *parser) actions(all, resources []string, deny bool) []pattern {
 	}
 	var out []pattern
 	for _, action := range all {
+		action = cmp.Or(actionAliases[strings.ToLower(action)], action)
 		if !p.failed(checkAction(action, resources)) || deny {
 			out = append(out, glob(strings.ToLower(action)))
 		}

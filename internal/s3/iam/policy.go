@@ -17,6 +17,9 @@ type statement struct {
 	actions    []pattern // in lower case
 	resources  []pattern // resources are patterns for BUCKET or BUCKET/KEY.
 	conditions []condition
+
+	// Each of these flags reports whether the statement matches everything except the list above.
+	notPrincipal, notAction, notResource bool
 }
 
 // everybody is the principal that matches all requests, including anonymous ones.
@@ -32,6 +35,26 @@ type Request struct {
 	// Value returns the value of a condition key, which is given in lower case, and reports
 	// whether the request has the key.
 	Value func(key string) (string, bool)
+	// Values is like Value for the keys in extendedKeys. It reports pending if the values are not
+	// known yet. Conditions on such a key permit the request, so the caller must decide again
+	// when it knows the values.
+	Values func(key string) (values []string, pending bool)
+	// RestrictPublic disables the Allow statements that make the policy public.
+	RestrictPublic bool
+}
+
+// values is like lookup for a key of either dialect.
+func (r *Request) values(key string) (values []string, pending bool) {
+	if isBasicKey(key) {
+		if value, ok := r.lookup(key); ok {
+			return []string{value}, false
+		}
+		return nil, false
+	}
+	if info, _ := describeKey(key); !info.definedFor(r.Action) {
+		return nil, false
+	}
+	return r.Values(key)
 }
 
 // lookup returns the value of a condition key. A key exists only for the actions that define
@@ -62,7 +85,7 @@ func (p *Policy) Decide(r *Request) Decision {
 	action := strings.ToLower(r.Action)
 	for i := range p.statements {
 		s := &p.statements[i]
-		if !s.covers(r, action) {
+		if r.RestrictPublic && s.public() || !s.covers(r, action) {
 			continue
 		}
 		if s.deny {
@@ -77,19 +100,15 @@ func (p *Policy) Decide(r *Request) Decision {
 func (s *statement) covers(r *Request, action string) bool {
 	resource := func(p pattern) bool {
 		p, ok := p.resolve(r)
-		return ok && p.match(r.Resource)
+		if !ok { // An exception with an unresolved variable must not widen an Allow.
+			return s.notResource && !s.deny
+		}
+		return p.match(r.Resource)
 	}
-	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, r.Principal)) &&
-		slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) &&
-		slices.ContainsFunc(s.resources, resource) &&
-		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(r) })
-}
-
-// Public reports whether the policy allows something to everybody without a condition.
-func (p *Policy) Public() bool {
-	return slices.ContainsFunc(p.statements, func(s statement) bool {
-		return !s.deny && slices.Contains(s.principals, everybody) && s.conditions == nil
-	})
+	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, r.Principal)) != s.notPrincipal &&
+		slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) != s.notAction &&
+		slices.ContainsFunc(s.resources, resource) != s.notResource &&
+		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(r, s.deny) })
 }
 
 // Grants reports whether an Allow statement names the user as a principal.

@@ -76,7 +76,7 @@ func TestRefusedPolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	for old, other := range map[string]string{
-		`"Principal":"*"`: `"NotPrincipal":"*"`, `"Action"`: `"NotAction"`, `"Resource"`: `"NotResource"`, "photos/*": "other/*", "s3:GetObject": "s3:ListBucket",
+		`"Principal":"*"`: `"NotPrincipal":"*"`, "photos/*": "other/*", "s3:GetObject": "s3:ListBucket",
 		`"Allow"`: `"allow"`, `"*"`: `["*","a"]`, `}]}`: `,"Condition":{"StringEquals":{"aws:Unknown":"a"}}}]}`, "[{": "[", "{": "x{",
 	} {
 		if _, err := ParsePolicy(bucket, []byte(strings.Replace(good, old, other, 1))); err == nil {
@@ -110,6 +110,7 @@ func FuzzParsePolicy(f *testing.F) {
 			return
 		}
 		r := &Request{Principal: "a", Action: "s3:GetObject", Resource: "photos/a", Value: func(key string) (string, bool) { return key, true }}
+		r.Values = func(key string) ([]string, bool) { return []string{key, ""}, false }
 		if d := p.Decide(r); d > Denied {
 			t.Errorf("decision %d", d)
 		}

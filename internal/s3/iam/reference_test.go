@@ -44,7 +44,7 @@ func request(user, action, resource string) *Request {
 	return &Request{Principal: user, Action: action, Resource: resource, Value: func(key string) (string, bool) {
 		v, ok := values[key]
 		return v, ok
-	}}
+	}, Values: func(string) ([]string, bool) { return nil, false }}
 }
 
 func get(user, key string) *Request { return request(user, "s3:GetObject", "photos/"+key) }
@@ -150,9 +150,11 @@ var refused = []struct {
 	edit
 	named string
 }{
-	{edit{`"Principal"`, `"NotPrincipal"`}, "NotPrincipal"},
-	{edit{`"Action"`, `"NotAction"`}, "NotAction"},
-	{edit{`"Resource"`, `"NotResource"`}, "NotResource"},
+	{extra(`"NotPrincipal":"anna"`), "NotPrincipal"},
+	{extra(`"NotAction":"s3:GetObject"`), "NotAction"},
+	{extra(`"NotResource":"arn:aws:s3:::photos/*"`), "NotResource"},
+	{edit{`"Action":"s3:*"`, `"NotAction":[]`}, "invalid action"},
+	{edit{`"Resource":"arn:aws:s3:::photos*"`, `"NotResource":"arn:aws:s3:::photos/${aws:userid}"`}, "aws:userid"},
 	{edit{`"Effect":"EFFECT"`, `"Effect":"EFFECT","effect":"Allow"`}, "Effect"},
 	{edit{`}]}`, `}],"Statement":{"Effect":"Deny","Principal":"zoe","Action":"*","Resource":"arn:aws:s3:::photos"}}`}, "Statement"},
 	{edit{`}]}`, `}]} x`}, "invalid Json"},
@@ -182,12 +184,14 @@ var refused = []struct {
 	{resource("${aws:username/*"), "${aws:username/*"},
 	{resource("${aws:username, guest}"), "guest"},
 	{resource("${aws:username, '*'}"), "default"},
-	{when("ForAllValues:StringEquals", "aws:username", `"anna"`), "ForAllValues:StringEquals"},
-	{when("ForAnyValue:StringLike", "aws:username", `"anna"`), "ForAnyValue:StringLike"},
+	{when("ForAllValues:Null", "aws:username", `true`), "ForAllValues:Null"},
+	{when("StringEquals", "s3:RequestObjectTagKeys", `"a"`), "ForAnyValue:StringEquals"},
+	{when("ArnLike", "s3:x-amz-server-side-encryption-aws-kms-key-id", `"key"`), "arn:PARTITION"},
+	{resource("${s3:TlsVersion}"), "s3:TlsVersion"},
 	{when("NullIfExists", "aws:username", `true`), "NullIfExists"},
 	{when("ArnLike", "aws:username", `"*"`), "ArnLike"},
 	{when("ArnNotEquals", "aws:PrincipalArn", `"a"`), "aws:PrincipalArn"},
-	{when("StringEquals", "s3:ExistingObjectTag/a", `"b"`), "s3:ExistingObjectTag/a"},
+	{when("StringEquals", "s3:ExistingObjectTag/", `"b"`), "s3:ExistingObjectTag/"},
 	{when("StringEquals", "aws:Invented", `"b"`), "aws:Invented"},
 	{when("StringEquals", "aws:username", `[]`), "no value"},
 	{when("StringEquals", "aws:username", `null`), "null"},
@@ -221,10 +225,10 @@ func TestUnsupportedElementsAreRefusedAndFailClosed(t *testing.T) {
 		wantRefusal(t, allow, c.named)
 		wantRefusal(t, deny, c.named)
 		r := get("anna", "anna/a")
-		if p := LoadPolicy(bucket, deny); p.Decide(r) != Denied || !p.Degraded() {
+		if p := LoadPolicy(bucket, deny, Dialect); p.Decide(r) != Denied || !p.Degraded() {
 			t.Errorf("%s: the stored Deny is lost", deny)
 		}
-		if LoadPolicy(bucket, allow).Decide(r) == Allowed {
+		if LoadPolicy(bucket, allow, Dialect).Decide(r) == Allowed {
 			t.Errorf("%s: the stored Allow grants access", allow)
 		}
 	}
@@ -252,7 +256,7 @@ func TestStoredPolicyKeepsItsValidParts(t *testing.T) {
 	} {
 		text := c.apply(c.effect)
 		wantRefusal(t, text, c.named)
-		if got := LoadPolicy(bucket, text).Decide(c.request); got != c.want {
+		if got := LoadPolicy(bucket, text, Dialect).Decide(c.request); got != c.want {
 			t.Errorf("%s: decision %d, want %d", text, got, c.want)
 		}
 	}
@@ -279,7 +283,7 @@ func FuzzLoadPolicy(f *testing.F) {
 		f.Add(c.apply("Deny"), "", "é")
 	}
 	f.Fuzz(func(t *testing.T, text []byte, user, key string) {
-		r, loaded := get(user, key), LoadPolicy(bucket, text)
+		r, loaded := get(user, key), LoadPolicy(bucket, text, Dialect)
 		parsed, err := ParsePolicy(bucket, text)
 		switch {
 		case err != nil && !errors.Is(err, s3err.MalformedPolicy):

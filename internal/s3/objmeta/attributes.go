@@ -33,6 +33,10 @@ type Attributes struct {
 	Tags               string            `json:"tags,omitempty"` // URL-encoded like a query string: a=1&b=2
 	Redirect           string            `json:"redirect,omitempty"`
 
+	// ACL is the object's own ACL, as iam.ACL.Encode returns it. If it is empty, the object inherits
+	// the ACL of its bucket.
+	ACL string `json:"s3_acl,omitempty"`
+
 	// Written is the original write time in ns since 1970 if unversioned content was stored again,
 	// and otherwise 0. Earlier releases also set it for versions.
 	Written int64 `json:"written,omitempty"`

@@ -11,6 +11,7 @@ func TestCopiedMeta(t *testing.T) {
 		`{"written":1,"written_for":2}`:                         `{}`,
 		`{"size":1, "etag":"e"}`:                                `{"size":1, "etag":"e"}`,
 		`{"version":"1.2"}`:                                     `{"version":"1.2"}`,
+		`{"s3_acl":"READ=ben"}`:                                 `{"s3_acl":"private"}`,
 		"not JSON":                                              "not JSON",
 	} {
 		if got := string(CopiedMeta([]byte(meta))); got != want {

@@ -18,13 +18,14 @@ const (
 	// Marker is an empty record that keeps a bucket in existence while it has no objects.
 	Marker = "bucket/"
 
-	ACL        = "acl/"
-	CORS       = "cors/"
-	Lifecycle  = "lifecycle/"
-	Ownership  = "ownership/"
-	Policy     = "policy/"
-	Tags       = "tags/"
-	Versioning = "versioning/"
+	ACL               = "acl/"
+	CORS              = "cors/"
+	Lifecycle         = "lifecycle/"
+	Ownership         = "ownership/"
+	Policy            = "policy/"
+	PublicAccessBlock = "public-access-block/"
+	Tags              = "tags/"
+	Versioning        = "versioning/"
 )
 
 // A bucket can have many records with each of these key prefixes. In the record's key, the prefix is
@@ -36,8 +37,9 @@ const (
 
 // Settings lists the prefixes of all bucket settings, in the order in which to remove them.
 // An interrupted removal must not leave a public ACL without the policy that restricts it,
-// or lifecycle rules without the versioning that makes their deletions reversible.
-var Settings = [...]string{ACL, Lifecycle, CORS, Policy, Ownership, Versioning, Tags}
+// a public policy without its public access block, or lifecycle rules without the versioning that
+// makes their deletions reversible.
+var Settings = [...]string{ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags}
 
 // CacheTime is how long a gateway may use a setting, or assume that a bucket exists, after
 // it has read the record.

@@ -11,6 +11,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add(`<CompleteMultipartUpload xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Part><PartNumber>1</PartNumber><ETag>"x"</ETag></Part></CompleteMultipartUpload>`)
 	f.Add("<CreateBucketConfiguration><LocationConstraint>EU</LocationConstraint></CreateBucketConfiguration>")
 	f.Add(`<!DOCTYPE a [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;">]><Delete><Object><Key>&b;</Key></Object></Delete>`)
+	f.Add("<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>")
 	f.Add(strings.Repeat("<Delete>", 20))
 	f.Fuzz(func(t *testing.T, text string) {
 		if d, err := ReadDelete(strings.NewReader(text)); err == nil && len(d.Objects) > MaxDeletes {
@@ -23,6 +24,7 @@ func FuzzRequest(f *testing.F) {
 		_ = CheckCORSElements(strings.NewReader(text))
 		_, _ = ReadTagging(strings.NewReader(text))
 		_, _ = ReadACL(strings.NewReader(text))
+		_, _ = ReadPublicAccessBlock(strings.NewReader(text))
 		_ = ReadLock(strings.NewReader(text))
 		if rules, err := ReadLifecycle(strings.NewReader(text)); err == nil && len(rules) == 0 {
 			t.Error("no rules")

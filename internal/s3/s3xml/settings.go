@@ -105,7 +105,7 @@ func NewACL(o Owner, others iam.ACL) *ACL {
 // maxGrants limits the number of grants in an ACL.
 const maxGrants = 100
 
-// ReadACL reads the body of PutBucketAcl and returns the grants to everyone except the owner.
+// ReadACL reads the body of PutBucketAcl or PutObjectAcl and returns the grants to everyone except the owner.
 func ReadACL(r io.Reader) (iam.ACL, error) {
 	var owner Owner
 	all := iam.ACL{}
@@ -156,7 +156,7 @@ type Ownership struct {
 }
 
 // The object ownership settings. All objects belong to the cluster, so the setting only determines
-// whether a bucket may have an ACL.
+// whether a bucket and its objects may have ACLs.
 const (
 	Enforced  = "BucketOwnerEnforced"
 	Preferred = "BucketOwnerPreferred"

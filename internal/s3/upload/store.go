@@ -32,6 +32,8 @@ type Upload struct {
 
 	// ACL is the canned ACL that the client asked for, if any.
 	ACL string `json:"acl,omitempty"`
+	// Headers holds the other headers of the creating request that a bucket policy can test.
+	Headers map[string]string `json:"headers,omitempty"`
 }
 
 // Begin records a new upload and gives it an id.

@@ -1,0 +1,55 @@
+package iam
+
+import (
+	"slices"
+	"strings"
+)
+
+// PublicAccessBlock holds a bucket's restrictions on public access. The zero value restricts nothing.
+type PublicAccessBlock struct {
+	BlockPublicAcls       bool // BlockPublicAcls refuses requests that set a public ACL.
+	IgnorePublicAcls      bool // IgnorePublicAcls disables the grants to AllUsers in all ACLs.
+	BlockPublicPolicy     bool // BlockPublicPolicy refuses requests that set a public policy.
+	RestrictPublicBuckets bool // RestrictPublicBuckets disables the public statements of the policy.
+}
+
+// Public reports whether the policy allows something to everybody, without a condition that limits
+// the access to known users or networks.
+func (p *Policy) Public() bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool { return s.public() })
+}
+
+func (s *statement) public() bool {
+	return !s.deny && slices.Contains(s.principals, everybody) &&
+		!slices.ContainsFunc(s.conditions, func(c condition) bool { return c.restricts })
+}
+
+// The shortest network prefixes that do not count as public.
+const (
+	minBitsIPv4 = 8
+	minBitsIPv6 = 32
+)
+
+// isRestriction reports whether one value of the condition names a fixed user or network. Other
+// conditions, such as a Referer, are under the control of the client.
+func (c *condition) isRestriction(want string) bool {
+	if c.not || c.null || c.ifExists || c.forAll {
+		return false
+	}
+	switch c.key {
+	case "aws:username":
+		return userName.MatchString(want)
+	case sourceIP:
+		network, err := parseNetwork(want)
+		return err == nil && (network.Bits() >= minBitsIPv6 || !strings.Contains(want, ":") && network.Bits() >= minBitsIPv4)
+	}
+	return false
+}
+
+func (g Grant) public() bool { return g.Grantee == AllUsers }
+
+// Public reports whether the ACL grants something to everybody.
+func (a ACL) Public() bool { return slices.ContainsFunc(a, Grant.public) }
+
+// WithoutPublic returns a copy of the ACL without the grants to everybody.
+func (a ACL) WithoutPublic() ACL { return slices.DeleteFunc(slices.Clone(a), Grant.public) }
