@@ -233,7 +233,9 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	default:
 		a.Algorithm, a.Sum = u.Algorithm, u.Algorithm.Composite(sums)
 	}
-	a.KeepPartSums(sums)
+	if u.Algorithm != "" { // The default checksum describes only the whole object.
+		a.KeepPartSums(sums)
+	}
 	return a, nil
 }
 
