@@ -138,8 +138,8 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	}
 	session := own.Session(client.SessionOptions{})
 	cfg := s3.Config{
-		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3),
 		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2,
+		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3), Audit: n.Audit(),
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/node"
@@ -35,10 +36,13 @@ func (s *serveFlags) reload(ctx context.Context, signals <-chan os.Signal, curre
 			err = f.reload(&next)
 		}
 		if err != nil {
+			// The error could quote a line of the file.
+			n.Audit().Change(audit.Entry{Interface: audit.Process, Action: "node.reload", Reason: "the settings are invalid"}, err)
 			log.Error("reloading the settings failed; the node keeps its current settings", "err", err)
 			continue
 		}
 		taken, restart := current.ApplyReloadable(&next)
+		n.Audit().Change(audit.Entry{Interface: audit.Process, Action: "node.reload", Detail: map[string][]string{"applied": taken, "need_restart": restart}}, nil)
 		levels.Set(current.Log)
 		n.SetRates(int64(current.Scrub.Rate), int64(current.Repair.Rate), int64(current.Compaction.Rate))
 		// Keys, certificates and the deny list need no SIGHUP: they are reloaded whenever their

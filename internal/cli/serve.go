@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/memory"
@@ -126,16 +127,23 @@ func (a *app) serve(ctx context.Context, s *serveFlags) error {
 		return err
 	}
 	cfg.Events, cfg.Now = events, a.now
+	if cfg.Audit, err = c.OpenAudit(event.Of(log, event.Disk)); err != nil {
+		return err
+	}
+	defer cfg.Audit.Close()
 	var token *metrics.Token
 	if c.MetricsToken != "" {
 		if token, err = metrics.LoadToken(files.OS(), c.MetricsToken); err != nil {
 			return err
 		}
+		token.AuditTo(cfg.Audit)
 	}
 	n, err := node.New(cfg)
 	if err != nil {
 		return err
 	}
+	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": status.Build()}}, nil)
+	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
 	f, err := openListeners(&c, s.s3IfFree, n, token, log)
 	if err != nil {
 		return errors.Join(err, n.Close())

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
@@ -114,6 +115,9 @@ type Config struct {
 
 	// Logger receives the node's log. Nil discards it.
 	Logger *slog.Logger
+	// Audit records administrative changes and denied requests. Nil discards them. The caller closes
+	// it after the node.
+	Audit *audit.Log
 	// Events holds the recent events of Logger. If it is nil, New creates a ring and attaches it.
 	Events *event.Ring
 }

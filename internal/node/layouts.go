@@ -115,6 +115,9 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		return
 	}
 	done, err := ls.applyRequest(&q, !m.Plan)
+	if !m.Plan {
+		ls.auditChange(in, q, done, err)
+	}
 	var reply []byte
 	if err == nil {
 		reply, err = json.Marshal(done)

@@ -111,7 +111,7 @@ func (n *Node) serve() error {
 			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure,
 			Links: n.cfg.Links, Eager: n.cfg.Eager, Classes: n.cfg.Classes,
 			Channels: n.cfg.Channels, Timing: mesh.Timing{Grace: n.cfg.Grace, Return: n.cfg.Return},
-			Now: n.cfg.Now,
+			Now: n.cfg.Now, Audit: n.cfg.Audit,
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.loadPeers(), Remember: n.savePeers, Layout: &n.layout, Logger: n.log,
 		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld,

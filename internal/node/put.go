@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -92,6 +93,9 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func
 			return
 		}
 		rs.traceStored(m, since, dup, err)
+		if rights.IsReserved(m.Record.Name.Bucket) && !dup {
+			rs.auditRecord(in, m, err)
+		}
 		if err != nil {
 			failStore(in, err)
 			return

@@ -138,10 +138,12 @@ func (c *call) postObject() error {
 		return err
 	}
 	if c.cfg.DisableSignatureV2 && sigv4.IsFormV2(fields) {
+		c.refused = true
 		return s3err.UnsupportedSignature
 	}
 	p, err := sigv4.ParsePolicy(fields, c.bucket, c.cfg.Now())
 	if err != nil {
+		c.refused = true
 		return err
 	}
 	if p == nil {
@@ -154,6 +156,7 @@ func (c *call) postObject() error {
 	if err := p.Verify(c.client.Secrets); err != nil {
 		return err
 	}
+	c.verified = true
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {
 		return s3err.AccessDenied.Because(err)
 	}

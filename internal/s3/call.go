@@ -48,6 +48,9 @@ type call struct {
 	// committed reports whether a long copy has already sent the status and the XML declaration;
 	// see [call.keepAlive].
 	committed bool
+	// verified reports whether the request has a valid signature of client, and refused whether the
+	// request has failed its authentication or authorization. The audit log uses both.
+	verified, refused bool
 }
 
 // ServeHTTP implements http.Handler.
@@ -71,7 +74,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := time.Now()
 	w.Header().Set("X-Amz-Request-Id", c.id)
 	w.Header().Set("Server", "Foci")
-	if err := c.serve(); err != nil {
+	err := c.serve()
+	c.audit(err)
+	if err != nil {
 		c.fail(err)
 	}
 	if s.cfg.Answered != nil {
@@ -119,6 +124,7 @@ func (c *call) serve() error {
 		return c.postObject()
 	}
 	if err := c.authenticate(); err != nil {
+		c.refused = true
 		return err
 	}
 	h, ok := handlers[c.op.Name]
@@ -126,6 +132,7 @@ func (c *call) serve() error {
 		h = handler{rights.Write, (*call).notImplemented}
 	}
 	if err := c.authorize(h.right); err != nil {
+		c.refused = true
 		return err
 	}
 	if err := c.refuseFileSystem(); err != nil {
@@ -214,6 +221,7 @@ func (c *call) authenticate() (err error) {
 	if err := c.claim.Verify(c.sent, c.client.Secrets); err != nil {
 		return err
 	}
+	c.verified = true
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {
 		return s3err.AccessDenied.Because(err)
 	}

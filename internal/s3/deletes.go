@@ -53,6 +53,7 @@ func (c *call) deleteObjects() error {
 	for i, f := range faults {
 		switch {
 		case f != nil:
+			c.auditKey(asked.Objects[i].Key, f)
 			out.Errors = append(out.Errors, s3xml.NotDeleted{Key: asked.Objects[i].Key, VersionID: asked.Objects[i].VersionID, Code: f.Code, Message: f.Msg})
 		case !asked.Quiet:
 			out.Deleted = append(out.Deleted, done[i])

@@ -16,6 +16,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
@@ -52,6 +53,7 @@ type Config struct {
 	Clients *account.Directory
 	Denied  func(rights.Principal) error // Denied returns an error for a client on the deny list.
 	Log     *slog.Logger
+	Audit   *audit.Log       // Audit records administrative changes and denied requests. It may be nil.
 	Now     func() time.Time // nil: the system's clock
 
 	// Begin, if not nil, is called before each request is served. It returns the request with the

@@ -83,6 +83,12 @@ foci.toml; every setting is optional:
   resends = 5                 # maximum number of resends; -1: none
   deadline = "30s"            # time limit for a whole transaction
 
+  [audit]                     # JSON lines for administrative changes and denied requests
+  dir = "/var/log/foci"       # holds changes.log and denied.log; default: audit in the node's directory
+  max_size = "32MiB"          # size at which a file is rotated
+  keep = 4                    # rotated files to keep of each kind
+  off = false                 # true: write no audit log
+
   [disk]
   hung_after = "10s"          # a disk that completes no I/O for this long is taken out of service
 

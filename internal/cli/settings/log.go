@@ -66,6 +66,9 @@ func (c *Node) ApplyReloadable(next *Node) (applied, restart []string) {
 
 // checkObservability validates the settings for tracing, logging and profiling.
 func (c *Node) checkObservability() error {
+	if err := c.Audit.check(); err != nil {
+		return err
+	}
 	if c.Traces != "" {
 		if err := otlp.CheckEndpoint(c.Traces); err != nil {
 			return err

@@ -84,6 +84,9 @@ type Node struct {
 	// disables the export.
 	Traces string `toml:"traces,omitempty"`
 
+	// Audit configures the log of administrative changes and denied requests.
+	Audit Audit `toml:"audit,omitempty"`
+
 	// S3 configures the S3 gateway.
 	S3 S3 `toml:"s3,omitempty"`
 

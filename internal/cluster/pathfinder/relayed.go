@@ -5,6 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/handshake"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -41,14 +42,14 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 		in.Fail(foci.Errorf(foci.Denied, "%v cannot be relayed in traffic class %v", m.Method, in.Class))
 		return false
 	}
-	if err := certs.DeniedName(m.Requester); err != nil {
-		in.Fail(err)
-		return false
-	}
 	relay := in.From
 	in.Method, in.Head = m.Method, m.Head
 	in.From = mesh.Identity{
-		Table: relay.Table, Addr: relay.Addr + " (relay)", Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
+		Table: relay.Table, Addr: relay.Addr + handshake.RelaySuffix, Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
+	}
+	if err := certs.DeniedName(m.Requester); err != nil {
+		in.Fail(err)
+		return false
 	}
 	if err := in.Rebill(in.From.Who()); err != nil {
 		in.Fail(err)

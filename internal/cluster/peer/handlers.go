@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/pathfinder"
 	"github.com/foci-store/foci/internal/cluster/serve"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -22,7 +21,7 @@ func (p *Peer) handlers() (*serve.Handlers, error) {
 	ofMembers := append(p.Members.Handlers(),
 		serve.On(p.renewal.Serve),
 		serve.On(p.Paths().Forward),
-		serve.On(func(in *mesh.Incoming, q *wire.Ask) { status.Serve(in, q, p) }),
+		serve.On(p.serveStatus),
 	)
 	return serve.New(p.cfg.Host.RunSlow, slices.Concat(own, serve.When(p.ready, ofMembers...), []serve.Handler{
 		serve.On(func(in *mesh.Incoming, _ *wire.Ping) { in.Reply(nil, nil) }),

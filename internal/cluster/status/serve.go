@@ -52,8 +52,8 @@ type Source interface {
 	Task(name string, start bool) (any, error)
 }
 
-// Serve responds to a status request.
-func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
+// Serve responds to a status request. If it fails the request, it also returns the error.
+func Serve(in *mesh.Incoming, q *wire.Ask, s Source) error {
 	v, err := answer(s, q.What)
 	if l, is := v.(*Layout); is && err == nil && wire.PredatesFileSystems(in.From.Protocol) {
 		err = l.reduce(in.From.Protocol)
@@ -64,9 +64,10 @@ func Serve(in *mesh.Incoming, q *wire.Ask, s Source) {
 	}
 	if err != nil {
 		in.Fail(err)
-		return
+		return err
 	}
 	in.Reply(nil, b)
+	return nil
 }
 
 // reduce rewrites the layout in the form that a client of an older protocol can parse.

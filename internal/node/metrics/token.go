@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -22,7 +23,10 @@ const (
 
 // Token is the bearer token that a scraper must present. A nil Token disables authentication, which
 // is allowed only on loopback addresses.
-type Token struct{ sum [sha256.Size]byte }
+type Token struct {
+	sum   [sha256.Size]byte
+	audit *audit.Log // audit records refused requests. It may be nil.
+}
 
 // LoadToken reads a token from a file, which must not be accessible to all users. The token is one
 // line of 16 to 1,024 printable ASCII characters without spaces.
@@ -38,7 +42,7 @@ func LoadToken(fsys files.FS, path string) (*Token, error) {
 			Fix: "create a token with openssl rand -hex 32",
 		}
 	}
-	return &Token{sha256.Sum256(text)}, nil
+	return &Token{sum: sha256.Sum256(text)}, nil
 }
 
 // allows reports whether a request carries the token. It compares hashes in constant time, so the
@@ -56,6 +60,7 @@ func (t *Token) guard(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !t.allows(r) {
+			t.audit.Denied(audit.Entry{Interface: audit.Metrics, Action: r.Pattern, Address: r.RemoteAddr, Reason: "the token is missing or wrong"})
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			http.Error(w, "a bearer token is needed", http.StatusUnauthorized)
 			return

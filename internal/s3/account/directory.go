@@ -18,10 +18,22 @@ type Client struct {
 	Name    string
 	Rights  rights.Rights
 	Secrets *sigv4.Secrets // Secrets holds all currently valid secrets.
+
+	stored bool // stored reports whether the client is a user with a record.
 }
 
 // Principal returns the client's identity in the form that deny lists and certificates use.
 func (c *Client) Principal() rights.Principal { return rights.Client(c.Name) }
+
+// Claimed returns the principal for the log of a request whose signature is not verified. Any name can
+// be the access key of a derived pair, so the name could be a secret that was entered in the wrong
+// field. Claimed abbreviates such a name.
+func (c *Client) Claimed() string {
+	if c.stored || len(c.Name) < minSecret {
+		return string(c.Principal())
+	}
+	return string(rights.Client(c.Name[:3])) + "…"
+}
 
 // Directory finds clients by their access keys. It is safe for concurrent use.
 type Directory struct {

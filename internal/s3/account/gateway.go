@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -19,7 +20,7 @@ type gatewayKey struct {
 	Private []byte `json:"private"` // sealed with the cluster key
 }
 
-var gatewayRecord = foci.Name{Bucket: upload.Reserved, Key: "gateway-key"}
+var gatewayRecord = foci.Name{Bucket: upload.Reserved, Key: reserved.GatewayKey}
 
 // Data that is sealed for one purpose cannot be opened for another, so a secret that is copied into
 // another user's record is useless.
@@ -77,7 +78,7 @@ func (b *Directory) find(ctx context.Context, name string, now time.Time) (*Clie
 	if err != nil || user == nil {
 		return nil, err
 	}
-	c := &Client{Name: user.Name}
+	c := &Client{Name: user.Name, stored: true}
 	if len(user.Secrets) == 0 {
 		return c, nil
 	}

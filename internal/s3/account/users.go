@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -39,7 +40,7 @@ const (
 	minSecret  = 8 // minimum length of a secret that the caller supplies
 	maxSecret  = 128
 
-	userPrefix = "user/"
+	userPrefix = reserved.Users
 )
 
 func userRecord(name string) foci.Name {

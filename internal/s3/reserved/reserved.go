@@ -35,6 +35,12 @@ const (
 	Versions = "old/"
 )
 
+// Records that belong to no bucket.
+const (
+	Users      = "user/"       // Users is followed by the name of a user.
+	GatewayKey = "gateway-key" // GatewayKey holds the key that encrypts the secrets of users.
+)
+
 // Settings lists the prefixes of all bucket settings, in the order in which to remove them.
 // An interrupted removal must not leave a public ACL without the policy that restricts it,
 // a public policy without its public access block, or lifecycle rules without the versioning that

@@ -22,6 +22,7 @@ var openers = []opener{
 		path: "os", what: "files", home: "internal/storage/vfs", opens: fileFunction,
 		exceptions: []string{
 			"internal/base/files",       // keys and certificates, for programs without a store
+			"internal/base/audit",       // the audit log; clients link this package, and must not link vfs and Pebble
 			"internal/cli/*.go",         // the user's own files: put, get, cp, configuration
 			"internal/cli/credential",   // the user's own files: init, credential, up
 			"internal/cli/contexts",     // the user's own files: contexts

@@ -42,12 +42,12 @@ func (e *Endpoint) Accept(raw net.Conn, table foci.Table) (*Arrival, error) {
 		err = e.checkHello(&hello, cert.Name())
 	}
 	if err != nil {
-		return nil, refuse(conn, err)
+		return nil, withPeer(cert, refuse(conn, err))
 	}
 	peer := identity(cert.Name(), conn, Identity{Node: hello.Node, Incarnation: hello.Incarnation, Role: hello.Role, Table: table, Protocol: protocol})
 	if !peer.Node.IsZero() {
 		if err := e.checkIncarnation(&peer); err != nil {
-			return nil, refuse(conn, err)
+			return nil, withPeer(cert, refuse(conn, err))
 		}
 	}
 	a := &Arrival{

@@ -23,6 +23,9 @@ type Identity struct {
 	Rights    rights.Rights    `json:"-"`                   // full rights without authentication
 }
 
+// RelaySuffix follows the relay's address in the [Identity.Addr] of a relayed request.
+const RelaySuffix = " (relay)"
+
 // Who returns the key under which the peer's use of connections, requests and memory is
 // counted. Without authentication, the role that the peer claims decides whether it counts as
 // a member.

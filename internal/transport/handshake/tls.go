@@ -146,7 +146,7 @@ func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, er
 	case !tlsOK:
 		return conn, nil, foci.Errorf(foci.Denied, "TLS: %w", err)
 	case err != nil:
-		return conn, nil, refuse(c.Conn, err)
+		return conn, nil, withPeer(cert, refuse(c.Conn, err))
 	}
 	return c.Conn, cert, nil
 }

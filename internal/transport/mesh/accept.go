@@ -18,6 +18,7 @@ func (m *Mesh) accept(conn net.Conn, table foci.Table, unregister func()) {
 	unregister()
 	if err != nil {
 		m.refused(conn.RemoteAddr(), err)
+		m.auditRefusal(conn.RemoteAddr(), err)
 		_ = conn.Close() // nothing was served on it
 		return
 	}

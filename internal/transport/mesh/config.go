@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -38,6 +39,7 @@ type Config struct {
 	Handler  Handler
 	Observer Observer     // nil = changes are not reported
 	Logger   *slog.Logger // nil = silent
+	Audit    *audit.Log   // records denied handshakes and requests; may be nil
 	// Now returns the wall clock in nanoseconds since 1970. If Now is nil, the system clock is used.
 	Now func() int64
 

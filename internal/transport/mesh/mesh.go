@@ -85,7 +85,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.streams = stream.Config{
 		Node: cfg.Node, Handler: cfg.Handler, Window: cfg.Window, Shares: m.shares, Served: new(stream.Served), Trips: new(latency.Keyed[stream.Path]), Collecting: &m.collecting,
 		Host: streamHost{m}, QueueBytes: cfg.Limits.QueueBytes, ChannelBytes: cfg.Limits.ChannelBytes,
-		WriteTimeout: cfg.Timing.Write, Progress: cfg.Timing.Progress,
+		WriteTimeout: cfg.Timing.Write, Progress: cfg.Timing.Progress, Audit: cfg.Audit,
 	}
 	if err := m.listen(); err != nil {
 		m.stop()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
@@ -44,6 +45,7 @@ func (m *Mesh) revalidateOne(o *handshake.Opened, end func(error)) {
 	}
 	if err := m.cfg.Auth.Certificates().Validate(o.Certificate); err != nil {
 		m.log.Info("closing a channel because its certificate is no longer valid", "peer", o.Peer.Principal, "addr", o.Peer.Addr, "err", err)
+		m.cfg.Audit.Denied(audit.Entry{Interface: audit.Native, Action: "channel", Principal: string(o.Peer.Principal), Address: o.Peer.Addr, Reason: err.Error()})
 		end(foci.Errorf(foci.Denied, "the peer's certificate is no longer valid: %w", err))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/latency"
 )
 
@@ -30,6 +31,7 @@ type Config struct {
 	Served     *Served              // counts replies to those peers; may be nil
 	Trips      *latency.Keyed[Path] // round-trip times of pings; nil disables recording
 	Collecting *Budget              // limits the reply bodies being collected in memory
+	Audit      *audit.Log           // records denied requests; may be nil
 
 	QueueBytes   int64         // small messages waiting to be written on one channel
 	ChannelBytes int64         // buffered requests, and replies being sent, on one channel

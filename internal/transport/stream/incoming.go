@@ -132,6 +132,9 @@ func (in *Incoming) Fail(err error) {
 func (in *Incoming) FailWith(w *wire.Error) {
 	if in.answered.CompareAndSwap(false, true) {
 		in.count(failedWith(w.Kind))
+		if w.Kind == foci.Denied {
+			in.auditDenial(w.Text)
+		}
 		in.sendResponse(failureOf(w))
 	}
 }

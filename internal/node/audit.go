@@ -1,0 +1,86 @@
+package node
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// Audit returns the node's audit log, which is nil if the node has none.
+func (n *Node) Audit() *audit.Log { return n.cfg.Audit }
+
+// auditChange records a request to change the layout, with its result.
+func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *status.Change, err error) {
+	if err != nil && foci.KindOf(err) == foci.Denied {
+		return // The transport records all denials.
+	}
+	entry := in.AuditEntry("layout.change")
+	switch {
+	case q.Recover != nil:
+		entry.Action = "layout.recover"
+	case q.SetBucket != nil:
+		entry.Action, entry.Bucket = "bucket.set", q.SetBucket.Name
+	case q.Bucket != nil && q.Bucket.Remove:
+		entry.Action, entry.Bucket = "bucket.remove", q.Bucket.Name
+	case q.Bucket != nil:
+		entry.Action, entry.Bucket = "bucket.create", q.Bucket.Name
+	}
+	q.Why = "" // Why is a command line or other free text, which could contain a secret.
+	detail := struct {
+		status.ChangeRequest
+		Epoch foci.Epoch `json:"epoch,omitempty"`
+	}{ChangeRequest: q}
+	if done != nil {
+		detail.Epoch = done.Epoch
+	}
+	entry.Detail = detail
+	e.cfg.Audit.Change(entry, err)
+}
+
+// auditRecord records a write to a reserved bucket, with its result. Users and the settings of S3
+// buckets are changed by such writes.
+func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
+	r := &m.Record
+	// Members also keep routine records there, such as the parts of uploads. Any client can mark
+	// a write as a repair, so only the repairs of members are left out.
+	if rights.IsReferences(r.Name.Bucket) || in.From.Who().Member && (m.Repair || !isAdministrative(r.Name)) {
+		return
+	}
+	entry := in.AuditEntry("record.write")
+	if entry.Principal == "" && in.From.Node == e.self { // The write comes from this node's gateway.
+		entry.Principal = string(rights.Node(e.self))
+	}
+	entry.Bucket, entry.Key, entry.Request = r.Name.Bucket, r.Name.Key, r.Version.String()
+	var user struct {
+		Rights  string     `json:"rights"`
+		Secrets []struct{} `json:"secrets"`
+	}
+	switch {
+	case r.Op.IsTombstone():
+		entry.Action = "record.remove"
+	case r.Name.Bucket != reserved.Bucket || !strings.HasPrefix(r.Name.Key, reserved.Users) || json.Unmarshal(r.Payload, &user) != nil:
+	case len(user.Secrets) == 0:
+		entry.Action = "user.remove"
+	default:
+		entry.Action, entry.Detail = "user.set", map[string]any{"rights": user.Rights, "valid_keys": len(user.Secrets)}
+	}
+	e.cfg.Audit.Change(entry, err)
+}
+
+// isAdministrative reports whether a record of a reserved bucket holds a user, a key, a bucket's marker
+// or setting, or the marker of a restore.
+func isAdministrative(n foci.Name) bool {
+	has := func(prefix string) bool { return strings.HasPrefix(n.Key, prefix) }
+	if n.Bucket != reserved.Bucket {
+		return n == rights.Restoring
+	}
+	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Marker) || slices.ContainsFunc(reserved.Settings[:], has)
+}
