@@ -222,6 +222,7 @@ func (c *call) authenticate() (err error) {
 		return err
 	}
 	c.verified = true
+	c.r.Header = c.claim.JoinSignedHeaders(c.r.Header)
 	if err := c.cfg.Denied(c.client.Principal()); err != nil {
 		return s3err.AccessDenied.Because(err)
 	}

@@ -17,9 +17,10 @@ import (
 // The parameters are merged before the signature is verified, because x-amz-copy-source selects
 // the operation. No handler runs unless the signature, which covers those parameters, is valid.
 func (c *call) route(level s3op.Level) error {
+	c.r.Header = sigv4.JoinAmzHeaders(c.sent.Header)
 	signed := sigv4.Signed(c.sent.Header, c.query)
 	if signed {
-		merged, err := sigv4.MergeQuery(c.sent.Header, c.query)
+		merged, err := sigv4.MergeQuery(c.r.Header, c.query)
 		if err != nil {
 			return err
 		}
