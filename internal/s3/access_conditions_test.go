@@ -139,3 +139,11 @@ func TestAnonymousForm(t *testing.T) {
 	d.want(d.do("PUT", "/"+bucket+"?acl", "", "X-Amz-Acl: public-read-write"), 200, "")
 	d.want(d.sendForm(bucket, map[string]string{"key": "out/a"}), 204, "")
 }
+
+func TestAnonymousFormNeedsAValidKey(t *testing.T) {
+	d := newDoor(t)
+	d.want(d.do("PUT", "/form-keys", "", "X-Amz-Acl: public-read-write"), 200, "")
+	for _, key := range []string{"", "a\x00b", "a\xffb"} {
+		d.want(d.sendForm("form-keys", map[string]string{"key": key}), 400, "")
+	}
+}
