@@ -274,7 +274,16 @@ func (c *call) getBucketACL() error {
 
 // putBucketACL handles PutBucketAcl.
 func (c *call) putBucketACL() error {
+	if err := c.requireBucket(c.bucket); err != nil {
+		return err
+	}
+	if err := c.requireACLs(); err != nil {
+		return err
+	}
 	acl, err := c.receiveACL(iam.Canned)
+	if err == nil {
+		err = c.checkPublicACL(acl)
+	}
 	if err == nil {
 		err = c.keepACL(acl)
 	}
@@ -287,12 +296,6 @@ func (c *call) putBucketACL() error {
 
 // receiveACL reads and validates the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
 func (c *call) receiveACL(canned func(string) (iam.ACL, error)) (iam.ACL, error) {
-	if err := c.requireBucket(c.bucket); err != nil {
-		return nil, err
-	}
-	if err := c.requireACLs(); err != nil {
-		return nil, err
-	}
 	in, err := c.content("")
 	if err != nil {
 		return nil, err
@@ -315,7 +318,7 @@ func (c *call) receiveACL(canned func(string) (iam.ACL, error)) (iam.ACL, error)
 	if err != nil {
 		return nil, err
 	}
-	return withoutOwner(acl), c.checkPublicACL(acl)
+	return withoutOwner(acl), nil
 }
 
 // requireACLs fails if the bucket's ownership setting disables ACLs.

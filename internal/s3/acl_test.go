@@ -175,3 +175,18 @@ func TestEnforcedOwnershipDisablesTheACL(t *testing.T) {
 	d.want(d.unsigned("/acl-enforced/k"), 403, "AccessDenied")
 	d.want(d.do("PUT", "/acl-enforced/k", "x", "X-Amz-Acl: private"), 200, "")
 }
+
+// After each copy, s3cmd puts the source's ACL on the new object.
+func TestPrivateACLIsAcceptedWhileACLsAreDisabled(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("acl-disabled")
+	const key = "/acl-disabled/k"
+	d.want(d.do("PUT", key, "x"), 200, "")
+	d.want(d.do("PUT", key+"?acl", d.want(d.do("GET", key+"?acl", ""), 200, "").body), 200, "")
+	d.want(d.do("PUT", key+"?acl", "", "X-Amz-Acl: bucket-owner-full-control"), 200, "")
+	d.want(d.do("PUT", key+"?acl", "", "X-Amz-Grant-Read: id=ben"), 400, "AccessControlListNotSupported")
+
+	d.want(d.do("DELETE", "/acl-disabled?ownershipControls", ""), 204, "")
+	d.want(d.do("PUT", "/acl-disabled?acl", "", "X-Amz-Acl: public-read"), 200, "")
+	d.want(d.unsigned(key), 403, "AccessDenied")
+}

@@ -123,9 +123,19 @@ func (c *call) getObjectACL() error {
 	return c.answer(http.StatusOK, s3xml.NewACL(owner, acl))
 }
 
-// putObjectACL handles PutObjectAcl.
+// putObjectACL handles PutObjectAcl. It accepts a private ACL even while ACLs are disabled, because
+// s3cmd puts the source's ACL on every copy.
 func (c *call) putObjectACL() error {
+	if err := c.requireBucket(c.bucket); err != nil {
+		return err
+	}
 	acl, err := c.receiveACL(iam.CannedForObject)
+	if err == nil && len(acl) > 0 {
+		err = c.requireACLs()
+	}
+	if err == nil {
+		err = c.checkPublicACL(acl)
+	}
 	if err != nil {
 		return err
 	}

@@ -116,6 +116,7 @@ func TestS3cmd(t *testing.T) {
 	}
 	s3cmd("sync", "s3://s3cmd-program/a/", "back/")
 	unchanged(t, dir, "back")
+	s3cmd("mv", "--recursive", "s3://s3cmd-program/a/", "s3://s3cmd-program/b/") // This also copies the ACLs.
 	s3cmd("rb", "--recursive", "--force", "s3://s3cmd-program")
 }
 
