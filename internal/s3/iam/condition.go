@@ -54,6 +54,9 @@ func (p *parser) conditions(values []json.RawMessage, actions []string) (all []c
 	}
 	for _, block := range blocks {
 		op, members, err := parseBlock(block)
+		if err == nil && p.basic && (op.forAll || op.forAny) {
+			err = malformed("The operator %s was not supported when the policy was stored", op.name)
+		}
 		if p.failed(err) {
 			complete = false
 			continue
@@ -85,7 +88,7 @@ func parseBlock(block member) (operator, object, error) {
 
 func (p *parser) condition(op operator, m member, actions []string) (condition, error) {
 	c := condition{operator: op, key: strings.ToLower(m.name)}
-	if p.basic && (op.forAll || op.forAny || !isBasicKey(c.key)) {
+	if p.basic && !isBasicKey(c.key) {
 		return c, malformed("The condition %s on %.100s was not supported when the policy was stored", op.name, m.name)
 	}
 	c.restricts = true

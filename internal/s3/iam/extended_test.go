@@ -96,3 +96,11 @@ func FuzzDecodeACL(f *testing.F) {
 		}
 	})
 }
+
+func TestStoredSetOperatorWithoutKeysFailsClosed(t *testing.T) {
+	text := `{"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::` + bucket + `/*",` +
+		`"Condition":{"ForAllValues:StringEquals":{}}}}`
+	if got := LoadPolicy(bucket, []byte(text), "").Decide(get("", "a")); got != NoMatch {
+		t.Errorf("decision %d, want no match", got)
+	}
+}
