@@ -29,6 +29,8 @@ type Info struct {
 	// Written is when the content last changed. Unlike Version, it stays the same when a version gets
 	// new metadata or becomes current again. For unversioned content it equals Version.
 	Written foci.Version
+	// Encryption says how the put is encrypted at rest, or the first append if there is no put.
+	Encryption Encryption
 }
 
 // GetOptions select a version and a byte range. The zero value selects all of the newest content.

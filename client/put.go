@@ -26,6 +26,8 @@ type Result struct {
 	VersionID VersionID
 	// Shared reports that a copy shares chunks with its source, so that they were not copied.
 	Shared bool
+	// Encryption says how the written content is encrypted at rest.
+	Encryption Encryption
 
 	sent      *attempts // sent holds the records that a failed write to a versioned bucket has sent.
 	needsCopy bool      // needsCopy reports that the write failed because [Session.convert] must run first.
@@ -49,6 +51,8 @@ type PutOptions struct {
 	// Fence makes the put succeed only if the object has seen no greater token of the same lock. See
 	// [Fence].
 	Fence Fence
+	// Encryption, unless it is zero, replaces SessionOptions.Encryption for this put.
+	Encryption Encryption
 }
 
 // condition converts the options to the condition of a compare-and-set.

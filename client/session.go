@@ -58,6 +58,12 @@ type SessionOptions struct {
 	// priority of its writes. It has no effect in other buckets. Only the code that implements the
 	// file system should set it, because any other change can damage the file system.
 	FileSystem FileSystemAccess
+	// Encryption applies to all content that the session writes: puts, appends, updates, copies and
+	// the parts of uploads. Without it, the default of the bucket applies.
+	Encryption Encryption
+	// CustomerSealed lets the session read the stored bytes of objects whose Encryption.Customer is
+	// set. Those bytes are ciphertext, so only code that decrypts them should set this field.
+	CustomerSealed bool
 }
 
 // Session runs operations with a set of options. It applies its writes to the same key one at a
@@ -106,6 +112,8 @@ func (s *Session) With(o SessionOptions) *Session {
 	if o.FileSystem <= FileSystemMetadata {
 		set(&next.opts.FileSystem, o.FileSystem)
 	}
+	set(&next.opts.Encryption, o.Encryption)
+	set(&next.opts.CustomerSealed, o.CustomerSealed)
 	return &next
 }
 

@@ -86,6 +86,8 @@ type ObjectVersion struct {
 	// Cursor orders the versions of an object. Its text is a [VersionID] that selects exactly this
 	// version, so it distinguishes a null version from a later null version.
 	Cursor foci.Version
+	// Encryption says how the version is encrypted at rest.
+	Encryption Encryption
 }
 
 func objectVersionOf(key string, v *versioning.Version, latest bool) ObjectVersion {

@@ -1,0 +1,30 @@
+package client
+
+// DefaultKey is the name of the master key that serves SSE-S3 and foci put --encrypt.
+const DefaultKey = "default"
+
+// Encryption says how the content and metadata of an object are encrypted at rest. The zero value
+// means no encryption. At most one field may be set.
+type Encryption struct {
+	// Key names the master key under which the replicas encrypt the object, such as [DefaultKey].
+	// The replicas decrypt the object for every client that may read it.
+	Key string `json:"key,omitempty"`
+	// Customer marks content that its writer has encrypted with a key that Foci does not store, as
+	// the S3 gateway does for SSE-C. Only a session with SessionOptions.CustomerSealed can read such
+	// content.
+	Customer bool `json:"customer,omitempty"`
+}
+
+// IsZero reports whether e is the zero value, which means no encryption.
+func (e Encryption) IsZero() bool { return e == Encryption{} }
+
+// String describes the encryption for people.
+func (e Encryption) String() string {
+	switch {
+	case e.Customer:
+		return "customer's key (SSE-C)"
+	case e.Key != "":
+		return "master key " + e.Key
+	}
+	return "none"
+}
