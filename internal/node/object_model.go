@@ -68,8 +68,8 @@ func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest,
 	defer leave()
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		next, err := l.SetBucket(q.SetBucket)
-		if err == nil && !l.ObjectModel {
-			err = ls.peer.Load().CheckObjectModel(ctx, l)
+		if err == nil {
+			err = ls.peer.Load().CheckBucketChange(ctx, l, q.SetBucket)
 		}
 		return next, err
 	})

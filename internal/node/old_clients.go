@@ -25,6 +25,12 @@ var errOldFileSystemBackup = &foci.Error{
 	Kind: foci.Invalid, Msg: "the cluster holds a file system, which this client's release cannot back up", Fix: "upgrade the client",
 }
 
+// errOldProtectedBackup refuses a backup by a release without encryption and object lock. It would write
+// encrypted objects to the backup in plain text, and would lose the locks.
+var errOldProtectedBackup = &foci.Error{
+	Kind: foci.Invalid, Msg: "the cluster uses encryption or object lock, which this client's release cannot back up", Fix: "upgrade the client",
+}
+
 // checkOldBackup fails if the requester's release could not make a complete backup. The layout may be nil.
 func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 	switch {
@@ -32,6 +38,8 @@ func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 		return errOldBackup
 	case l != nil && wire.PredatesFileSystems(in.From.Protocol) && l.HasFileSystems():
 		return errOldFileSystemBackup
+	case l != nil && l.Protection && wire.PredatesProtection(in.From.Protocol):
+		return errOldProtectedBackup
 	}
 	return nil
 }
@@ -74,6 +82,8 @@ func (ls *layoutService) checkAddedNodes(l *layout.Snapshot, added []layout.Node
 			features = "versions, quotas and shared copies"
 		case link != nil && wire.PredatesFileSystems(link.Peer().Protocol) && l.HasFileSystems():
 			features = "file systems"
+		case link != nil && l.Protection && wire.PredatesProtection(link.Peer().Protocol):
+			features = "encryption or object lock"
 		default:
 			continue
 		}

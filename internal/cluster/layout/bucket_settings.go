@@ -33,6 +33,11 @@ type BucketChange struct {
 	Migrating *bool `json:"migrating,omitempty"`
 }
 
+// NeedsProtection reports whether the change sets [Layout.Protection], and so needs protocol 5 on every node.
+func (c *BucketChange) NeedsProtection() bool {
+	return false
+}
+
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
 // list is added, on the groups that it already uses. SetBucket also sets [Layout.ObjectModel], so the
 // caller must have checked that all nodes support the object model. A zero change only sets that flag.
@@ -64,6 +69,9 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 		next.recordSwitch([]TokenRange{{}}) // the whole ring
 	}
 	next.ObjectModel = true
+	if c.NeedsProtection() {
+		next.protect()
+	}
 	next.setBucket(c.Name, b)
 	return next.validated()
 }

@@ -59,7 +59,12 @@ func (l *Layout) ForProtocol(protocol uint16) *Layout {
 		return l.Reduced()
 	case wire.PredatesFileSystems(protocol) && l.HasFileSystems():
 		r := l.Clone()
+		r.hideProtection()
 		r.hideFileSystems()
+		return r
+	case wire.PredatesProtection(protocol) && l.Protection:
+		r := l.Clone()
+		r.hideProtection()
 		return r
 	}
 	return l

@@ -39,6 +39,9 @@ type Layout struct {
 	// ObjectModel reports that all nodes support versioned records and shared chunks. It is never
 	// cleared. Release 4d0204f6 rejects the field, and prints its JSON name as the cause.
 	ObjectModel bool `json:"needs_release_with_object_model,omitempty"`
+	// Protection reports that all nodes support encryption at rest and object lock. It is never cleared.
+	// Releases before protocol 5 reject the field, and print its JSON name as the cause.
+	Protection bool `json:"needs_release_with_encryption_and_object_lock,omitempty"`
 }
 
 // Node is a server process.

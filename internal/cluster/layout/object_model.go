@@ -22,6 +22,7 @@ func (l *Layout) Reduced() *Layout {
 		return l
 	}
 	r := l.Clone()
+	r.hideProtection()
 	r.hideFileSystems()
 	r.ObjectModel = false
 	for name, b := range r.Buckets {
@@ -34,11 +35,12 @@ func (l *Layout) Reduced() *Layout {
 
 // IsReduced reports whether [Layout.ForProtocol] has removed fields from the layout. An old node client
 // stores such a layout and offers it to its peers. No process may adopt the layout, because it shows
-// versioned buckets or file systems as ordinary buckets.
+// versioned, encrypted or locked buckets, or file systems, as ordinary buckets.
 func (l *Layout) IsReduced() bool {
 	_, marked := l.Buckets[reducedMark]
 	_, hidden := l.Buckets[hiddenFileSystemsMark]
-	return marked || hidden
+	_, unprotected := l.Buckets[hiddenProtectionMark]
+	return marked || hidden || unprotected
 }
 
 // ErrReduced is the error for an attempt to use a layout for which [Layout.IsReduced] is true.

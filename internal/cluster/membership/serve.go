@@ -64,7 +64,9 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	l := s.ForProtocol(in.From.Protocol)
 	if l != s.Layout && in.From.Role == foci.RoleData {
 		err := errOldNode
-		if !wire.PredatesObjectModel(in.From.Protocol) {
+		if s.Protection {
+			err = errNoProtection
+		} else if !wire.PredatesObjectModel(in.From.Protocol) {
 			err = errNoFileSystems
 		}
 		if run := uint64(in.From.Incarnation); m.refusedOld.Swap(run) != run {
@@ -99,4 +101,8 @@ func (v *view) versions(sums []uint64) wire.Versions {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Versions(sums)
+}
+
+var errNoProtection error = &foci.Error{
+	Kind: foci.Invalid, Msg: "the node's release does not support the encryption or object lock that this cluster uses", Fix: "upgrade the node",
 }

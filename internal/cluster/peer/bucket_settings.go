@@ -54,10 +54,8 @@ func (p *Peer) AnyNode(call func(foci.NodeID) error) error {
 func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string) error {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
-	if l := p.Layout(); !l.ObjectModel { // an old node would not understand the request
-		if err := p.CheckObjectModel(ctx, l); err != nil {
-			return err
-		}
+	if err := p.CheckBucketChange(ctx, p.Layout(), c); err != nil { // an old node would not understand the request
+		return err
 	}
 	var done *status.Change
 	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
@@ -77,6 +75,17 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 		return errNotInEffect(c.Name, "this client has not received the new layout", err)
 	}
 	return p.AwaitOwners(ctx, c.Name, done.Epoch)
+}
+
+// CheckBucketChange fails unless every node of l supports the settings that c changes.
+func (p *Peer) CheckBucketChange(ctx context.Context, l *layout.Snapshot, c *layout.BucketChange) error {
+	switch {
+	case c.NeedsProtection():
+		return p.CheckProtection(ctx, l)
+	case !l.ObjectModel:
+		return p.CheckObjectModel(ctx, l)
+	}
+	return nil
 }
 
 // EnableObjectModel sets [layout.Layout.ObjectModel] without changing a bucket. It needs administrator
@@ -172,6 +181,15 @@ func (p *Peer) CheckFileSystems(ctx context.Context, l *layout.Snapshot) error {
 		return nil
 	}
 	return p.checkProtocol(ctx, l, wire.ProtocolFileSystems, "file systems", "only the creation of the first file system needs all nodes")
+}
+
+// CheckProtection is like [Peer.CheckObjectModel], for the support of encryption and object lock. It asks
+// no node if l already records that support.
+func (p *Peer) CheckProtection(ctx context.Context, l *layout.Snapshot) error {
+	if l.Protection {
+		return nil
+	}
+	return p.checkProtocol(ctx, l, wire.ProtocolProtection, "encryption and object lock", "only the first use of these features needs all nodes")
 }
 
 // checkProtocol fails unless every node of l speaks the protocol version that the named features need.

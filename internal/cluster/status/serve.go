@@ -55,7 +55,7 @@ type Source interface {
 // Serve responds to a status request. If it fails the request, it also returns the error.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) error {
 	v, err := answer(s, q.What)
-	if l, is := v.(*Layout); is && err == nil && wire.PredatesFileSystems(in.From.Protocol) {
+	if l, is := v.(*Layout); is && err == nil && wire.PredatesProtection(in.From.Protocol) {
 		err = l.reduce(in.From.Protocol)
 	}
 	var b []byte

@@ -7,7 +7,7 @@ import "strconv"
 // build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
-	MaxProtocol = 4
+	MaxProtocol = 5
 )
 
 // ProtocolObjectModel is the first protocol version with versioned records, shared chunks and the
@@ -27,6 +27,15 @@ const ProtocolFileSystems = 4
 // layout that has a file system. Version 0 stands for a request from this process.
 func PredatesFileSystems(protocol uint16) bool {
 	return protocol != 0 && protocol < ProtocolFileSystems
+}
+
+// ProtocolProtection is the first protocol version with encryption at rest and object lock.
+const ProtocolProtection = 5
+
+// PredatesProtection reports whether a peer that uses the given protocol version knows neither
+// encryption at rest nor object lock. Version 0 stands for a request from this process.
+func PredatesProtection(protocol uint16) bool {
+	return protocol != 0 && protocol < ProtocolProtection
 }
 
 // Protocols is a range of protocol versions, both ends included.
