@@ -16,10 +16,21 @@ type Entry struct {
 	Size     uint64 // content size in bytes, including content stored in chunks
 	Length   uint32 // bytes of payload
 	Hash     Hash   // Hash covers the operation, manifest flag, metadata and payload.
+
+	// Encryption is the record's encryption mark. The index does not store marks, so a response has the
+	// mark only for an entry that comes with its metadata or with some of its payload.
+	Encryption Encryption `json:"-"`
 }
 
-// EntrySize is the length of an encoded Entry.
+// EntrySize is the length of an encoded Entry without an encryption mark.
 const EntrySize = 16 + 1 + 1 + 8 + 4 + 16
+
+// The flags of an encoded Entry. Releases without encryption reject flagEncryption as malformed, so
+// they cannot lose a mark or mistake ciphertext for content.
+const (
+	flagManifest   = 1
+	flagEncryption = 2 // the mark follows the hash
+)
 
 // Sum returns the entry's contribution to [ReplicaState.Sum]: a hash of its version,
 // operation and content hash.
@@ -35,9 +46,18 @@ func (e *Entry) Sum() Hash {
 // Append appends the binary encoding to b.
 func (e *Entry) Append(b []byte) []byte {
 	b = codec.AppendVersion(b, e.Version)
-	b = codec.AppendBool(append(b, byte(e.Op)), e.Manifest)
-	b = codec.AppendU32(codec.AppendU64(b, e.Size), e.Length)
-	return append(b, e.Hash[:]...)
+	var flags byte
+	if e.Manifest {
+		flags |= flagManifest
+	}
+	if e.Encryption != "" {
+		flags |= flagEncryption
+	}
+	b = codec.AppendU32(codec.AppendU64(append(b, byte(e.Op), flags), e.Size), e.Length)
+	if b = append(b, e.Hash[:]...); e.Encryption != "" {
+		b = codec.AppendString(b, string(e.Encryption))
+	}
+	return b
 }
 
 // Decode reads an entry. It marks the message as malformed if the operation is unknown or a size
@@ -52,11 +72,17 @@ func (e *Entry) Decode(r *codec.Reader) {
 func (e *Entry) decode(r *codec.Reader) {
 	e.Version = r.Version()
 	e.Op = Op(r.U8())
-	e.Manifest = r.Bool()
+	flags := r.U8()
+	e.Manifest = flags&flagManifest != 0
 	e.Size = r.U64()
 	e.Length = r.U32()
 	r.Fixed(e.Hash[:])
-	if e.Length > foci.MaxPayload || e.Size > 1<<62 {
+	if e.Encryption = ""; flags&flagEncryption != 0 {
+		if e.Encryption = Encryption(r.String(MaxEncryption)); e.Encryption == "" || !e.HasValidEncryption() {
+			r.Fail()
+		}
+	}
+	if flags > flagManifest|flagEncryption || e.Length > foci.MaxPayload || e.Size > 1<<62 {
 		r.Fail()
 	}
 }
