@@ -32,7 +32,11 @@ type BucketSettings struct {
 	// Quota replaces the bucket's limits, and &Quota{} removes them. A field that is [KeepLimit]
 	// leaves that limit as it is.
 	Quota *Quota
-	Why   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
+	// Encryption replaces the bucket's default encryption, and &Encryption{} removes it. The replicas encrypt
+	// every later write to the bucket under this master key, unless the write names another key. Stored
+	// objects do not change. Customer must be false.
+	Encryption *Encryption
+	Why        string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 }
 
 // KeepLimit, as a field of BucketSettings.Quota, leaves one limit of the quota unchanged.
@@ -83,6 +87,12 @@ func (s *BucketSettings) change(name string) (*layout.BucketChange, error) {
 		}
 		c.QuotaBytes, c.QuotaObjects = newLimit(q.Bytes), newLimit(q.Objects)
 	}
+	if e := s.Encryption; e != nil {
+		if err := e.checkDefault(); err != nil {
+			return nil, foci.Errorf(foci.Invalid, "bucket %s: %w", name, err)
+		}
+		c.Encryption = &e.Key
+	}
 	if *c == (layout.BucketChange{Name: name}) {
 		return nil, foci.Errorf(foci.Invalid, "bucket %s: the settings change nothing: specify a versioning state or a quota", name)
 	}
@@ -110,6 +120,7 @@ func (b *Bucket) addSettings(entry *layout.Bucket) {
 		b.Versioning = Versioning(entry.Versioning.String())
 	}
 	b.Migrating = entry.Migrating
+	b.Encryption = Encryption{Key: entry.Encryption}
 	b.FileSystem = entry.FileSystem || entry.Creating != nil && entry.Creating.FileSystem
 	if q := Quota(entry.Quota); q != (Quota{}) {
 		b.Quota = &q

@@ -40,6 +40,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if strings.HasPrefix(name, wire.AskSharing) {
 		return ad.enableSharing()
 	}
+	if request, is := strings.CutPrefix(name, wire.AskKey); is {
+		return ad.layouts.requireKey(request)
+	}
 	if text, is := strings.CutPrefix(name, status.AskCollect); is {
 		return ad.collect(text, start)
 	}

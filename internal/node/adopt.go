@@ -21,6 +21,7 @@ func (ls *layoutService) adopt(s *layout.Snapshot) error {
 	if err := identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.LayoutFile, s.Layout); err != nil {
 		return err
 	}
+	ls.useDataKeys(s.Layout)
 	ls.adopting.Store(uint64(s.Epoch))
 	ls.backends.openAdded(s)
 	var forgotten error // a backend that was just opened may have used an epoch that is missing from the history of s

@@ -26,6 +26,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	switch {
 	case q.Recover != nil:
 		entry.Action = "layout.recover"
+	case q.RotateKey != "":
+		entry.Action = "key.rotate"
 	case q.SetBucket != nil:
 		entry.Action, entry.Bucket = "bucket.set", q.SetBucket.Name
 	case q.Bucket != nil && q.Bucket.Remove:

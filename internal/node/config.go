@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -42,6 +43,8 @@ type Config struct {
 	// which New allows only on loopback addresses unless Insecure is set.
 	Auth     *auth.Credentials
 	Insecure bool
+	// MasterKeys holds the master keys for encryption at rest. Nil means that the node has none.
+	MasterKeys *keyring.Masters
 
 	// Multicast is the multicast group and port for node discovery, which needs a cluster key in Auth.
 	// Zero disables multicast.

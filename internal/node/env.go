@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -27,6 +28,9 @@ type env struct {
 	traces  status.Traces
 	tasks   sync.WaitGroup  // goroutines of requests and of the node
 	running context.Context // canceled by Close
+
+	keys       *keyring.Ring         // keys follows the layout and the master key file.
+	keyFileErr atomic.Pointer[error] // keyFileErr is the result of the last reload of the master key file.
 }
 
 // fetchLayout starts a search for a newer layout.

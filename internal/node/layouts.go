@@ -42,6 +42,7 @@ type layoutService struct {
 
 	turn       chan struct{} // capacity 1; see takeTurn
 	gateFailed gateFailure   // guarded by turn
+	keyFailed  keyFailure    // guarded by turn
 }
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
@@ -136,6 +137,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	defer cancel()
 	if q.Recover != nil {
 		return ls.recoverKeepers(ctx, q, commit)
+	}
+	if q.RotateKey != "" {
+		return ls.rotateKey(ctx, q, commit)
 	}
 	if q.SetBucket != nil {
 		return ls.setBucket(ctx, q, commit)

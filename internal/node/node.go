@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/node/watchlist"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/beacon"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -59,7 +60,7 @@ func New(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{env: env{cfg: cfg, log: cfg.Logger}}
+	n := &Node{env: env{cfg: cfg, log: cfg.Logger, keys: keyring.NewRing(cfg.MasterKeys)}}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
 	n.home = n.newDisk(cfg.Dir)

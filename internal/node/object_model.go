@@ -67,7 +67,11 @@ func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest,
 	}
 	defer leave()
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := l.SetBucket(q.SetBucket)
+		base, err := ls.withBucketKey(ctx, l, q.SetBucket)
+		if err != nil {
+			return nil, err
+		}
+		next, err := base.SetBucket(q.SetBucket)
 		if err == nil {
 			err = ls.peer.Load().CheckBucketChange(ctx, l, q.SetBucket)
 		}

@@ -203,6 +203,7 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 			return nil, notWritable(filepath.Join(n.cfg.Dir, identity.LayoutFile), "the file cannot be written", err)
 		}
 	}
+	n.useDataKeys(newest)
 	n.layout.Adopt(s)
 	return newest, nil
 }

@@ -44,6 +44,8 @@ type Bucket struct {
 	// being imported.
 	Migrating bool  `json:"migrating,omitempty"`
 	Quota     Quota `json:"quota,omitzero"`
+	// Encryption names the master key under which the replicas encrypt all new records, or is empty.
+	Encryption string `json:"encryption,omitempty"`
 
 	// FileSystem marks a bucket whose objects only a file system may change. Releases before protocol 4
 	// reject the field, and print its JSON name as the cause.
@@ -142,11 +144,11 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 // RemoveBucket removes a bucket from the list of created buckets, or cancels
 // its creation. The caller has checked that the bucket is empty. An object
 // written in the meantime is kept, and the bucket then stays listed. The bucket
-// loses its versioning state, its quota and its file system mark.
+// loses its versioning state, its quota, its default encryption and its file system mark.
 func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	next := l.next()
 	b, known := next.Buckets[name]
-	if b.Versioning != record.VersioningOff || b.FileSystem {
+	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" {
 		next.recordSwitch([]TokenRange{{}}) // clients plan their writes by these settings
 	}
 	b.clearSettings()

@@ -22,6 +22,8 @@ type BucketChange struct {
 	// QuotaBytes and QuotaObjects each replace one limit. A pointer to 0 removes the limit.
 	QuotaBytes   *int64 `json:"quota_bytes,omitempty"`
 	QuotaObjects *int64 `json:"quota_objects,omitempty"`
+	// Encryption replaces [Bucket.Encryption]. The layout must have a data key for the name.
+	Encryption *string `json:"encryption,omitempty"`
 
 	// Legacy reports that release 4d0204f6 has kept versions of the bucket outside the objects' logs.
 	// If this change gives the bucket its first versioning state, it also sets [Bucket.Migrating].
@@ -35,14 +37,14 @@ type BucketChange struct {
 
 // NeedsProtection reports whether the change sets [Layout.Protection], and so needs protocol 5 on every node.
 func (c *BucketChange) NeedsProtection() bool {
-	return false
+	return c.Encryption != nil && *c.Encryption != ""
 }
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
 // list is added, on the groups that it already uses. SetBucket also sets [Layout.ObjectModel], so the
 // caller must have checked that all nodes support the object model. A zero change only sets that flag.
 //
-// If the versioning state or Migrating changes, every request with an older epoch becomes stale.
+// If the versioning state, Migrating or the default encryption changes, every request with an older epoch becomes stale.
 func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 	if *c == (BucketChange{}) {
 		return l.EnableObjectModel()
@@ -65,7 +67,7 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 		old.Groups = append(old.Groups, next.DefaultGroups...)
 	}
 	b := c.apply(old)
-	if b.Versioning != old.Versioning || b.Migrating != old.Migrating {
+	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.Encryption != old.Encryption {
 		next.recordSwitch([]TokenRange{{}}) // the whole ring
 	}
 	next.ObjectModel = true
@@ -85,6 +87,9 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 	if c.Migrating != nil {
 		b.Migrating = *c.Migrating
 	}
+	if c.Encryption != nil {
+		b.Encryption = *c.Encryption
+	}
 	if c.QuotaBytes != nil {
 		b.Quota.Bytes = *c.QuotaBytes
 	}
@@ -96,11 +101,12 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 
 // hasSettings reports whether the bucket uses a field that needs [Layout.ObjectModel].
 func (b *Bucket) hasSettings() bool {
-	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{} || b.FileSystem
+	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{} || b.FileSystem || b.Encryption != ""
 }
 
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
+	b.clearProtection()
 }
 
 // checkSettings validates the versioning state and the quota of a bucket.

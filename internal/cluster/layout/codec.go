@@ -51,7 +51,7 @@ func Parse(b []byte) (*Layout, error) {
 		Nodes: make([]Node, len(f.Nodes)), Backends: make([]Backend, len(f.Backends)), Buckets: f.Buckets,
 		Keepers: f.Keepers, Moves: f.Moves, Since: f.Since, Recent: f.Recent,
 		Lineage: f.Lineage, Ended: f.Ended, History: f.History, ObjectModel: f.ObjectModel,
-		Protection: f.Protection,
+		Protection: f.Protection, DataKeys: f.DataKeys,
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -82,8 +82,9 @@ type file struct {
 	Ended         endedList   `json:"ended"`
 	History       eventList   `json:"history"`
 
-	ObjectModel bool `json:"needs_release_with_object_model"`
-	Protection  bool `json:"needs_release_with_encryption_and_object_lock"`
+	ObjectModel bool    `json:"needs_release_with_object_model"`
+	Protection  bool    `json:"needs_release_with_encryption_and_object_lock"`
+	DataKeys    keyList `json:"data_keys"`
 }
 
 type fileNode struct {

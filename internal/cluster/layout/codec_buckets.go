@@ -15,6 +15,7 @@ type fileBucket struct {
 	Versioning record.Versioning `json:"versioning"`
 	Migrating  bool              `json:"migrating"`
 	Quota      Quota             `json:"quota"`
+	Encryption string            `json:"encryption"`
 
 	FileSystem bool `json:"needs_release_with_file_systems"`
 }
@@ -30,6 +31,7 @@ type fileCreating struct {
 func (f *fileBucket) bucket() Bucket {
 	b := Bucket{Groups: f.Groups, Retention: f.Retention, Since: f.Since, Removed: f.Removed, Versioning: f.Versioning, Migrating: f.Migrating, Quota: f.Quota}
 	b.FileSystem = f.FileSystem
+	b.Encryption = f.Encryption
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -42,6 +43,8 @@ type Layout struct {
 	// Protection reports that all nodes support encryption at rest and object lock. It is never cleared.
 	// Releases before protocol 5 reject the field, and print its JSON name as the cause.
 	Protection bool `json:"needs_release_with_encryption_and_object_lock,omitempty"`
+	// DataKeys are the wrapped keys that encrypt records. A key is never removed.
+	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
 }
 
 // Node is a server process.
@@ -134,7 +137,7 @@ func (l *Layout) Clone() *Layout {
 	for i := range c.Backends {
 		c.Backends[i].Points = slices.Clone(c.Backends[i].Points)
 	}
-	c.Keepers = slices.Clone(l.Keepers)
+	c.Keepers, c.DataKeys = slices.Clone(l.Keepers), slices.Clone(l.DataKeys)
 	c.Moves = slices.Clone(l.Moves)
 	for i := range c.Moves {
 		c.Moves[i].TokenRanges = slices.Clone(c.Moves[i].TokenRanges)

@@ -25,7 +25,7 @@ func (l *Layout) hideProtection() {
 	if !l.Protection {
 		return
 	}
-	l.Protection = false
+	l.Protection, l.DataKeys = false, nil
 	for name, b := range l.Buckets {
 		b.clearProtection()
 		l.Buckets[name] = b
@@ -35,6 +35,7 @@ func (l *Layout) hideProtection() {
 
 // clearProtection clears the settings that need [Layout.Protection].
 func (b *Bucket) clearProtection() {
+	b.Encryption = ""
 }
 
 // checkProtection validates the fields for encryption and object lock.

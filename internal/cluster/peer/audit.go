@@ -8,8 +8,18 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// serveStatus serves a status request. A request that starts a task is recorded in the audit log.
+// serveStatus serves a status request. A request that starts a task or creates a data key is recorded
+// in the audit log.
 func (p *Peer) serveStatus(in *mesh.Incoming, q *wire.Ask) {
+	if request, is := strings.CutPrefix(q.What, wire.AskKey); is {
+		e := in.AuditEntry("key.first_use")
+		bucket, name, _ := strings.Cut(request, "/")
+		e.Bucket, e.Detail = bucket, map[string]string{"master_key": name}
+		if status.Serve(in, q, p) == nil { // A failure changes nothing, and any writer can cause one.
+			p.cfg.Mesh.Audit.Change(e, nil)
+		}
+		return
+	}
 	task, starts := strings.CutPrefix(q.What, wire.Do)
 	if !starts {
 		_ = status.Serve(in, q, p) // The requester has received the error.

@@ -50,6 +50,9 @@ type ChangeRequest struct {
 	// create the bucket.
 	SetBucket *layout.BucketChange `json:"set_bucket,omitempty"`
 
+	// RotateKey names a master key whose newest generation takes over. It may be combined only with Why.
+	RotateKey string `json:"rotate_key,omitempty"`
+
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
 	Recover *Recover       `json:"recover,omitempty"` // may be combined only with Why
 	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history

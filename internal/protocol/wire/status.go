@@ -18,6 +18,13 @@ const Do = "do "
 // The response is the epoch of a layout that allows them. The prefix is short so that any name fits.
 const AskSharing = "+"
 
+// AskKey, followed by a bucket's name, a slash and the name of a master key, asks a node to create the data
+// key for that master key. The response is the epoch of a layout that has the data key.
+const AskKey = "="
+
+// maxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
+const maxAsk = 128
+
 // Ask requests a named status report from a process; see package status. The
 // response is JSON in the body.
 type Ask struct{ What string }
@@ -26,7 +33,7 @@ type Ask struct{ What string }
 func (a *Ask) Append(b []byte) []byte { return codec.AppendString(b, a.What) }
 
 // Decode reads the encoding that Append writes.
-func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(64) }
+func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(maxAsk) }
 
 // needs opens AskNode to every client, because clients need it to choose a
 // path. Actions require Admin, because they cost disk time. Other reports
@@ -38,6 +45,9 @@ func (a *Ask) needs() Need {
 		return Need{Anyone: true}
 	case strings.HasPrefix(a.What, AskSharing):
 		return Need{Op: rights.Write, Verb: "write", Bucket: a.What[len(AskSharing):]}
+	case strings.HasPrefix(a.What, AskKey):
+		bucket, _, _ := strings.Cut(a.What[len(AskKey):], "/")
+		return Need{Op: rights.Write, Verb: "write", Bucket: bucket}
 	case strings.HasPrefix(a.What, Do):
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	}

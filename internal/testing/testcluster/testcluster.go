@@ -16,8 +16,16 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
+
+// NamedKey is the name of the second key in MasterKeys.
+const NamedKey = "payroll"
+
+// MasterKeys holds the master keys of the nodes of all clusters in this process, unless Config.Change
+// replaces them. The names are "default" and NamedKey.
+var MasterKeys = keyring.Generate(keyring.Default, NamedKey)
 
 // Config describes a cluster.
 type Config struct {
@@ -89,7 +97,7 @@ func (c *Cluster) Dir(i int) string { return filepath.Join(c.cfg.Dir, Name(i)) }
 func (c *Cluster) Start(i int) (err error) {
 	cfg := node.Config{
 		Cluster: "test", Dir: c.Dir(i), Name: Name(i),
-		Layout: c.Layout, Role: foci.RoleData, Grace: 100 * time.Millisecond, Logger: Logger(),
+		Layout: c.Layout, Role: foci.RoleData, Grace: 100 * time.Millisecond, Logger: Logger(), MasterKeys: MasterKeys,
 	}
 	if c.cfg.Change != nil {
 		c.cfg.Change(i, &cfg)

@@ -1,0 +1,148 @@
+package peer
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// RequireKey makes sure that the cluster can encrypt records under the named master key. With an empty name,
+// it only makes sure that all nodes support encryption. A writer must call it before it sends a record that
+// is marked for encryption, because an old replica would ignore the mark.
+//
+// RequireKey sends no request if the layout already has the name's data key. Otherwise it asks a node to
+// create the data key, which needs the right to write to the bucket, and needs all nodes to be up. It fails
+// with Invalid if a node lacks the master key or runs an older release.
+func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
+	l := p.Layout()
+	if l.Protection && (name == "" || l.CurrentKey(name) != nil) {
+		return nil
+	}
+	if name != "" {
+		if err := keyring.CheckName(name); err != nil {
+			return err
+		}
+	}
+	_, err := p.changeKeys(ctx, func(ctx context.Context, n foci.NodeID) (epoch foci.Epoch, err error) {
+		err = p.ask(ctx, n, wire.MethodStatus, &wire.Ask{What: wire.AskKey + bucket + "/" + name}, &epoch)
+		return epoch, p.Layout().NameNodesIn(err)
+	})
+	return err
+}
+
+// isKeyRequest reports whether q asks a node to create a data key.
+func isKeyRequest(q codec.Message) bool {
+	ask, is := q.(*wire.Ask)
+	return is && strings.HasPrefix(ask.What, wire.AskKey)
+}
+
+// RotateKey wraps the data keys of a name with the newest generation of that master key, and returns the epoch
+// of a layout that contains the change. It needs administrator rights. It returns when this process has that layout.
+func (p *Peer) RotateKey(ctx context.Context, name, why string) (foci.Epoch, error) {
+	if err := keyring.CheckName(name); err != nil { // An empty name would make the request another kind of change.
+		return 0, err
+	}
+	return p.changeKeys(ctx, func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {
+		done, err := p.ChangeLayout(ctx, n, &status.ChangeRequest{RotateKey: name, Why: why}, false)
+		if err != nil {
+			return 0, err
+		}
+		return done.Epoch, nil
+	})
+}
+
+// changeKeys sends an idempotent request to any node, and waits for the layout that the response names.
+func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.NodeID) (foci.Epoch, error)) (epoch foci.Epoch, err error) {
+	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
+	defer cancel()
+	if err := p.CheckProtection(ctx, p.Layout()); err != nil { // an old node would not understand the request
+		return 0, err
+	}
+	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+		err = p.AnyNode(func(n foci.NodeID) (err error) {
+			epoch, err = send(ctx, n)
+			return err
+		})
+		if err == nil {
+			return epoch, p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout)
+		}
+		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
+			return 0, err
+		}
+	}
+}
+
+// KeyReport lists the master keys of one node.
+type KeyReport struct {
+	Node    string           `json:"-"` // Node is the node's name.
+	Err     error            `json:"-"` // Err says why the node did not respond, or is nil.
+	Epoch   foci.Epoch       `json:"epoch"`
+	Masters []keyring.Master `json:"master_keys"`
+}
+
+// KeyReports asks each of the nodes for its master keys.
+func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport {
+	reports := make([]KeyReport, len(nodes))
+	var eg errgroup.Group
+	eg.SetLimit(maxAsked)
+	for i := range nodes {
+		eg.Go(func() error {
+			r := &reports[i]
+			if r.Node = nodes[i].Name; nodes[i].ID == p.cfg.Mesh.Node {
+				s := p.Status()
+				r.Epoch, r.Masters = s.Epoch, s.MasterKeys
+			} else {
+				r.Err = p.Ask(ctx, nodes[i].ID, status.AskNode, r)
+			}
+			return nil
+		})
+	}
+	_ = eg.Wait() // The goroutines return no errors.
+	return reports
+}
+
+// AgreedKey returns the newest generation of a master key. It fails unless every node has responded, and
+// has the same newest generation. The error names the other nodes.
+func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
+	var silent, lacking, holders []string
+	var cause error
+	newest := make(map[keyring.ID]bool)
+	agreed := keyring.Master{Name: name}
+	for _, r := range reports {
+		switch fingerprint, has := keyring.Newest(r.Masters, name); {
+		case r.Err != nil:
+			silent, cause = append(silent, r.Node), r.Err
+		case !has:
+			lacking = append(lacking, r.Node)
+		default:
+			newest[fingerprint], agreed.Fingerprint = true, fingerprint
+			holders = append(holders, r.Node+" has "+fingerprint.String())
+		}
+	}
+	const copyFile = "copy the same master key file to every node, set encryption.master_key_file in foci.toml, and reload the nodes"
+	e := &foci.Error{Kind: foci.Invalid, Where: "master key " + name, Fix: copyFile}
+	switch {
+	case len(lacking) > 0 && len(holders) == 0:
+		e.Msg, e.Fix = "no node has a master key of this name", "use a name that foci key ls lists, or create the key with foci key create"
+	case len(lacking) > 0:
+		e.Msg = "every node needs the key, but these nodes lack it: " + nameList(lacking)
+	case len(newest) > 1:
+		e.Msg = "the nodes have different keys of this name: " + nameList(holders)
+	case len(silent) > 0:
+		e.Kind, e.Err = foci.Unreachable, cause
+		e.Msg = "every node needs the key, but these nodes did not report their keys: " + nameList(silent)
+		e.Fix = "start these nodes or remove them from the layout; only the first use of a key and its rotation need all nodes"
+	default:
+		return agreed, nil
+	}
+	return keyring.Master{}, e
+}
