@@ -51,7 +51,7 @@ func (o *Object) head(ctx context.Context) (record.Head, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.Entries[0].Entry != first.Entry || len(body) != int(first.Length) {
+	if !m.Entries[0].Same(&first.Entry) || len(body) != int(first.Length) {
 		return nil, foci.Errorf(foci.Corrupt, "version %v: received %d of %d bytes of its chunk manifest", at, len(body), first.Length)
 	}
 	return record.DecodeHead(body)

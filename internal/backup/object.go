@@ -214,7 +214,7 @@ func (o *outline) subsetOf(previous *outline) bool {
 		for len(rest) > 0 && rest[0].Version.Less(e.Version) {
 			rest = rest[1:]
 		}
-		if len(rest) == 0 || rest[0].Entry != *e {
+		if len(rest) == 0 || !rest[0].Same(e) {
 			return false
 		}
 	}

@@ -22,8 +22,7 @@ func visibleID(in *mesh.Incoming, b *store.Backend, s *wire.Scope, id foci.ID) f
 	if !access.Blind(serve.Requester(in), s) {
 		return id
 	}
-	log, _, err := b.Fetch(&wire.Fetch{ID: id, Limit: 1}, nil)
-	if err == nil && !rights.IsReserved(log.Name.Bucket) {
+	if name, err := b.NameOf(id); err == nil && !rights.IsReserved(name.Bucket) {
 		return id
 	}
 	id[len(id)-1] ^= 1
@@ -112,9 +111,9 @@ func bucketOf(b *store.Backend, s *wire.Scope, id foci.ID) string {
 	if bucket, ok := s.Within(id); ok {
 		return bucket
 	}
-	log, _, err := b.Fetch(&wire.Fetch{ID: id, Limit: 1}, nil)
+	name, err := b.NameOf(id)
 	if err != nil {
 		return ""
 	}
-	return log.Name.Bucket
+	return name.Bucket
 }

@@ -32,6 +32,8 @@ type Item struct {
 	Described bool                 // Header is valid, and so is Meta if Options.Describe is set
 	Header    record.VersionHeader // Header is zero unless the base is versioned.
 	Meta      []byte
+
+	Encryption record.Encryption // Encryption is the mark of the base record, if Described is set.
 }
 
 // Step is the caller's next action. Exactly one field is set.
@@ -209,7 +211,7 @@ func (w *Walk) consume(l *level) {
 		w.show(Item{Key: e.prefix, Prefix: true})
 		l.pass(e.prefix)
 	case shown:
-		it := Item{Key: e.Key, ReplicaState: e.ReplicaState, Described: e.Described, Meta: e.Meta}
+		it := Item{Key: e.Key, ReplicaState: e.ReplicaState, Described: e.Described, Meta: e.Meta, Encryption: e.Encryption}
 		if e.Described && e.ReplicaState.BaseOp.IsVersioned() {
 			n := min(len(e.Meta), record.VersionHeaderSize)
 			it.Described, it.Meta = codec.Unmarshal(e.Meta[:n], &it.Header) == nil, e.Meta[n:]

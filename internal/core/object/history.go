@@ -258,10 +258,17 @@ func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.
 	return rec, err
 }
 
-// Join concatenates the content of recs, which must be [Joinable], into rec and seals rec.
+// Join concatenates the content of recs, which must be [Joinable], into rec and seals rec. The result
+// has the first encryption mark among recs, so that no encrypted part is stored again in plain text.
 func Join(rec *record.Record, recs []record.Record) error {
 	for i := range recs {
 		r := &recs[i]
+		if r.Encryption.IsCustomer() && len(recs) > 1 {
+			return record.ErrCustomerAppend
+		}
+		if rec.Encryption == "" {
+			rec.Encryption = r.Encryption
+		}
 		if r.Size == 0 {
 			continue
 		}

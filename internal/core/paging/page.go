@@ -28,7 +28,7 @@ func (p *page) seek(want *record.Entry) bool {
 	for len(p.entries) > 0 && p.entries[0].Version.Less(want.Version) {
 		p.body, p.entries, p.offset = p.body[p.entries[0].Bytes:], p.entries[1:], 0
 	}
-	return len(p.entries) > 0 && p.entries[0].Entry == *want
+	return len(p.entries) > 0 && p.entries[0].Same(want)
 }
 
 // payload returns the part of the wanted entry's payload that is in the page, starting at the given

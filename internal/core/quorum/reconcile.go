@@ -334,6 +334,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 		return foci.Errorf(foci.Gone, "record %v was destroyed during the repair", t.entry.Version)
 	}
 	rec := record.Record{Entry: t.entry, ID: r.id, Name: m.Name, Meta: m.Entries[0].Meta, Payload: body}
+	rec.Encryption = m.Entries[0].Encryption // t.entry may come from an index, which has no marks
 	if err := rec.Check(); err != nil {
 		return err
 	}

@@ -25,8 +25,6 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 			return foci.Errorf(foci.Protocol, "version %v: the entry announces %d of %d bytes from offset %d, but %d were received", e.Version, e.Bytes, e.Length, offset, len(rest))
 		case !e.Manifest && e.Size != uint64(e.Length):
 			return foci.Errorf(foci.Corrupt, "version %v: the content size %d differs from the payload length %d", e.Version, e.Size, e.Length)
-		case e.Encryption.IsSealed() && !f.Sealed:
-			return foci.Errorf(foci.Protocol, "version %v: the replica sent ciphertext instead of the content", e.Version)
 		case i == 0 && e.Bytes < min(f.MaxBytes, e.Length-offset):
 			return foci.Errorf(foci.Protocol, "version %v: %d bytes received, want %d", e.Version, e.Bytes, min(f.MaxBytes, e.Length-offset))
 		case i > 0 && !m.Entries[i-1].Version.Less(e.Version), e.Version.Less(f.From), !f.To.IsZero() && f.To.Less(e.Version):
@@ -34,7 +32,7 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 		}
 		data := rest[:e.Bytes]
 		rest = rest[e.Bytes:]
-		if e.Length > 0 && e.Bytes == e.Length && !e.Encryption.IsSealed() && e.Hash != record.ContentHash(e.Op, e.Manifest, e.Meta, data) {
+		if e.Length > 0 && e.Bytes == e.Length && e.Hash != record.ContentHash(e.Op, e.Manifest, e.Meta, data) {
 			return foci.Errorf(foci.Corrupt, "version %v: its content does not match its hash", e.Version)
 		}
 	}

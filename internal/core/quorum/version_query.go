@@ -36,15 +36,16 @@ func (v *state) describes(object *record.ReplicaState) bool {
 // versionQuery is the phase that collects replica states from a quorum. It queries the nearest
 // groups first, and one more whenever a group is slow or fails.
 type versionQuery struct {
-	id     foci.ID
-	inline uint32 // maximum content bytes to request inline from the first group
-	intent wire.Purpose
-	order  []foci.Group
-	asked  int
-	open   int
-	states []state
-	hedge  time.Duration // time at which the next group is asked (hedging)
-	unused []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
+	id      foci.ID
+	inline  uint32 // maximum content bytes to request inline from the first group
+	intent  wire.Purpose
+	appends bool // the write is an append
+	order   []foci.Group
+	asked   int
+	open    int
+	states  []state
+	hedge   time.Duration // time at which the next group is asked (hedging)
+	unused  []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
 }
 
 // queryStorage is inline storage for an operation's first requests and responses.
@@ -60,7 +61,7 @@ func (q *versionQuery) useStorage(r *queryStorage) { q.unused, q.states = r.quer
 func (q *versionQuery) start(o *op, now time.Duration, order []foci.Group) {
 	o.begin()
 	kept := q.states
-	*q = versionQuery{id: q.id, inline: q.inline, intent: q.intent, order: order, states: q.states[:0], unused: q.unused}
+	*q = versionQuery{id: q.id, inline: q.inline, intent: q.intent, appends: q.appends, order: order, states: q.states[:0], unused: q.unused}
 	if mutant.On(mutant.KeepVotes) {
 		q.states = kept
 	}
@@ -77,6 +78,7 @@ func (q *versionQuery) askNext(o *op) {
 	m := &q.unused[0]
 	q.unused = q.unused[1:]
 	m.ID, m.Epoch, m.Group, m.For = q.id, o.cfg.Plan.Epoch, q.order[q.asked], q.intent
+	m.Appends = q.appends
 	if m.For == wire.ForStat && q.asked > 0 {
 		m.For = wire.ForRead // only one response needs to carry the metadata
 	}
@@ -168,6 +170,18 @@ func (q *versionQuery) count() uint32 {
 		}
 	}
 	return n
+}
+
+// encryption returns the mark that an append inherits. Only replicas with the newest base count.
+func (q *versionQuery) encryption() (mark record.Encryption) {
+	var base foci.Version
+	for i := range q.states {
+		reply := &q.states[i].reply
+		if c := reply.ReplicaState.Base.Compare(base); c > 0 || c == 0 && mark == "" {
+			base, mark = reply.ReplicaState.Base, reply.Encryption
+		}
+	}
+	return mark
 }
 
 // refuses reports whether a replica has a base on top of which a record with the given operation

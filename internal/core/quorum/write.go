@@ -53,7 +53,7 @@ type store struct {
 // NewWrite returns the machine for one transaction. rec must be complete except for its
 // version, and its payload must not change until Idle reports true.
 func NewWrite(cfg Config, rec record.Record) *Write {
-	w := &Write{op: op{cfg: cfg}, rec: rec, query: versionQuery{id: rec.ID, intent: wire.ForWrite}}
+	w := &Write{op: op{cfg: cfg}, rec: rec, query: versionQuery{id: rec.ID, intent: wire.ForWrite, appends: rec.Op == record.OpAppend}}
 	w.query.useStorage(&w.storage)
 	return w
 }
@@ -191,6 +191,10 @@ func (w *Write) choose() {
 	if w.query.refuses(w.rec.Op) && !mutant.On(mutant.StrictUnseen) {
 		w.outbid = 1 // refuse as a replica would; see promise.Fenced
 		w.finish(foci.Errorf(foci.Outbid, "the object has fencing tokens, so it does not accept an unconditional %v", w.rec.Op))
+		return
+	}
+	if err := w.rec.Inherit(w.query.encryption()); err != nil { // only the query of an append reports a mark
+		w.finish(err)
 		return
 	}
 	seen := w.query.seen()

@@ -30,7 +30,7 @@ func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err 
 		}
 		size := 0
 		for i := range log.Entries {
-			size += len(log.Entries[i].Meta) + 64
+			size += len(log.Entries[i].Meta) + len(log.Entries[i].Encryption) + 64
 		}
 		if log.More && len(log.Entries) == 0 || heads > 0 && heads+size > maxHeadBytes { // the object does not fit
 			break

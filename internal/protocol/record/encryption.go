@@ -4,17 +4,16 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
 )
 
-// Encryption is a record's encryption mark. It has one of four forms:
+// Encryption is a record's encryption mark. It has one of three forms:
 //
 //   - The zero value: the record is stored as it is, unless its bucket has a default key.
 //   - [EncryptWith]: replicas store the record encrypted under the named key. In memory and on the
 //     wire, the record's metadata and payload are plain text.
 //   - [CustomerEncrypted]: the payload, or the content that it refers to, is ciphertext under a key
 //     that only the customer has (SSE-C). Replicas store the record as it is.
-//   - [Envelope.Encryption]: the record is in sealed form, as on disk and in backups. Its metadata and
-//     payload are ciphertext of the same length as the plain text.
 //
 // The content hash does not cover the mark, because a replica adds the mark of a bucket's default key.
 // Code that stores a record again must therefore copy the mark.
@@ -22,27 +21,14 @@ import (
 // The value is the mark's binary encoding. It is a string so that entries stay comparable.
 type Encryption string
 
-// The first byte of a mark.
-const (
-	markKey      = 1 // followed by the key's name
-	markCustomer = 2
-	markSealed   = 3 // followed by an Envelope
-)
-
 // CustomerEncrypted marks content that a gateway has encrypted with a customer's key.
 const CustomerEncrypted Encryption = "\x02"
 
-// The sizes of the parts of an [Envelope].
-const (
-	MaxKeyName  = 255
-	KeyIDSize   = 8
-	SaltSize    = 16
-	TagSize     = 16
-	SealedBlock = 64 << 10 // payload bytes that one tag authenticates
+// markKey is the first byte of a mark that continues with the name of a key.
+const markKey = "\x01"
 
-	// MaxEncryption is the length of the longest mark.
-	MaxEncryption = 2 + MaxKeyName + KeyIDSize + SaltSize + TagSize*(1+foci.MaxPayload/SealedBlock)
-)
+// MaxKeyName is the length of the longest key name that a mark can hold.
+const MaxKeyName = 255
 
 // EncryptWith returns the mark that makes replicas encrypt a record under the named key. An empty name
 // gives the zero mark.
@@ -50,30 +36,23 @@ func EncryptWith(key string) Encryption {
 	if key == "" {
 		return ""
 	}
-	return "\x01" + Encryption(key)
+	return markKey + Encryption(key)
 }
 
 // Key returns the name of the key under which replicas encrypt the record, or "" if they do not.
 func (m Encryption) Key() string {
-	if len(m) > 0 && m[0] == markKey {
-		return string(m[1:])
+	if m == "" || m[:1] != markKey {
+		return ""
 	}
-	e, _ := m.Envelope()
-	return e.Key
+	return string(m[1:])
 }
 
 // IsCustomer reports whether the content is ciphertext under a customer's key.
-func (m Encryption) IsCustomer() bool { return len(m) > 0 && m[0] == markCustomer }
+func (m Encryption) IsCustomer() bool { return m == CustomerEncrypted }
 
-// IsSealed reports whether the record is in sealed form.
-func (m Encryption) IsSealed() bool { return len(m) > 0 && m[0] == markSealed }
-
-// Opened returns the mark that the record has after a replica has decrypted it.
-func (m Encryption) Opened() Encryption {
-	if m.IsSealed() {
-		return EncryptWith(m.Key())
-	}
-	return m
+// Valid reports whether the mark is well formed.
+func (m Encryption) Valid() bool {
+	return m == "" || m.IsCustomer() || m.Key() != "" && len(m.Key()) <= MaxKeyName
 }
 
 // String describes the mark for messages.
@@ -87,57 +66,26 @@ func (m Encryption) String() string {
 	return "key " + strconv.Quote(m.Key())
 }
 
-// Envelope holds everything except the key that is needed to decrypt a record in sealed form.
-type Envelope struct {
-	Key   string          // Key is the name of the master key.
-	KeyID [KeyIDSize]byte // KeyID identifies the data key.
-	Salt  [SaltSize]byte  // Salt is random, and makes the record's own key unique.
-	// Tags holds the authentication tag of the metadata, followed by one tag for each encrypted
-	// block of the payload.
-	Tags string
-}
+// Append appends the binary encoding to b.
+func (m *Encryption) Append(b []byte) []byte { return codec.AppendString(b, string(*m)) }
 
-// Encryption returns the mark of a record in sealed form.
-func (e *Envelope) Encryption() Encryption {
-	return Encryption(string([]byte{markSealed, byte(len(e.Key))}) + e.Key + string(e.KeyID[:]) + string(e.Salt[:]) + e.Tags)
-}
-
-// Envelope decodes the mark of a record in sealed form. ok is false for any other mark.
-func (m Encryption) Envelope() (e Envelope, ok bool) {
-	if len(m) < 2 || m[0] != markSealed || m[1] == 0 || len(m) < 2+int(m[1])+KeyIDSize+SaltSize {
-		return e, false
+// Decode reads the encoding that Append writes.
+func (m *Encryption) Decode(r *codec.Reader) {
+	if *m = Encryption(r.String(len(markKey) + MaxKeyName)); !m.Valid() {
+		r.Fail()
 	}
-	rest := string(m[2:])
-	e.Key, rest = rest[:m[1]], rest[m[1]:]
-	rest = rest[copy(e.KeyID[:], rest):]
-	e.Tags = rest[copy(e.Salt[:], rest):]
-	return e, true
 }
 
-// SealedBlocks returns the number of payload blocks that are encrypted in the record's sealed form.
-// Manifests are not encrypted, so that garbage collection needs no key.
-func (e *Entry) SealedBlocks() int {
-	if e.Manifest {
-		return 0
-	}
-	return (int(e.Length) + SealedBlock - 1) / SealedBlock
+// Same reports whether two entries describe the same record. It ignores the encryption marks, because
+// an entry that comes from an index has none.
+func (e *Entry) Same(o *Entry) bool {
+	a, b := *e, *o
+	a.Encryption, b.Encryption = "", ""
+	return a == b
 }
 
-// HasValidEncryption reports whether the mark is well formed and fits the length of the payload.
-func (e *Entry) HasValidEncryption() bool {
-	m := e.Encryption
-	switch {
-	case m == "", m == CustomerEncrypted:
-		return true
-	case m[0] == markKey:
-		return len(m) > 1 && len(m) <= 1+MaxKeyName
-	}
-	envelope, ok := m.Envelope()
-	return ok && len(envelope.Tags) == TagSize*(1+e.SealedBlocks())
-}
-
-// SecretMeta returns the suffix of the metadata that is encrypted in the record's sealed form. The rest
-// stays readable, because recovery, compaction and garbage collection interpret it.
+// SecretMeta returns the suffix of the metadata that replicas encrypt. The rest stays readable, because
+// recovery, compaction and garbage collection interpret it.
 func (c *Record) SecretMeta() []byte {
 	if c.Op == OpChunk {
 		return nil
@@ -159,10 +107,22 @@ var ErrCustomerAppend = &foci.Error{
 	Kind: foci.Invalid, Msg: "an object that is encrypted with a customer's key does not support appends", Fix: "write the whole object again",
 }
 
+// Inherit gives an append without a mark the mark of the content that it extends. It fails with
+// [ErrCustomerAppend] if that content is encrypted with a customer's key.
+func (c *Record) Inherit(content Encryption) error {
+	if content.IsCustomer() {
+		return ErrCustomerAppend
+	}
+	if c.Encryption == "" {
+		c.Encryption = content
+	}
+	return nil
+}
+
 // checkEncryption validates the mark.
 func (c *Record) checkEncryption() error {
 	switch {
-	case !c.HasValidEncryption():
+	case !c.Encryption.Valid():
 		return foci.Errorf(foci.Invalid, "record %v of %v: the encryption mark is malformed", c.Version, c.Name)
 	case c.Op == OpAppend && c.Encryption.IsCustomer():
 		return ErrCustomerAppend

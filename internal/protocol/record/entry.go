@@ -55,7 +55,7 @@ func (e *Entry) Append(b []byte) []byte {
 	}
 	b = codec.AppendU32(codec.AppendU64(append(b, byte(e.Op), flags), e.Size), e.Length)
 	if b = append(b, e.Hash[:]...); e.Encryption != "" {
-		b = codec.AppendString(b, string(e.Encryption))
+		b = e.Encryption.Append(b)
 	}
 	return b
 }
@@ -78,7 +78,7 @@ func (e *Entry) decode(r *codec.Reader) {
 	e.Length = r.U32()
 	r.Fixed(e.Hash[:])
 	if e.Encryption = ""; flags&flagEncryption != 0 {
-		if e.Encryption = Encryption(r.String(MaxEncryption)); e.Encryption == "" || !e.HasValidEncryption() {
+		if e.Encryption.Decode(r); e.Encryption == "" {
 			r.Fail()
 		}
 	}

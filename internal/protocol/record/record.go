@@ -41,8 +41,7 @@ func (c *Record) Seal() {
 	c.Hash = ContentHash(c.Op, c.Manifest, c.Meta, c.Payload)
 }
 
-// Check validates the record, which includes hashing its payload. It cannot verify the hash of a
-// record in sealed form; a replica does that when it decrypts the record.
+// Check validates the record, which includes hashing its payload.
 func (c *Record) Check() error {
 	switch {
 	case !c.Op.Valid():
@@ -57,7 +56,7 @@ func (c *Record) Check() error {
 		return foci.Errorf(foci.Invalid, "record %v of %v: size %d differs from its length %d", c.Version, c.Name, c.Size, c.Length)
 	case !c.placed():
 		return foci.Errorf(foci.Invalid, "record %v of %v: the ID does not match the name", c.Version, c.Name)
-	case !c.Encryption.IsSealed() && c.Hash != ContentHash(c.Op, c.Manifest, c.Meta, c.Payload):
+	case c.Hash != ContentHash(c.Op, c.Manifest, c.Meta, c.Payload):
 		return foci.Errorf(foci.Corrupt, "record %v of %v: content hash does not match", c.Version, c.Name)
 	}
 	if err := cmp.Or(c.checkEncryption(), c.checkVoid(), c.checkLineage(), c.checkVersionHeader(), c.checkFact()); err != nil {

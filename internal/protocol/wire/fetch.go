@@ -22,20 +22,13 @@ type Fetch struct {
 	Offset   uint32       // Offset is where to start in the first entry's payload.
 	MaxBytes uint32       // MaxBytes limits the payload returned. It is at most foci.MaxPayload.
 	Scope
-	// Sealed asks for encrypted records in the form in which they are stored; see [record.Encryption].
-	// The replica then needs no key. Sealed is omitted from the encoding when false.
-	Sealed bool
 }
 
 // Append appends the binary encoding to b.
 func (f *Fetch) Append(b []byte) []byte {
 	b = append(f.append(b), f.ID[:]...)
 	b = codec.AppendVersion(codec.AppendVersion(b, f.From), f.To)
-	b = f.appendScope(codec.AppendU32(codec.AppendU32(codec.AppendU32(b, f.Limit), f.Offset), f.MaxBytes))
-	if f.Sealed {
-		b = codec.AppendBool(b, true)
-	}
-	return b
+	return f.appendScope(codec.AppendU32(codec.AppendU32(codec.AppendU32(b, f.Limit), f.Offset), f.MaxBytes))
 }
 
 // Decode reads the encoding that Append writes.
@@ -48,7 +41,6 @@ func (f *Fetch) Decode(r *codec.Reader) {
 	f.Offset = r.U32()
 	f.MaxBytes = r.U32()
 	f.decodeScope(r)
-	f.Sealed = r.More() && r.Bool()
 	if f.Limit == 0 || f.Limit > MaxFetchEntries {
 		f.Limit = MaxFetchEntries
 	}

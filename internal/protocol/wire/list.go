@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -121,6 +123,8 @@ type Listed struct {
 
 	Described bool   // Meta is valid
 	Meta      []byte // the content metadata of the base record; see also [ListHeaders]
+
+	Encryption record.Encryption // Encryption is the mark of the base record, if Described is set.
 }
 
 // Tag describes an object that consists of a single put or a single append. The
@@ -177,7 +181,18 @@ func (l *ListReply) Append(b []byte) []byte {
 	for i := range l.Keys {
 		b = l.Keys[i].ReplicaState.Append(codec.AppendString(b, l.Keys[i].Key))
 	}
-	return l.appendMore(b)
+	return l.appendEncryption(l.appendMore(b))
+}
+
+// appendEncryption encodes the mark of every key, unless no key has one.
+func (l *ListReply) appendEncryption(b []byte) []byte {
+	if !slices.ContainsFunc(l.Keys, func(k Listed) bool { return k.Encryption != "" }) {
+		return b
+	}
+	for i := range l.Keys {
+		b = l.Keys[i].Encryption.Append(b)
+	}
+	return b
 }
 
 // appendMore encodes the trailing fields that older builds lack.
@@ -215,6 +230,11 @@ func (l *ListReply) Decode(r *codec.Reader) {
 	l.Until = ""
 	if r.More() {
 		l.decodeMore(r)
+	}
+	if r.More() {
+		for i := range l.Keys {
+			l.Keys[i].Encryption.Decode(r)
+		}
 	}
 }
 

@@ -15,8 +15,6 @@ type Pull struct {
 	From foci.Version // first version to return of the first object; the requester already has the older records
 	IDs  []foci.ID
 	Part PullPart
-	// Sealed asks for encrypted records in sealed form, as [Fetch.Sealed] does.
-	Sealed bool
 }
 
 // PullPart says which part of the logs is wanted.
@@ -36,10 +34,7 @@ func (p *Pull) Append(b []byte) []byte {
 	for i := range p.IDs {
 		b = append(b, p.IDs[i][:]...)
 	}
-	if b = append(b, byte(p.Part)); p.Sealed {
-		b = codec.AppendBool(b, true)
-	}
-	return b
+	return append(b, byte(p.Part))
 }
 
 // Decode reads the encoding that Append writes.
@@ -53,7 +48,6 @@ func (p *Pull) Decode(r *codec.Reader) {
 	if p.Part = PullAll; r.More() {
 		p.Part = PullPart(r.U8())
 	}
-	p.Sealed = r.More() && r.Bool()
 	if p.Part > PullOutline {
 		r.Fail()
 	}

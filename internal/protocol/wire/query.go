@@ -19,6 +19,9 @@ type Query struct {
 	Inline uint32
 	Scope
 	For Purpose
+	// Appends reports that the write is an append, which needs [QueryReply.Encryption]. It is omitted
+	// from the encoding when false.
+	Appends bool
 }
 
 // Purpose is the reason for a query.
@@ -40,7 +43,10 @@ func (q *Query) Writes() bool {
 // Append appends the binary encoding to b.
 func (q *Query) Append(b []byte) []byte {
 	b = append(q.append(b), q.ID[:]...)
-	return append(q.appendScope(codec.AppendU32(b, q.Inline)), byte(q.For))
+	if b = append(q.appendScope(codec.AppendU32(b, q.Inline)), byte(q.For)); q.Appends {
+		b = codec.AppendBool(b, true)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -53,6 +59,7 @@ func (q *Query) Decode(r *codec.Reader) {
 	if r.More() {
 		q.For = Purpose(r.U8())
 	}
+	q.Appends = r.More() && r.Bool()
 }
 
 // QueryReply carries the replica's state and clock. If Inline is set, it also
@@ -70,6 +77,10 @@ type QueryReply struct {
 	Stat bool
 
 	Promises
+
+	// Encryption is the mark that an append to the object inherits. It is set only in response to a
+	// query with Appends, and is omitted from the encoding when zero.
+	Encryption record.Encryption
 }
 
 // Promises is the compare-and-set part of a replica's state.
@@ -112,6 +123,9 @@ func (q *QueryReply) Append(b []byte) []byte {
 	if b = codec.AppendBool(b, promises); promises {
 		b = q.Promises.append(b)
 	}
+	if q.Encryption != "" {
+		b = q.Encryption.Append(b)
+	}
 	return b
 }
 
@@ -131,6 +145,9 @@ func (q *QueryReply) Decode(r *codec.Reader) {
 	}
 	if q.Promises = (Promises{}); r.More() && r.Bool() {
 		q.Promises.decode(r)
+	}
+	if q.Encryption = ""; r.More() {
+		q.Encryption.Decode(r)
 	}
 }
 

@@ -4,7 +4,8 @@
 //
 // A record consists of a head (kind, identity, lengths, checksums) and a payload. The payload
 // has a CRC32C for every 64 KiB block, so any range can be verified on its own. A payload of
-// one block is verified by its content hash instead.
+// one block is verified by its content hash instead, unless the record is encrypted. The package
+// therefore verifies and copies encrypted records without a key.
 //
 // # Detecting damage
 //
@@ -68,7 +69,8 @@ type Record struct {
 	Copy      bool       // a compaction copy, whose location replaces that of the original
 	Ballot    bool       // reserved for compare-and-set
 	Absolute  bool       // a Watermark that is set, not raised; Size holds its Drops
-	Extension []byte     // reserved for compare-and-set; at most MaxExtension bytes
+	Encrypted bool       // Extension is an encryption envelope, and the content hash may not describe the stored bytes
+	Extension []byte     // at most MaxExtension bytes
 	Sums      []uint32   // precomputed checksums of the payload blocks; zero or missing ones are computed
 	record.Record
 }
@@ -103,6 +105,9 @@ func (p Pos) Less(q Pos) bool {
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+
+// Checksum returns the checksum of a payload block, for [Record.Sums].
+func Checksum(block []byte) uint32 { return checksum(block) }
 
 func crcUpdate(crc uint32, b []byte) uint32 { return crc32.Update(crc, castagnoli, b) }
 

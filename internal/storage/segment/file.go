@@ -63,6 +63,10 @@ type Lender interface {
 // does not match loc is Corrupt.
 func (s *File) Read(loc Loc) (*Head, error) { return s.ReadLent(loc, nil) }
 
+// Slack is the spare capacity after the payload of a record that was read whole. Decrypting the payload in
+// place needs this room.
+const Slack = 16
+
 // ReadLent is like Read but borrows the record's memory from a Lender. If the Lender is nil,
 // ReadLent allocates the memory.
 func (s *File) ReadLent(loc Loc, lender Lender) (*Head, error) {
@@ -86,10 +90,10 @@ func (s *File) head(loc Loc, extra uint32, lender Lender) (*Head, []byte, error)
 		return nil, nil, s.damaged(loc.Offset, "its length in the index exceeds the maximum record size")
 	}
 	var b []byte
-	if lender != nil {
-		b = lender.Lend(int(loc.Head + extra))
+	if size := int(loc.Head + extra); lender != nil {
+		b = lender.Lend(size + Slack)[:size]
 	} else {
-		b = make([]byte, loc.Head+extra)
+		b = make([]byte, size, size+Slack)
 	}
 	n, err := readAt(s.f, b, int64(loc.Offset))
 	if err != nil {
@@ -118,18 +122,26 @@ func (s *File) AppendRange(dst []byte, h *Head, off, n uint32) ([]byte, error) {
 	from, to := first*Block, min(blocks(off+n)*Block, h.Length)
 	at := len(dst)
 	dst = grow(dst, int(to-from))
-	got, err := readAt(s.f, dst[at:], int64(h.Offset+h.Len+from))
-	if err != nil {
-		return dst[:at], foci.Errorf(foci.Corrupt, "read record at %d of segment %d: %w", h.Offset, s.header.Number, err)
-	}
-	if got < int(to-from) {
-		return dst[:at], s.damaged(h.Offset, "the file ends in the middle of the record")
+	if err := s.ReadUnverified(dst[at:], h, from); err != nil {
+		return dst[:at], err
 	}
 	if err := s.verify(h, dst[at:], first); err != nil {
 		return dst[:at], err
 	}
 	copy(dst[at:], dst[at+int(off-from):])
 	return dst[:at+int(n)], nil
+}
+
+// ReadUnverified fills dst with the record's payload, starting at off. The caller must verify the bytes.
+func (s *File) ReadUnverified(dst []byte, h *Head, off uint32) error {
+	got, err := readAt(s.f, dst, int64(h.Offset+h.Len+off))
+	if err != nil {
+		return foci.Errorf(foci.Corrupt, "read record at %d of segment %d: %w", h.Offset, s.header.Number, err)
+	}
+	if got < len(dst) {
+		return s.damaged(h.Offset, "the file ends in the middle of the record")
+	}
+	return nil
 }
 
 // grow makes b longer by n bytes. Its capacity grows in proportion to its length, so

@@ -95,6 +95,7 @@ func (h *Head) plausible() bool {
 func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	flags := b[13]
 	h.Manifest, h.Copy, h.Ballot, h.Absolute = flags&flagManifest != 0, flags&flagCopy != 0, flags&flagBallot != 0, flags&flagAbsolute != 0
+	h.Encrypted = flags&flagEncrypted != 0
 	s.id, s.bucket = flags&flagID != 0, int(b[14])
 	rest := b[15:]
 	number := func() uint64 {
@@ -120,7 +121,7 @@ func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	if !ok || max(key, payload, meta, ext) > foci.MaxPayload || len(rest) < 16+len(h.Hash) {
 		return s, false
 	}
-	s.key, s.payload, s.meta, s.ext, s.crcs = int(key), uint32(payload), int(meta), int(ext), crcs(uint32(payload))
+	s.key, s.payload, s.meta, s.ext, s.crcs = int(key), uint32(payload), int(meta), int(ext), crcs(uint32(payload), h.Encrypted)
 	h.Version = foci.Version{Time: int64(binary.LittleEndian.Uint64(rest)), Nonce: binary.LittleEndian.Uint64(rest[8:])}
 	copy(h.Hash[:], rest[16:])
 	s.fixed = len(b) - len(rest) + 16 + len(h.Hash)

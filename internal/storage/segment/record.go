@@ -18,7 +18,7 @@ const (
 	fixedSize = 4 + 4 + 4 + 1 + 1 + 1 + 16 + 16
 
 	// MaxExtension is the longest extension of a record.
-	MaxExtension = 1 << 10
+	MaxExtension = 2 << 10
 
 	// MaxHead is the longest head there can be, in any format.
 	MaxHead = (oldFixedSize + idSize + foci.MaxBucketLen + foci.MaxKeyLen + foci.MaxMetaLen + MaxExtension + 4*(foci.MaxPayload/Block) + 7) &^ 7
@@ -35,6 +35,7 @@ const (
 	flagAbsolute
 	flagSize // the content size differs from the payload length and is stored separately
 	flagMore // lengths of metadata and extension follow; otherwise there is neither
+	flagEncrypted
 )
 
 // highObject is stored as the kind of an object record whose operation does not fit into four bits.
@@ -86,9 +87,9 @@ func (s *shape) valid() bool {
 }
 
 // crcs returns the number of payload checksums in a head. A single-block payload has none, because
-// the content hash covers it.
-func crcs(length uint32) uint32 {
-	if length <= Block {
+// the content hash covers it, unless the record is encrypted.
+func crcs(length uint32, encrypted bool) uint32 {
+	if length <= Block && !encrypted {
 		return 0
 	}
 	return blocks(length)
@@ -96,7 +97,7 @@ func crcs(length uint32) uint32 {
 
 func (r *Record) shape() shape {
 	s := shape{
-		fixed: fixedSize, id: r.storesID(), payload: uint32(len(r.Payload)), crcs: crcs(uint32(len(r.Payload))),
+		fixed: fixedSize, id: r.storesID(), payload: uint32(len(r.Payload)), crcs: crcs(uint32(len(r.Payload)), r.Encrypted),
 		bucket: len(r.Name.Bucket), key: len(r.Name.Key), meta: len(r.Meta), ext: len(r.Extension),
 	}
 	s.fixed += varintLen(uint64(s.key)) + varintLen(uint64(s.payload)) + varintLen(uint64(r.Epoch))
@@ -161,7 +162,7 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	b = append(b, r.Name.Key...)
 	b = append(b, r.Meta...)
 	b = append(b, r.Extension...)
-	for i := range int(crcs(uint32(len(r.Payload)))) {
+	for i := range int(crcs(uint32(len(r.Payload)), r.Encrypted)) {
 		b = le.AppendUint32(b, r.blockSum(i))
 	}
 	le.PutUint32(b[start+crcAt:], headChecksum(b[start:], offset))
@@ -203,6 +204,7 @@ func (r *Record) flags() (f uint8) {
 		{r.Absolute, flagAbsolute},
 		{r.storesSize(), flagSize},
 		{r.storesMore(), flagMore},
+		{r.Encrypted, flagEncrypted},
 	} {
 		if is.set {
 			f |= is.flag

@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/envelope"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -22,14 +23,15 @@ type Content struct {
 	parts  []payloadPart
 	size   int64
 
-	at       int64          // offset of the next byte to return
-	part     int            // index of the current part
-	done     uint32         // bytes of the current part that have been loaded
-	head     *segment.Head  // head of the current part; nil until it is read
-	block    []byte         // verified bytes that come next
-	sum      uint32         // checksum of the block that was loaded last
-	sumValid bool           // sum covers exactly the bytes that ReadAt returned last
-	spare    *buffer.Buffer // memory of block
+	at       int64            // offset of the next byte to return
+	part     int              // index of the current part
+	done     uint32           // bytes of the current part that have been loaded
+	head     *segment.Head    // head of the current part; nil until it is read
+	cipher   *envelope.Cipher // decrypts the current part; valid with head; nil if the payload is stored as it is
+	block    []byte           // verified bytes that come next
+	sum      uint32           // checksum of the block that was loaded last
+	sumValid bool             // sum covers exactly the bytes that ReadAt returned last
+	spare    *buffer.Buffer   // memory of block
 }
 
 // readAheadThreshold is the part size above which read-ahead is requested.
@@ -48,14 +50,14 @@ func (c *Content) Size() int64 { return c.size }
 // Held estimates the memory that c uses, excluding one block.
 func (c *Content) Held() int64 { return int64(len(c.parts))*56 + segment.MaxHead }
 
-// add appends a payload range to the content. h is the record's head, or nil if the head has not
-// been read yet.
-func (c *Content) add(p *index.Placed, h *segment.Head, off, n uint32) {
+// add appends a payload range to the content. h is the record's head, and cipher is the result of
+// [reader.decryptHead] for it.
+func (c *Content) add(p *index.Placed, h *segment.Head, cipher *envelope.Cipher, off, n uint32) {
 	if n == 0 {
 		return
 	}
 	if len(c.parts) == 0 {
-		c.head = h
+		c.head, c.cipher = h, cipher
 	}
 	c.parts = append(c.parts, payloadPart{p.Entry.Version, p.Loc, off, n})
 	c.size += int64(n)
@@ -155,7 +157,11 @@ func (c *Content) loadPart(p []byte) error {
 		if c.head, err = r.ReadHead(part.loc); err == nil {
 			err = sameObject(c.head, &c.id)
 		}
+		if err == nil {
+			c.cipher, err = c.reader.decryptHead(c.head)
+		}
 		if err != nil {
+			c.head = nil
 			return err
 		}
 	}
@@ -164,6 +170,24 @@ func (c *Content) loadPart(p []byte) error {
 	}
 	from := part.off + c.done
 	n := min(part.n-c.done, segment.Block-from%segment.Block)
+	if c.cipher != nil {
+		err = c.loadEncrypted(r.File, p, from, n)
+	} else {
+		err = c.loadPlain(r.File, p, from, n)
+	}
+	if err != nil {
+		c.block = nil
+		return err
+	}
+	if c.done += n; c.done == part.n {
+		c.part, c.done, c.head = c.part+1, 0, nil
+	}
+	return nil
+}
+
+// loadPlain sets c.block to n verified payload bytes, which start at the given offset and lie in one
+// block. It reads the block into p if it fits.
+func (c *Content) loadPlain(f *segment.File, p []byte, from, n uint32) (err error) {
 	if most := int(min(segment.Block, c.head.Length)); len(p) < most {
 		if c.spare == nil || cap(c.spare.B) < most {
 			c.spare.Free()
@@ -171,15 +195,10 @@ func (c *Content) loadPart(p []byte) error {
 		}
 		p = c.spare.B
 	}
-	if c.block, err = r.AppendRange(p[:0], c.head, from, n); err != nil {
-		c.block = nil
-		return err
+	if c.block, err = f.AppendRange(p[:0], c.head, from, n); err == nil {
+		c.sum, c.sumValid = c.head.Sum(from, n)
 	}
-	c.sum, c.sumValid = c.head.Sum(from, n)
-	if c.done += n; c.done == part.n {
-		c.part, c.done, c.head = c.part+1, 0, nil
-	}
-	return nil
+	return err
 }
 
 // Open is like [Backend.Fetch], but the caller reads the payload from the returned Content. Open

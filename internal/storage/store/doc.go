@@ -15,6 +15,9 @@
 // cutoff is a position in the log, so a token range can move to another backend without losing
 // a write. [Ranges.Forget] then deletes the local copy of the range.
 //
+// A record with an encryption mark is encrypted before it is queued and decrypted when it is served
+// (package envelope). Recovery, compaction, scrubbing and garbage collection need no key.
+//
 // Two types from other packages appear throughout: a [record.ReplicaState] summarizes this replica's
 // records of one object, and a [ring.TokenRange] is an interval of object id prefixes.
 //

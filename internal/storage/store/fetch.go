@@ -129,15 +129,19 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	cipher, err := c.reader.decryptHead(h)
+	if err != nil {
+		return false, err
+	}
 	if i == 0 {
 		c.rep.Name = h.Name
 	}
 	complete := n == p.Entry.Length && c.f.MaxBytes > 0
-	if c.meta += len(h.Meta); complete && c.meta > maxFetchedMeta {
+	if c.meta += len(h.Meta) + len(h.Encryption); complete && c.meta > maxFetchedMeta {
 		return false, nil
 	}
-	c.content.add(p, h, off, n)
-	c.rep.Entries[i].Bytes = n
+	c.content.add(p, h, cipher, off, n)
+	c.rep.Entries[i].Bytes, c.rep.Entries[i].Encryption = n, h.Encryption
 	if complete || i == 0 {
 		c.rep.Entries[i].Meta = bytes.Clone(h.Meta)
 	}

@@ -25,6 +25,7 @@ const (
 	dirFormat         = 2
 	keepHistoryFormat = 3 // dirFormat with KeepHistory set
 	versionsFormat    = 4 // dirFormat with Versions set, and possibly KeepHistory
+	encryptedFormat   = 5 // dirFormat with Encrypted set, and possibly the fields of earlier formats
 	maxIdentityBytes  = 4 << 10
 )
 
@@ -40,6 +41,8 @@ type identity struct {
 	KeepHistory bool `json:"keep_history,omitempty"`
 	// Versions reports that the log may hold versioned records and facts. It is never cleared.
 	Versions bool `json:"versions,omitempty"`
+	// Encrypted reports that the log may hold records with an encryption envelope. It is never cleared.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // lock creates the directory if needed and locks it against other processes.

@@ -55,6 +55,9 @@ func (id identity) withKeepHistory(history bool) identity {
 	if id.Versions {
 		id.Format = versionsFormat
 	}
+	if id.Encrypted {
+		id.Format = encryptedFormat
+	}
 	return id
 }
 

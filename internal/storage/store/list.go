@@ -53,16 +53,26 @@ func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 		if !share.Has(&id) {
 			continue
 		}
-		rec := b.baseRecord(&id, k.ReplicaState.Base, p.places[i])
-		if rec == nil {
+		h := b.baseRecord(&id, k.ReplicaState.Base, p.places[i])
+		if h == nil || b.decryptListed(h, p.mode) != nil {
 			continue
 		}
-		meta := listedMeta(rec, p.mode)
-		if size += len(meta); size > wire.MaxListedMeta {
+		meta := listedMeta(&h.Record.Record, p.mode)
+		if size += len(meta) + len(h.Encryption); size > wire.MaxListedMeta {
 			return
 		}
-		k.Described, k.Meta = true, meta
+		k.Described, k.Meta, k.Encryption = true, meta, h.Encryption
 	}
+}
+
+// decryptListed sets the mark of a listed record, and decrypts its metadata if the listing needs it.
+func (rd *reader) decryptListed(h *segment.Head, mode wire.ListMode) (err error) {
+	if mode&wire.ListNoMeta != 0 {
+		h.Encryption, err = storedMark(h)
+	} else {
+		_, err = rd.decryptHead(h)
+	}
+	return err
 }
 
 // listedMeta returns the part of a record's metadata that a listing in the given mode asks for.
@@ -77,17 +87,17 @@ func listedMeta(rec *record.Record, mode wire.ListMode) []byte {
 	return rec.Meta[from:to]
 }
 
-// baseRecord returns an object's base record without its payload, or nil if it cannot be read.
+// baseRecord returns the stored head of an object's base, or nil if it cannot be read.
 // listedLoc is the location that the listing saw. If listedLoc is zero or the record has moved,
 // baseRecord looks the record up in the index, which takes three times as long.
-func (rd *reader) baseRecord(id *foci.ID, v foci.Version, listedLoc segment.Loc) (rec *record.Record) {
+func (rd *reader) baseRecord(id *foci.ID, v foci.Version, listedLoc segment.Loc) (rec *segment.Head) {
 	if listedLoc != (segment.Loc{}) {
 		if h, err := rd.head(id, listedLoc); err == nil && h.Version == v {
-			return &h.Record.Record
+			return h
 		}
 	}
 	err := retryIfMoved(func() (err error) {
-		_, rec, err = rd.stat(*id)
+		_, rec, err = rd.baseHead(*id)
 		return err
 	})
 	if err != nil || rec == nil || rec.Version != v {

@@ -43,6 +43,8 @@ type Options struct {
 
 	Buckets func() Buckets // returns the per-bucket settings; nil: defaults for all buckets
 
+	Keys Keys // Keys provides the keys for encryption at rest. If it is nil, records that need a key are refused.
+
 	// Changed, if not nil, is called when a transaction becomes visible, before its sender gets
 	// a response. It must not block.
 	Changed func(foci.ID, foci.Version)
@@ -77,6 +79,9 @@ func (o *Options) fill() error {
 	}
 	if o.Buckets == nil {
 		o.Buckets = func() Buckets { return defaultBuckets{} }
+	}
+	if o.Keys == nil {
+		o.Keys = noKeys{}
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()

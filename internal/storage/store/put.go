@@ -13,6 +13,9 @@ import (
 // Put reads the index and may block on the disk. The caller must have validated the record with
 // [record.Record.Check]. Setting s.Checked saves Put from recomputing the id.
 //
+// Put encrypts a record that has an encryption mark, or whose bucket has a default key. If the key is
+// unavailable, Put stores nothing; see [ErrNoKey].
+//
 // Kinds of errors: Busy (the queue is full, or many versions are being deleted), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
@@ -36,18 +39,30 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 	}
 	defer b.leaveUse()
 	it := item{store: s, done: done}
+	if err := b.encryptWrite(&it); err != nil {
+		return err
+	}
+	err := b.lookUpAndQueue(&it)
+	if err != nil {
+		it.ciphertext.Free()
+	}
+	return err
+}
+
+func (b *Backend) lookUpAndQueue(it *item) error {
+	s := it.store
 	visible := b.visible.batch.Load()
 	// A cached row lacks the changes of later batches, which the committer takes from the plan. The
 	// plan holds only the last few batches, so use the row only if it is recent.
 	if seen, ok := b.rowCache.get(&s.Record.ID, visible-min(visible, retainedBatches/2)); ok {
 		it.cached = seen
-		return b.queueWrite(&it)
+		return b.queueWrite(it)
 	}
 	var err error
 	if it.cached, err = b.lookupRow(&s.Record.ID, true); err != nil {
 		return err
 	}
-	return b.queueWrite(&it)
+	return b.queueWrite(it)
 }
 
 // checkShape validates the properties that the log and the index rely on, without reading the
@@ -55,7 +70,7 @@ func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
 func checkShape(s *wire.Store) error {
 	r, placed := &s.Record, s.Checked
 	switch {
-	case !r.Op.Valid() || int(r.Length) != len(r.Payload) || r.Version.Time < 0 || r.Version.Time >= foci.MaxTime || r.Version.IsZero():
+	case !r.Op.Valid() || !r.Encryption.Valid() || int(r.Length) != len(r.Payload) || r.Version.Time < 0 || r.Version.Time >= foci.MaxTime || r.Version.IsZero():
 		return foci.Errorf(foci.Invalid, "record %v of %v: malformed", r.Version, r.Name)
 	case len(r.Payload) > foci.MaxPayload || len(r.Meta) > foci.MaxMetaLen:
 		return foci.Errorf(foci.TooLarge, "record %v of %v: payload of %d and metadata of %d bytes, at most %d and %d are allowed",

@@ -14,7 +14,7 @@ import (
 // payload size does not exceed maxInline, Query also returns that record. If maxInline is 0, rec is
 // always nil, even for empty content.
 //
-// Kinds of errors: NotReady, Corrupt, Closed.
+// Kinds of errors: NotReady, Corrupt, Closed. If the error is [ErrNoKey], v is valid.
 func (b *Backend) Query(id foci.ID, maxInline uint32) (v record.ReplicaState, rec *record.Record, err error) {
 	return b.QueryLent(id, maxInline, nil)
 }
@@ -59,6 +59,9 @@ func (rd *reader) query(id foci.ID, maxInline uint32, lender segment.Lender) (v 
 		return v, nil, nil
 	}
 	h, err := rd.read(&id, s.Loc, lender)
+	if err == nil {
+		err = rd.decrypt(h)
+	}
 	if err != nil {
 		return v, nil, err
 	}
@@ -87,13 +90,21 @@ func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 	}
 	defer b.leaveUse()
 	err = retryIfMoved(func() error {
-		v, rec, err = b.stat(id)
+		var h *segment.Head
+		if v, h, err = b.baseHead(id); h == nil {
+			return err
+		}
+		if _, err = b.decryptHead(h); err == nil {
+			rec = &h.Record.Record
+		}
 		return err
 	})
 	return v, rec, err
 }
 
-func (rd *reader) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err error) {
+// baseHead returns the replica state and the head of the base as it is stored. h is nil after an error,
+// and if no base has content.
+func (rd *reader) baseHead(id foci.ID) (v record.ReplicaState, h *segment.Head, err error) {
 	var seen cachedRow
 	v, err = rd.replicaState(&id, false, &seen)
 	s := &seen.sum
@@ -107,11 +118,10 @@ func (rd *reader) stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 			return v, nil, err
 		}
 	}
-	h, err := rd.head(&id, p.Loc)
-	if err != nil {
+	if h, err = rd.head(&id, p.Loc); err != nil {
 		return v, nil, err
 	}
-	return v, &h.Record.Record, nil
+	return v, h, nil
 }
 
 // replicaState returns the replica state and caches the row. Set likelyAbsent if the object

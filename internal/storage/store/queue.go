@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -21,6 +22,9 @@ type item struct {
 	prepare *prepareRequest // promise a ballot; nothing is written to the log
 	bytes   int64           // size in the log and in the queue; set by queue.put
 	cached  cachedRow
+
+	stored     *segment.Record // the stored form of a write that has an encryption mark
+	ciphertext *buffer.Buffer  // the memory of stored's payload, if it is encrypted; done frees it
 
 	mayExpire  bool // storing the record may make a head expire; set by the committer
 	newSegment bool // the item's batch begins a new segment
@@ -40,6 +44,9 @@ type cachedRow struct {
 func (i *item) record() *segment.Record {
 	if i.store == nil {
 		return i.rec
+	}
+	if i.stored != nil {
+		return i.stored
 	}
 	return &segment.Record{Kind: segment.Object, Epoch: i.store.Epoch, Sums: i.store.Sums, Record: i.store.Record}
 }

@@ -18,6 +18,7 @@ type reader struct {
 	closed bool
 	index  *index.Index
 	files  *segment.Files
+	keys   Keys
 
 	notReady error // set once, by Open, if the log is damaged
 	visible  visibleState

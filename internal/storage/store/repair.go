@@ -59,6 +59,11 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc, seen cachedRow) 
 	ended := make(chan error, 1)
 	// Write the record as a compaction copy, so that it replaces the original.
 	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.visible.currentEpoch(), Record: *r}
+	ciphertext, err := g.reader.encryptCopy(rec)
+	if err != nil {
+		return err
+	}
+	defer ciphertext.Free()
 	if err := g.queue.put(item{rec: rec, from: from, cached: seen, done: func(_ bool, err error) { ended <- err }}); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (b *Backend) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err 
 		if err := retryIfMoved(func() error { return b.describeVersion(&m.ID, row) }); err != nil {
 			return wire.VersionSetReply{}, err
 		}
-		meta += len(row.Meta)
+		meta += len(row.Meta) + len(row.Entry.Encryption)
 	}
 	return rep, nil
 }
@@ -93,7 +93,11 @@ func (rd *reader) describeVersion(id *foci.ID, row *wire.VersionRow) error {
 	}
 	h, err := rd.head(id, at.Loc)
 	if err == nil {
+		_, err = rd.decryptHead(h)
+	}
+	if err == nil {
 		row.Present, row.Entry, row.Meta = true, at.Entry, bytes.Clone(h.Meta)
+		row.Entry.Encryption = h.Encryption
 	}
 	return err
 }
