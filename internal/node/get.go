@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
@@ -21,7 +23,13 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
-	replicaState, rec, err := lookUp(in, b, visibleID(in, b, &m.Scope, m.ID), m)
+	replicaState, rec, inherited, err := lookUp(in, b, visibleID(in, b, &m.Scope, m.ID), m)
+	if errors.Is(err, store.ErrNoKey) {
+		err = nil // the state still counts towards the quorum, and the requester fetches the record elsewhere
+	}
+	if rec != nil {
+		err = rs.adaptMark(in, rec.Name.Bucket, &rec.Entry)
+	}
 	if err == nil {
 		err = checkState(in, &replicaState)
 	}
@@ -29,7 +37,7 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 		in.Fail(err)
 		return
 	}
-	reply := wire.QueryReply{Epoch: m.Epoch, Clock: rs.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState)}
+	reply := wire.QueryReply{Epoch: m.Epoch, Clock: rs.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState), Encryption: inherited}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
 		reply.ReplicaState.Sum = record.Hash{} // the hash would let a client without the read right confirm a guess of the content
 	}
@@ -45,17 +53,19 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 }
 
 // lookUp reads the data that a query needs from the store. The record is valid until the request's
-// response is sent.
-func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (replicaState record.ReplicaState, rec *record.Record, err error) {
+// response is sent. inherited is the encryption mark for an append.
+func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (state record.ReplicaState, rec *record.Record, inherited record.Encryption, err error) {
 	switch {
 	case m.For == wire.ForStat:
-		return b.Stat(id)
+		state, rec, err = b.Stat(id)
+	case m.Writes() && m.Appends:
+		state, inherited, err = b.AppendState(id)
 	case m.Writes():
-		replicaState, err = b.ReplicaState(id)
-		return replicaState, nil, err
+		state, err = b.ReplicaState(id)
 	default:
-		return b.QueryLent(id, m.Inline, in)
+		state, rec, err = b.QueryLent(id, m.Inline, in)
 	}
+	return state, rec, inherited, err
 }
 
 // fetch serves an object's log and content.
@@ -68,7 +78,7 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	m.ID = visibleID(in, b, &m.Scope, m.ID)
 	reply, content, err := b.Open(m)
 	if err == nil {
-		if err = checkEntries(in, reply.Entries); err != nil {
+		if err = rs.adaptEntries(in, reply.Name.Bucket, reply.Entries); err != nil {
 			_ = content.Close() // never fails
 		}
 	}

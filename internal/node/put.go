@@ -122,7 +122,7 @@ func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	write := rs.backends.beginWrite(b)
 	reply, err := b.Prepare(m, in.From.Who())
 	if err = write.outcome(err); err == nil {
-		err = checkEntries(in, reply.Entries) // the first entry is the base
+		err = rs.adaptEntries(in, bucket, reply.Entries) // the first entry is the base
 	}
 	ballotRecord := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
 	switch {

@@ -54,6 +54,9 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) {
 		return wrongGroupError(bucket, m.Group)
 	}
+	if m.Record.Encryption != "" && !s.Protection && m.Record.HoldsContent() {
+		return errMarkTooEarly
+	}
 	return checkAccess(s, m)
 }
 

@@ -16,8 +16,7 @@ import (
 type Keys interface {
 	// DefaultOf returns the name of the key for a bucket's unmarked records, or "" if there is none.
 	DefaultOf(bucket string) string
-	// Current returns the data key for new records that are marked with the given name. The error is
-	// Invalid if the cluster has no key of that name.
+	// Current returns the data key for new records that are marked with the given name.
 	Current(name string) (envelope.Key, error)
 	// ByID returns the secret of the data key with which a record was stored.
 	ByID(id envelope.KeyID) ([]byte, error)
@@ -71,10 +70,7 @@ func (rd *reader) encrypt(rec *segment.Record, mark record.Encryption) (*buffer.
 	}
 	key, err := rd.keys.Current(mark.Key())
 	if err != nil {
-		if foci.KindOf(err) != foci.Invalid {
-			err = noKey(mark.Key(), err)
-		}
-		return nil, err
+		return nil, noKey(mark.Key(), err)
 	}
 	var c *envelope.Cipher
 	if rec.Extension, c, err = envelope.Seal(&rec.Record, &key); err != nil || envelope.Blocks(&rec.Entry) == 0 {
