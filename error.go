@@ -86,6 +86,11 @@ var ErrNoSpace = errors.New("the disk of a replica is full")
 // file system, whose objects only a mount may change. Test for it with [errors.Is].
 var ErrFileSystem = errors.New("the bucket holds a file system")
 
+// ErrLocked is the cause of an error if object lock forbids an operation, for example the deletion of
+// a version under retention. Test for it with [errors.Is]. The error's kind is Denied, or OutcomeUnknown
+// if some replica did not respond.
+var ErrLocked = errors.New("the version is protected by object lock")
+
 // Error is the error type of Foci. It carries a [Kind], the failed operation and a remedy.
 type Error struct {
 	Kind       Kind

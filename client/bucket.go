@@ -30,6 +30,8 @@ type Bucket struct {
 	Quota      *Quota     `json:"quota,omitempty"` // Quota is nil if the bucket has no limits.
 	// Encryption is the default encryption of new objects; see [BucketSettings].
 	Encryption Encryption `json:"encryption,omitzero"`
+	// ObjectLock is nil unless the bucket has object lock.
+	ObjectLock *BucketLock `json:"object_lock,omitempty"`
 	// FileSystem reports that the bucket holds a file system; see [BucketOptions].
 	FileSystem bool `json:"file_system,omitempty"`
 	// Migrating reports that versions which release 4d0204f6 stored are still being imported.

@@ -32,6 +32,10 @@ type BucketSettings struct {
 	// Quota replaces the bucket's limits, and &Quota{} removes them. A field that is [KeepLimit]
 	// leaves that limit as it is.
 	Quota *Quota
+	// ObjectLock enables object lock, and replaces the default retention. Versioning must be enabled, at
+	// the latest by the same call. Object lock cannot be disabled, and versioning cannot be suspended
+	// afterwards. Enabling it needs every node of the bucket to be up.
+	ObjectLock *BucketLock
 	// Encryption replaces the bucket's default encryption, and &Encryption{} removes it. The replicas encrypt
 	// every later write to the bucket under this master key, unless the write names another key. Stored
 	// objects do not change. Customer must be false.
@@ -93,6 +97,12 @@ func (s *BucketSettings) change(name string) (*layout.BucketChange, error) {
 		}
 		c.Encryption = &e.Key
 	}
+	if s.ObjectLock != nil {
+		var err error
+		if c.ObjectLock, err = s.ObjectLock.toInternal(); err != nil {
+			return nil, foci.Errorf(foci.Invalid, "bucket %s: %w", name, err)
+		}
+	}
 	if *c == (layout.BucketChange{Name: name}) {
 		return nil, foci.Errorf(foci.Invalid, "bucket %s: the settings change nothing: specify a versioning state or a quota", name)
 	}
@@ -120,6 +130,9 @@ func (b *Bucket) addSettings(entry *layout.Bucket) {
 		b.Versioning = Versioning(entry.Versioning.String())
 	}
 	b.Migrating = entry.Migrating
+	if l := &entry.ObjectLock; l.Enabled {
+		b.ObjectLock = &BucketLock{Mode: RetentionMode(l.Mode.String()), Days: l.Days, Years: l.Years}
+	}
 	b.Encryption = Encryption{Key: entry.Encryption}
 	b.FileSystem = entry.FileSystem || entry.Creating != nil && entry.Creating.FileSystem
 	if q := Quota(entry.Quota); q != (Quota{}) {

@@ -46,6 +46,10 @@ func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (
 	if err := c.check(); err != nil {
 		return Result{}, err
 	}
+	s, err := o.s.withLock(&options.Lock)
+	if err != nil {
+		return Result{}, annotate("copy to", to, err)
+	}
 	if options.Meta == nil {
 		options.Meta = Meta(reserved.CopiedMeta(o.info.Meta))
 	}
@@ -58,7 +62,7 @@ func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (
 		return Result{}, annotate("copy to", to, o.orDeleted(err))
 	}
 	if c.meta = Meta(meta); head != nil && o.s.client.peer.CanShare(ctx, to.Bucket) {
-		res, err := o.s.sharing().commitHead(ctx, c.transaction(), head, c.condition, c.meta)
+		res, err := s.sharing().commitHead(ctx, c.transaction(), head, c.condition, c.meta)
 		if res.Shared = err == nil; !sharingRefused(err) {
 			return res, annotate("copy to", to, err)
 		}
@@ -66,7 +70,7 @@ func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (
 	r := o.Range(0, -1)
 	defer r.Close()
 	c.content = r
-	res, err := o.s.write(ctx, &c)
+	res, err := s.write(ctx, &c)
 	return res, o.orDeleted(err)
 }
 

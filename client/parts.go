@@ -39,6 +39,7 @@ type Upload struct {
 	// The finishing semaphore guards the fields below.
 	head      *record.Record    // head is the record that lists the parts, once it was or may have been stored. It is nil until then.
 	condition paxos.Condition   // condition is the condition of the last Complete.
+	lock      ObjectLock        // lock is the object lock of the head.
 	sent      *attempts         // sent holds the records that Complete has sent to a versioned bucket.
 	shared    bool              // shared reports that the head lists chunks of another object.
 	result    *Result           // result is the result of a successful Complete, or nil.
@@ -209,8 +210,12 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 	}
 	if !repeat {
 		u.condition, u.shared, o.Meta = o.condition(), anyShared(parts), Meta(rec.Meta)
+		u.lock = o.Lock
 	}
-	s := u.s
+	s, err := u.s.withLock(&u.lock)
+	if err != nil {
+		return Result{}, err
+	}
 	if u.shared {
 		s = s.sharing()
 	}

@@ -51,6 +51,9 @@ type PutOptions struct {
 	// Fence makes the put succeed only if the object has seen no greater token of the same lock. See
 	// [Fence].
 	Fence Fence
+	// Lock protects the new version from the moment it is stored. The bucket must have object lock. If
+	// Lock has no mode, the bucket's default retention applies. A copy never inherits its source's lock.
+	Lock ObjectLock
 	// Encryption, unless it is zero, replaces SessionOptions.Encryption for this put.
 	Encryption Encryption
 }
@@ -86,6 +89,10 @@ func Meta(b []byte) func() ([]byte, error) { return func() ([]byte, error) { ret
 //   - Busy if too many operations are pending.
 //   - Denied if the client may not write to the bucket.
 func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions) (Result, error) {
+	s, err := s.withLock(&o.Lock)
+	if err != nil {
+		return Result{}, annotate("put", n, err)
+	}
 	return s.write(ctx, &change{op: record.OpPut, name: n, content: r, size: size, meta: o.Meta, condition: o.condition()})
 }
 
@@ -157,6 +164,12 @@ var errVoidAppend = &foci.Error{Kind: foci.Invalid, Msg: "an append cannot be de
 // goroutines with no lock held, so it may be slow and may call the client. At most 64 callbacks run
 // at a time.
 func (s *Session) PutAsync(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions, done func(Result, error)) *Future[Result] {
+	s, err := s.withLock(&o.Lock)
+	if err != nil {
+		f := newFuture(s.client, done)
+		f.complete(Result{}, annotate("put", n, err))
+		return f
+	}
 	return s.writeAsync(ctx, &change{op: record.OpPut, name: n, content: r, size: size, meta: o.Meta, condition: o.condition()}, done)
 }
 

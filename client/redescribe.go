@@ -13,6 +13,9 @@ import (
 // version references the same chunks. Unless options has a condition, Redescribe overwrites any put
 // made since the object was opened. In a versioned bucket it adds a version; see [Session.SetMeta].
 func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, error) {
+	if options.Lock != (ObjectLock{}) {
+		return Result{}, foci.Errorf(foci.Invalid, "Redescribe cannot set an object lock: use CopyTo or SetRetention")
+	}
 	return o.rewrite(ctx, options.condition(), options.Meta)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -58,6 +59,10 @@ type SessionOptions struct {
 	// priority of its writes. It has no effect in other buckets. Only the code that implements the
 	// file system should set it, because any other change can damage the file system.
 	FileSystem FileSystemAccess
+	// BypassGovernance lets the session delete versions under governance retention, and shorten or remove
+	// that retention. It requires administrator rights, and has no effect on compliance retention or on a
+	// legal hold.
+	BypassGovernance bool
 	// Encryption applies to all content that the session writes: puts, appends, updates, copies and
 	// the parts of uploads. Without it, the default of the bucket applies.
 	Encryption Encryption
@@ -80,6 +85,8 @@ type Session struct {
 	fixedTimeout bool
 	// shared reports that the heads which this view writes may list the chunks of other keys.
 	shared bool
+	// lock is the object lock of the versions that this view writes.
+	lock record.Lock
 }
 
 // Session starts a session.
@@ -109,6 +116,7 @@ func (s *Session) With(o SessionOptions) *Session {
 		next.opts.Stall = max(o.Stall, minStall)
 	}
 	set(&next.opts.Resends, o.Resends)
+	set(&next.opts.BypassGovernance, o.BypassGovernance)
 	if o.FileSystem <= FileSystemMetadata {
 		set(&next.opts.FileSystem, o.FileSystem)
 	}
@@ -191,6 +199,7 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
 	cfg.Shared, cfg.Access = s.shared, wire.Access(s.opts.FileSystem)
+	cfg.LockOptions = wire.LockOptions{Lock: s.lock, Bypass: s.opts.BypassGovernance}
 	if s.opts.Ask == AskAll {
 		cfg.Hedge = 0
 	}

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -50,6 +51,9 @@ type Bucket struct {
 	// FileSystem marks a bucket whose objects only a file system may change. Releases before protocol 4
 	// reject the field, and print its JSON name as the cause.
 	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
+
+	// ObjectLock stays enabled until the bucket is removed.
+	ObjectLock record.BucketLock `json:"object_lock,omitzero"`
 }
 
 // Retention is how much history of each object of a bucket is kept.
@@ -200,7 +204,7 @@ func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 // PlanFor returns the plan for an operation on a bucket.
 func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quorum.Plan {
 	b := l.Buckets[bucket]
-	return quorum.Plan{Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem}
+	return quorum.Plan{Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem, Locked: b.ObjectLock.Enabled}
 }
 
 // AsOf returns the layout's epoch.
@@ -272,7 +276,7 @@ func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
 			}
 		}
 		if err == nil {
-			err = l.checkSettings(name, &b)
+			err = cmp.Or(l.checkSettings(name, &b), l.checkObjectLock(name, &b))
 		}
 		if err == nil && b.Since > l.Epoch {
 			err = foci.Errorf(foci.Invalid, "bucket %s: created at epoch %d, but the layout has epoch %d", name, b.Since, l.Epoch)

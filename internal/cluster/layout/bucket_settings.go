@@ -33,11 +33,14 @@ type BucketChange struct {
 	IfOff bool `json:"if_off,omitempty"`
 	// Migrating sets or clears [Bucket.Migrating].
 	Migrating *bool `json:"migrating,omitempty"`
+
+	// ObjectLock enables object lock and replaces the default retention. No change disables object lock.
+	ObjectLock *record.BucketLock `json:"object_lock,omitempty"`
 }
 
 // NeedsProtection reports whether the change sets [Layout.Protection], and so needs protocol 5 on every node.
 func (c *BucketChange) NeedsProtection() bool {
-	return c.Encryption != nil && *c.Encryption != ""
+	return c.ObjectLock != nil || c.Encryption != nil && *c.Encryption != ""
 }
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
@@ -67,7 +70,7 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 		old.Groups = append(old.Groups, next.DefaultGroups...)
 	}
 	b := c.apply(old)
-	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.Encryption != old.Encryption {
+	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption {
 		next.recordSwitch([]TokenRange{{}}) // the whole ring
 	}
 	next.ObjectModel = true
@@ -90,6 +93,10 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 	if c.Encryption != nil {
 		b.Encryption = *c.Encryption
 	}
+	if c.ObjectLock != nil {
+		b.ObjectLock = *c.ObjectLock
+		b.ObjectLock.Enabled, b.ObjectLock.Closing = true, false
+	}
 	if c.QuotaBytes != nil {
 		b.Quota.Bytes = *c.QuotaBytes
 	}
@@ -106,6 +113,7 @@ func (b *Bucket) hasSettings() bool {
 
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
+	b.ObjectLock = record.BucketLock{}
 	b.clearProtection()
 }
 

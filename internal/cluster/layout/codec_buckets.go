@@ -18,6 +18,8 @@ type fileBucket struct {
 	Encryption string            `json:"encryption"`
 
 	FileSystem bool `json:"needs_release_with_file_systems"`
+
+	ObjectLock record.BucketLock `json:"object_lock"`
 }
 
 type fileCreating struct {
@@ -31,6 +33,7 @@ type fileCreating struct {
 func (f *fileBucket) bucket() Bucket {
 	b := Bucket{Groups: f.Groups, Retention: f.Retention, Since: f.Since, Removed: f.Removed, Versioning: f.Versioning, Migrating: f.Migrating, Quota: f.Quota}
 	b.FileSystem = f.FileSystem
+	b.ObjectLock = f.ObjectLock
 	b.Encryption = f.Encryption
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem}

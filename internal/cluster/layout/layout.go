@@ -109,8 +109,11 @@ func (l *Layout) GroupsOf(bucket string) []foci.Group {
 }
 
 // placedLike returns the bucket whose groups a bucket uses. Reference records are stored on the groups
-// of the chunks that they describe.
+// of the chunks that they describe, and lock records on the groups of their versions.
 func (l *Layout) placedLike(bucket string) string {
+	if rights.IsLocks(bucket) {
+		bucket = rights.ReferencesBeside(bucket)
+	}
 	if !rights.IsReferences(bucket) {
 		return bucket
 	}

@@ -1,6 +1,9 @@
 package layout
 
-import "github.com/foci-store/foci"
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
 
 // hiddenProtectionMark names a placeholder bucket. A layout has this bucket if its fields for encryption
 // and object lock were cleared for an older client.
@@ -35,6 +38,7 @@ func (l *Layout) hideProtection() {
 
 // clearProtection clears the settings that need [Layout.Protection].
 func (b *Bucket) clearProtection() {
+	b.ObjectLock = record.BucketLock{}
 	b.Encryption = ""
 }
 

@@ -76,6 +76,7 @@ type Plan struct {
 	Versioning record.Versioning // Versioning is the bucket's versioning state in this epoch.
 	Migrating  bool              // Migrating reports that versions of release 4d0204f6 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
+	Locked     bool              // Locked reports that the bucket has object lock.
 }
 
 // Ask moves the given groups to the front of the plan.
@@ -109,6 +110,8 @@ type Config struct {
 	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
 	// Access is the value of [wire.Store.Access] in the operation's writes.
 	Access wire.Access
+	// LockOptions is the value of [wire.Store.LockOptions] in the operation's writes.
+	LockOptions wire.LockOptions
 
 	Name func(foci.NodeID) string // Name returns a node's name in the layout, for errors. It may be nil.
 }
@@ -145,11 +148,14 @@ func (c *Config) heldBy(op record.Op) int {
 }
 
 // CheckAccess fails if the replicas would refuse a change to an object because its bucket holds a
-// file system. Call it only after a quorum has accepted the plan's epoch, because the plan may be
+// file system, or lacks the object lock that the change needs. Call it only after a quorum has accepted the plan's epoch, because the plan may be
 // outdated. Refusing at that point gives a certain outcome even while a group is down.
 func (c *Config) CheckAccess(n foci.Name) error {
 	if c.Plan.FileSystem && c.Access == wire.AccessObject && !rights.IsReserved(n.Bucket) { // reference records use the plan of their upload's bucket
 		return wire.FileSystemError(n.Bucket)
+	}
+	if c.LockOptions.Lock != (record.Lock{}) && !c.Plan.Locked {
+		return wire.NoObjectLockError(n.Bucket)
 	}
 	return nil
 }

@@ -228,6 +228,7 @@ func (w *Write) beginStore() {
 		s := &stores[i]
 		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair, w.repair, w.rec
 		s.Shared, s.Access = w.cfg.Shared, w.cfg.Access
+		s.LockOptions = w.cfg.LockOptions
 		w.ask(g, s)
 	}
 }
@@ -268,7 +269,7 @@ func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 
 // isBucketRefusal reports whether a replica refused a write because of a setting of its bucket.
 func isBucketRefusal(err error) bool {
-	return errors.Is(err, foci.ErrQuotaExceeded) || errors.Is(err, foci.ErrFileSystem)
+	return errors.Is(err, foci.ErrQuotaExceeded) || errors.Is(err, foci.ErrFileSystem) || errors.Is(err, foci.ErrLocked)
 }
 
 // quotaWait is how long a write that a bucket's setting has refused waits for the other groups. Their

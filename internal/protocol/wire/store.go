@@ -32,6 +32,8 @@ type Store struct {
 	// Access marks a write by a file system, and gives its priority. It is omitted from the
 	// encoding when zero. A replica ignores it unless the bucket holds a file system.
 	Access Access
+	// LockOptions is omitted from the encoding when zero.
+	LockOptions
 
 	// Evidence is the replica's own evidence for the record's time. It is not
 	// encoded.
@@ -52,8 +54,12 @@ func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
-	if s.Access != AccessObject {
+	locks := s.LockOptions != LockOptions{}
+	if s.Access != AccessObject || locks {
 		b = append(b, byte(s.Access))
+	}
+	if locks {
+		b = codec.AppendBool(s.Lock.Append(b), s.Bypass)
 	}
 	return b
 }
@@ -72,6 +78,10 @@ func (s *Store) Decode(r *codec.Reader) {
 		if a := Access(r.U8()); a <= AccessMetadata { // an unknown value grants nothing
 			s.Access = a
 		}
+	}
+	if s.LockOptions = (LockOptions{}); r.More() {
+		s.Lock.Decode(r)
+		s.Bypass = r.Bool()
 	}
 	s.Checked, s.Inherited = false, false
 }

@@ -39,6 +39,8 @@ var (
 
 	MethodUsage = define[Usage, UsageReply](47, "usage", data, Anyone, relayed, slow)
 
+	MethodObjectLock = define[ObjectLock, ObjectLockReply](44, "lock", data, ByRights, relayed)
+
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
 	MethodSums        = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)

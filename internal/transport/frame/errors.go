@@ -50,6 +50,8 @@ func DecodeError(peer foci.NodeID, head []byte) error {
 		e.err.Err = foci.Cause(foci.ErrQuotaExceeded)
 	case w.Cause == wire.CauseNoSpace:
 		e.err.Err = foci.Cause(foci.ErrNoSpace)
+	case w.Cause == wire.CauseLocked:
+		e.err.Err = foci.Cause(foci.ErrLocked)
 	case w.Cause == wire.CauseFileSystem:
 		e.err.Err = foci.Cause(foci.ErrFileSystem)
 	}
@@ -72,6 +74,8 @@ func EncodeError(err error) wire.Error {
 	switch {
 	case errors.Is(err, foci.ErrNoSpace):
 		w.Cause = wire.CauseNoSpace
+	case errors.Is(err, foci.ErrLocked):
+		w.Cause = wire.CauseLocked
 	case errors.Is(err, foci.ErrFileSystem):
 		w.Cause = wire.CauseFileSystem
 	}

@@ -1,0 +1,192 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// RetentionMode says who can end the retention of a version early.
+type RetentionMode string
+
+// The retention modes. The empty mode means no retention.
+const (
+	Governance RetentionMode = "governance" // an administrator can, with SessionOptions.BypassGovernance
+	Compliance RetentionMode = "compliance" // no credential can
+)
+
+// ObjectLock protects one version in a bucket with object lock. The replicas refuse to delete the
+// version before RetainUntil, and while it has a legal hold. The zero value protects nothing.
+type ObjectLock struct {
+	// Mode and RetainUntil are either both set or both zero. RetainUntil is rounded up to a microsecond.
+	Mode        RetentionMode `json:"mode,omitempty"`
+	RetainUntil time.Time     `json:"retain_until,omitzero"`
+	LegalHold   bool          `json:"legal_hold,omitempty"`
+	// HoldReleased reports that the legal hold was explicitly turned off, rather than never set.
+	HoldReleased bool `json:"hold_released,omitempty"`
+}
+
+// BucketLock is the object lock setting of a bucket. Its fields are the default retention, which applies
+// to each new version that has no retention of its own. The zero value has no default retention.
+// Otherwise Mode and exactly one of Days and Years are set, for at most 100 years.
+type BucketLock struct {
+	Mode  RetentionMode `json:"mode,omitempty"`
+	Days  int           `json:"days,omitempty"`
+	Years int           `json:"years,omitempty"`
+}
+
+func (b *BucketLock) toInternal() (*record.BucketLock, error) {
+	l := &record.BucketLock{Enabled: true, Days: b.Days, Years: b.Years}
+	if err := l.Mode.UnmarshalText([]byte(b.Mode)); err != nil {
+		return nil, err
+	}
+	return l, l.Check()
+}
+
+// maxRetentionYear is the last year that RFC 3339 can represent.
+const maxRetentionYear = 9999
+
+func (o *ObjectLock) toInternal() (l record.Lock, err error) {
+	switch err := l.Mode.UnmarshalText([]byte(o.Mode)); {
+	case err != nil:
+		return l, err
+	case (l.Mode == 0) != o.RetainUntil.IsZero():
+		return l, foci.Errorf(foci.Invalid, "a retention needs both a mode and a date")
+	case l.Mode != 0 && (o.RetainUntil.Unix() <= 0 || o.RetainUntil.UTC().Year() > maxRetentionYear):
+		return l, foci.Errorf(foci.Invalid, "the retention date must be between the years 1970 and %d", maxRetentionYear)
+	case o.LegalHold && o.HoldReleased:
+		return l, foci.Errorf(foci.Invalid, "a legal hold cannot be both set and released")
+	case l.Mode != 0:
+		l.Until = o.RetainUntil.Add(time.Microsecond - 1).UnixMicro()
+	}
+	switch {
+	case o.LegalHold:
+		l.Hold = record.HoldOn
+	case o.HoldReleased:
+		l.Hold = record.HoldOff
+	}
+	return l, nil
+}
+
+// withLock returns a view of the session whose new versions get the given lock.
+func (s *Session) withLock(o *ObjectLock) (*Session, error) {
+	if *o == (ObjectLock{}) {
+		return s, nil
+	}
+	next := *s
+	var err error
+	next.lock, err = o.toInternal()
+	return &next, err
+}
+
+// ObjectLock returns the retention and the legal hold of a version. An empty id selects the current
+// version. A retention is still reported after its date has passed.
+//
+// ObjectLock fails with Invalid if the bucket does not have object lock or the version is a delete
+// marker, and otherwise as [Session.StatVersion] does.
+func (s *Session) ObjectLock(ctx context.Context, n foci.Name, id VersionID) (ObjectLock, error) {
+	version, err := s.lockable(ctx, n, id)
+	var reply *wire.ObjectLockReply
+	if err == nil {
+		reply, err = s.callLock(ctx, wire.ObjectLock{Name: n, Version: version})
+	}
+	if err != nil {
+		return ObjectLock{}, annotate("read the lock of", n, err)
+	}
+	l := &reply.Lock
+	return ObjectLock{Mode: RetentionMode(l.Mode.String()), RetainUntil: l.Date(), LegalHold: l.Hold == record.HoldOn, HoldReleased: l.Hold == record.HoldOff}, nil
+}
+
+// SetRetention replaces the retention of a version. An empty id selects the current version. An empty
+// mode with a zero time removes the retention. The date may be in the past.
+//
+// Until a retention has ended, SetRetention can only extend it in the same mode. A session with
+// BypassGovernance can make any change to a governance retention. Other changes fail with the kind
+// Denied and the cause [foci.ErrLocked].
+//
+// SetRetention requires the rights to read and to write. The first lock of a version that is older than
+// the bucket's object lock needs every group. SetRetention fails with NotFound if a deletion of the
+// version has begun, and otherwise as [Session.ObjectLock] does. After OutcomeUnknown, call it again.
+func (s *Session) SetRetention(ctx context.Context, n foci.Name, id VersionID, mode RetentionMode, until time.Time) error {
+	l, err := (&ObjectLock{Mode: mode, RetainUntil: until}).toInternal()
+	if err == nil {
+		err = s.changeLock(ctx, id, wire.ObjectLock{Name: n, Action: wire.SetRetention, Lock: l, Bypass: s.opts.BypassGovernance})
+	}
+	return annotate("set the retention of", n, err)
+}
+
+// SetLegalHold places or lifts the legal hold of a version. Lifting a hold requires administrator
+// rights. Otherwise SetLegalHold works as [Session.SetRetention] does.
+func (s *Session) SetLegalHold(ctx context.Context, n foci.Name, id VersionID, on bool) error {
+	q := wire.ObjectLock{Name: n, Action: wire.SetLegalHold, Lock: record.Lock{Hold: record.HoldOff}}
+	if on {
+		q.Lock.Hold = record.HoldOn
+	}
+	return annotate("set the legal hold of", n, s.changeLock(ctx, id, q))
+}
+
+// lockable returns the ID of a version that can have a lock.
+func (s *Session) lockable(ctx context.Context, n foci.Name, id VersionID) (foci.Version, error) {
+	v, err := s.StatVersion(ctx, n, id) // The read also refreshes the layout.
+	switch {
+	case (err == nil || foci.KindOf(err) == foci.NotFound) && !s.client.layout.Load().IsLocked(n.Bucket):
+		return foci.Version{}, wire.NoObjectLockError(n.Bucket)
+	case err == nil && v.DeleteMarker:
+		return foci.Version{}, foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", v.ID)
+	}
+	return v.Cursor, err
+}
+
+// changeLock sends a change, based on the lock's latest revision.
+func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock) (err error) {
+	if q.Version, err = s.lockable(ctx, q.Name, id); err != nil {
+		return err
+	}
+	for range maxTries {
+		read, err := s.callLock(ctx, wire.ObjectLock{Name: q.Name, Version: q.Version})
+		if err != nil {
+			return err
+		}
+		q.Revision = read.Revision
+		if _, err = s.callLock(ctx, q); err == nil || foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+	return errContention
+}
+
+// callLock sends a request to the object's replicas, one after the other, until one of them decides it.
+func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.ObjectLockReply, error) {
+	var failed error
+	for range maxTries {
+		cfg, err := s.config(ctx, q.Name, q.About(), foci.Quorum)
+		if err != nil {
+			return nil, err
+		}
+		for i, g := range cfg.Plan.Groups {
+			attempt, now := q, s.client.peer.Now()
+			attempt.Target = wire.Target{Epoch: cfg.Plan.Epoch, Group: g, Trace: traceOf(ctx)}
+			share := (cfg.Deadline - now) / time.Duration(len(cfg.Plan.Groups)-i)
+			msg, _, err := s.client.peer.Call(ctx, &attempt, foci.Reg, now+share)
+			if reply, ok := msg.(*wire.ObjectLockReply); ok && err == nil {
+				return reply, nil
+			}
+			switch foci.KindOf(err) {
+			case foci.Denied, foci.Invalid, foci.NotFound, foci.PreconditionFailed, foci.Conflict, foci.Gone:
+				return nil, err
+			}
+			failed = err
+		}
+		if !errors.Is(failed, foci.StaleLayout) || s.client.peer.AwaitLayout(ctx, cfg.Plan.Epoch+1, cfg.Deadline) != nil {
+			break
+		}
+	}
+	if q.Action == wire.ReadLock {
+		return nil, orCanceled(ctx, &foci.Error{Kind: foci.NoQuorum, Msg: "no replica could read the lock", Err: failed})
+	}
+	return nil, &foci.Error{Kind: foci.OutcomeUnknown, Msg: "no replica confirmed the change", Fix: "repeat the request", Err: failed}
+}

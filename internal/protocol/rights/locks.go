@@ -1,0 +1,20 @@
+package rights
+
+import "strings"
+
+const locksPrefix = Reserved + "lock"
+
+// LocksOf returns the reserved bucket that holds the lock records of a bucket's versions. It uses the
+// same groups as that bucket, and is named like the result of [ReferencesOf].
+func LocksOf(bucket string) string {
+	return locksPrefix + strings.TrimPrefix(ReferencesOf(bucket), referencesPrefix)
+}
+
+// IsLocks reports whether a bucket holds lock records.
+func IsLocks(bucket string) bool { return strings.HasPrefix(bucket, locksPrefix) }
+
+// ReferencesBeside returns the bucket of reference records that belongs to the same bucket as the given
+// bucket of lock records.
+func ReferencesBeside(locks string) string {
+	return referencesPrefix + strings.TrimPrefix(locks, locksPrefix)
+}
