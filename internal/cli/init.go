@@ -43,13 +43,14 @@ The command writes these files next to the layout, and prints where to copy each
   cluster.key        needed by every node (key in foci.toml)
   client.credential  lets a client read and write (--credential or $FOCI_CREDENTIAL)
   admin.credential   also lets a client administer the cluster
+  master.key         encrypts data at rest; keep it on every node, outside the data directories
 
 With --tls, it also writes ca.pem and ca.key, a CA that signs certificates in place of the cluster
 key, and a certificate and private key for each node ([tls] in foci.toml). Without --out, it prints
 the layout and writes no files.
 
-  # Start each node, after copying layout.json and cluster.key to /srv/foci on its host
-  foci serve --cluster home --name a --dir /srv/foci --key /srv/foci/cluster.key
+  # Start each node, after copying layout.json and cluster.key to /srv/foci and master.key to /etc/foci
+  foci serve --cluster home --name a --dir /srv/foci --key /srv/foci/cluster.key --master-key-file /etc/foci/master.key
 
 Use foci credential to create more credentials. A local cluster does not need this command, because
 foci up creates its own key and credentials.`,
@@ -110,7 +111,7 @@ func (i *initFlags) run(a *app) error {
 	if err != nil {
 		return err
 	}
-	files = append(files, more...)
+	files = append(append(files, more...), credential.MasterKey())
 	if err := credential.WriteNew("init", filepath.Dir(i.out), files); err != nil {
 		return err
 	}

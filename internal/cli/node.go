@@ -41,6 +41,9 @@ func nodeAdd(a *app) *cobra.Command {
 		Long: `Add a running node to the layout. With --group, the node also gets a backend, which takes over a
 share of that group. Without --group, the node stores nothing until you run foci backend add.
 
+If the cluster encrypts data, start the node with a copy of the master key file (--master-key-file).
+The command refuses a node that lacks a key in use.
+
   # First start the node on its machine, with the cluster key and the address of any other node
   foci serve --cluster home --key cluster.key --dir /srv/foci --addr 10.0.0.20:1025:2-0 --seed 10.0.0.17:1025:2
   # Then add it from any machine

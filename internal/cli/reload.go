@@ -43,6 +43,7 @@ func (s *serveFlags) reload(ctx context.Context, signals <-chan os.Signal, curre
 		}
 		taken, restart := current.ApplyReloadable(&next)
 		n.Audit().Change(audit.Entry{Interface: audit.Process, Action: "node.reload", Detail: map[string][]string{"applied": taken, "need_restart": restart}}, nil)
+		n.UseMasterKeyFile(current.Encryption.MasterKeyFile)
 		levels.Set(current.Log)
 		n.SetRates(int64(current.Scrub.Rate), int64(current.Repair.Rate), int64(current.Compaction.Rate))
 		// Keys, certificates and the deny list need no SIGHUP: they are reloaded whenever their

@@ -140,7 +140,7 @@ var commandGroups = []struct {
 		cpCommand, mvCommand, syncCommand, watchCommand, lockCommand,
 	}},
 	{"Buckets and users", []func(*app) *cobra.Command{
-		bucketCommand, userCommand, credentialCommand,
+		bucketCommand, userCommand, credentialCommand, keyCommand,
 	}},
 	{"File systems", []func(*app) *cobra.Command{
 		fsCommand, mountCommand, umountCommand,

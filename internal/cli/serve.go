@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -42,6 +43,7 @@ func serveCommand(a *app) *cobra.Command {
 	f.StringVar(&s.cluster, "cluster", "", "name of the cluster (default \""+settings.DefaultCluster+"\")")
 	f.StringVar(&s.role, "role", "", "role of the node: data, or client for a member that stores nothing")
 	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
+	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")
 	f.BoolVar(&s.insecure, "insecure", false, "allow non-loopback addresses without a key or TLS; anyone who can reach the node can read and write everything")
 	f.StringVar(&s.multicast, "multicast", "", "multicast group and port, such as 239.17.19.23:1026, for discovering nodes with the same cluster key")
 	f.StringVar(&s.metrics, "metrics", "", "IP:port at which to serve /metrics for Prometheus")
@@ -59,7 +61,7 @@ func serveCommand(a *app) *cobra.Command {
 type serveFlags struct {
 	config, name, dir, cluster, role, key, metrics, metricsToken, multicast string
 
-	s3, s3IfFree string
+	s3, s3IfFree, masterKeyFile string
 
 	insecure     bool
 	addrs, seeds []string
@@ -78,6 +80,7 @@ func (s *serveFlags) settings() (settings.Node, error) {
 			*setting = *flag
 		}
 	}
+	c.Encryption.MasterKeyFile = cmp.Or(s.masterKeyFile, c.Encryption.MasterKeyFile)
 	c.Insecure = c.Insecure || s.insecure
 	if len(s.addrs) > 0 {
 		c.Addresses = nil

@@ -31,3 +31,13 @@ func (g guardedProcess) terminate() { _ = g.process.Signal(syscall.SIGTERM) } //
 
 // release is called after the command has ended.
 func (guardedProcess) release() {}
+
+// copyOwner gives f the owner, group and permissions of another file.
+func copyOwner(f *os.File, from os.FileInfo) error {
+	if s, ok := from.Sys().(*syscall.Stat_t); ok {
+		if err := f.Chown(int(s.Uid), int(s.Gid)); err != nil {
+			return err
+		}
+	}
+	return f.Chmod(from.Mode().Perm())
+}

@@ -68,3 +68,6 @@ func (g guardedProcess) setLimits(flags uint32) error {
 	_, err := windows.SetInformationJobObject(g.job, windows.JobObjectExtendedLimitInformation, uintptr(unsafe.Pointer(limits)), uint32(unsafe.Sizeof(*limits)))
 	return err
 }
+
+// copyOwner does nothing, so that the file keeps its private access control list.
+func copyOwner(*os.File, os.FileInfo) error { return nil }

@@ -41,6 +41,9 @@ cluster. Every run writes a new client.credential and admin.credential to --dir,
 context with administrator rights for your later commands. A directory that was created without a
 key, by --insecure or by an older version, stays without one.
 
+If --dir has no master.key, the command creates that file, outside the directories of the nodes. The
+nodes use it for encryption at rest; see foci help key.
+
 If a node dies, the command reports it, but restarts it only with --respawn. To restart the node
 yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes down gracefully within
 20 s. A second Ctrl-C exits immediately, and the nodes then stop on their own.

@@ -22,6 +22,7 @@ type adminService struct {
 	backends  *backendSet
 	guard     *quorumGuard
 	layouts   *layoutService
+	keyFile   *keyFile
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
@@ -51,6 +52,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 		return ad.scrubs(start), nil
 	case status.AskCompact:
 		return ad.compactions(start), nil
+	case status.AskKeys:
+		ad.keyFile.reload()
+		return ad.keyFile.report(), nil
 	case status.AskLayout:
 		return ad.describeLayout()
 	case status.AskRepair:

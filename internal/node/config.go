@@ -43,7 +43,10 @@ type Config struct {
 	// which New allows only on loopback addresses unless Insecure is set.
 	Auth     *auth.Credentials
 	Insecure bool
-	// MasterKeys holds the master keys for encryption at rest. Nil means that the node has none.
+	// MasterKeyFile is the path of the file with the master keys for encryption at rest. The node reloads the
+	// file when it changes. Empty means that the node uses MasterKeys.
+	MasterKeyFile string
+	// MasterKeys holds the master keys of a node that has no MasterKeyFile. Nil means no keys.
 	MasterKeys *keyring.Masters
 
 	// Multicast is the multicast group and port for node discovery, which needs a cluster key in Auth.

@@ -29,8 +29,7 @@ type env struct {
 	tasks   sync.WaitGroup  // goroutines of requests and of the node
 	running context.Context // canceled by Close
 
-	keys       *keyring.Ring         // keys follows the layout and the master key file.
-	keyFileErr atomic.Pointer[error] // keyFileErr is the result of the last reload of the master key file.
+	keys *keyring.Ring // keys follows the layout and the master key file.
 }
 
 // fetchLayout starts a search for a newer layout.

@@ -3,11 +3,16 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/keeper"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
@@ -22,46 +27,14 @@ import (
 //
 // Each operation is a single layout change, so an interrupted operation has either happened or not.
 
+// maxLayoutFetches limits the layouts that a recovery of the keepers holds in memory at once.
+const maxLayoutFetches = 8
+
 // errKeysUnchanged ends a layout change that has nothing to do.
 var errKeysUnchanged = errors.New("the layout already has the keys")
 
 // Keys returns the node's key ring.
 func (n *Node) Keys() *keyring.Ring { return n.keys }
-
-// SetMasterKeys replaces the master keys with those of a reloaded file. If readErr is not nil, or if m lacks a
-// key that is in use, the node keeps its keys, and reports the returned error in its status.
-func (n *Node) SetMasterKeys(m *keyring.Masters, readErr error) error {
-	err := readErr
-	if err == nil {
-		err = n.keys.SetMasters(m)
-	}
-	n.keyFileErr.Store(&err)
-	n.logMissingKeys()
-	return err
-}
-
-// useDataKeys unwraps the data keys of a layout. It must be called before the node serves under the layout.
-func (e *env) useDataKeys(l *layout.Layout) {
-	e.keys.SetDataKeys(l.DataKeys)
-	e.logMissingKeys()
-}
-
-func (e *env) logMissingKeys() {
-	if err := e.keys.Check(); err != nil && e.cfg.Role == foci.RoleData {
-		e.log.Error("this node cannot read or write some encrypted objects", "err", err)
-	}
-}
-
-// describeKeys adds the state of the master keys to s.
-func (e *env) describeKeys(s *status.Node) {
-	s.MasterKeys = e.keys.Masters().List()
-	if err := e.keys.Check(); err != nil && e.cfg.Role == foci.RoleData {
-		s.KeyError = err.Error()
-	}
-	if err := e.keyFileErr.Load(); err != nil && *err != nil {
-		s.KeyFileError = (*err).Error()
-	}
-}
 
 // keyCheck asks the nodes for their master keys, at most once for one layout change.
 type keyCheck struct {
@@ -213,4 +186,49 @@ func (ls *layoutService) withBucketKey(ctx context.Context, l *layout.Snapshot, 
 		return nil, err
 	}
 	return l.WithKeys(keys), nil
+}
+
+// checkAddedKeys fails if a new node is known to lack a master key that the layout uses.
+func (ls *layoutService) checkAddedKeys(l *layout.Snapshot, added []layout.Node) error {
+	if len(l.DataKeys) == 0 {
+		return nil
+	}
+	for _, r := range ls.peer.Load().KeyReports(ls.running, added) {
+		for _, need := range l.MasterKeys() {
+			if r.Err == nil && !keyring.Has(r.MasterKeys, need.Fingerprint) {
+				return &foci.Error{
+					Kind: foci.Invalid, Where: "node " + foci.Clip(r.Node),
+					Msg: fmt.Sprintf("the node lacks master key %q with fingerprint %v, which this cluster uses", need.Name, need.Fingerprint),
+					Fix: "copy the master key file to the node, set encryption.master_key_file in foci.toml, and reload the node; then add it",
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// withAllKeys returns a copy of l that also has the data keys of the other nodes' layouts. A recovery of the
+// keepers discards those layouts, but the records that were written under them stay.
+func (ls *layoutService) withAllKeys(ctx context.Context, l *layout.Layout, o *keeper.Outlook) (*layout.Layout, error) {
+	var mu sync.Mutex // guards l
+	var eg errgroup.Group
+	eg.SetLimit(maxLayoutFetches)
+	for _, id := range o.Up {
+		if id == ls.self {
+			continue
+		}
+		eg.Go(func() error {
+			other, err := ls.peer.Load().LayoutOf(ctx, id)
+			if err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				l = l.WithKeysOf(other, ls.keys.Masters().List())
+			} else if slices.ContainsFunc(o.Diverged, func(d keeper.Diverged) bool { return d.Node == id && !d.Lost }) {
+				return &foci.Error{Kind: foci.Busy, Msg: "cannot read the layout of node " + ls.nameOf(id) + ", which may hold data keys", Err: err, Fix: "try again"}
+			}
+			return nil
+		})
+	}
+	err := eg.Wait()
+	return l, err
 }

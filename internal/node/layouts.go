@@ -185,26 +185,21 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 	if o.Works {
 		return nil, refuse(foci.Denied, "a majority of the keepers responds: there is nothing to recover", "if changes fail, see why with foci layout show")
 	}
-	known := fmt.Sprintf("node %s uses the layout of epoch %d", ls.nameOf(ls.self), l.Epoch)
-	var others []layout.Ended
-	for i, a := range o.Diverged {
+	for _, a := range o.Diverged {
 		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && ls.guard.divergence() == nil {
 			ls.fetchLayout()
 			return nil, refuse(foci.Busy, "node "+ls.nameOf(a.Node)+" has a newer layout, which this node is fetching", "try again")
 		}
-		others = append(others, a.Ended)
-		switch {
-		case i >= maxShown:
-		case a.Lost:
-			known += fmt.Sprintf(", a backend of node %s has used a layout of epoch %d that the node has lost", ls.nameOf(a.Node), a.Epoch)
-		default:
-			known += fmt.Sprintf(", node %s uses a different layout of epoch %d", ls.nameOf(a.Node), a.Epoch)
-		}
 	}
+	others, known := ls.otherLayouts(l, o)
 	if len(others) > 0 && !q.Recover.Chosen {
 		return nil, refuse(foci.Invalid, known, "use --from NODE to choose the layout to keep: pick the one under which most objects were last written")
 	}
-	next, err := l.Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, others, rand.Reader)
+	base, err := ls.withAllKeys(ctx, l.Layout, o)
+	if err != nil {
+		return nil, err
+	}
+	next, err := base.Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, others, rand.Reader)
 	if err != nil {
 		return nil, err
 	}
@@ -218,6 +213,22 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 	done := describeChange(next)
 	done.Recovery = &status.Recovery{From: ls.self, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Unreachable}
 	return done, nil
+}
+
+// otherLayouts identifies the layouts of the diverged nodes, and describes them together with l.
+func (ls *layoutService) otherLayouts(l *layout.Snapshot, o *keeper.Outlook) (others []layout.Ended, known string) {
+	known = fmt.Sprintf("node %s uses the layout of epoch %d", ls.nameOf(ls.self), l.Epoch)
+	for i, a := range o.Diverged {
+		others = append(others, a.Ended)
+		switch {
+		case i >= maxShown:
+		case a.Lost:
+			known += fmt.Sprintf(", a backend of node %s has used a layout of epoch %d that the node has lost", ls.nameOf(a.Node), a.Epoch)
+		default:
+			known += fmt.Sprintf(", node %s uses a different layout of epoch %d", ls.nameOf(a.Node), a.Epoch)
+		}
+	}
+	return others, known
 }
 
 // describeChange describes the range transfers that the new layout starts.

@@ -37,6 +37,7 @@ type Node struct {
 	hints    *hintDelivery
 	layouts  *layoutService
 	admin    *adminService
+	keyFile  *keyFile
 
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
@@ -85,6 +86,7 @@ func (n *Node) createParts() {
 	n.slow = newSlowRequests(e)
 	n.evidence = newEvidenceFinder(e)
 	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting}
+	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow}
 	n.replicas = &replicaService{
@@ -94,7 +96,7 @@ func (n *Node) createParts() {
 		readRepairs: newSlots(maxReadRepairs, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.admin = &adminService{
-		env: e, backends: n.backends, guard: n.guard, layouts: n.layouts,
+		env: e, backends: n.backends, guard: n.guard, layouts: n.layouts, keyFile: n.keyFile,
 		repairer: n.repairer, collector: n.collector, filler: n.filler,
 	}
 }
@@ -142,6 +144,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.replicas.quotas.run(ctx) })
 	n.tasks.Go(func() { n.evidence.run(ctx) })
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
+	n.tasks.Go(func() { n.keyFile.run(ctx) })
 	return nil
 }
 

@@ -92,5 +92,5 @@ func (ls *layoutService) checkAddedNodes(l *layout.Snapshot, added []layout.Node
 			Msg: "the node's release does not support the " + features + " that this cluster uses", Fix: "upgrade the node, then add it",
 		}
 	}
-	return nil
+	return ls.checkAddedKeys(l, added)
 }

@@ -25,6 +25,9 @@ func (n *Node) start() error {
 	if err := n.lockDir(); err != nil {
 		return err
 	}
+	if err := n.keyFile.open(); err != nil {
+		return err
+	}
 	if err := n.identify(); err != nil {
 		return err
 	}
@@ -36,6 +39,9 @@ func (n *Node) start() error {
 		if err := n.backends.save(); err != nil {
 			return err
 		}
+	}
+	if err := n.keyFile.checkAtStart(); err != nil {
+		return err
 	}
 	n.layouts.recheckRefusedLayout()
 	n.backends.detector = rollback.New(rollback.Config{

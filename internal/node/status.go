@@ -36,7 +36,7 @@ func (ad *adminService) describe(s *status.Node) {
 	if err := ad.home.Refusal(); err != nil {
 		s.DirHung = err.Error()
 	}
-	ad.describeKeys(s)
+	s.Keys = ad.keyFile.report()
 	s.Moves = ad.moves()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -27,11 +28,12 @@ type File struct {
 
 // The file names of a new cluster's keys and credentials.
 const (
-	KeyFile    = "cluster.key"
-	ClientFile = "client.credential"
-	AdminFile  = "admin.credential"
-	caFile     = "ca.pem"
-	caKeyFile  = "ca.key"
+	KeyFile       = "cluster.key"
+	ClientFile    = "client.credential"
+	AdminFile     = "admin.credential"
+	MasterKeyFile = "master.key"
+	caFile        = "ca.pem"
+	caKeyFile     = "ca.key"
 )
 
 // The names of the two clients that are created with a new cluster.
@@ -87,6 +89,12 @@ func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	return files, nil
 }
 
+// MasterKey creates the master key file of a new cluster.
+func MasterKey() File {
+	const use = "every node, outside its data directories: master_key_file under [encryption]; keep a copy, because encrypted data is lost without this key"
+	return File{MasterKeyFile, use, keyring.NewFile(keyring.Default), 0o600}
+}
+
 // ForClients creates two client credentials: one with read and write rights, and one that also has
 // admin rights.
 func ForClients(ca *auth.Authority, now time.Time) ([]File, error) {
@@ -118,8 +126,8 @@ func ForNode(ca *auth.Authority, id foci.NodeID, name, base string, now time.Tim
 
 // WriteNew writes files into dir, and creates dir if necessary. If any of the files exists,
 // WriteNew fails without writing.
-func WriteNew(op, dir string, files []File) error {
-	for _, f := range files {
+func WriteNew(op, dir string, all []File) error {
+	for _, f := range all {
 		path := filepath.Join(dir, f.Name)
 		if _, err := os.Lstat(path); err == nil {
 			return &foci.Error{Kind: foci.Invalid, Op: op, Where: path, Msg: "the file exists", Fix: "the file may be in use: remove it if you want to replace it, or choose another location"}
@@ -128,12 +136,12 @@ func WriteNew(op, dir string, files []File) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return &foci.Error{Kind: foci.ReadOnly, Op: op, Where: dir, Msg: "the folder cannot be created", Err: vfs.Cause(err)}
 	}
-	for _, f := range files {
+	for _, f := range all {
 		if err := WriteFile(filepath.Join(dir, f.Name), f.Text, f.Mode); err != nil {
 			return &foci.Error{Kind: foci.ReadOnly, Op: op, Where: filepath.Join(dir, f.Name), Msg: "cannot be written", Err: vfs.Cause(err)}
 		}
 	}
-	return nil
+	return files.SyncDir(dir)
 }
 
 // WriteFile replaces a file atomically: a crash leaves either the old or the new content. The

@@ -24,6 +24,9 @@ func (l *Spec) create(nodes []Node, configure func(*Spec, Node) ([]byte, error))
 	if err := l.makeKey(); err != nil {
 		return err
 	}
+	if err := l.makeMasterKey(nodes); err != nil {
+		return err
+	}
 	text, err := l.layoutText(nodes)
 	if err != nil {
 		return err

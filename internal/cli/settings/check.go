@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"path/filepath"
 	"time"
 
@@ -64,7 +65,7 @@ func (c *Node) Complete() error {
 	if err := c.checkSpace(); err != nil {
 		return err
 	}
-	return c.checkBackends()
+	return cmp.Or(c.completeEncryption(), c.checkBackends())
 }
 
 // Bounds of Retention.Age. A bare number is read as nanoseconds, so the minimum rejects a

@@ -5,8 +5,9 @@ const Help = `Run one node in the foreground. On SIGINT or SIGTERM, the node fin
 backends and exits within 10 s. A second signal stops it at once, without losing data.
 
 Settings come from foci.toml in the working directory, or from --config; flags override the file. SIGHUP
-reloads log, the rates of [scrub], [repair] and [compaction] and the certificate of [s3], and reports which
-other changes need a restart. Keys, certificates and the deny list are reloaded whenever they change.
+reloads log, [encryption], the rates of [scrub], [repair] and [compaction] and the certificate of [s3], and
+reports which other changes need a restart. Keys, certificates and the deny list are reloaded whenever they
+change.
 
 The node's directory holds its identity and the layout.json from foci init. A node without a layout owns
 no data.
@@ -48,6 +49,9 @@ foci.toml; every setting is optional:
 
   [auth]
   deny = "deny"               # denied certificates and names; reloaded when it changes
+
+  [encryption]                # encryption at rest; see foci help key
+  master_key_file = "/etc/foci/master.key"  # the same keys on every node; must be outside dir and the backends
 
   [tls]                       # use certificates from a separate CA instead of the key; reloaded when they change
   cert = "a.pem"

@@ -41,6 +41,9 @@ func (c *Node) ApplyReloadable(next *Node) (applied, restart []string) {
 	if !reflect.DeepEqual(c.Log, next.Log) {
 		c.Log, applied = next.Log, append(applied, "log")
 	}
+	if c.Encryption != next.Encryption {
+		c.Encryption, applied = next.Encryption, append(applied, "encryption.master_key_file")
+	}
 	for _, r := range []struct {
 		key string
 		now *Size

@@ -34,7 +34,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		CompareEvery: time.Duration(c.Repair.Every), FillRate: int64(c.Repair.Rate),
 		UploadAge:    time.Duration(c.Retention.Uploads),
 		NoCompaction: c.Compaction.Off, CompactGarbage: c.Compaction.Garbage, SegmentBytes: int64(c.Compaction.Segment),
-		CompactRate: int64(c.Compaction.Rate),
+		CompactRate: int64(c.Compaction.Rate), MasterKeyFile: c.Encryption.MasterKeyFile,
 	}
 	n.HistoryVersions, n.HistoryAge = c.Retention.history()
 	if n.Links, err = mesh.ParseLinkMode(c.Mesh.Links); err != nil {

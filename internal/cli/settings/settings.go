@@ -63,6 +63,9 @@ type Node struct {
 	// Auth rejects members and clients whose credentials are otherwise valid.
 	Auth Auth `toml:"auth,omitempty"`
 
+	// Encryption configures encryption at rest.
+	Encryption Encryption `toml:"encryption,omitempty"`
+
 	// Insecure allows listening on non-loopback addresses without a key or [tls]. Any client that
 	// can connect may then read and write everything.
 	Insecure bool `toml:"insecure,omitempty"`

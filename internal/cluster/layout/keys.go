@@ -77,6 +77,21 @@ func (l *Layout) WithKeys(keys []keyring.DataKey) *Layout {
 	return c
 }
 
+// WithKeysOf is like [Layout.WithKeys] for the keys of a layout that a recovery of the keepers discards. If both
+// layouts have a data key, it keeps l's copy, unless the available master keys can unwrap only the other copy.
+func (l *Layout) WithKeysOf(other *Layout, available []keyring.Master) *Layout {
+	c := l.WithKeys(other.DataKeys)
+	for _, d := range other.DataKeys {
+		if own := c.DataKey(d.ID); !keyring.Has(available, own.Master) && keyring.Has(available, d.Master) {
+			own.Master, own.Wrapped = d.Master, d.Wrapped
+		}
+	}
+	if other.Protection {
+		c.protect()
+	}
+	return c
+}
+
 // checkKeys validates the data keys and the buckets' default encryption.
 func (l *Layout) checkKeys() error {
 	if len(l.DataKeys) > keyring.MaxDataKeys {

@@ -39,10 +39,10 @@ func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 	return err
 }
 
-// isKeyRequest reports whether q asks a node to create a data key.
+// isKeyRequest reports whether q asks a node to create a data key or to list its master keys.
 func isKeyRequest(q codec.Message) bool {
 	ask, is := q.(*wire.Ask)
-	return is && strings.HasPrefix(ask.What, wire.AskKey)
+	return is && (strings.HasPrefix(ask.What, wire.AskKey) || ask.What == status.AskKeys)
 }
 
 // RotateKey wraps the data keys of a name with the newest generation of that master key, and returns the epoch
@@ -83,13 +83,12 @@ func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.N
 
 // KeyReport lists the master keys of one node.
 type KeyReport struct {
-	Node    string           `json:"-"` // Node is the node's name.
-	Err     error            `json:"-"` // Err says why the node did not respond, or is nil.
-	Epoch   foci.Epoch       `json:"epoch"`
-	Masters []keyring.Master `json:"master_keys"`
+	Node string // Node is the node's name.
+	Err  error  // Err says why the node did not respond, or is nil.
+	status.Keys
 }
 
-// KeyReports asks each of the nodes for its master keys.
+// KeyReports asks each of the nodes to read its master key file again and to list its keys.
 func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport {
 	reports := make([]KeyReport, len(nodes))
 	var eg errgroup.Group
@@ -97,12 +96,8 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 	for i := range nodes {
 		eg.Go(func() error {
 			r := &reports[i]
-			if r.Node = nodes[i].Name; nodes[i].ID == p.cfg.Mesh.Node {
-				s := p.Status()
-				r.Epoch, r.Masters = s.Epoch, s.MasterKeys
-			} else {
-				r.Err = p.Ask(ctx, nodes[i].ID, status.AskNode, r)
-			}
+			r.Node = nodes[i].Name
+			r.Err = p.Ask(ctx, nodes[i].ID, status.AskKeys, &r.Keys)
 			return nil
 		})
 	}
@@ -118,9 +113,11 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	newest := make(map[keyring.ID]bool)
 	agreed := keyring.Master{Name: name}
 	for _, r := range reports {
-		switch fingerprint, has := keyring.Newest(r.Masters, name); {
+		switch fingerprint, has := keyring.Newest(r.MasterKeys, name); {
 		case r.Err != nil:
 			silent, cause = append(silent, r.Node), r.Err
+		case r.KeyFileError != "": // The node would lose its keys at its next start.
+			return keyring.Master{}, foci.Errorf(foci.Invalid, "node %s cannot use its master key file: %s", r.Node, r.KeyFileError)
 		case !has:
 			lacking = append(lacking, r.Node)
 		default:
@@ -145,4 +142,19 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 		return agreed, nil
 	}
 	return keyring.Master{}, e
+}
+
+// LayoutOf returns the layout that another node uses, even if this process would not adopt that layout.
+func (p *Peer) LayoutOf(ctx context.Context, node foci.NodeID) (*layout.Layout, error) {
+	link := p.Paths().Link(node)
+	if link == nil {
+		return nil, foci.Errorf(foci.Unreachable, "there is no link to node %s", node.Short())
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	r, err := link.Call(ctx, foci.State, wire.MethodLayout, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	return layout.Parse(r.Body)
 }

@@ -89,7 +89,7 @@ func answer(s Source, what string) (any, error) {
 		return s.ProbePaths(), nil
 	case AskTxns:
 		return s.Txns(), nil
-	case AskScrub, DoScrub, AskCompact, DoCompact, AskRepair, DoRepair, AskLayout:
+	case AskScrub, DoScrub, AskCompact, DoCompact, AskRepair, DoRepair, AskLayout, AskKeys:
 		name, start := strings.CutPrefix(what, wire.Do)
 		return s.Task(name, start)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/txn"
-	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/backendstats"
 )
@@ -37,9 +36,7 @@ type Node struct {
 	DirHung     string           `json:"dir_hung,omitempty"`     // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"` // this node's clock minus the other nodes' clocks; 0 if no skew is known
 
-	MasterKeys   []keyring.Master `json:"master_keys,omitempty"`    // MasterKeys lists names and fingerprints, in the order of the file.
-	KeyError     string           `json:"key_error,omitempty"`      // KeyError says why a data key cannot be unwrapped, or is empty.
-	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
+	Keys
 }
 
 // Backend is one directory of a node.

@@ -37,6 +37,25 @@ type Masters struct {
 // NewLine returns a line for a master key file, with a new random key. The line is secret.
 func NewLine(name string) []byte { return fmt.Appendf(nil, "%s %x\n", name, newKey().Bytes()) }
 
+// NewFile returns the text of a master key file with one new random key. The text is secret.
+func NewFile(name string) []byte {
+	const header = "# Foci master keys. Keep a copy in a safe place: encrypted data cannot be read without them.\n"
+	return append([]byte(header), NewLine(name)...)
+}
+
+// Prepend returns the text of a master key file with a new random key before the other keys, and after any
+// leading comments.
+func Prepend(text []byte, name string) []byte {
+	at := 0
+	for line := range bytes.Lines(text) {
+		if !bytes.HasPrefix(line, []byte("#")) || bytes.ContainsRune(line, '\r') || !bytes.HasSuffix(line, []byte("\n")) {
+			break
+		}
+		at += len(line)
+	}
+	return slices.Concat(text[:at], NewLine(name), text[at:])
+}
+
 // Generate returns new random master keys with the given valid names.
 func Generate(names ...string) *Masters {
 	m := &Masters{keys: make(map[ID]Key)}
@@ -203,7 +222,7 @@ func (m *Masters) find(want Master) (Key, error) {
 	if other, ok := Newest(m.List(), want.Name); ok {
 		msg += fmt.Sprintf("; its key of that name is a different key, with fingerprint %v", other)
 	}
-	return Key{}, missing(msg, "add the key to the node's master key file and reload the node; foci key ls shows which nodes have the key")
+	return Key{}, missing(msg, "add the key to the node's master key file; foci key ls shows which nodes have the key")
 }
 
 // missing returns the error for a missing key. The kind is NotReady, because other replicas may have the

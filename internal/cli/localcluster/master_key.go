@@ -1,0 +1,45 @@
+package localcluster
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/keyring"
+)
+
+// makeMasterKey creates the master key file if it is missing. It creates no file if the cluster has already
+// encrypted data, because a new key could not open that data. The nodes then report the missing key.
+func (l *Spec) makeMasterKey(nodes []Node) error {
+	path := filepath.Join(l.Dir, credential.MasterKeyFile)
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, n := range nodes {
+		text, _ := os.ReadFile(filepath.Join(n.Dir, layoutFile)) // The node itself reports a layout that it cannot read.
+		if stored, err := layout.Parse(text); err == nil && len(stored.DataKeys) > 0 {
+			return nil
+		}
+	}
+	return files.OS().WriteSecret(path, keyring.NewFile(keyring.Default))
+}
+
+// MasterKeyFileOf returns the master key file of the local cluster whose directory contains the given node
+// directory. It returns "" if there is no such cluster or file.
+func MasterKeyFileOf(nodeDir string) string {
+	dir, err := filepath.Abs(nodeDir)
+	if err != nil {
+		return ""
+	}
+	dir = filepath.Dir(dir)
+	for _, name := range []string{clusterFile, runFile, credential.MasterKeyFile} {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err != nil {
+			return ""
+		}
+	}
+	return filepath.Join(dir, credential.MasterKeyFile)
+}

@@ -1,0 +1,13 @@
+package status
+
+import "github.com/foci-store/foci/internal/protocol/keyring"
+
+// AskKeys asks a node to read its master key file again, and to describe its keys. The response is a Keys.
+const AskKeys = "keys"
+
+// Keys describes the master keys of a node. It holds no secret.
+type Keys struct {
+	MasterKeys   []keyring.Master `json:"master_keys,omitempty"`    // MasterKeys lists names and fingerprints, in the order of the file.
+	KeyError     string           `json:"key_error,omitempty"`      // KeyError says why a data key cannot be unwrapped, or is empty.
+	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
+}
