@@ -68,6 +68,7 @@ var layers = []layer{
 	{"internal/s3/checksum", 1},
 	{"internal/s3/reserved", 1},
 	{"internal/s3/ttlcache", 1},
+	{"internal/s3/ssec", 3},
 	{"internal/s3/limit", 5},
 	{"internal/s3/s3op", 4},
 	{"internal/s3/sigv4", 5},
