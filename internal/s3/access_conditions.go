@@ -65,7 +65,7 @@ func (c *call) extendedValue(q *access, key string) string {
 	}
 	value := c.writeHeader(q, name)
 	if strings.HasPrefix(name, "x-amz-server-side-encryption") && strings.EqualFold(value, "false") {
-		return "" // This value requests no encryption, so it must not satisfy a policy that requires some.
+		return "" // This value does not request encryption, so it must not satisfy a policy that requires some.
 	}
 	return value
 }
@@ -141,6 +141,7 @@ func uploadHeaders(h http.Header) map[string]string {
 			kept[name] = h.Get(name)
 		}
 	}
+	keepEncryptionHeaders(kept, h)
 	return kept
 }
 

@@ -81,7 +81,7 @@ func TestHeaderConditions(t *testing.T) {
 	d.expect(403, "explicit deny", map[string]answer{
 		"none": d.do("PUT", key, "x"), "false": d.do("PUT", key, "x", encryption+"false"), "part": d.do("PUT", part, "x", encryption+"AES256"),
 	})
-	d.want(d.do("PUT", key, "x", encryption+"AES256"), 501, "NotImplemented")
+	d.want(d.do("PUT", key, "x", encryption+"AES256"), 200, "")
 
 	d.denyWhen(bucket, put, "NumericGreaterThan", "s3:object-lock-remaining-retention-days", `10`)
 	for days, status := range map[int]int{9: 400, 11: 403} {

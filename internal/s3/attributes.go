@@ -38,6 +38,9 @@ func (c *call) getObjectAttributes() error {
 	if s3err.Of(err).Code == s3err.MethodNotAllowed.Code {
 		return s3err.NoSuchKey // The version is a delete marker.
 	}
+	if err == nil {
+		_, err = unlock(c.sse.customer, &info, a)
+	}
 	if err != nil {
 		return err
 	}

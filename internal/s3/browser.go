@@ -269,6 +269,7 @@ func (c *call) storeFile(file io.Reader, p *sigv4.Policy, a *objmeta.Attributes,
 	}
 	showNewVersion(c.w.Header(), res.VersionID)
 	a.ShowSum(c.w.Header())
+	c.showEncryption(res.Encryption, a.KMS)
 	c.showNewExpiration(res.Version, a)
 	return c.answerPost(a.ETag(&client.Info{Written: res.Version}), fields)
 }

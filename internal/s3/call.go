@@ -38,6 +38,8 @@ type call struct {
 	claim       *sigv4.Claim
 	client      *account.Client
 
+	sse encryption
+
 	// provisional lists the allowed accesses that depend on an object; see [call.confirm].
 	provisional []*access
 	// newTags holds the encoded tags of a copy or of PutObjectTagging, once they are known.
@@ -270,6 +272,7 @@ func (c *call) base() string {
 // fail logs err and sends it as an S3 error response.
 func (c *call) fail(err error) {
 	f := s3err.Of(err)
+	err = loggable(err, f)
 	c.cfg.Log.Debug("s3", "id", c.id, "client", c.clientAddr(), "method", c.r.Method, "path", c.r.URL.Path, "err", err)
 	if f.Status == http.StatusServiceUnavailable {
 		c.w.Header().Set("Retry-After", "1")

@@ -27,6 +27,7 @@ type completion struct {
 	*objmeta.Attributes
 	id      client.VersionID
 	written foci.Version
+	mark    client.Encryption
 	// used lists the numbers of the object's parts. It is nil if another request completed the upload.
 	used []int
 }
@@ -62,6 +63,9 @@ func (c *call) completeUpload() error {
 		if done, ok := c.completed(); ok {
 			return c.answerCompleted(done)
 		}
+		return err
+	}
+	if err := c.resumeEncryption(u); err != nil {
 		return err
 	}
 	return c.completeOnce(u, func() (*completion, error) { return c.complete(u, named, when, kind, sum) })
@@ -102,7 +106,7 @@ func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expe
 		return nil, err
 	}
 	res, err := c.join(u, parts, a, when)
-	done := &completion{Attributes: a, id: res.VersionID, written: res.Version}
+	done := &completion{Attributes: a, id: res.VersionID, written: res.Version, mark: res.Encryption}
 	for _, p := range parts {
 		done.used = append(done.used, p.Number)
 	}
@@ -116,7 +120,8 @@ func (c *call) completed() (*completion, bool) {
 		return nil, false
 	}
 	a := objmeta.Of(&info)
-	return &completion{Attributes: a, id: info.VersionID, written: info.Written}, a.Upload != "" && a.Upload == c.query.Get("uploadId")
+	c.unsealCompleted(&info, a)
+	return &completion{Attributes: a, id: info.VersionID, written: info.Written, mark: info.Encryption}, a.Upload != "" && a.Upload == c.query.Get("uploadId")
 }
 
 // end removes the records of a completed upload and frees its unused parts. Records that remain after a
@@ -131,6 +136,7 @@ func (c *call) end(u *upload.Upload, used []int) {
 
 func (c *call) answerCompleted(a *completion) error {
 	showNewVersion(c.w.Header(), a.id)
+	c.showEncryption(a.mark, a.KMS)
 	c.showNewExpiration(a.written, a.Attributes)
 	out := &s3xml.Completed{Location: c.base() + c.r.URL.EscapedPath(), Bucket: c.bucket, Key: c.key, ETag: objmeta.Quoted(a.Joined)}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
@@ -145,7 +151,10 @@ func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, err
 	for i := range named {
 		stored[named[i].PartNumber] = nil
 	}
-	for p, err := range c.uploads().Parts(c.r.Context(), u.ID, 0) {
+	for p, err := range c.uploads().PartsOf(c.r.Context(), u, 0) {
+		if err == nil {
+			err = c.unsealPart(p)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -166,8 +175,8 @@ func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, err
 			return nil, s3err.InvalidPartOrder
 		case p == nil || strings.Trim(n.ETag, `"`) != p.ETag():
 			return nil, s3err.InvalidPart.About("UploadId", u.ID).About("PartNumber", n.PartNumber).About("ETag", strings.Trim(n.ETag, `"`))
-		case i < len(named)-1 && p.Size < minPart:
-			return nil, s3err.EntityTooSmall.About("ProposedSize", p.Size).About("MinSizeAllowed", minPart)
+		case i < len(named)-1 && u.ContentSize(p) < minPart:
+			return nil, s3err.EntityTooSmall.About("ProposedSize", u.ContentSize(p)).About("MinSizeAllowed", minPart)
 		}
 		if err := sameSum(u, n, p); err != nil {
 			return nil, err
@@ -217,8 +226,9 @@ func joined(u *upload.Upload, parts []*upload.Part) (*objmeta.Attributes, error)
 	sums := make([]checksum.Part, len(parts))
 	for i, p := range parts {
 		all.Write(p.MD5)
-		sizes, size = sizes.Add(p.Size, 1), size+p.Size
-		sums[i] = checksum.Part{Sum: p.Sum, Size: p.Size}
+		length := u.ContentSize(p)
+		sizes, size = sizes.Add(length, 1), size+length
+		sums[i] = checksum.Part{Sum: p.Sum, Size: length}
 	}
 	a.Size, a.Upload, a.Joined = &size, u.ID, hex.EncodeToString(all.Sum(nil))+"-"+strconv.Itoa(len(parts))
 	if len(sizes) <= objmeta.MaxSizes {
@@ -275,7 +285,7 @@ func (c *call) checkObjectSum(u *upload.Upload, a *objmeta.Attributes, parts []*
 	}
 	var size int64
 	for _, p := range parts {
-		size += p.Size
+		size += u.ContentSize(p)
 	}
 	if want := h.Get("X-Amz-Mp-Object-Size"); want != "" && want != strconv.FormatInt(size, 10) {
 		return s3err.InvalidRequest.With("The provided 'x-amz-mp-object-size' header value %.20s does not match what was computed: %d", want, size)
@@ -289,13 +299,16 @@ func (c *call) checkObjectSum(u *upload.Upload, a *objmeta.Attributes, parts []*
 // join makes the parts the content of the object. It fails if the upload has ended, because another
 // request may have completed it, and later writes must not be overwritten.
 func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attributes, when *objmeta.Expected) (client.Result, error) {
-	one, err := c.s.Upload(u.Name)
+	one, err := c.writer().Upload(u.Name)
 	if err != nil {
 		return client.Result{}, err
 	}
 	all := make([]client.Part, len(parts))
 	for i, p := range parts {
 		all[i] = p.Part
+	}
+	if a, all, err = c.sealObject(u, a, all); err != nil {
+		return client.Result{}, err
 	}
 	return c.commit(func(info *client.Info, now *objmeta.Attributes) error {
 		if info != nil && now.Upload == u.ID {

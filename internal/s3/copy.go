@@ -23,7 +23,7 @@ const copySource = "X-Amz-Copy-Source"
 
 // source is the source object of a copy. It must be closed.
 type source struct {
-	*client.Object
+	readable
 	info client.Info
 	a    *objmeta.Attributes
 	// version is the version ID in the request, or "".
@@ -83,11 +83,18 @@ func (c *call) openSource() (*source, error) {
 		}
 		return nil, c.notFound(n, id, err)
 	}
-	s := &source{Object: o, info: o.Info(), a: a, version: id}
+	s := &source{info: describe(o, a), a: a, version: id}
 	if id != "" || s.info.VersionID != client.NullVersion {
 		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", string(s.info.VersionID))
 	}
-	if err := objmeta.CheckConditions(c.r.Header, copySource+"-", &s.info, s.a); err != nil {
+	key, err := unlock(c.sse.source, &s.info, a)
+	if err == nil {
+		err = objmeta.CheckConditions(c.r.Header, copySource+"-", &s.info, s.a)
+	}
+	if err == nil {
+		s.readable, err = decrypt(o, a, key)
+	}
+	if err != nil {
 		_ = o.Close() // never fails
 		return nil, err
 	}
@@ -140,12 +147,14 @@ func (c *call) copyObject() error {
 		return err
 	}
 	defer from.Close()
+	c.chooseCopyEncryption(a, from)
 	if err := c.inherit(a, from); err != nil {
 		return err
 	}
+	c.showEncryption(c.sse.mark, a.KMS) // A long copy sends its headers early.
 	var res client.Result
 	err = c.keepAlive(began, func() (err error) {
-		if from.info.Name.Bucket == c.bucket && (name == "" || kind == from.a.Algorithm) {
+		if c.canShare(from) && (name == "" || kind == from.a.Algorithm) {
 			res, err = c.shareObject(from, a, when.Condition())
 		} else {
 			res, err = c.streamObject(from, a, when.Condition(), cmp.Or(kind, from.a.Algorithm, checksum.Default))
@@ -169,7 +178,10 @@ func (c *call) shareObject(from *source, a *objmeta.Attributes, when preconditio
 // streamObject reads the source and stores its content again, in constant memory. It computes the MD5
 // and a checksum of the given kind.
 func (c *call) streamObject(from *source, a *objmeta.Attributes, when precondition, kind checksum.Algorithm) (client.Result, error) {
-	r := from.Range(0, -1)
+	r, err := from.read(0, from.info.Size)
+	if err != nil {
+		return client.Result{}, err
+	}
 	defer r.Close()
 	d := checksum.NewDigest(r, kind)
 	return c.store(d, from.info.Size, when, a, func() error {
@@ -189,6 +201,7 @@ func sourceError(err error) error {
 
 func (c *call) answerCopied(res client.Result, a *objmeta.Attributes) error {
 	showNewVersion(c.w.Header(), res.VersionID)
+	c.showEncryption(res.Encryption, a.KMS)
 	c.showNewExpiration(res.Version, a)
 	out := &s3xml.Copied{CopyResult: copied(res.Version, a.ETag(&client.Info{Written: res.Version}))}
 	if at := out.At(string(a.Algorithm)); at != nil && a.Sum != "" {
@@ -209,17 +222,17 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	}
 	replace, tags := h.Get("X-Amz-Metadata-Directive") == "REPLACE", h.Get("X-Amz-Tagging-Directive") == "REPLACE"
 	restores := from.version != "" && c.versioned(c.bucket)
-	changes := replace || tags || a.Redirect != "" || h.Get("X-Amz-Storage-Class") != ""
+	changes := replace || tags || a.Redirect != "" || h.Get("X-Amz-Storage-Class") != "" || c.changesEncryption(from)
 	if !changes && !restores && from.info.Name == c.name() {
 		return s3err.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
-	given, redirect, acl := a.Tags, a.Redirect, a.ACL
+	given, redirect, acl, kms := a.Tags, a.Redirect, a.ACL, a.KMS
 	if !replace {
 		*a = *from.a
 		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = objmeta.Content{}, "", 0, 0, nil
 	}
 	a.Redirect = redirect // The redirect is never copied.
-	a.Tags = from.a.Tags
+	a.Tags, a.KMS = from.a.Tags, kms
 	if tags {
 		a.Tags = given
 	}

@@ -30,7 +30,7 @@ func (c *call) uploadPartCopy() error {
 	if _, _, err := parseSource(c.r.Header.Get(copySource)); err != nil {
 		return err
 	}
-	u, err := c.upload()
+	u, err := c.resumeUpload()
 	if err != nil {
 		return err
 	}
@@ -44,9 +44,10 @@ func (c *call) uploadPartCopy() error {
 		return err
 	}
 	copyPart := c.streamPart
-	if from.info.Name.Bucket == c.bucket && from.hasWholeParts(at, length) {
+	if c.canShare(from) && from.hasWholeParts(at, length) {
 		copyPart = c.sharePart
 	}
+	c.showUploadEncryption(u) // A long copy sends its headers early.
 	var p *upload.Part
 	err = c.keepAlive(began, func() (err error) {
 		if p, err = copyPart(u, number, from, at, length); err != nil {
@@ -95,7 +96,10 @@ func (s *source) hasWholeParts(at, length int64) bool {
 
 // streamPart reads a range of the source and stores it as a part.
 func (c *call) streamPart(u *upload.Upload, number int, from *source, at, length int64) (*upload.Part, error) {
-	r := from.Range(at, length)
+	r, err := from.read(at, length)
+	if err != nil {
+		return nil, err
+	}
 	defer r.Close()
 	d := checksum.NewDigest(r, cmp.Or(u.Algorithm, checksum.Default))
 	p, err := c.storePart(u, number, d, length, func() error { return nil })
@@ -112,7 +116,7 @@ func (c *call) sharePart(u *upload.Upload, number int, from *source, at, length 
 	if err := from.describeRange(p, u.Algorithm, at, length); err != nil {
 		return nil, err
 	}
-	one, err := c.s.Upload(u.Name)
+	one, err := c.writer().Upload(u.Name)
 	if err != nil {
 		return nil, err
 	}

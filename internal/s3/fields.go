@@ -54,12 +54,8 @@ func (c *call) checkHeader(name, value string) error {
 		return s3err.Header(name, c.op.Name+" does not evaluate this condition")
 	}
 	switch {
-	case strings.HasPrefix(name, "X-Amz-Server-Side-Encryption-Customer-") && reads, strings.HasPrefix(name, copySource+"-Server-Side-Encryption"):
-		return s3err.InvalidRequest.With("The encryption parameters are not applicable to this object.")
-	case strings.HasPrefix(name, "X-Amz-Server-Side-Encryption") && reads:
-		return invalid(strings.ToLower(name) + " header is not supported for this operation.")
-	case strings.HasPrefix(name, "X-Amz-Server-Side-Encryption"):
-		return refuse(http.Header{name: {value}})
+	case isEncryptionHeader(name):
+		return c.checkEncryptionHeader(name, value)
 	case name == copySource+"-Range" && c.op.Name != "UploadPartCopy":
 		return invalid("Only UploadPartCopy can copy a range.")
 	case name == "Content-Range" && c.op.Method == http.MethodPut:

@@ -28,7 +28,7 @@ func TestUnsupportedFieldsAreRefused(t *testing.T) {
 		{"HEAD", "/fields/a", "", []string{sse + ": aws:kms"}, 400},
 		{"GET", "/fields/a", "", []string{sse + "-Customer-Algorithm: AES256"}, 400},
 		{"GET", upload, "", []string{sse + "-Customer-Algorithm: AES256"}, 400},
-		{"PUT", upload + "&partNumber=1", "x", []string{sse + "-Customer-Algorithm: AES256"}, 501},
+		{"PUT", upload + "&partNumber=1", "x", []string{sse + "-Customer-Algorithm: AES256"}, 400},
 		{"PUT", "/fields/b", "", []string{from, copySource + "-Server-Side-Encryption-Customer-Algorithm: AES256"}, 400},
 		{"PUT", "/fields/b", "", []string{from, copySource + "-Range: bytes=0-1"}, 400},
 		{"PUT", "/fields/a", "", []string{copySource + ": "}, 400},

@@ -25,7 +25,7 @@ func (c *call) getObject() error {
 		return err
 	}
 	defer ticket.Release()
-	if want != nil || id != "" {
+	if want != nil || id != "" || c.sse.customer != nil {
 		return c.getRange(want, id, ticket.Shrink)
 	}
 	r, err := c.s.Get(c.r.Context(), c.name(), client.GetOptions{})
@@ -38,6 +38,9 @@ func (c *call) getObject() error {
 		return err
 	}
 	c.showVersion(r.VersionID)
+	if _, err := unlock(nil, &r.Info, a); err != nil {
+		return err
+	}
 	if err := c.checkRead(&r.Info, a); err != nil {
 		return err
 	}
@@ -61,6 +64,7 @@ func (c *call) checkRead(info *client.Info, a *objmeta.Attributes) error {
 // show sets the response headers that describe an object. id is the version ID in the request, or "".
 func (c *call) show(info *client.Info, a *objmeta.Attributes, id string) {
 	a.Show(c.w.Header(), info, c.query)
+	c.showEncryption(info.Encryption, a.KMS)
 	if id == "" && info.Appends == 0 { // Expiration applies only to current objects without appends.
 		c.showExpiration(a.Created(info), info.Size, a)
 	}
@@ -107,6 +111,15 @@ func (c *call) wanted() (*objmeta.Range, string, error) {
 	}
 	want, err := objmeta.Wanted(c.r.Header, c.query)
 	return want, id, err
+}
+
+// describe returns the description of an open object as S3 clients see it. a is the object's attributes.
+func describe(o *client.Object, a *objmeta.Attributes) client.Info {
+	info := o.Info()
+	if a.Customer != nil {
+		info.Size = *a.Size
+	}
+	return info
 }
 
 // open opens a version of an object. An empty text selects the current version.
@@ -167,40 +180,48 @@ func (c *call) stat(id string) (client.Info, *objmeta.Attributes, error) {
 	return info, a, nil
 }
 
-// getRange handles a GetObject for a range or for a specific version.
+// getRange handles a GetObject for a range, for a specific version or with a customer key.
 func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
 	o, a, err := c.open(c.name(), id)
 	if err != nil {
 		return c.missing(id, err)
 	}
 	defer o.Close()
-	info := o.Info()
+	info := describe(o, a)
 	shrink(info.Size)
 	c.showVersion(info.VersionID)
-	if err := c.checkRead(&info, a); err != nil {
-		return err
-	}
-	if want == nil || objmeta.RangeIsOld(c.r.Header, &info, a) {
-		c.show(&info, a, id)
-		c.showChecksum(a)
-		r := o.Range(0, -1)
-		defer r.Close()
-		c.send(http.StatusOK, info.Size, r)
-		return nil
-	}
-	from, length, err := want.Resolve(c.w.Header(), &info, a)
+	key, err := unlock(c.sse.customer, &info, a)
 	if err != nil {
 		return err
 	}
+	if err := c.checkRead(&info, a); err != nil {
+		return err
+	}
+	content, err := decrypt(o, a, key)
+	if err != nil {
+		return err
+	}
+	status, from, length := http.StatusOK, int64(0), info.Size
+	if want != nil && objmeta.RangeIsOld(c.r.Header, &info, a) {
+		want = nil
+	}
+	if want != nil {
+		if from, length, err = want.Resolve(c.w.Header(), &info, a); err != nil {
+			return err
+		}
+		if length > 0 { // Part 1 and the last bytes of an empty object get status 200.
+			status = http.StatusPartialContent
+		}
+	}
+	r, err := content.read(from, length)
+	if err != nil {
+		c.w.Header().Del("Content-Range")
+		return err
+	}
+	defer r.Close()
 	c.show(&info, a, id)
 	c.showRangeChecksum(a, want, length == info.Size)
-	if length == 0 { // part 1, or the last bytes, of an empty object
-		c.send(http.StatusOK, 0, http.NoBody)
-		return nil
-	}
-	r := o.Range(from, length)
-	defer r.Close()
-	c.send(http.StatusPartialContent, length, r)
+	c.send(status, length, r)
 	return nil
 }
 
@@ -212,6 +233,9 @@ func (c *call) headObject() error {
 	}
 	info, a, err := c.stat(id)
 	if err != nil {
+		return err
+	}
+	if _, err := unlock(c.sse.customer, &info, a); err != nil {
 		return err
 	}
 	if err := c.checkRead(&info, a); err != nil {

@@ -73,6 +73,10 @@ var handlers = map[string]handler{
 	"PutBucketPolicy":       {rights.Write, (*call).putPolicy},
 	"DeleteBucketPolicy":    {rights.Write, policyDocument.delete},
 
+	"GetBucketEncryption":    {rights.Read, (*call).getBucketEncryption},
+	"PutBucketEncryption":    {rights.Write, (*call).putBucketEncryption},
+	"DeleteBucketEncryption": {rights.Write, (*call).deleteBucketEncryption},
+
 	"GetPublicAccessBlock":    {rights.Read, (*call).getPublicAccessBlock},
 	"PutPublicAccessBlock":    {rights.Write, publicAccessDocument.put},
 	"DeletePublicAccessBlock": {rights.Write, publicAccessDocument.delete},

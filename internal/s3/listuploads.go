@@ -11,7 +11,7 @@ import (
 
 // listParts handles ListParts.
 func (c *call) listParts() error {
-	u, err := c.upload()
+	u, err := c.resumeUpload()
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,10 @@ func (c *call) listParts() error {
 	if u.Algorithm != "" {
 		out.ChecksumType = uploadSumType(u)
 	}
-	for p, err := range c.uploads().Parts(c.r.Context(), u.ID, min(marker, 99999)) {
+	for p, err := range c.uploads().PartsOf(c.r.Context(), u, min(marker, 99999)) {
+		if err == nil {
+			err = c.unsealPart(p)
+		}
 		if err != nil {
 			return err
 		}
@@ -42,7 +45,7 @@ func (c *call) listParts() error {
 			out.IsTruncated = limit > 0
 			break
 		}
-		one := s3xml.StoredPart{PartNumber: p.Number, LastModified: s3xml.Time(p.Modified), ETag: objmeta.Quoted(p.ETag()), Size: p.Size}
+		one := s3xml.StoredPart{PartNumber: p.Number, LastModified: s3xml.Time(p.Modified), ETag: objmeta.Quoted(p.ETag()), Size: u.ContentSize(p)}
 		if at := one.At(string(u.Algorithm)); at != nil {
 			*at = p.Sum
 		}

@@ -33,6 +33,7 @@ func (c *call) createUpload() error {
 	if err := readAlgorithm(c.r.Header, u); err != nil {
 		return err
 	}
+	c.beginEncryption(u)
 	if err := c.uploads().Begin(c.r.Context(), u); err != nil {
 		return err
 	}
@@ -40,6 +41,7 @@ func (c *call) createUpload() error {
 		h.Set("X-Amz-Checksum-Algorithm", string(u.Algorithm))
 		h.Set("X-Amz-Checksum-Type", uploadSumType(u))
 	}
+	c.showEncryption(u.Encryption, a.KMS)
 	c.showAbortDate(c.cfg.Now())
 	return c.answer(http.StatusOK, &s3xml.UploadInitiated{Bucket: c.bucket, Key: c.key, UploadID: u.ID})
 }
@@ -100,7 +102,7 @@ func (c *call) uploadPart() error {
 	if err != nil {
 		return err
 	}
-	u, err := c.upload()
+	u, err := c.resumeUpload()
 	if err != nil {
 		return err
 	}
@@ -137,13 +139,14 @@ func (c *call) uploadPart() error {
 	h.Set("ETag", objmeta.Quoted(p.ETag()))
 	kind, sum := in.Stored()
 	h.Set(kind.Header(), sum)
+	c.showUploadEncryption(u)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
 }
 
 // addPart records a stored part, and frees the parts that it replaces.
 func (c *call) addPart(u *upload.Upload, p *upload.Part) error {
-	replaced, err := c.uploads().AddPart(c.r.Context(), u.ID, p)
+	replaced, err := c.uploads().AddPart(c.r.Context(), u.ID, c.sealPart(u, p))
 	if len(replaced) > 0 {
 		session, n := c.s, u.Name
 		c.cleanUp(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, replaced...) })
@@ -155,9 +158,12 @@ func (c *call) addPart(u *upload.Upload, p *upload.Part) error {
 // chunks.
 func (c *call) storePart(u *upload.Upload, number int, r io.Reader, size int64, verify func() error) (*upload.Part, error) {
 	ctx := c.r.Context()
-	one, err := c.s.Upload(u.Name)
+	one, err := c.writer().Upload(u.Name)
 	if err != nil {
 		return nil, err
+	}
+	if c.sse.object != nil {
+		r, size = c.sse.object.Encrypt(number, r, size)
 	}
 	p, err := one.Part(ctx, number, r, size)
 	if err == nil {

@@ -89,7 +89,7 @@ func TestPresignedParametersAreValidated(t *testing.T) {
 		code   string
 		args   []string
 	}{
-		{501, "NotImplemented", []string{"x-amz-server-side-encryption=AES256"}},
+		{501, "NotImplemented", []string{"x-amz-server-side-encryption=aws:kms:dsse"}},
 		{501, "NotImplemented", []string{"X-Amz-Storage-Class=GLACIER"}},
 		{400, "AccessControlListNotSupported", []string{"x-amz-acl=public-read"}},
 		{403, "AccessDenied", []string{"x-amz-expected-bucket-owner=other"}},

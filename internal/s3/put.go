@@ -58,6 +58,7 @@ func (c *call) putObject() error {
 	h.Set("X-Amz-Object-Size", strconv.FormatInt(in.size, 10))
 	showNewVersion(h, res.VersionID)
 	a.ShowSum(h)
+	c.showEncryption(res.Encryption, a.KMS)
 	c.showNewExpiration(res.Version, a)
 	c.w.WriteHeader(http.StatusOK)
 	return nil
@@ -96,6 +97,9 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.chooseEncryption(a); err != nil {
+		return nil, err
+	}
 	a.ACL = acl
 	return a, nil
 }
@@ -104,6 +108,14 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 // is -1 if unknown. After the content is read, store calls the complete callback to fill in the
 // attributes. If the callback fails, nothing is stored.
 func (c *call) store(r io.Reader, size int64, when precondition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
+	if c.sse.object != nil {
+		return c.storeEncrypted(r, size, when, a, complete)
+	}
+	return c.storeBytes(r, size, when, a, complete)
+}
+
+// storeBytes is like [call.store], but stores the bytes of r unchanged.
+func (c *call) storeBytes(r io.Reader, size int64, when precondition, a *objmeta.Attributes, complete func() error) (client.Result, error) {
 	ctx := c.r.Context()
 	if size < 0 { // unknown
 		b, err := io.ReadAll(io.LimitReader(r, foci.MaxPayload+1))
@@ -115,7 +127,7 @@ func (c *call) store(r io.Reader, size int64, when precondition, a *objmeta.Attr
 		}
 	}
 	if size < 0 || size > foci.MaxPayload {
-		u, err := c.s.Upload(c.name())
+		u, err := c.writer().Upload(c.name())
 		if err != nil {
 			return client.Result{}, err
 		}
@@ -133,7 +145,7 @@ func (c *call) store(r io.Reader, size int64, when precondition, a *objmeta.Attr
 		return res, err
 	}
 	if when == nil { // The put is never repeated, so the content need not be buffered.
-		return c.s.Put(ctx, c.name(), r, size, client.PutOptions{Meta: func() ([]byte, error) {
+		return c.writer().Put(ctx, c.name(), r, size, client.PutOptions{Meta: func() ([]byte, error) {
 			if err := complete(); err != nil {
 				return nil, err
 			}
@@ -149,7 +161,7 @@ func (c *call) store(r io.Reader, size int64, when precondition, a *objmeta.Attr
 		return client.Result{}, err
 	}
 	return c.commit(when, a, func(o client.PutOptions) (client.Result, error) {
-		return c.s.Put(ctx, c.name(), bytes.NewReader(b), int64(len(b)), o)
+		return c.writer().Put(ctx, c.name(), bytes.NewReader(b), int64(len(b)), o)
 	})
 }
 
@@ -162,7 +174,7 @@ func (c *call) commit(when precondition, a *objmeta.Attributes, put func(client.
 		return res, err
 	}
 	err = c.writeIf(c.r.Context(), c.name(), when, func(o client.Condition) (err error) {
-		res, err = put(client.PutOptions{Meta: client.Meta(meta), IfAbsent: o.IfAbsent, IfVersion: o.IfVersion})
+		res, err = put(client.PutOptions{Meta: client.Meta(meta), Encryption: c.sse.mark, IfAbsent: o.IfAbsent, IfVersion: o.IfVersion})
 		return err
 	})
 	return res, err
@@ -171,7 +183,6 @@ func (c *call) commit(when precondition, a *objmeta.Attributes, put func(client.
 // refused lists the header prefixes of unsupported features that would change the meaning of a
 // write.
 var refused = []struct{ prefix, what string }{
-	{"X-Amz-Server-Side-Encryption", "server-side encryption"},
 	{"X-Amz-Bucket-Object-Lock-Enabled", "object lock"},
 	{"X-Amz-Write-Offset-Bytes", "appending by PutObject"},
 }

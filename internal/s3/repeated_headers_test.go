@@ -29,6 +29,6 @@ func TestEmptyHeaderDoesNotHideItsRepetition(t *testing.T) {
 	d := newDoor(t)
 	d.want(d.do("PUT", "/repeated", "", "X-Amz-Acl: public-read-write"), 200, "")
 	const sse = "X-Amz-Server-Side-Encryption"
-	d.want(d.send(split(d.presign("PUT", "/repeated/signed", "x", sse+": ,AES256"), sse)), 501, "NotImplemented")
-	d.want(d.send(split(d.request("PUT", "/repeated/anonymous", "x", sse+": ,AES256"), sse)), 501, "NotImplemented")
+	d.want(d.send(split(d.presign("PUT", "/repeated/signed", "x", sse+": ,AES256"), sse)), 400, "InvalidArgument")
+	d.want(d.send(split(d.request("PUT", "/repeated/anonymous", "x", sse+": ,AES256"), sse)), 400, "InvalidArgument")
 }

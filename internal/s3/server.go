@@ -77,6 +77,9 @@ type Server struct {
 	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
 	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
 
+	// masterKeys has the names of the master keys that are known to exist.
+	masterKeys sync.Map
+
 	running      context.Context // canceled by Close
 	stop         context.CancelFunc
 	tasks        sync.WaitGroup
@@ -97,6 +100,9 @@ func New(cfg Config) *Server {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketCacheTime), seen: ttlcache.New[string](maxBuckets, seenCacheTime), settings: ttlcache.New[any](maxSettings, bucketCacheTime), cleanupSlots: make(chan struct{}, maxCleanups)}
+	if s.s != nil {
+		s.s = s.s.With(client.SessionOptions{CustomerSealed: true}) // The gateway decrypts SSE-C content itself.
+	}
 	s.cleanupQueue = make(chan struct{}, maxCleanupQueue)
 	s.running, s.stop = context.WithCancel(context.Background())
 	return s

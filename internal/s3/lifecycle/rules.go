@@ -27,7 +27,7 @@ func (r rule) due(since time.Time, days int) bool {
 // selects reports whether a version meets the size and tag conditions of the rule's filter. A delete
 // marker has size zero and no tags.
 func (r rule) selects(size int64, meta []byte) bool {
-	return r.selectsSize(size) && (len(r.Filter.Tags) == 0 || r.selectsTags(objmeta.Decode(meta).Tags))
+	return r.selectsSize(objmeta.ContentSize(size, meta)) && (len(r.Filter.Tags) == 0 || r.selectsTags(objmeta.Decode(meta).Tags))
 }
 
 // selectsTags reports whether URL-encoded tags meet the tag conditions of the rule's filter.

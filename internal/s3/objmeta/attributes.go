@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/ssec"
 )
 
 // Attributes are the S3 metadata of an object. Package blobfoci uses the same JSON names for the
@@ -36,6 +37,9 @@ type Attributes struct {
 	// ACL is the object's own ACL, as iam.ACL.Encode returns it. If it is empty, the object inherits
 	// the ACL of its bucket.
 	ACL string `json:"s3_acl,omitempty"`
+
+	// KMS is set if the request or the bucket chose SSE-KMS.
+	KMS *KMS `json:"s3_kms,omitempty"`
 
 	// Written is the original write time in ns since 1970 if unversioned content was stored again,
 	// and otherwise 0. Earlier releases also set it for versions.
@@ -62,6 +66,10 @@ type Content struct {
 
 	// PartSums holds the concatenated checksums of the parts. It is empty if they do not fit.
 	PartSums []byte `json:"part_sums,omitempty"`
+
+	// Customer is set for an SSE-C object. Such an object has no MD5, and its stored checksums are
+	// encrypted; see [Attributes.Sealed].
+	Customer *ssec.Envelope `json:"sse_c,omitempty"`
 }
 
 // ContentOf returns the attributes of content that d has read completely.
@@ -74,8 +82,11 @@ func ContentOf(d *checksum.Digest) Content {
 // metadata. If the object has been appended to, Of drops the stale Content fields. A plain append is
 // detected through info.Appends. A conditional append leaves a single record, so it is detected only
 // through the changed size.
+//
+// For an SSE-C object, Of also sets info.Size to the size of the plaintext.
 func Of(info *client.Info) *Attributes {
 	a := Decode(info.Meta)
+	a.usePlainSize(info)
 	if info.Appends > 0 || a.Size != nil && *a.Size != info.Size {
 		a.Content = Content{Upload: a.Upload}
 	}
@@ -102,7 +113,7 @@ func ItemInfo(bucket string, item *client.Item) client.Info {
 // VersionInfo converts a version of an object in the given bucket. The result has no Version, so it
 // cannot serve as the condition of a write.
 func VersionInfo(bucket string, v *client.ObjectVersion) client.Info {
-	return client.Info{Name: foci.Name{Bucket: bucket, Key: v.Key}, VersionID: v.ID, Written: v.Written, Size: v.Size, Meta: v.Meta}
+	return client.Info{Name: foci.Name{Bucket: bucket, Key: v.Key}, VersionID: v.ID, Written: v.Written, Size: v.Size, Meta: v.Meta, Encryption: v.Encryption}
 }
 
 // metaReserve is how many bytes of metadata a new object leaves free. Tagging needs them for the object's
@@ -226,6 +237,8 @@ func checkTagging(text string) error {
 // ETag is derived from info.Written and does not look like an MD5.
 func (a *Attributes) ETag(info *client.Info) string {
 	switch {
+	case a.Customer != nil && a.Joined == "":
+		return hex.EncodeToString(a.Customer.ETag)
 	case a.MD5 == nil && a.Joined == "":
 		return fmt.Sprintf("%x-1", info.Written.Bytes())
 	case a.Joined != "":

@@ -1,8 +1,10 @@
 package upload
 
 import (
+	"crypto/md5"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +18,28 @@ type Part struct {
 	MD5      []byte
 	Sum      string // checksum in the upload's algorithm, or in checksum.Default if the upload has none; may be empty
 	Modified time.Time
+
+	// MasterKey names the key under which [Store.AddPart] encrypts the part's record, or is empty. The
+	// digests of such a part are in the record's metadata, because names are never encrypted and a
+	// checksum reveals short content.
+	MasterKey string
+}
+
+// options returns the options with which the part's record is stored.
+func (p *Part) options() client.PutOptions {
+	if p.MasterKey == "" {
+		return client.PutOptions{}
+	}
+	return client.PutOptions{Meta: client.Meta(slices.Concat(p.MD5, []byte(p.Sum))), Encryption: client.Encryption{Key: p.MasterKey}}
+}
+
+// readDigests sets the digests from the metadata of the part's record.
+func (p *Part) readDigests(meta []byte) error {
+	if len(meta) < md5.Size {
+		return foci.Errorf(foci.Corrupt, "the record of part %d has no digests", p.Number)
+	}
+	p.MD5, p.Sum = meta[:md5.Size], string(meta[md5.Size:])
+	return nil
 }
 
 // ETag returns the part's ETag.
@@ -31,6 +55,9 @@ var (
 // partName returns the name of a part's record.
 func partName(id string, p *Part) (foci.Name, error) {
 	text, err := p.MarshalText()
+	if p.MasterKey != "" {
+		p = &Part{Part: p.Part}
+	}
 	key := fmt.Sprintf("%s%s/%05d/%x/%s/%s", parts, id, p.Number, p.MD5, sumEscapes.Replace(p.Sum), text)
 	return foci.Name{Bucket: Reserved, Key: key}, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/ssec"
 )
 
 // Store keeps the records of uploads.
@@ -34,6 +35,19 @@ type Upload struct {
 	ACL string `json:"acl,omitempty"`
 	// Headers holds the other headers of the creating request that a bucket policy can test.
 	Headers map[string]string `json:"headers,omitempty"`
+
+	// Encryption is the encryption of the object, of its parts and of the upload's records.
+	Encryption client.Encryption `json:"encryption,omitzero"`
+	// Customer holds the object key of an SSE-C upload.
+	Customer *ssec.Envelope `json:"sse_c,omitempty"`
+}
+
+// ContentSize returns the number of bytes that the client sent for a part.
+func (u *Upload) ContentSize(p *Part) int64 {
+	if u.Customer != nil {
+		return ssec.PlainSize(p.Size)
+	}
+	return p.Size
 }
 
 // Begin records a new upload and gives it an id.
@@ -46,7 +60,7 @@ func (s Store) Begin(ctx context.Context, u *Upload) error {
 	if len(meta) > foci.MaxMetaLen {
 		return s3err.MetadataTooLarge
 	}
-	_, err = s.Put(ctx, recordName(u.Name, u.ID), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta(meta)})
+	_, err = s.Put(ctx, recordName(u.Name, u.ID), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta(meta), Encryption: u.Encryption})
 	return err
 }
 
@@ -84,7 +98,7 @@ func (s Store) AddPart(ctx context.Context, id string, p *Part) (replaced []clie
 	if err != nil {
 		return nil, err
 	}
-	if _, err = s.Put(ctx, n, strings.NewReader(""), 0, client.PutOptions{}); err != nil {
+	if _, err = s.Put(ctx, n, strings.NewReader(""), 0, p.options()); err != nil {
 		return nil, err
 	}
 	for _, item := range before.Items {
@@ -102,16 +116,29 @@ func (s Store) AddPart(ctx context.Context, id string, p *Part) (replaced []clie
 }
 
 // Parts yields, in order, the parts of an upload whose numbers are greater than the given number.
+// It omits the digests of parts that the replicas encrypt.
 func (s Store) Parts(ctx context.Context, id string, above int) iter.Seq2[*Part, error] {
+	return s.parts(ctx, id, above, false)
+}
+
+// PartsOf is like [Store.Parts], but includes the digests of all parts.
+func (s Store) PartsOf(ctx context.Context, u *Upload, above int) iter.Seq2[*Part, error] {
+	return s.parts(ctx, u.ID, above, u.Encryption.Key != "")
+}
+
+func (s Store) parts(ctx context.Context, id string, above int, meta bool) iter.Seq2[*Part, error] {
 	prefix := parts + id + "/"
 	return func(yield func(*Part, error) bool) {
 		var last *Part
-		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: prefix, After: fmt.Sprintf("%s%05d0", prefix, above)}) {
+		for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: prefix, After: fmt.Sprintf("%s%05d0", prefix, above), Meta: meta}) {
 			if err != nil {
 				yield(nil, err)
 				return
 			}
 			p, err := parsePart(item.Key[len(prefix):])
+			if err == nil && meta {
+				err = p.readDigests(item.Meta)
+			}
 			if err != nil {
 				yield(nil, err)
 				return
