@@ -1,6 +1,11 @@
 package snapshot
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -9,7 +14,10 @@ import (
 const spoolMemory = 32 << 20
 
 // spool is an append-only byte store. It keeps its end in memory and the rest in a temporary file.
+// The objects may come from an encrypted bucket, so the spool encrypts them with a random key that
+// exists only in memory.
 type spool struct {
+	aead    cipher.AEAD // aead is nil until the first object is added.
 	limit   int
 	tail    []byte
 	file    *vfs.TempFile
@@ -22,15 +30,32 @@ type span struct {
 	length int
 }
 
-func (s *spool) add(data []byte) (span, error) {
-	if len(s.tail)+len(data) > s.limit {
+func (s *spool) add(data []byte) (_ span, err error) {
+	if s.aead == nil {
+		if s.aead, err = newSpoolCipher(); err != nil {
+			return span{}, err
+		}
+	}
+	length := len(data) + s.aead.Overhead()
+	if len(s.tail)+length > s.limit {
 		if err := s.flush(); err != nil {
 			return span{}, spoolError(err)
 		}
 	}
-	at := span{s.written + int64(len(s.tail)), len(data)}
-	s.tail = append(s.tail, data...)
+	at := span{s.written + int64(len(s.tail)), length}
+	s.tail = slices.Grow(s.tail, length) // Seal would copy the whole tail for each object.
+	s.tail = s.aead.Seal(s.tail, nil, data, nil)
 	return at, nil
+}
+
+func newSpoolCipher() (cipher.AEAD, error) {
+	key := make([]byte, 32)
+	_, _ = rand.Read(key) // never fails
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
 }
 
 func (s *spool) flush() (err error) {
@@ -44,13 +69,16 @@ func (s *spool) flush() (err error) {
 	return err
 }
 
-// read returns an object. The caller must not modify it.
+// read returns an object.
 func (s *spool) read(at span) ([]byte, error) {
+	sealed := make([]byte, at.length)
 	if at.offset >= s.written {
-		return s.tail[at.offset-s.written:][:at.length], nil
+		copy(sealed, s.tail[at.offset-s.written:])
+	} else if _, err := s.file.ReadAt(sealed, at.offset); err != nil {
+		return nil, spoolError(err)
 	}
-	data := make([]byte, at.length)
-	if _, err := s.file.ReadAt(data, at.offset); err != nil {
+	data, err := s.aead.Open(sealed[:0], nil, sealed, nil)
+	if err != nil {
 		return nil, spoolError(err)
 	}
 	return data, nil

@@ -47,3 +47,19 @@ func TestSpoolErrorNamesTheRemedy(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+func TestSpoolFileHoldsNoPlainText(t *testing.T) {
+	setTempDir(t, t.TempDir())
+	s := spool{limit: 100}
+	defer s.close()
+	secret := []byte("the name of a file in an encrypted file system")
+	for range 10 {
+		if _, err := s.add(secret); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stored := make([]byte, s.written)
+	if _, err := s.file.ReadAt(stored, 0); err != nil || len(stored) < len(secret) || bytes.Contains(stored, secret) {
+		t.Errorf("the temporary file holds %q, %v", stored, err)
+	}
+}
