@@ -23,7 +23,8 @@ const cpHelp = `Copy between this machine and the store, or within the store. Wr
 foci://bucket/key. Other URLs, such as s3://, are rejected. A single - means standard input or
 output, and anything else is a local path. With -r, every file below SRC is copied to the same
 relative path below DST. A copy inside one bucket shares the content of large objects, so it takes
-almost no time or space.
+almost no time or space. A copy of an encrypted object is encrypted under the same master key, unless
+--encrypt names another key.
 
 With --at, the command copies the objects as they were at that time. DST may then equal SRC, which
 restores the objects in place and keeps the newer versions. Keys that were created later stay; foci
@@ -70,6 +71,9 @@ func cpCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := r.checkEncrypt(to); err != nil {
+				return err
+			}
 			meta, err := d.encode()
 			if err != nil {
 				return err
@@ -103,6 +107,7 @@ func cpCommand(a *app) *cobra.Command {
 	d.add(c)
 	r.add(a, c)
 	r.addLevels(c, true)
+	r.addEncrypt(c)
 	return c
 }
 

@@ -36,6 +36,8 @@ lock.
   tar c . | foci put backup/monday.tar
   # Set the content type and user metadata
   foci put www/index.html index.html --content-type text/html --meta author=ada
+  # Encrypt the object at rest
+  foci put --encrypt docs/salaries.csv salaries.csv
   # Create an object only if it does not exist
   foci put --if-absent jobs/nightly/owner host.txt`,
 		Args:              usageArgs(cobra.RangeArgs(1, 2)),
@@ -59,6 +61,7 @@ lock.
 	d.add(c)
 	r.add(a, c)
 	r.addLevels(c, true)
+	r.addEncrypt(c)
 	return c
 }
 
@@ -96,6 +99,7 @@ can be at most 4 MiB.
 	when.add(c, "append", true)
 	r.add(a, c)
 	r.addLevels(c, true)
+	r.addEncrypt(c)
 	return c
 }
 

@@ -32,6 +32,7 @@ type remoteFlags struct {
 	stall      time.Duration
 	resends    int
 	ask        string
+	encrypt    encryptFlag
 	traced     bool
 	trace      foci.TraceID // trace is set when the command starts, if traced or span is set.
 	span       *otlp.Call   // span is this command's span in its caller's trace, or nil.
@@ -224,7 +225,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 	if r.read.Level == foci.One {
 		a.message("--read one: the result may be stale")
 	}
-	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask]}))
+	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask], Encryption: r.encrypt.Encryption}))
 	if r.traced && r.signalCtx.Err() == nil {
 		a.showTrace(r.signalCtx, c, r.trace)
 	}

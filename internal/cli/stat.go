@@ -25,6 +25,8 @@ type objectInfo struct {
 	Size      int64            `json:"size"`
 	Appends   int              `json:"appends"`
 	Modified  time.Time        `json:"modified"`
+	// Encryption is omitted for an object that is not encrypted.
+	Encryption client.Encryption `json:"encryption,omitzero"`
 	shownMetadata
 }
 
@@ -35,7 +37,8 @@ func statCommand(a *app) *cobra.Command {
 		Short: "Print an object's size, version, time and metadata",
 		Long: `Print the size, version, modification time and metadata of the object KEY (bucket/key). The metadata
 may come from foci put or from an S3 client. The field base is the version of the put that the
-content starts with, and appends is the number of appends since that put.
+content starts with, and appends is the number of appends since that put. The field encryption
+appears if the object is encrypted at rest.
 
 In a versioned bucket, version-id is the ID that --version and S3 clients use. The field version is
 the value for --if-version, and also changes with an append or new tags.
@@ -79,7 +82,7 @@ func statVersion(ctx context.Context, s *client.Session, n foci.Name, version cl
 	if version == (client.OpenOptions{}) {
 		return s.Stat(ctx, n)
 	}
-	obj, err := s.Open(ctx, n, version)
+	obj, err := s.With(client.SessionOptions{CustomerSealed: true}).Open(ctx, n, version) // No content is shown.
 	if err != nil {
 		return client.Info{}, err
 	}
@@ -90,7 +93,7 @@ func statVersion(ctx context.Context, s *client.Session, n foci.Name, version cl
 func (a *app) printInfo(name foci.Name, info client.Info) error {
 	o := objectInfo{
 		Key: name.String(), Version: info.Version.String(), VersionID: info.VersionID, Size: info.Size,
-		Appends: info.Appends, Modified: modified(info.Written).UTC(),
+		Appends: info.Appends, Modified: modified(info.Written).UTC(), Encryption: info.Encryption,
 		shownMetadata: describe(&info),
 	}
 	if !info.Base.IsZero() {
@@ -109,6 +112,9 @@ func (a *app) printInfo(name foci.Name, info client.Info) error {
 			rows = append(rows, []string{"base", o.Base})
 		}
 		rows = append(rows, []string{"appends", strconv.Itoa(o.Appends)}, []string{"modified", formatTime(o.Modified)})
+		if !o.Encryption.IsZero() {
+			rows = append(rows, []string{"encryption", o.Encryption.String()})
+		}
 		return a.columns(append(rows, o.rows()...))
 	})
 }

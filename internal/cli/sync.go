@@ -14,6 +14,8 @@ Files are compared by size and hash. Files over 4 MiB and objects with appends a
 and time instead: they count as equal if the sizes match and DST is not older. In a versioned bucket,
 objects of up to 4 MiB are read and compared byte by byte.
 
+With --encrypt, an object in DST also counts as different unless it is encrypted under that key.
+
 With --delete, files that exist only in DST are removed. Nothing is removed once a folder cannot be
 read or a listing fails. Links and devices are left untouched.
 
@@ -46,6 +48,10 @@ func syncCommand(a *app) *cobra.Command {
 			if o.From, o.To, err = transfer.ParseSides(args[0], args[1]); err != nil {
 				return err
 			}
+			if err := r.checkEncrypt(o.To); err != nil {
+				return err
+			}
+			o.Encryption = r.encrypt.Encryption
 			at, err := parseAt(c)
 			if err != nil {
 				return err
@@ -68,6 +74,7 @@ func syncCommand(a *app) *cobra.Command {
 	addParallel(c, &o.Parallel)
 	r.add(a, c)
 	r.addLevels(c, true)
+	r.addEncrypt(c)
 	return c
 }
 

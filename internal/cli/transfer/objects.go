@@ -25,6 +25,8 @@ type Objects interface {
 	Move(ctx context.Context, from, to foci.Name) (int64, error)
 	Remove(ctx context.Context, name foci.Name) error
 	Meta(ctx context.Context, name foci.Name) ([]byte, error)
+	// Encryption returns how the current version of an object is encrypted at rest.
+	Encryption(ctx context.Context, name foci.Name) (client.Encryption, error)
 	// Read returns the metadata and up to foci.MaxPayload+1 bytes of content.
 	Read(ctx context.Context, name foci.Name) (content, meta []byte, err error)
 	// Current returns a view that reads the current versions, even if this view reads earlier ones.
@@ -138,8 +140,9 @@ func (o session) Copy(ctx context.Context, from, to foci.Name) (int64, error) {
 	}
 	defer obj.Close()
 	if from == to && o.meta == nil {
+		want := o.s.Options().Encryption
 		switch current, err := o.s.Stat(ctx, to); {
-		case err == nil && current.Written == obj.Info().Written:
+		case err == nil && current.Written == obj.Info().Written && (want.IsZero() || want == current.Encryption):
 			return 0, errSame
 		case err != nil && foci.KindOf(err) != foci.NotFound:
 			return 0, err
@@ -200,4 +203,9 @@ func (o session) Remove(ctx context.Context, n foci.Name) error {
 func (o session) Meta(ctx context.Context, n foci.Name) ([]byte, error) {
 	info, err := o.s.Stat(ctx, n)
 	return info.Meta, err
+}
+
+func (o session) Encryption(ctx context.Context, n foci.Name) (client.Encryption, error) {
+	info, err := o.s.Stat(ctx, n)
+	return info.Encryption, err
 }

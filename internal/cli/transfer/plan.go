@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 )
 
 // Options describes a copy.
@@ -18,6 +19,8 @@ type Options struct {
 	DryRun    bool  // with Sync, change nothing and only report the planned changes as events
 	Past      bool  // Objects reads earlier versions, which may be copied onto their own keys
 	Parallel  int   // number of files copied concurrently
+	// Encryption, unless it is zero, makes Sync replace the objects in To that are encrypted differently.
+	Encryption client.Encryption
 }
 
 // ArgumentError reports an invalid source or target.

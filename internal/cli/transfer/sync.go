@@ -133,6 +133,9 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 		if !j.extra && j.item != nil && j.file != nil {
 			same, err := sameContent(ctx, o, &j, path(j))
 			if err == nil && same {
+				same, err = o.encryptedAsWanted(ctx, j.name)
+			}
+			if err == nil && same {
 				err = errSame
 			}
 			if err != nil {
@@ -177,6 +180,18 @@ func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, er
 	}
 	meta, err := o.Objects.Meta(ctx, name)
 	return err == nil && len(meta) > 0 && record.ContentHash(record.OpPut, false, meta, content) == j.item.Hash, err
+}
+
+// encryptedAsWanted reports whether an object in the target has the encryption that the options ask for.
+func (o *Options) encryptedAsWanted(ctx context.Context, target foci.Name) (bool, error) {
+	if o.Encryption.IsZero() {
+		return true, nil
+	}
+	has, err := o.Objects.Encryption(ctx, target)
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	return has == o.Encryption, err
 }
 
 // readFile reads a file whose content fits in one record.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -96,6 +97,10 @@ func (m *memory) Remove(_ context.Context, n foci.Name) error {
 	defer m.mu.Unlock()
 	delete(m.content, n)
 	return m.failure(n)
+}
+
+func (m *memory) Encryption(context.Context, foci.Name) (client.Encryption, error) {
+	return client.Encryption{}, nil
 }
 
 func (m *memory) Meta(context.Context, foci.Name) ([]byte, error) { return nil, nil }

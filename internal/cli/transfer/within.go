@@ -43,7 +43,11 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o)
 	c.jobs = merge(o.renamed(jobs), listed(ctx, o.Objects.Current(), o.To), o.Delete)
 	c.do = func(ctx context.Context, j job) (int64, error) {
-		switch same, err := o.sameObject(ctx, &j); {
+		same, err := o.sameObject(ctx, &j)
+		if err == nil && same {
+			same, err = o.encryptedAsWanted(ctx, j.to)
+		}
+		switch {
 		case err != nil:
 			return 0, err
 		case same:
