@@ -10,5 +10,7 @@
 // A file system has its own files, which hold the keys and contents of its objects in any order; see
 // [FileSystem].
 //
+// Records and objects that the cluster encrypts are encrypted in the files too; see [WrappedKey].
+//
 // The package has no goroutines or locks. A Writer or Reader is not safe for concurrent use.
 package archive

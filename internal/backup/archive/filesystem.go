@@ -143,16 +143,20 @@ func CreateFileSystemFile(fs vfs.FS, dir string, h Header, from Source, number i
 
 // Add appends an object.
 func (w *FileSystemWriter) Add(key string, data []byte) error {
+	return w.add(key, data, func(h objectHead, _ int, fragment []byte) { w.w.frame(frameObject, fragment, h.Append) })
+}
+
+// add counts an object, and calls write for each of its fragments.
+func (w *FileSystemWriter) add(key string, data []byte, write func(h objectHead, offset int, fragment []byte)) error {
 	if len(data) > maxObject {
 		return foci.Errorf(foci.TooLarge, "object %q of a file system has %d bytes, but a backup holds at most %d", key, len(data), maxObject)
 	}
 	w.file.Objects++
 	w.file.Bytes += uint64(len(data))
-	for h := (objectHead{key: key, more: true}); h.more; {
-		n := min(len(data), foci.MaxPayload)
-		h.more = n < len(data)
-		w.w.frame(frameObject, data[:n], h.Append)
-		data = data[n:]
+	for h, at := (objectHead{key: key, more: true}), 0; h.more; at += foci.MaxPayload {
+		end := min(len(data), at+foci.MaxPayload)
+		h.more = end < len(data)
+		write(h, at, data[at:end])
 	}
 	return diskError(w.w.err)
 }
@@ -182,6 +186,9 @@ type FileSystemReader struct {
 	Source Source
 	// File describes the file, after Next has returned io.EOF.
 	File FileSystemFile
+	// SealedWith names the master key of the object that Next returned last. It is empty if that object
+	// is not encrypted.
+	SealedWith string
 
 	r *Reader
 }
@@ -206,17 +213,20 @@ func NewFileSystemReader(from io.Reader) (*FileSystemReader, error) {
 // Next returns the next object. It returns io.EOF once the whole file has been read and verified.
 func (f *FileSystemReader) Next() (key string, data []byte, err error) {
 	for first := true; ; first = false {
-		kind, head, payload, err := f.r.frame(false)
-		switch {
+		kind, head, payload, err := f.r.dataFrame(false)
+		var h objectHead
+		switch f.SealedWith = ""; {
 		case err != nil:
-			return "", nil, err
 		case kind == frameEnd && first:
 			return "", nil, f.finish(head)
-		case kind != frameObject:
-			return "", nil, damaged("the file has a frame of unexpected kind %d", kind)
+		case kind == frameObject:
+			err = decodeExact(head, &h)
+		case kind == frameSealedObject:
+			h, payload, f.SealedWith, err = f.r.sealedFragment(head, payload, len(data))
+		default:
+			err = damaged("the file has a frame of unexpected kind %d", kind)
 		}
-		var h objectHead
-		if err := decodeExact(head, &h); err != nil {
+		if err != nil {
 			return "", nil, err
 		}
 		if first {
@@ -247,8 +257,15 @@ func (f *FileSystemReader) finish(head []byte) error {
 }
 
 // ReadFileSystemFile verifies a whole file and calls each for every object, until each returns an
-// error. each may keep the data. The returned reader describes the file.
+// error. each may keep the data. The returned reader describes the file. The data of an encrypted object
+// consists of zeros.
 func ReadFileSystemFile(fs vfs.FS, dir, name string, each func(key string, data []byte) error) (*FileSystemReader, error) {
+	return ReadFileSystemFileWith(fs, dir, name, nil, func(key string, data []byte, _ string) error { return each(key, data) })
+}
+
+// ReadFileSystemFileWith is like [ReadFileSystemFile], but decrypts encrypted objects unless unwrap is nil.
+// The callback also receives the name of the object's master key, or "".
+func ReadFileSystemFileWith(fs vfs.FS, dir, name string, unwrap UnwrapFunc, each func(key string, data []byte, sealedWith string) error) (*FileSystemReader, error) {
 	file, err := fs.Open(fs.PathJoin(dir, name))
 	if err != nil {
 		return nil, err
@@ -258,14 +275,14 @@ func ReadFileSystemFile(fs vfs.FS, dir, name string, each func(key string, data 
 	if err != nil {
 		return nil, err
 	}
-	r.File.Name = name
+	r.File.Name, r.r.Unwrap = name, unwrap
 	for {
 		key, data, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			return r, nil
 		}
 		if err == nil {
-			err = each(key, data)
+			err = each(key, data, r.SealedWith)
 		}
 		if err != nil {
 			return nil, err

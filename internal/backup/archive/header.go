@@ -55,6 +55,10 @@ const (
 
 	frameFileSystem = 4
 	frameObject     = 5
+
+	frameKey          = 6
+	frameSealedRecord = 7
+	frameSealedObject = 8
 )
 
 // A frame consists of a kind (u8), the head and payload lengths (u32 each), the head, the payload,

@@ -19,6 +19,11 @@ import (
 // Reader reads a file and verifies all of it.
 type Reader struct {
 	Header Header
+	// Unwrap supplies the keys of encrypted records. If Unwrap is nil, Next returns such a record without
+	// its hash, metadata and content, which suffices only to verify the file.
+	Unwrap UnwrapFunc
+
+	keys   []fileKey
 	buf    *bufio.Reader
 	sum    hash.Hash
 	size   int64
@@ -57,28 +62,39 @@ func NewReader(from io.Reader) (*Reader, error) {
 // Next returns the next record. It returns io.EOF once the whole file has been read and
 // verified. If reuse is true, the record may overwrite the memory of the previous one.
 func (r *Reader) Next(reuse bool) (*record.Record, error) {
-	kind, head, payload, err := r.frame(reuse)
+	kind, head, payload, err := r.dataFrame(reuse)
+	var rec *record.Record
+	switch {
+	case err != nil:
+	case kind == frameRecord:
+		rec, err = decodeRecord(head, payload)
+	case kind == frameSealedRecord:
+		rec, err = r.sealedRecord(head, payload)
+	case kind == frameEnd:
+		err = r.finish(head)
+	default:
+		err = damaged("the file has a frame of unexpected kind %d", kind)
+	}
 	if err != nil {
 		return nil, err
 	}
-	switch kind {
-	case frameRecord:
-		rec := new(record.Record)
-		if err := decodeExact(head, rec); err != nil {
-			return nil, err
-		}
-		rec.Payload = payload
-		if err := rec.Check(); err != nil {
-			return nil, foci.Errorf(foci.Corrupt, "%w", err)
-		}
-		if err := r.tally.add(rec); err != nil {
-			return nil, damaged("%w", err)
-		}
-		return rec, nil
-	case frameEnd:
-		return nil, r.finish(head)
+	if err := r.tally.add(rec); err != nil {
+		return nil, damaged("%w", err)
 	}
-	return nil, damaged("the file has a frame of unexpected kind %d", kind)
+	return rec, nil
+}
+
+// decodeRecord decodes and validates a record.
+func decodeRecord(head, payload []byte) (*record.Record, error) {
+	rec := new(record.Record)
+	if err := decodeExact(head, rec); err != nil {
+		return nil, err
+	}
+	rec.Payload = payload
+	if err := rec.Check(); err != nil {
+		return nil, foci.Errorf(foci.Corrupt, "%w", err)
+	}
+	return rec, nil
 }
 
 // finish reads the end marker and checks that no data follows it.
@@ -116,7 +132,8 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 		return 0, nil, nil, readError(err)
 	}
 	h, p := binary.LittleEndian.Uint32(start[1:]), binary.LittleEndian.Uint32(start[5:])
-	if h > maxHead || p > foci.MaxPayload {
+	sealed := start[0] == frameSealedRecord || start[0] == frameSealedObject
+	if h > maxHead || p > maxSealed || p > foci.MaxPayload && !sealed {
 		return 0, nil, nil, damaged("a frame is too long: its head has %d bytes and its payload has %d", h, p)
 	}
 	n := int(h + p + 4)
@@ -132,7 +149,7 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 		return 0, nil, nil, readError(err)
 	}
 	r.size += int64(frameStart + n)
-	if p > 0 && start[0] != frameRecord && start[0] != frameObject {
+	if p > 0 && start[0] != frameRecord && start[0] != frameObject && !sealed {
 		return 0, nil, nil, damaged("a frame of kind %d has a payload, but only record and object frames may have one", start[0])
 	}
 	sum := crc32.Update(crc32.Checksum(start[:], castagnoli), castagnoli, buf[:n-4])
@@ -176,10 +193,16 @@ func Open(fs vfs.FS, dir, name string) (*Reader, io.Closer, error) {
 // Verify reads and verifies a whole file. Before each record, it calls progress with the number of
 // bytes read since the previous call, and stops if progress returns an error.
 func Verify(fs vfs.FS, dir, name string, progress func(bytes int64) error) (Header, File, error) {
+	return VerifyWith(fs, dir, name, nil, progress)
+}
+
+// VerifyWith is like [Verify], and also decrypts the encrypted records unless unwrap is nil.
+func VerifyWith(fs vfs.FS, dir, name string, unwrap UnwrapFunc, progress func(bytes int64) error) (Header, File, error) {
 	r, f, err := Open(fs, dir, name)
 	if err != nil {
 		return Header{}, File{}, err
 	}
+	r.Unwrap = unwrap
 	for at := int64(0); err == nil; at = r.size {
 		if err = progress(r.size - at); err == nil {
 			_, err = r.Next(true)

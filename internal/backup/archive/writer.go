@@ -37,6 +37,9 @@ type Writer struct {
 	tally *tally
 	head  []byte
 	err   error
+
+	keys          []fileKey
+	plain, sealed []byte // plain and sealed are buffers for encryption.
 }
 
 // Create starts a new backup file in dir.

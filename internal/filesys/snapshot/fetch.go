@@ -25,6 +25,8 @@ type Object struct {
 	Key     string
 	Data    []byte
 	Version foci.Version
+	// SealedWith names the master key under which the cluster encrypts the object, or is empty.
+	SealedWith string
 	// Err is a Corrupt error if no replica has an intact copy, and otherwise nil.
 	Err error
 }
