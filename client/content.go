@@ -60,7 +60,7 @@ func (c *content) begin(ctx context.Context, info *Info, inline *peer.Bodies, of
 	c.buffers = inline
 	if f.Inline && !f.Entry.Manifest {
 		c.ctx = ctx // nothing is fetched, so Close has nothing to cancel
-		return cmp.Or(info.describe(f.Entry.Op, f.Meta), c.beginInline(offset, length))
+		return cmp.Or(info.describe(&f.Entry, f.Meta), c.s.checkReadable(info.Encryption), c.beginInline(offset, length))
 	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	var prefetch uint32
@@ -72,7 +72,7 @@ func (c *content) begin(ctx context.Context, info *Info, inline *peer.Bodies, of
 		return err
 	}
 	c.beginPages(snapshot, offset, length, nil)
-	return info.describeSnapshot(snapshot)
+	return cmp.Or(info.describeSnapshot(snapshot), c.s.checkReadable(info.Encryption), c.s.describeAppends(c.ctx, info, f))
 }
 
 // beginInline prepares to read from the bytes that came with the version query.

@@ -41,6 +41,10 @@ func (s *Session) Copy(ctx context.Context, to, from foci.Name, o CopyOptions) (
 // Otherwise the content passes through this process. In both cases, later changes to either object
 // do not affect the other. If the source is deleted during the call, CopyTo either makes a complete
 // copy or fails with NotFound.
+//
+// The copy has the first encryption that is set among the options, the session, the default of the
+// target's bucket and the source. It shares only chunks that have that encryption. Content under a
+// customer's key stays so, and CopyTo fails with Invalid if it would have to add or remove that key.
 func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (Result, error) {
 	c := change{op: record.OpPut, name: to, size: o.info.Size, condition: options.condition()}
 	if err := c.check(); err != nil {
@@ -54,9 +58,15 @@ func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (
 		options.Meta = Meta(reserved.CopiedMeta(o.info.Meta))
 	}
 	meta, err := metadata(options.Meta)
+	if err == nil {
+		s, err = s.forCopy(ctx, o, &options, s.bucketEncryption(to.Bucket))
+	}
 	var head record.Head
 	if err == nil && to.Bucket == o.info.Name.Bucket {
 		head, err = o.head(ctx)
+	}
+	if err == nil {
+		head, err = s.shareable(ctx, to, head)
 	}
 	if err != nil {
 		return Result{}, annotate("copy to", to, o.orDeleted(err))
@@ -116,13 +126,18 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 	if off < 0 || off > from.info.Size || length > from.info.Size-off {
 		return Part{}, foci.Errorf(foci.Invalid, "the range of %d bytes at offset %d is outside the source's %d bytes", length, off, from.info.Size)
 	}
+	if err := checkCopy(from.info.Encryption, u.s.opts.Encryption); err != nil {
+		return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, err)
+	}
 	var head record.Head
 	if from.info.Name.Bucket == u.name.Bucket && number >= 1 && number <= foci.MaxParts {
 		all, err := from.head(ctx)
+		if err == nil {
+			head, err = u.s.shareable(ctx, u.name, completeParts(all, uint64(off), uint64(length)))
+		}
 		if err != nil {
 			return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, from.orDeleted(err))
 		}
-		head = completeParts(all, uint64(off), uint64(length))
 	}
 	if len(head) == 0 || len(head) > maxSharedParts || !u.canShare(ctx, head) {
 		r := from.Range(off, length)
@@ -190,7 +205,7 @@ func (u *Upload) unshare(ctx context.Context, parts []Part) ([]Part, error) {
 		if p.shared == "" {
 			continue
 		}
-		r := u.s.readChunks(ctx, u.name, p.manifests())
+		r := u.s.With(SessionOptions{CustomerSealed: u.s.opts.Encryption.Customer}).readChunks(ctx, u.name, p.manifests())
 		own := Part{Number: p.Number, object: p.object}
 		err := cmp.Or(u.store(ctx, &own, r, p.Size), r.Close())
 		u.mu.Lock()

@@ -1,5 +1,7 @@
 package client
 
+import "github.com/foci-store/foci/internal/protocol/record"
+
 // DefaultKey is the name of the master key that serves SSE-S3 and foci put --encrypt.
 const DefaultKey = "default"
 
@@ -27,4 +29,16 @@ func (e Encryption) String() string {
 		return "master key " + e.Key
 	}
 	return "none"
+}
+
+func encryptionOf(mark record.Encryption) Encryption {
+	return Encryption{Key: mark.Key(), Customer: mark.IsCustomer()}
+}
+
+// mark returns the mark of the records that are written with this encryption.
+func (e Encryption) mark() record.Encryption {
+	if e.Customer {
+		return record.CustomerEncrypted
+	}
+	return record.EncryptWith(e.Key)
 }

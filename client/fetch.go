@@ -26,7 +26,7 @@ func (i *Info) describeSnapshot(s *paging.Snapshot) error {
 	if base == nil {
 		return nil
 	}
-	return i.describe(base.Op, base.Meta)
+	return i.describe(&base.Entry, base.Meta)
 }
 
 // scan lists and verifies the records of a found object, and fetches up to prefetch bytes of
@@ -102,7 +102,12 @@ func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) p
 	done := make(chan part, 1)
 	op.Done = func() {
 		reply, body, err := m.Result()
-		done <- part{body, op.Bodies, c.Check(reply, body, err)}
+		if err = c.Check(reply, body, err); err == nil {
+			if err = s.checkReadable(encryptionOf(reply.Entries[0].Encryption)); err != nil {
+				body = nil // The head lacks the mark, which only a client of an older release can cause.
+			}
+		}
+		done <- part{body, op.Bodies, err}
 	}
 	return pendingPart{done, context.AfterFunc(ctx, s.client.peer.Run(m, op))}
 }

@@ -71,7 +71,8 @@ var (
 //   - NoQuorum if too few groups respond.
 //   - Busy if appends arrive faster than Get can resolve them.
 //   - Invalid if the name is invalid or the offset is outside the object.
-//   - Denied if the client may not read the bucket.
+//   - Denied if the client may not read the bucket, or with the cause [ErrCustomerKey] if the object
+//     is encrypted with a customer's key.
 func (s *Session) Get(ctx context.Context, n foci.Name, o GetOptions) (*Reader, error) {
 	if err := o.check(n); err != nil {
 		return nil, err
@@ -174,11 +175,11 @@ func (s *Session) stat(ctx context.Context, n foci.Name, sel selection) (Info, e
 	err := s.pin(ctx, n, sel, nil, quorum.NewStat, nil, func(found quorum.Found) error {
 		info = infoOf(n, &found)
 		if found.Inline || found.Stat || found.ReplicaState.Base.IsZero() {
-			return info.describe(found.Entry.Op, found.Meta)
+			return cmp.Or(info.describe(&found.Entry, found.Meta), s.describeAppends(ctx, &info, &found))
 		}
 		page, _, err := s.fetch(ctx, n, resolved(n, &found).Record(found.ReplicaState.Base, 0), nil)
 		if err == nil {
-			err = info.describe(page.Entries[0].Op, page.Entries[0].Meta)
+			err = cmp.Or(info.describe(&page.Entries[0].Entry, page.Entries[0].Meta), s.describeAppends(ctx, &info, &found))
 		}
 		return err
 	})

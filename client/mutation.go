@@ -88,6 +88,10 @@ func (m *mutation) begin(ctx context.Context, held int64) {
 		m.refuse(canceled(context.Cause(ctx)))
 		return
 	}
+	if err := s.markContent(ctx, rec); err != nil {
+		m.refuse(err)
+		return
+	}
 	if err := s.client.peer.AdmitPayload(&m.payload, held); err != nil {
 		m.refuse(err)
 		return
@@ -326,6 +330,9 @@ func (m *mutation) end(r Result, err error) {
 func (m *mutation) complete(r Result, err error) {
 	if m.future.payload != nil { // The payload was admitted.
 		m.payload.Detach(m.s.client.peer.Admit)
+	}
+	if err == nil && m.rec.Op == record.OpPut {
+		r.Encryption = m.s.effectiveEncryption(m.rec.Name.Bucket)
 	}
 	m.future.complete(r, annotate(m.verb, m.rec.Name, err))
 }

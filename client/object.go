@@ -59,10 +59,10 @@ func (s *Session) open(ctx context.Context, n foci.Name, sel selection) (*Object
 	err := s.pin(ctx, n, sel, nil, readSmall, nil, func(found quorum.Found) (err error) {
 		obj.info, obj.found, obj.snapshot = infoOf(n, &found), found, nil
 		if found.Inline && !found.Entry.Manifest {
-			return obj.info.describe(found.Entry.Op, found.Meta)
+			return cmp.Or(obj.info.describe(&found.Entry, found.Meta), s.checkReadable(obj.info.Encryption))
 		}
 		if obj.snapshot, err = s.scan(obj.ctx, n, &found, firstPage, nil); err == nil {
-			err = obj.info.describeSnapshot(obj.snapshot)
+			err = cmp.Or(obj.info.describeSnapshot(obj.snapshot), s.checkReadable(obj.info.Encryption), s.describeAppends(obj.ctx, &obj.info, &found))
 		}
 		return err
 	})

@@ -165,7 +165,8 @@ func (u *Upload) partFinished(p Part, err error) (late bool) {
 // ordered by number.
 //
 // Complete fails as Put does, and also with:
-//   - Invalid if a part belongs to another object or its fields were modified.
+//   - Invalid if a part belongs to another object or its fields were modified, or if the object's
+//     encryption differs from the encryption with which a part was stored.
 //   - Gone if a part that u did not store itself was aborted or is not in the cluster, for example
 //     after a restore from a backup. Complete looks up each such part.
 //
@@ -212,7 +213,7 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 		u.condition, u.shared, o.Meta = o.condition(), anyShared(parts), Meta(rec.Meta)
 		u.lock = o.Lock
 	}
-	s, err := u.s.withLock(&u.lock)
+	s, err := u.s.encrypting(encryptionOf(rec.Encryption)).withLock(&u.lock)
 	if err != nil {
 		return Result{}, err
 	}
@@ -246,6 +247,9 @@ func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*reco
 	if u.head != nil {
 		return u.head, nil
 	}
+	if e := o.Encryption; e.Customer && e.Key != "" {
+		return nil, errTwoEncryptions
+	}
 	if err := u.check(parts); err != nil {
 		return nil, err
 	}
@@ -262,7 +266,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*reco
 	if head.Chunks() > foci.MaxChunks {
 		return nil, foci.Errorf(foci.TooLarge, "the parts have %d chunks in total, the limit is %d", head.Chunks(), foci.MaxChunks)
 	}
-	if err := u.requireStored(ctx, parts); err != nil {
+	if err := u.requireStored(ctx, parts, u.s.forPut(o).opts.Encryption); err != nil {
 		return nil, err
 	}
 	meta, err := metadata(o.Meta)
@@ -270,6 +274,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*reco
 		return nil, err
 	}
 	rec := headRecord(u.name, head, meta)
+	rec.Encryption = u.s.forPut(o).opts.Encryption.mark()
 	return &rec, nil
 }
 

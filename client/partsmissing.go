@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
@@ -19,20 +20,31 @@ const presenceWindow = 64
 //
 // One version query for each part is enough. A backup has all chunks of a part or none, and
 // Abort begins with the first chunk.
-func (u *Upload) requireStored(caller context.Context, parts []Part) error {
+//
+// requireStored also fails if a part does not suit an object with the given encryption.
+func (u *Upload) requireStored(caller context.Context, parts []Part, object Encryption) error {
 	known := map[foci.UploadID]bool{}
 	u.mu.Lock()
 	for _, m := range u.stored() {
 		known[m.Upload] = true
 	}
 	u.mu.Unlock()
+	if object != u.s.opts.Encryption { // Look up the upload's own parts too.
+		clear(known)
+	}
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(presenceWindow)
 	for i := range parts {
 		for _, m := range parts[i].manifests() {
 			if !known[m.Upload] {
 				known[m.Upload] = true
-				eg.Go(func() error { return u.findPart(ctx, &Part{Number: parts[i].Number, manifest: m}) })
+				eg.Go(func() error {
+					p := &Part{Number: parts[i].Number, manifest: m}
+					if err := u.findPart(ctx, p); err != nil {
+						return err
+					}
+					return u.checkEncryption(ctx, p, object)
+				})
 			}
 		}
 	}
@@ -57,4 +69,19 @@ func (u *Upload) findPart(ctx context.Context, p *Part) error {
 		e.Fix = "upload the part again"
 	}
 	return e
+}
+
+// checkEncryption looks up the encryption of a part, and fails unless it suits the object's encryption.
+func (u *Upload) checkEncryption(ctx context.Context, p *Part, object Encryption) error {
+	if !u.s.client.layout.Load().Protection {
+		return checkPartEncryption(p.Number, Encryption{}, object)
+	}
+	has, err := u.s.chunkEncryption(ctx, u.name, &p.manifest)
+	switch {
+	case errors.Is(err, foci.Denied) && object == u.s.opts.Encryption: // A client that may only write trusts its caller.
+		return nil
+	case err != nil:
+		return err
+	}
+	return checkPartEncryption(p.Number, has, object)
 }

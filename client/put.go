@@ -26,7 +26,7 @@ type Result struct {
 	VersionID VersionID
 	// Shared reports that a copy shares chunks with its source, so that they were not copied.
 	Shared bool
-	// Encryption says how the written content is encrypted at rest.
+	// Encryption says how the content of a put is encrypted at rest. It is zero for other writes.
 	Encryption Encryption
 
 	sent      *attempts // sent holds the records that a failed write to a versioned bucket has sent.
@@ -89,7 +89,7 @@ func Meta(b []byte) func() ([]byte, error) { return func() ([]byte, error) { ret
 //   - Busy if too many operations are pending.
 //   - Denied if the client may not write to the bucket.
 func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions) (Result, error) {
-	s, err := s.withLock(&o.Lock)
+	s, err := s.forPut(&o).withLock(&o.Lock)
 	if err != nil {
 		return Result{}, annotate("put", n, err)
 	}
@@ -102,6 +102,8 @@ func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64,
 //
 // Append reads r and fails as [Session.Put] does. After OutcomeUnknown the append may have been
 // applied, so calling Append again may add the bytes twice.
+//
+// An append to an encrypted object is encrypted. An object with a customer's key refuses appends.
 func (s *Session) Append(ctx context.Context, n foci.Name, r io.Reader, size int64) (Result, error) {
 	return s.write(ctx, &change{op: record.OpAppend, name: n, content: r, size: size})
 }
@@ -164,7 +166,7 @@ var errVoidAppend = &foci.Error{Kind: foci.Invalid, Msg: "an append cannot be de
 // goroutines with no lock held, so it may be slow and may call the client. At most 64 callbacks run
 // at a time.
 func (s *Session) PutAsync(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutOptions, done func(Result, error)) *Future[Result] {
-	s, err := s.withLock(&o.Lock)
+	s, err := s.forPut(&o).withLock(&o.Lock)
 	if err != nil {
 		f := newFuture(s.client, done)
 		f.complete(Result{}, annotate("put", n, err))

@@ -12,17 +12,27 @@ import (
 // consistency and errors as [Session.Put]. Chunked content without appends is not copied; the new
 // version references the same chunks. Unless options has a condition, Redescribe overwrites any put
 // made since the object was opened. In a versioned bucket it adds a version; see [Session.SetMeta].
+//
+// The content keeps its encryption. If the options or the session ask for another encryption,
+// Redescribe stores the content again.
 func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, error) {
 	if options.Lock != (ObjectLock{}) {
 		return Result{}, foci.Errorf(foci.Invalid, "Redescribe cannot set an object lock: use CopyTo or SetRetention")
 	}
-	return o.rewrite(ctx, options.condition(), options.Meta)
+	return o.rewrite(ctx, options.condition(), &options)
 }
 
 // rewrite puts the opened content under its own key again.
-func (o *Object) rewrite(ctx context.Context, condition paxos.Condition, meta func() ([]byte, error)) (Result, error) {
-	c := change{op: record.OpPut, name: o.info.Name, size: o.info.Size, meta: meta, condition: condition}
-	head, err := o.head(ctx)
+func (o *Object) rewrite(ctx context.Context, condition paxos.Condition, options *PutOptions) (Result, error) {
+	c := change{op: record.OpPut, name: o.info.Name, size: o.info.Size, meta: options.Meta, condition: condition}
+	s, err := o.s.forCopy(ctx, o, options, Encryption{})
+	var head record.Head
+	if err == nil {
+		head, err = o.head(ctx)
+	}
+	if err == nil && !o.s.forPut(options).opts.Encryption.IsZero() {
+		head, err = s.shareable(ctx, c.name, head)
+	}
 	if err != nil {
 		return Result{}, annotate("put", c.name, err)
 	}
@@ -30,9 +40,9 @@ func (o *Object) rewrite(ctx context.Context, condition paxos.Condition, meta fu
 		r := o.Range(0, -1)
 		defer r.Close()
 		c.content = r
-		return o.s.write(ctx, &c)
+		return s.write(ctx, &c)
 	}
-	res, err := o.s.commitHead(ctx, c.transaction(), head, condition, meta)
+	res, err := s.commitHead(ctx, c.transaction(), head, condition, c.meta)
 	return res, annotate("put", c.name, err)
 }
 

@@ -32,12 +32,18 @@ func (s *Session) snapshot(ctx context.Context, n foci.Name) (*snapshot, error) 
 		return nil, err
 	}
 	defer r.Close()
+	if r.Encryption.Customer {
+		return nil, errCustomerUpdate
+	}
 	if r.Size > foci.MaxPayload {
 		return nil, updateTooLarge(r.Size)
 	}
 	now.info, now.unchanged = r.Info, paxos.Condition{Version: r.Version}
 	if r.Appends > 0 {
 		now.unchanged, err = r.unchanged()
+	}
+	if err == nil {
+		now.info.Encryption, err = s.contentEncryption(ctx, &r.Info, &r.found)
 	}
 	b := bytes.NewBuffer(make([]byte, 0, r.Size))
 	if err == nil {

@@ -28,7 +28,8 @@ type UpdateOptions struct {
 // object does not exist, the old content is nil and info.Version is zero. Unless the callback sets
 // info.Meta, the object keeps its metadata, except for the S3 fields that describe the old content,
 // such as checksums and the version ID. If the callback returns an error, Update writes nothing and
-// returns that error unchanged.
+// returns that error unchanged. An encrypted object stays encrypted, and an object with a customer's key
+// cannot be updated.
 //
 // If another session writes first, Update calls the callback again with the newer content, until
 // ctx ends. The callback must therefore be safe to call several times. The session's timeout
@@ -48,6 +49,9 @@ func (s *Session) Update(ctx context.Context, n foci.Name, o UpdateOptions, chan
 		return Result{}, err
 	}
 	err := checkFence(&u.fence)
+	if err == nil && s.opts.Encryption.Customer {
+		err = errCustomerUpdate
+	}
 	if err == nil {
 		err = s.awaitKey(ctx, n)
 	}
@@ -85,6 +89,7 @@ func (u *update) run(ctx context.Context, change func([]byte, *Info) ([]byte, er
 		if err != nil {
 			return Result{}, err
 		}
+		next.info.Encryption = cmp.Or(u.s.opts.Encryption, old.info.Encryption)
 		r, err := u.write(ctx, &next, old.unchanged)
 		if err == nil {
 			last.keep(&next)
@@ -122,14 +127,16 @@ func (u *update) write(ctx context.Context, next *snapshot, condition paxos.Cond
 	if long {
 		u.s.queues.transferBegan(u.name)
 	}
-	r, err := u.s.unqueued().commit(ctx, rec, condition, Meta(next.info.Meta))
+	r, err := u.s.unqueued().encrypting(next.info.Encryption).commit(ctx, rec, condition, Meta(next.info.Meta))
 	if long {
 		u.s.queues.transferEnded(u.name, u.s.client.peer.Now(), err == nil)
 	}
-	next.info = Info{Name: u.name, Version: r.Version, Base: r.Version, Size: int64(size), Meta: next.info.Meta, VersionID: cmp.Or(r.VersionID, NullVersion), Written: r.Version}
+	next.info = Info{Name: u.name, Version: r.Version, Base: r.Version, Size: int64(size), Meta: next.info.Meta, VersionID: cmp.Or(r.VersionID, NullVersion), Written: r.Version, Encryption: r.Encryption}
 	next.unchanged = paxos.Condition{Version: r.Version}
 	return r, err
 }
+
+var errCustomerUpdate = &foci.Error{Kind: foci.Invalid, Msg: "an object that is encrypted with a customer's key cannot be updated", Fix: "write the whole object again through the S3 gateway"}
 
 func updateTooLarge(size int64) error {
 	return foci.Errorf(foci.TooLarge, "the content has %d bytes, the limit for an update is %d", size, foci.MaxPayload)

@@ -33,6 +33,7 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 		return Result{}, err
 	}
 	defer u.cancelChunks()
+	u.appends = c.op == record.OpAppend
 	rec := c.transaction()
 	if at := rereadable(c.content, c.size); at != nil {
 		err = u.storeAllFrom(at, c.size)
@@ -56,7 +57,7 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	res, err := s.commitHead(ctx, rec, record.Head{u.manifest}, c.condition, c.meta)
+	res, err := u.commitHead(ctx, rec, record.Head{u.manifest}, c.condition, c.meta)
 	if res.unsent || errors.Is(err, foci.ErrQuotaExceeded) && foci.KindOf(err) == foci.TooLarge { // Otherwise garbage collection frees the chunks only days later.
 		_ = s.free(ctx, c.name, []record.Manifest{u.manifest})
 	}
@@ -73,6 +74,9 @@ func (s *Session) commitHead(ctx context.Context, rec record.Record, head record
 
 // chunkWriter begins to write chunks under a new upload id.
 func (s *Session) chunkWriter(ctx context.Context, n foci.Name) (*chunkWriter, error) {
+	if err := s.requireEncryption(ctx, n.Bucket); err != nil {
+		return nil, err
+	}
 	u := &chunkWriter{Session: s, ctx: ctx, name: n, inFlight: map[uint32]func(){}, rereadPayloads: map[uint32]*peer.Payload{}, slots: make(chan struct{}, chunkWindow), failed: make(chan error, 1)}
 	for range chunkWindow {
 		u.slots <- struct{}{}
@@ -88,6 +92,7 @@ type chunkWriter struct {
 	ctx        context.Context
 	name       foci.Name
 	manifest   record.Manifest
+	appends    bool          // appends reports that the chunks belong to an append, and so need the object's encryption.
 	queuedAt   time.Duration // queuedAt is when the upload last joined the client's chunk queue, and determines the position of its chunks in that queue.
 	slots      chan struct{} // slots is a semaphore that limits the chunks in flight.
 	failed     chan error    // the first error
@@ -136,7 +141,14 @@ func (u *chunkWriter) stamp() error {
 	if err = orCanceled(u.ctx, err); err != nil {
 		return foci.Errorf(foci.KindOf(err), "cannot choose a version for the chunks, nothing was stored: %w", err)
 	}
-	return nil
+	if !u.appends {
+		return nil
+	}
+	s, err := u.forLargeAppend(u.ctx, u.name) // The request above has brought the layout up to date.
+	if err == nil {
+		u.Session = s
+	}
+	return err
 }
 
 // storeAll stores all chunks, at most chunkWindow at a time, and waits until they have finished.
@@ -286,7 +298,7 @@ func (u *chunkWriter) store(index uint32, chunk source) error {
 func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 	place := record.ChunkMeta{Upload: u.manifest.Upload, Index: index}
 	return record.Record{
-		Entry: record.Entry{Op: record.OpChunk, Version: u.manifest.Version, Size: uint64(size)},
+		Entry: record.Entry{Op: record.OpChunk, Version: u.manifest.Version, Size: uint64(size), Encryption: u.opts.Encryption.mark()},
 		ID:    foci.ChunkID(u.name.Bucket, place.Upload, place.Index), Name: u.name, Meta: place.Append(nil),
 	}
 }

@@ -94,14 +94,15 @@ func objectVersionOf(key string, v *versioning.Version, latest bool) ObjectVersi
 	return ObjectVersion{
 		Key: key, ID: cmp.Or(versionIDOf(&v.Header), VersionID(v.ID.String())), Latest: latest, DeleteMarker: v.Entry.Op == record.OpMarker,
 		Size: int64(v.Entry.Size), Written: v.Header.Written, Created: time.Unix(0, v.ID.Time), Meta: v.Meta, Cursor: v.ID,
+		Encryption: encryptionOf(v.Entry.Encryption),
 	}
 }
 
 // nullVersionOf describes unversioned content as a version.
-func nullVersionOf(state *record.ReplicaState, meta []byte) versioning.Version {
+func nullVersionOf(state *record.ReplicaState, meta []byte, mark record.Encryption) versioning.Version {
 	id := newest(state)
 	return versioning.Version{
-		ID: id, Meta: meta, Entry: record.Entry{Op: record.OpPut, Version: id, Size: state.Size},
+		ID: id, Meta: meta, Entry: record.Entry{Op: record.OpPut, Version: id, Size: state.Size, Encryption: mark},
 		Header: record.VersionHeader{ID: id, Written: id, Null: true, NullID: id},
 	}
 }
@@ -136,12 +137,12 @@ func (s *Session) current(ctx context.Context, n foci.Name) (versioning.Current,
 			return c, err
 		}
 		if c.State.Base.IsZero() {
-			c.Version = nullVersionOf(&c.State, nil)
+			c.Version = nullVersionOf(&c.State, nil, "")
 			return c, nil
 		}
 		page, _, err := s.fetch(ctx, n, resolved(n, &quorum.Found{ReplicaState: c.State}).Record(c.State.Base, 0), nil)
 		if err == nil {
-			c.Version = nullVersionOf(&c.State, record.ContentMeta(page.Entries[0].Op, page.Entries[0].Meta))
+			c.Version = nullVersionOf(&c.State, record.ContentMeta(page.Entries[0].Op, page.Entries[0].Meta), page.Entries[0].Encryption)
 		}
 		if err == nil || foci.KindOf(err) != foci.Gone {
 			return c, err
@@ -202,5 +203,9 @@ func (s *Session) StatVersion(ctx context.Context, n foci.Name, id VersionID) (O
 	if err != nil {
 		return ObjectVersion{}, annotate("stat", n, err)
 	}
-	return objectVersionOf(n.Key, v, v.ID == c.ID), nil
+	version := objectVersionOf(n.Key, v, v.ID == c.ID)
+	if state := &c.State; !state.BaseOp.IsVersioned() && (state.Base.IsZero() || state.BaseOp.IsTombstone()) {
+		version.Encryption, err = s.appendsEncryption(ctx, n, &quorum.Found{ReplicaState: c.State}, false)
+	}
+	return version, annotate("stat", n, err)
 }

@@ -175,7 +175,7 @@ func (s *Session) Undelete(ctx context.Context, n foci.Name) (ObjectVersion, err
 // SetMeta replaces the metadata of one version with the result of the change callback, and returns
 // the changed version. An empty id selects the current version. SetMeta adds no version and copies
 // no chunk. In an unversioned bucket it writes the object again, so Written changes, and content with
-// appends is copied.
+// appends is copied. The version keeps its encryption.
 //
 // The callback may be called several times, must be quick and must not call the client. If it
 // fails, SetMeta returns an error that wraps the callback's error. SetMeta fails with Invalid if id
@@ -235,6 +235,6 @@ func (s *Session) setMeta(ctx context.Context, n foci.Name, sel versioning.Selec
 	if err != nil {
 		return ObjectVersion{}, err
 	}
-	res, err := o.rewrite(ctx, unchanged, Meta(meta))
-	return ObjectVersion{Key: n.Key, ID: NullVersion, Latest: true, Size: res.Size, Written: res.Version, Created: time.Unix(0, res.Version.Time), Cursor: res.Version}, err
+	res, err := o.rewrite(ctx, unchanged, &PutOptions{Meta: Meta(meta)})
+	return ObjectVersion{Key: n.Key, ID: NullVersion, Latest: true, Size: res.Size, Written: res.Version, Created: time.Unix(0, res.Version.Time), Cursor: res.Version, Encryption: res.Encryption}, err
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"io"
 
@@ -15,7 +16,7 @@ import (
 // Invalid unless the bucket is migrating; see [Bucket].
 //
 // ImportVersion uses these fields of v: Cursor is the ID, ID is [NullVersion] for the null version,
-// and DeleteMarker, Size and Meta describe the content. If the object has no current version, the
+// and DeleteMarker, Size, Meta and Encryption describe the content. If the object has no current version, the
 // imported one becomes current, so import the newest version first. The call changes nothing if the
 // object has or had a version with that ID, or has another null version.
 func (s *Session) ImportVersion(ctx context.Context, n foci.Name, v ObjectVersion, r io.Reader) error {
@@ -23,6 +24,7 @@ func (s *Session) ImportVersion(ctx context.Context, n foci.Name, v ObjectVersio
 		if v.Cursor.IsZero() || v.Size < 0 {
 			return v, foci.Errorf(foci.Invalid, "the version needs an ID and a size")
 		}
+		s = s.encrypting(cmp.Or(v.Encryption, s.opts.Encryption))
 		rec, head, err := s.importedRecord(ctx, n, &v, r)
 		if err != nil {
 			return v, err
@@ -54,5 +56,8 @@ func (s *Session) importedRecord(ctx context.Context, n foci.Name, v *ObjectVers
 		}
 	}
 	rec.Seal()
+	if err == nil {
+		err = s.markContent(ctx, &rec)
+	}
 	return rec, head, err
 }

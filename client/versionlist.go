@@ -92,10 +92,10 @@ func (k *keyVersions) prefetch(ctx context.Context, s *Session, it *listing.Item
 	case !it.Described && !state.Base.IsZero():
 		k.current, err = s.current(ctx, k.name)
 	case state.BaseOp.IsVersioned():
-		e := record.Entry{Op: state.BaseOp, Version: state.Base, Size: state.Size}
+		e := record.Entry{Op: state.BaseOp, Version: state.Base, Size: state.Size, Encryption: it.Encryption}
 		k.current = versioning.Current{State: state, Version: versioning.Version{ID: it.Header.ID, Entry: e, Header: it.Header, Meta: it.Meta}}
 	default:
-		k.current = versioning.Current{State: state, Version: nullVersionOf(&state, it.Meta)}
+		k.current = versioning.Current{State: state, Version: nullVersionOf(&state, it.Meta, it.Encryption)}
 	}
 	if err != nil || !k.current.Header.Older {
 		return err

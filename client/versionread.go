@@ -224,8 +224,9 @@ func (s *Session) retainedAt(ctx context.Context, n foci.Name, current quorum.Fo
 }
 
 // describe fills in the fields that come from the object's base record.
-func (i *Info) describe(op record.Op, meta []byte) error {
-	if i.Meta = record.ContentMeta(op, meta); !op.IsVersioned() {
+func (i *Info) describe(e *record.Entry, meta []byte) error {
+	i.Encryption = encryptionOf(e.Encryption)
+	if i.Meta = record.ContentMeta(e.Op, meta); !e.Op.IsVersioned() {
 		return nil
 	}
 	h, err := record.VersionHeaderOf(meta)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -143,9 +144,10 @@ func (s *Session) unqueued() *Session {
 	return &next
 }
 
-// openUnchanged opens the current content, and returns a condition that holds until it changes.
+// openUnchanged opens the current content, and returns a condition that holds until it changes. The
+// object's session reads any stored bytes and asks for no encryption, so a rewrite keeps the content's mark.
 func (s *Session) openUnchanged(ctx context.Context, n foci.Name) (*Object, paxos.Condition, error) {
-	o, err := s.With(SessionOptions{Read: paxos.Level(s.opts.Read)}).open(ctx, n, selection{})
+	o, err := s.With(SessionOptions{Read: paxos.Level(s.opts.Read), CustomerSealed: true}).encrypting(Encryption{}).open(ctx, n, selection{})
 	if err != nil {
 		return nil, paxos.Condition{}, err
 	}
@@ -195,6 +197,11 @@ func (s *Session) convertContent(ctx context.Context, n foci.Name, keepMeta bool
 	if !keepMeta {
 		o.info.Meta = nil
 	}
+	encryption, err := o.encryption(ctx)
+	if err != nil {
+		return err
+	}
+	s = s.encrypting(encryption)
 	r := o.Range(0, -1)
 	defer r.Close()
 	head, err := s.storeChunks(ctx, n, r, o.info.Size)
@@ -219,7 +226,14 @@ func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxo
 	if !o.found.ReplicaState.BaseOp.IsVersioned() {
 		return again, errContention
 	}
+	if o.info.Encryption.Customer {
+		return Result{unsent: true}, record.ErrCustomerAppend
+	}
+	s = s.encrypting(cmp.Or(s.opts.Encryption, o.info.Encryption))
 	head, err := o.head(ctx)
+	if err == nil && s.effectiveEncryption(rec.Name.Bucket) != o.info.Encryption {
+		head = nil // A version has one encryption, so all its content is stored again.
+	}
 	var added record.Head
 	inline := rec.Payload
 	if err == nil && rec.Manifest {

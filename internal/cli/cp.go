@@ -24,7 +24,7 @@ foci://bucket/key. Other URLs, such as s3://, are rejected. A single - means sta
 output, and anything else is a local path. With -r, every file below SRC is copied to the same
 relative path below DST. A copy inside one bucket shares the content of large objects, so it takes
 almost no time or space. A copy of an encrypted object is encrypted under the same master key, unless
---encrypt names another key.
+--encrypt or the default of the target bucket names another key.
 
 With --at, the command copies the objects as they were at that time. DST may then equal SRC, which
 restores the objects in place and keeps the newer versions. Keys that were created later stay; foci
