@@ -259,14 +259,14 @@ func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.
 }
 
 // Join concatenates the content of recs, which must be [Joinable], into rec and seals rec. The result
-// has the first encryption mark among recs, so that no encrypted part is stored again in plain text.
+// has the last encryption mark among recs, so that no encrypted part is stored again in plain text.
 func Join(rec *record.Record, recs []record.Record) error {
 	for i := range recs {
 		r := &recs[i]
 		if r.Encryption.IsCustomer() && len(recs) > 1 {
 			return record.ErrCustomerAppend
 		}
-		if rec.Encryption == "" {
+		if r.Encryption != "" {
 			rec.Encryption = r.Encryption
 		}
 		if r.Size == 0 {
