@@ -10,32 +10,36 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // describeBuckets adds the buckets' groups and settings to a manifest.
 func describeBuckets(m *archive.Manifest, l *layout.Snapshot) {
-	m.ObjectModel = l.ObjectModel
+	m.ObjectModel, m.Protection, m.DataKeys = l.ObjectModel, l.Protection, l.DataKeys
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
 	for name, b := range l.Buckets {
 		if b.FileSystem && !slices.ContainsFunc(m.FileSystems, func(s archive.FileSystem) bool { return s.Bucket == name }) {
 			continue // A restore would create an ordinary bucket for the settings.
 		}
 		m.Groups[name] = b.Groups
-		if s := (archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects}); s != (archive.BucketSettings{}) {
+		if s := (archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption}); s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
 		}
 	}
 }
 
 // applySettings prepares the new cluster for the backup's records, and gives each bucket its
-// versioning state and quota. A quota does not hinder the restore, because replicas never refuse a
+// versioning state, default encryption and quota. A quota does not hinder the restore, because replicas never refuse a
 // repair.
 func (r *restoring) applySettings(ctx context.Context) error {
 	const why = "foci restore"
 	if r.m.ObjectModel {
 		if err := r.peer.EnableObjectModel(ctx, why); err != nil {
+			return err
+		}
+	}
+	if r.m.Protection {
+		if err := r.requireKey(ctx, ""); err != nil {
 			return err
 		}
 	}
@@ -45,7 +49,10 @@ func (r *restoring) applySettings(ctx context.Context) error {
 		if has.Quota == (layout.Quota{}) { // otherwise the operator has set a quota for the new cluster
 			change.QuotaBytes, change.QuotaObjects = &s.QuotaBytes, &s.QuotaObjects
 		}
-		if s.Versioning == record.VersioningOff && change.QuotaBytes == nil {
+		if s.Encryption != "" && has.Encryption == "" { // otherwise the operator has chosen a key for the new cluster
+			change.Encryption = &s.Encryption
+		}
+		if *change == (layout.BucketChange{Name: name}) {
 			continue
 		}
 		if err := r.peer.SetBucket(ctx, change, why); err != nil {

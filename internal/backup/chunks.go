@@ -31,7 +31,7 @@ func (s *saver) write(ctx context.Context, r *record.Record) error {
 			}
 		}
 	}
-	return s.add(r)
+	return s.add(ctx, r)
 }
 
 func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) error {
@@ -50,7 +50,7 @@ func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) err
 			return err
 		}
 		for _, r := range got {
-			if err := s.add(r); err != nil {
+			if err := s.add(ctx, r); err != nil {
 				return err
 			}
 			at++

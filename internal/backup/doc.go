@@ -24,6 +24,13 @@
 // the snapshot's metadata and blocks to separate files. Restore stores these objects with ordinary
 // puts. It stores the superblock last, so that a partly restored file system cannot be mounted.
 //
+// # Encryption
+//
+// Replicas decrypt the records that they serve. Save encrypts each such record again before it writes the
+// record to a file, with a random key for that file. A node wraps the file's key with a data key, and the
+// manifest holds the wrapped data keys. Restore asks a node of the new cluster to unwrap the file's key, and
+// stores the records with their marks. Neither function ever has a data key or a master key.
+//
 // # Goroutines
 //
 // Save and Restore work on several ranges or files in parallel, and return when all goroutines have

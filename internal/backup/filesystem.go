@@ -220,15 +220,15 @@ func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.Bloc
 		}
 		eg.Go(func() error {
 			n := foci.Name{Bucket: s.source.Bucket, Key: id.Key()}
-			var data []byte
+			var block snapshot.Object
 			err := s.retry(copying, n.String, func(int) (err error) {
-				data, _, err = snapshot.Get(copying, session, n)
+				block, err = snapshot.GetObject(copying, session, n)
 				return err
 			})
 			s.writing.Lock()
 			defer s.writing.Unlock()
 			if err == nil {
-				return s.add(n.Key, data)
+				return s.add(copying, block)
 			}
 			if foci.KindOf(err) != foci.NotFound {
 				return err
@@ -244,7 +244,7 @@ func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.Bloc
 }
 
 func (s *fileSystemSaver) saveMetadata(ctx context.Context) error {
-	err := s.snap.Export(ctx, s.add)
+	err := s.snap.Export(ctx, func(o snapshot.Object) error { return s.add(ctx, o) })
 	if err != nil {
 		return err
 	}
@@ -252,16 +252,21 @@ func (s *fileSystemSaver) saveMetadata(ctx context.Context) error {
 }
 
 // add writes an object to the current file, and starts or finishes a file if necessary.
-func (s *fileSystemSaver) add(key string, data []byte) (err error) {
+func (s *fileSystemSaver) add(ctx context.Context, o snapshot.Object) (err error) {
 	if s.file == nil {
 		s.number++
 		if s.file, err = archive.CreateFileSystemFile(s.fs, s.dir, s.header(0), s.source, s.number); err != nil {
 			return err
 		}
 	}
-	s.Progress.Bytes.Add(int64(len(data)))
+	s.Progress.Bytes.Add(int64(len(o.Data)))
 	s.Progress.Objects.Add(1)
-	if err := s.file.Add(key, data); err != nil || s.file.Size() < s.FileBytes {
+	if name := s.sealWith(s.source.Bucket, o.SealedWith); name != "" {
+		err = s.file.AddSealed(o.Key, o.Data, name, s.newKey(ctx))
+	} else {
+		err = s.file.Add(o.Key, o.Data)
+	}
+	if err != nil || s.file.Size() < s.FileBytes {
 		return err
 	}
 	return s.finishFile()

@@ -16,7 +16,8 @@ import (
 )
 
 // createFileSystems creates the bucket of each file system. If the operator has created an ordinary
-// bucket of that name, it is replaced by a file system's bucket with the same groups and quota.
+// bucket of that name, it is replaced by a file system's bucket with the same groups, quota and
+// default encryption.
 func (r *restoring) createFileSystems(ctx context.Context) error {
 	for i := range r.m.FileSystems {
 		name := r.m.FileSystems[i].Bucket
@@ -48,8 +49,14 @@ func createFileSystem(ctx context.Context, c *client.Client, name string) error 
 			return err
 		}
 	}
-	if err := c.CreateBucket(ctx, name, client.BucketOptions{Groups: b.Groups, FileSystem: true, Why: why}); err != nil || b.Quota == nil {
+	if err := c.CreateBucket(ctx, name, client.BucketOptions{Groups: b.Groups, FileSystem: true, Why: why}); err != nil {
 		return err
+	}
+	if !b.Encryption.IsZero() {
+		return c.SetBucket(ctx, name, client.BucketSettings{Quota: b.Quota, Encryption: &b.Encryption, Why: why})
+	}
+	if b.Quota == nil {
+		return nil
 	}
 	return c.SetBucket(ctx, name, client.BucketSettings{Quota: b.Quota, Why: why})
 }
@@ -65,14 +72,14 @@ func (r *restoring) loadFileSystemFile(ctx context.Context, name string) error {
 	bucket, _, _ := archive.ParseFileSystemFileName(name)
 	eg, ctx := errgroup.WithContext(ctx)
 	budget := semaphore.NewWeighted(maxBytesInFlight)
-	_, err := archive.ReadFileSystemFile(r.fs, r.dir, name, func(key string, data []byte) error {
+	_, err := archive.ReadFileSystemFileWith(r.fs, r.dir, name, r.unwrap(ctx), func(key string, data []byte, sealedWith string) error {
 		cost := min(max(int64(len(data)), maxBytesInFlight/maxPutsInFlight), maxBytesInFlight)
 		if err := budget.Acquire(ctx, cost); err != nil {
 			return err
 		}
 		eg.Go(func() error {
 			defer budget.Release(cost)
-			err := r.put(ctx, foci.Name{Bucket: bucket, Key: key}, data, client.PutOptions{})
+			err := r.put(ctx, foci.Name{Bucket: bucket, Key: key}, data, client.PutOptions{Encryption: client.Encryption{Key: sealedWith}})
 			r.Progress.Bytes.Add(int64(len(data)))
 			return err
 		})

@@ -20,7 +20,8 @@ import (
 // those of the original. Nothing else may write to the cluster meanwhile. The client needs
 // administrator rights and read and write access to all buckets.
 //
-// Restore verifies the backup first and stores nothing if it is damaged. Calling Restore again
+// Restore verifies the backup first and stores nothing if it is damaged, or if the nodes lack a master
+// key that the backup needs. Calling Restore again
 // resumes an interrupted run. It returns when every object, version and chunk is on a quorum of
 // its groups.
 func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
@@ -43,8 +44,11 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 	for _, f := range m.FileSystemFiles() {
 		o.Progress.Total.Add(int64(f.Bytes))
 	}
-	if err := verify(ctx, m, dir, &o, func(i int) bool { return !r.done.has(i) }); err != nil {
+	if err := verify(ctx, m, dir, &o, r.unwrap(ctx), func(i int) bool { return !r.done.has(i) }); err != nil {
 		return Report{}, err
+	}
+	if err := r.requireDefaultKeys(ctx); err != nil {
+		return Report{}, orCanceled(ctx, err)
 	}
 	if sum.Kept == 0 {
 		if err := r.done.write(ctx); err != nil {
@@ -192,6 +196,7 @@ func (r *restoring) load(ctx context.Context, name string) error {
 		return err
 	}
 	defer func() { _ = file.Close() }() // it was only read
+	from.Unwrap = r.unwrap(ctx)
 	l := newLoader(ctx, r.cluster)
 	l.shared = r.m.ObjectModel
 	for err == nil {

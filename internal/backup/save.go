@@ -272,8 +272,11 @@ func (s *saver) log(ctx context.Context, l *log) error {
 	return nil
 }
 
-func (s *saver) add(r *record.Record) error {
+func (s *saver) add(ctx context.Context, r *record.Record) error {
 	s.backup.Progress.Bytes.Add(int64(r.Length))
+	if name := s.sealWith(r.Name.Bucket, r.Encryption.Key()); name != "" && r.HoldsContent() {
+		return s.file.AddSealed(r, name, s.newKey(ctx))
+	}
 	return s.file.Add(r)
 }
 

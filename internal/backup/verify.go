@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -12,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// Verify reads a whole backup and returns an error unless every byte is intact.
+// Verify reads a whole backup and returns an error unless every byte is intact. It needs no keys.
 func Verify(ctx context.Context, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	m, err := archive.ReadManifest(o.fs, dir)
@@ -20,12 +21,13 @@ func Verify(ctx context.Context, dir string, o Options) (Report, error) {
 		return Report{}, err
 	}
 	o.Progress.Total.Store(m.Bytes())
-	return report(m), verify(ctx, m, dir, &o, func(int) bool { return true })
+	return report(m), verify(ctx, m, dir, &o, nil, func(int) bool { return true })
 }
 
-// verify checks the wanted files of a backup and reports up to ten damaged ones.
-func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wanted func(file int) bool) error {
-	var eg errgroup.Group
+// verify checks the wanted files of a backup and reports up to ten damaged ones. If unwrap is not
+// nil, verify also decrypts the files, and stops at the first key that cannot be unwrapped.
+func verify(caller context.Context, m *archive.Manifest, dir string, o *Options, unwrap archive.UnwrapFunc, wanted func(file int) bool) error {
+	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(o.Parallel)
 	var mu sync.Mutex
 	var bad []error // guarded by mu
@@ -36,6 +38,9 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 		}
 		eg.Go(func() error {
 			matches, err := check()
+			if noKey := new(archive.KeyError); errors.As(err, &noKey) {
+				return noKey.Err
+			}
 			err = fileError(o.fs.PathJoin(dir, name), matches, err)
 			if err == nil || ctx.Err() != nil {
 				return nil
@@ -50,28 +55,27 @@ func verify(ctx context.Context, m *archive.Manifest, dir string, o *Options, wa
 	}
 	for i := range m.Files {
 		f := &m.Files[i]
-		start(i, f.Name, f.Size, func() (bool, error) { return verifyFile(ctx, m, f, dir, o) })
+		start(i, f.Name, f.Size, func() (bool, error) { return verifyFile(ctx, m, f, dir, o, unwrap) })
 	}
 	for i, f := range m.FileSystemFiles() {
-		start(len(m.Files)+i, f.Name, f.Size, func() (bool, error) { return verifyFileSystemFile(ctx, m, &f, dir, o) })
+		start(len(m.Files)+i, f.Name, f.Size, func() (bool, error) { return verifyFileSystemFile(ctx, m, &f, dir, o, unwrap) })
 	}
-	_ = eg.Wait() // the goroutines return no errors
-	if ctx.Err() != nil {
-		return orCanceled(ctx, ctx.Err())
+	if err := cmp.Or(eg.Wait(), caller.Err()); err != nil {
+		return orCanceled(caller, err)
 	}
 	return errors.Join(bad...)
 }
 
-func verifyFile(ctx context.Context, m *archive.Manifest, want *archive.File, dir string, o *Options) (matches bool, err error) {
-	h, got, err := archive.Verify(o.fs, dir, want.Name, func(n int64) error {
+func verifyFile(ctx context.Context, m *archive.Manifest, want *archive.File, dir string, o *Options, unwrap archive.UnwrapFunc) (matches bool, err error) {
+	h, got, err := archive.VerifyWith(o.fs, dir, want.Name, unwrap, func(n int64) error {
 		o.Progress.Bytes.Add(n)
 		return context.Cause(ctx)
 	})
 	return h.Backup == m.Backup && got == *want, err
 }
 
-func verifyFileSystemFile(ctx context.Context, m *archive.Manifest, want *archive.FileSystemFile, dir string, o *Options) (matches bool, err error) {
-	r, err := archive.ReadFileSystemFile(o.fs, dir, want.Name, func(_ string, data []byte) error {
+func verifyFileSystemFile(ctx context.Context, m *archive.Manifest, want *archive.FileSystemFile, dir string, o *Options, unwrap archive.UnwrapFunc) (matches bool, err error) {
+	r, err := archive.ReadFileSystemFileWith(o.fs, dir, want.Name, unwrap, func(_ string, data []byte, _ string) error {
 		o.Progress.Bytes.Add(int64(len(data)))
 		return context.Cause(ctx)
 	})

@@ -192,6 +192,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go
 		serve.On(rs.usage),                                          // usage.go
 		serve.On(rs.objectLock),                                     // object_lock.go
+		serve.On(rs.backupKey),                                      // backup_key.go
 		serve.On(rs.referenced),                                     // heads.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go
 		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.backends.detector.Serve(in, m) }),

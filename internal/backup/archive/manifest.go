@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -58,6 +59,11 @@ type Manifest struct {
 	// FileSystems lists the file systems, sorted by bucket. Total and Files do not include them.
 	FileSystems []FileSystem `json:"file_systems,omitempty"`
 
+	// Protection reports that the cluster uses encryption or object lock.
+	Protection bool `json:"protection,omitempty"`
+	// DataKeys holds the cluster's wrapped data keys, which wrap the keys of the files; see [WrappedKey].
+	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
+
 	Total Counts `json:"total"`
 	Files []File `json:"files"`            // sorted by range; together they cover the ring
 	Sum   string `json:"sha256,omitempty"` // checksum of the manifest without this field
@@ -68,6 +74,7 @@ type BucketSettings struct {
 	Versioning   record.Versioning `json:"versioning,omitempty"`
 	QuotaBytes   int64             `json:"quota_bytes,omitempty"`
 	QuotaObjects int64             `json:"quota_objects,omitempty"`
+	Encryption   string            `json:"encryption,omitempty"` // name of the default master key
 }
 
 // objectModelFormat is the format of a manifest that has ObjectModel set. Release 4d0204f6 refuses it.
@@ -75,6 +82,9 @@ const objectModelFormat = 2
 
 // fileSystemFormat is the format of a manifest that lists file systems. Earlier releases refuse it.
 const fileSystemFormat = 3
+
+// protectionFormat is the format of a manifest that has Protection set. Earlier releases refuse it.
+const protectionFormat = 4
 
 // Bytes is the size of all files.
 func (m *Manifest) Bytes() (n int64) {
@@ -109,6 +119,9 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	}
 	if len(m.FileSystems) > 0 {
 		m.Format = fileSystemFormat
+	}
+	if m.Protection {
+		m.Format = protectionFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
@@ -183,7 +196,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > fileSystemFormat {
+	if m.Format > protectionFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()

@@ -23,13 +23,13 @@ type Reader struct {
 	// its hash, metadata and content, which suffices only to verify the file.
 	Unwrap UnwrapFunc
 
-	keys   []fileKey
-	buf    *bufio.Reader
-	sum    hash.Hash
-	size   int64
-	tally  *tally
-	last   uint64
-	body   []byte // buffer of the last frame, kept for reuse
+	keys  []fileKey
+	buf   *bufio.Reader
+	sum   hash.Hash
+	size  int64
+	tally *tally
+	last  uint64
+	body  []byte // buffer of the last frame, kept for reuse
 }
 
 // NewReader reads the header of a backup file and returns a Reader for its records.

@@ -75,7 +75,7 @@ func (s *Snapshot) ListBlocks(ctx context.Context, each func(id fsformat.BlockID
 
 // Export calls each for every object that a copy of the file system needs besides the superblock and
 // the blocks. It leaves out disowned pages, because the copy lacks the sessions that disown them.
-func (s *Snapshot) Export(ctx context.Context, each func(key string, data []byte) error) error {
+func (s *Snapshot) Export(ctx context.Context, each func(Object) error) error {
 	for key, err := range s.Damaged {
 		if _, isSession := fsformat.ParseSessionKey(key); !isSession {
 			return err
@@ -89,7 +89,7 @@ func (s *Snapshot) Export(ctx context.Context, each func(key string, data []byte
 		}
 		data, err := s.Read(key)
 		if err == nil {
-			err = each(key, data)
+			err = each(Object{Key: key, Data: data, Version: s.Version(key), SealedWith: s.objects[key].sealedWith})
 		}
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err

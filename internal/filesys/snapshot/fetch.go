@@ -33,25 +33,32 @@ type Object struct {
 
 // Get returns the content and the version of an object. It fails with Corrupt if no replica has an intact copy.
 func Get(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Version, error) {
-	data, version, err := get(ctx, s, n)
+	o, err := GetObject(ctx, s, n)
+	return o.Data, o.Version, err
+}
+
+// GetObject is like [Get], but returns an Object. It does not set the field Err.
+func GetObject(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
+	o, err := get(ctx, s, n)
 	if volume.IsDamaged(err) && foci.KindOf(err) != foci.Corrupt {
 		err = &foci.Error{Kind: foci.Corrupt, Where: n.String(), Msg: "no replica has an intact copy", Err: foci.Cause(err)}
 	}
-	return data, version, err
+	return o, err
 }
 
-func get(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Version, error) {
+func get(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
+	o := Object{Key: n.Key}
 	r, err := s.Get(ctx, n, client.GetOptions{})
 	if err != nil {
-		return nil, foci.Version{}, err
+		return o, err
 	}
 	defer func() { _ = r.Close() }() // The object was only read.
-	if r.Size > maxObject {
-		return nil, r.Version, foci.Errorf(foci.Corrupt, "%v has %d bytes, which is too large for an object of a file system", n, r.Size)
+	if o.Version, o.SealedWith = r.Version, r.Encryption.Key; r.Size > maxObject {
+		return o, foci.Errorf(foci.Corrupt, "%v has %d bytes, which is too large for an object of a file system", n, r.Size)
 	}
-	data := make([]byte, r.Size)
-	_, err = io.ReadFull(r, data)
-	return data, r.Version, err
+	o.Data = make([]byte, r.Size)
+	_, err = io.ReadFull(r, o.Data)
+	return o, err
 }
 
 // Fetch reads the objects whose keys have a prefix, and calls each for one object at a time, in no
@@ -66,7 +73,7 @@ func Fetch(ctx context.Context, s *client.Session, bucket, prefix string, each f
 			break
 		}
 		eg.Go(func() error {
-			data, version, err := getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: item.Key})
+			o, err := getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: item.Key})
 			if err != nil && foci.KindOf(err) == foci.NotFound {
 				return nil
 			}
@@ -75,18 +82,19 @@ func Fetch(ctx context.Context, s *client.Session, bucket, prefix string, each f
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			return each(Object{item.Key, data, version, err})
+			o.Err = err
+			return each(o)
 		})
 	}
 	return cmp.Or(eg.Wait(), listed)
 }
 
-// getCurrent is like Get, but starts again if the object is replaced and compacted during the read.
-func getCurrent(ctx context.Context, s *client.Session, n foci.Name) (data []byte, v foci.Version, err error) {
+// getCurrent is like GetObject, but starts again if the object is replaced and compacted during the read.
+func getCurrent(ctx context.Context, s *client.Session, n foci.Name) (o Object, err error) {
 	for range 5 {
-		if data, v, err = Get(ctx, s, n); foci.KindOf(err) != foci.Gone {
+		if o, err = GetObject(ctx, s, n); foci.KindOf(err) != foci.Gone {
 			break
 		}
 	}
-	return data, v, err
+	return o, err
 }

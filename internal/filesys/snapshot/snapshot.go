@@ -53,7 +53,8 @@ type Snapshot struct {
 
 type stored struct {
 	span
-	version foci.Version
+	version    foci.Version
+	sealedWith string
 }
 
 // Take takes a snapshot of the file system in a bucket. The client needs the rights to read and to
@@ -129,7 +130,7 @@ func (s *Snapshot) add(o Object) error {
 		return nil
 	}
 	at, err := s.spool.add(o.Data)
-	s.objects[o.Key] = stored{at, o.Version}
+	s.objects[o.Key] = stored{at, o.Version, o.SealedWith}
 	return err
 }
 

@@ -84,6 +84,7 @@ func laterSamples(target Target, entry record.Entry, replicaState record.Replica
 		&UsageReply{Epoch: 3, Disk: DiskSpace{ID: 1, Total: 3, Free: 2}},
 		&Error{Kind: foci.ReadOnly, Text: "full", Cause: CauseNoSpace},
 		&Store{Target: target, Record: record.Record{Entry: entry, ID: foci.ID{1}, Name: foci.Name{Bucket: "home", Key: "super"}, Meta: []byte("m")}, Access: AccessMetadata},
+		&BackupKey{DataKey: []byte("{}"), Wrapped: []byte("w")},
 	}
 }
 
@@ -94,7 +95,7 @@ func fresh(i int) codec.Message {
 		&Fetch{}, &FetchReply{}, &List{}, &ListReply{}, &record.Manifest{}, &record.ChunkMeta{},
 		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
-		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{},
+		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{},
 	}[i]
 }
 

@@ -53,6 +53,8 @@ var (
 
 	MethodKeep   = define[Keep, Empty](26, "keep", state, Members)
 	MethodChange = define[Change, Empty](27, "change", state, Admins, relayed, slow)
+
+	MethodBackupKey = define[BackupKey, Empty](52, "backupkey", state, Admins, relayed, slow)
 )
 
 // Method is the number that identifies a request's type.
