@@ -1,0 +1,97 @@
+package layout
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci/internal/protocol/keyring"
+)
+
+func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {
+	t.Helper()
+	d, err := m.NewDataKey(m.List()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// encrypting returns a layout whose bucket "secret" has a default encryption.
+func encrypting(t *testing.T) *Layout {
+	t.Helper()
+	l := must(t)(made(t, plan(3, 3)).PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
+	return must(t)(l.SetBucket(&BucketChange{Name: "secret", Encryption: new(keyring.Default)}))
+}
+
+func TestDefaultEncryptionMakesOlderEpochsStale(t *testing.T) {
+	set := encrypting(t)
+	cleared := must(t)(set.SetBucket(&BucketChange{Name: "secret", Encryption: new("")}))
+	removed := must(t)(set.RemoveBucket("secret"))
+	for l, want := range map[*Layout]string{set: keyring.Default, cleared: "", removed: ""} {
+		got := snapshot(t, l).EncryptionOf("secret")
+		if last := l.Recent[len(l.Recent)-1]; got != want || last.Epoch != l.Epoch || len(l.DataKeys) != 1 {
+			t.Errorf("default %q, want %q; last switch at epoch %d of %d; %d data keys", got, want, last.Epoch, l.Epoch, len(l.DataKeys))
+		}
+	}
+}
+
+func TestEncryptionIsHiddenFromOldClients(t *testing.T) {
+	if plain := made(t, plan(3, 3)); plain.ForProtocol(4) != plain {
+		t.Error("a layout without encryption was changed for protocol 4")
+	}
+	for _, l := range []*Layout{encrypting(t), must(t)(encrypting(t).CreateFileSystem("home", nil))} {
+		for protocol := uint16(2); protocol <= 5; protocol++ {
+			text, err := l.ForProtocol(protocol).Marshal()
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, old := must(t)(Parse(text)), protocol < 5
+			hidden := !bytes.Contains(text, []byte("encryption")) && !bytes.Contains(text, []byte("data_keys"))
+			if hidden != old || got.IsReduced() != old || got.sum() != l.sum() {
+				t.Errorf("protocol %d: hidden %t, reduced %t, checksum %x, want %x", protocol, hidden, got.IsReduced(), got.sum(), l.sum())
+			}
+			if !old && (!reflect.DeepEqual(got.DataKeys, l.DataKeys) || got.Buckets["secret"].Encryption != keyring.Default) {
+				t.Errorf("the keys or the default did not survive encoding:\n%s", text)
+			}
+		}
+	}
+}
+
+func TestInvalidDataKeys(t *testing.T) {
+	second := newDataKey(t, keyring.Generate(keyring.Default))
+	for name, damage := range map[string]func(*Layout){
+		"no protection":         func(l *Layout) { l.Protection = false },
+		"default without a key": func(l *Layout) { l.DataKeys = nil },
+		"two current keys":      func(l *Layout) { l.DataKeys = append(l.DataKeys, second) },
+		"no current key":        func(l *Layout) { l.DataKeys[0].Retired = true },
+		"truncated":             func(l *Layout) { l.DataKeys[0].Wrapped = nil },
+		"same ID": func(l *Layout) {
+			l.DataKeys = slices.Repeat(l.DataKeys, 2)
+			l.DataKeys[1].Retired = true
+		},
+	} {
+		l := encrypting(t)
+		if damage(l); l.Validate() == nil {
+			t.Errorf("%s: the layout is valid", name)
+		}
+	}
+}
+
+// A recovery from the layout before a rotation must keep both data keys readable with only the new master key.
+func TestKeysOfADiscardedRotation(t *testing.T) {
+	old, next := keyring.Generate(keyring.Default), keyring.Generate(keyring.Default)
+	first := newDataKey(t, old)
+	before := must(t)(made(t, plan(3, 3)).PutKeys([]keyring.DataKey{first}))
+	rewrapped, err := next.Join(old).Rewrap(first, next.List()[0].Fingerprint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rewrapped.Retired = true
+	after := must(t)(before.PutKeys([]keyring.DataKey{rewrapped, newDataKey(t, next)}))
+	merged := before.WithKeysOf(after, next.List())
+	if err := keyring.NewRing(next, merged.DataKeys...).Check(); err != nil || len(merged.DataKeys) != 2 || merged.Validate() != nil {
+		t.Errorf("%d data keys: %v, %v", len(merged.DataKeys), err, merged.Validate())
+	}
+}
