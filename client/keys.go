@@ -23,6 +23,20 @@ func (e Encryption) checkDefault() error {
 	return nil
 }
 
+// CheckEncryption reports whether e could become the default encryption of a bucket, and changes nothing. It
+// fails with Invalid if the master key is unused and a node lacks it. The zero value is always valid.
+func (c *Client) CheckEncryption(ctx context.Context, e Encryption) error {
+	l := c.layout.Load()
+	if err := e.checkDefault(); err != nil || e.IsZero() || l.CurrentKey(e.Key) != nil {
+		return err
+	}
+	if err := c.peer.CheckProtection(ctx, l); err != nil {
+		return err
+	}
+	_, err := peer.AgreedKey(c.peer.KeyReports(ctx, l.Nodes), e.Key)
+	return err
+}
+
 // EncryptionKeys returns the sorted names of the master keys: the keys that are in use, and the other keys of
 // one node. The first write with an unused key fails unless every node has that key.
 func (c *Client) EncryptionKeys(ctx context.Context) ([]string, error) {

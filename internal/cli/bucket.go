@@ -40,16 +40,7 @@ create a bucket explicitly only to choose its groups or its history retention.
 // version finish.
 const defaultAge = time.Minute
 
-func bucketCreate(a *app) *cobra.Command {
-	r := remoteFlags{timeoutPerOperation: true}
-	var o client.BucketOptions
-	var groups []uint
-	var keep client.Retention
-	wait := true
-	c := &cobra.Command{
-		Use:   "create BUCKET",
-		Short: "Create a bucket with its own groups or history retention",
-		Long: `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
+const bucketCreateHelp = `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
 --age override [retention] in the nodes' foci.toml. The groups and the retention cannot change while
 the bucket contains anything.
 
@@ -61,8 +52,22 @@ This command needs an administrator credential, such as the admin.credential tha
   # Create a bucket with a single replica, in group 1
   foci bucket create scratch --groups 1
   # Keep three replicas, ten earlier versions, and at least 30 days of history
-  foci bucket create papers --groups 1,2,3 --versions 10 --age 720h`,
-		Args: usageArgs(cobra.ExactArgs(1)),
+  foci bucket create papers --groups 1,2,3 --versions 10 --age 720h
+  # Encrypt every object of the bucket under the master key "default"
+  foci bucket create records --encrypt`
+
+func bucketCreate(a *app) *cobra.Command {
+	r := remoteFlags{timeoutPerOperation: true}
+	var o client.BucketOptions
+	var groups []uint
+	var keep client.Retention
+	var encrypt encryptFlag
+	wait := true
+	c := &cobra.Command{
+		Use:   "create BUCKET",
+		Short: "Create a bucket with its own groups or history retention",
+		Long:  bucketCreateHelp,
+		Args:  usageArgs(cobra.ExactArgs(1)),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := bucketName(args[0])
@@ -78,11 +83,14 @@ This command needs an administrator credential, such as the admin.credential tha
 			}
 			o.Retention = &keep
 		}
+		if !wait && !encrypt.IsZero() {
+			return usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
+		}
 		o.NoWait, o.Why = !wait, commandLine()
 		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
-			return a.createBucket(ctx, cl, name, o)
+			return a.createBucket(ctx, cl, name, o, encrypt.Encryption)
 		})
 	}
 	f := c.Flags()
@@ -91,13 +99,14 @@ This command needs an administrator credential, such as the admin.credential tha
 	f.DurationVar(&keep.Age, "age", defaultAge, "minimum time to keep a version after it is replaced")
 	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
+	encrypt.addDefault(c)
 	r.add(a, c)
 	return c
 }
 
-func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
+func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions, e client.Encryption) error {
 	defer a.waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
-	if err := cl.CreateBucket(ctx, name, o); err != nil {
+	if err := createEncrypted(ctx, cl, name, o, e); err != nil {
 		return err
 	}
 	b := cl.Bucket(name)

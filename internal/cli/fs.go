@@ -48,7 +48,9 @@ This command needs an administrator credential. Every node must support file sys
   # Create a file system on the default groups
   foci fs create home
   # Create a file system with a single replica and a limit of 100 GiB
-  foci fs create scratch --groups 1 --quota 100GiB`
+  foci fs create scratch --groups 1 --quota 100GiB
+  # Create a file system whose content and file names are encrypted at rest
+  foci fs create records --encrypt`
 
 // maxLeaseTTL bounds --lease-ttl, because a dead mount blocks the other mounts for that long.
 const maxLeaseTTL = time.Hour
@@ -58,6 +60,8 @@ func fsCreate(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "create NAME", Short: "Create a file system", Long: fsCreateHelp, Args: usageArgs(cobra.ExactArgs(1))}
 	o := volume.CreateOptions{UID: uint32(max(os.Getuid(), 0)), GID: uint32(max(os.Getgid(), 0))} // Both are -1 on Windows.
 	var quota settings.Size
+	var encrypt encryptFlag
+	encrypt.addDefault(c)
 	f := c.Flags()
 	groups := f.UintSlice("groups", nil, "groups that store the file system, such as 1,2,3 (default: the layout's default groups)")
 	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
@@ -68,6 +72,7 @@ func fsCreate(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		o.Encryption = encrypt.Encryption
 		switch o.Groups, err = groupsFlag(*groups); {
 		case err != nil:
 			return err

@@ -135,6 +135,9 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 	if ls.keeper.Load() == nil {
 		return 0, errStarting
 	}
+	if err := ls.checkOwnKey(name); err != nil {
+		return 0, err
+	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
@@ -172,6 +175,22 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 		return 0, err
 	}
 	return next.Epoch, nil
+}
+
+// checkOwnKey refuses an unknown name without asking the other nodes. Any writer can send such names, and must
+// not be able to hold up other layout changes with them.
+func (ls *layoutService) checkOwnKey(name string) error {
+	if l := ls.layout.Load(); name == "" || l == nil || l.CurrentKey(name) != nil {
+		return nil
+	}
+	ls.keyFile.reload()
+	if _, has := keyring.Newest(ls.keys.Masters().List(), name); has {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "master key " + foci.Clip(name), Msg: "node " + ls.nameOf(ls.self) + " has no master key of this name",
+		Fix: "use a name that foci key ls lists for every node, or create the key with foci key create",
+	}
 }
 
 // withBucketKey returns the layout to which a change of a bucket's settings applies. That layout has a data key

@@ -14,19 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-func TestFirstUseNeedsTheRightToWrite(t *testing.T) {
-	g := guard(t)
-	bucket := strings.Repeat("b", 63)
-	for rights, want := range map[string]foci.Kind{"*=r": foci.Denied, "other=rw": foci.Denied, bucket + "=rw": foci.Invalid} {
-		g.become(t, rights, wire.MaxProtocol)
-		_, err := call(t, g.link, &wire.Ask{What: wire.AskKey + bucket + "/" + strings.Repeat("k", keyring.MaxNameLen)})
-		if foci.KindOf(err) != want || want == foci.Invalid && !strings.Contains(err.Error(), "no node has a master key of this name") {
-			t.Errorf("rights %s: got %v, want an error of kind %v", rights, err, want)
-		}
-	}
-}
-
-func TestOldBackupIsRefusedWithProtection(t *testing.T) {
+// withProtection returns a node whose layout records that all nodes support encryption and object lock.
+func withProtection(t *testing.T) *guarded {
+	t.Helper()
 	g := guard(t)
 	next, err := g.layout.EnableProtection()
 	if err == nil {
@@ -35,9 +25,27 @@ func TestOldBackupIsRefusedWithProtection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	g.layout = next
+	return g
+}
+
+func TestFirstUseNeedsTheRightToWrite(t *testing.T) {
+	g := withProtection(t)
+	bucket := strings.Repeat("b", 63)
+	for rights, want := range map[string]foci.Kind{"*=r": foci.Denied, "other=rw": foci.Denied, bucket + "=rw": foci.Invalid} {
+		g.become(t, rights, wire.MaxProtocol)
+		_, err := call(t, g.link, &wire.Ask{What: wire.AskKey + bucket + "/" + strings.Repeat("k", keyring.MaxNameLen)})
+		if foci.KindOf(err) != want || want == foci.Invalid && !strings.Contains(err.Error(), "has no master key of this name") {
+			t.Errorf("rights %s: got %v, want an error of kind %v", rights, err, want)
+		}
+	}
+}
+
+func TestOldBackupIsRefusedWithProtection(t *testing.T) {
+	g := withProtection(t)
 	for protocol, refused := range map[uint16]bool{4: true, 5: false} {
 		g.become(t, "*=rw,admin", protocol)
-		target := wire.Target{Epoch: next.Epoch, Group: 1, Backend: next.Backends[0].ID}
+		target := wire.Target{Epoch: g.layout.Epoch, Group: 1, Backend: g.layout.Backends[0].ID}
 		_, err := call(t, g.link, &wire.Pull{Target: target, IDs: []foci.ID{g.query("music", "key").ID}, Part: wire.PullAll})
 		if refused && !errors.Is(err, foci.Invalid) || !refused && err != nil {
 			t.Errorf("protocol %d: %v", protocol, err)

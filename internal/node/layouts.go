@@ -35,6 +35,7 @@ type layoutService struct {
 	backends *backendSet
 	guard    *quorumGuard
 	slow     *slowRequests
+	keyFile  *keyFile
 
 	keeper     atomic.Pointer[keeper.Keeper] // nil until the node starts serving
 	recovering atomic.Bool                   // true during a keeper recovery

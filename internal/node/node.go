@@ -88,7 +88,7 @@ func (n *Node) createParts() {
 	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting}
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
-	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow}
+	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector,
 		awaiting:    awaiting,

@@ -25,7 +25,7 @@ const chart = "../../deploy/helm/foci"
 // probes are answered.
 func TestChart(t *testing.T) {
 	port := testports.Reserve(t, 2)
-	set := map[string]any{"port": port, "metricsPort": port + 1}
+	set := map[string]any{"port": port, "metricsPort": port + 1, "masterKeySecret": "keys"}
 	docs := documents(t, render(t, set))
 	want := []string{"ConfigMap", "PodDisruptionBudget", "Service", "StatefulSet"}
 	if got := slices.Sorted(maps.Keys(docs)); !slices.Equal(got, want) {
@@ -41,7 +41,13 @@ func TestChart(t *testing.T) {
 	write(t, filepath.Join(dir, "secret/metrics.token"), strings.Repeat("x", 32))
 	run(t, binary, "init", "--nodes", filepath.Join(dir, "nodes.toml"), "--out", filepath.Join(dir, "secret/layout.json"))
 
-	write(t, filepath.Join(dir, "config/foci.toml"), at(t, docs["ConfigMap"], "data", "foci.toml").(string))
+	pod := at(t, docs["StatefulSet"], "spec", "template", "spec")
+	mount, volume := at(t, pod, "containers", 0, "volumeMounts", 1), at(t, pod, "volumes", 0)
+	config, keyDir := at(t, docs["ConfigMap"], "data", "foci.toml").(string), at(t, mount, "mountPath").(string)
+	if at(t, volume, "name") != at(t, mount, "name") || at(t, volume, "secret", "secretName") != "keys" || !strings.Contains(config, keyDir+"/master.key") {
+		t.Errorf("the master key's volume %v, its mount %v and the configuration do not match:\n%s", volume, mount, config)
+	}
+	write(t, filepath.Join(dir, "config/foci.toml"), strings.ReplaceAll(config, keyDir, dir+"/secret"))
 	data := filepath.Join(dir, "data")
 	if err := os.Mkdir(data, 0o700); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,10 @@ cluster: foci
 # Name of the secret with layout.json, cluster.key and metrics.token. NOTES.txt shows how to create it.
 secret: foci
 
+# Name of a secret with master.key, which enables encryption at rest. The pods mount the secret outside
+# their data volumes, and follow its changes. Empty means that the nodes have no master key.
+masterKeySecret: ""
+
 # Size and storage class of each node's volume.
 storage: 100Gi
 storageClass: ""

@@ -189,7 +189,9 @@ func (p *Peer) CheckProtection(ctx context.Context, l *layout.Snapshot) error {
 	if l.Protection {
 		return nil
 	}
-	return p.checkProtocol(ctx, l, wire.ProtocolProtection, "encryption and object lock", "only the first use of these features needs all nodes")
+	return whileUnreachable(ctx, func() error {
+		return p.checkProtocol(ctx, l, wire.ProtocolProtection, "encryption and object lock", "only the first use of these features needs all nodes")
+	})
 }
 
 // checkProtocol fails unless every node of l speaks the protocol version that the named features need.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -81,6 +82,19 @@ func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.N
 	}
 }
 
+// linkPatience is how long a check of all nodes waits for a link. The link to a node that has just started may
+// still be waiting for its next dial.
+const linkPatience = 2 * time.Second
+
+// whileUnreachable repeats a call for up to linkPatience while the call fails with Unreachable.
+func whileUnreachable(ctx context.Context, call func() error) error {
+	for late := time.Now().Add(linkPatience); ; {
+		if err := call(); foci.KindOf(err) != foci.Unreachable || time.Now().After(late) || !sleep(ctx, busyPause) {
+			return err
+		}
+	}
+}
+
 // KeyReport lists the master keys of one node.
 type KeyReport struct {
 	Node string // Node is the node's name.
@@ -97,7 +111,7 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 		eg.Go(func() error {
 			r := &reports[i]
 			r.Node = nodes[i].Name
-			r.Err = p.Ask(ctx, nodes[i].ID, status.AskKeys, &r.Keys)
+			r.Err = whileUnreachable(ctx, func() error { return p.Ask(ctx, nodes[i].ID, status.AskKeys, &r.Keys) })
 			return nil
 		})
 	}

@@ -30,6 +30,8 @@ type CreateOptions struct {
 	Groups []foci.Group
 	// Quota limits the bucket. The default is no limit.
 	Quota *client.Quota
+	// Encryption is the default encryption of the bucket. The default is none.
+	Encryption client.Encryption
 	// TTL is how long a mount may be silent before other mounts take over its leases.
 	TTL time.Duration
 	// Grace is how long the blocks of deleted data stay readable for other mounts.
@@ -49,27 +51,34 @@ func Create(ctx context.Context, c *client.Client, bucket string, o CreateOption
 	if err := cmp.Or(foci.ValidateBucket(bucket), o.validate()); err != nil {
 		return err
 	}
+	if err := c.CheckEncryption(ctx, o.Encryption); err != nil {
+		return err
+	}
 	if err := ensureBucket(ctx, c, bucket, o.Groups); err != nil {
 		return err
 	}
 	objects := mount.Format(super, cmp.Or(o.Mode, DefaultMode), o.UID, o.GID)
 	for {
 		// After a conflict with a concurrent Create, one of the calls must still finish the work.
-		if err := format(ctx, c, bucket, objects, o.Quota); foci.KindOf(err) != foci.PreconditionFailed {
+		if err := format(ctx, c, bucket, objects, &o); foci.KindOf(err) != foci.PreconditionFailed {
 			return err
 		}
 	}
 }
 
-// format sets the quota, which may be nil, and stores the objects of a new file system.
-func format(ctx context.Context, c *client.Client, bucket string, objects []mount.Object, quota *client.Quota) error {
+// format sets the quota and the encryption, and then stores the objects of a new file system.
+func format(ctx context.Context, c *client.Client, bucket string, objects []mount.Object, o *CreateOptions) error {
 	s := session(c)
 	versions, err := leftovers(ctx, s, bucket, objects)
 	if err != nil {
 		return err
 	}
-	if quota != nil {
-		if err := c.SetBucket(ctx, bucket, client.BucketSettings{Quota: quota, Why: "the quota of a new file system"}); err != nil {
+	settings := client.BucketSettings{Quota: o.Quota, Why: "the settings of a new file system"}
+	if !o.Encryption.IsZero() {
+		settings.Encryption = &o.Encryption
+	}
+	if settings.Quota != nil || settings.Encryption != nil {
+		if err := c.SetBucket(ctx, bucket, settings); err != nil {
 			return err
 		}
 	}

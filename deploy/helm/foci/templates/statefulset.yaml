@@ -69,7 +69,14 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/foci}
+            {{- if .Values.masterKeySecret }}
+            - {name: master-key, mountPath: /etc/foci/keys, readOnly: true}
+            {{- end }}
       volumes:
+        {{- with .Values.masterKeySecret }}
+        - name: master-key
+          secret: {secretName: {{ . }}, defaultMode: 288} # mode 0440, for the pod's fsGroup
+        {{- end }}
         - name: config
           configMap: {name: {{ .Release.Name }}}
         - name: secret
