@@ -189,6 +189,7 @@ func (l *ListReply) appendEncryption(b []byte) []byte {
 	if !slices.ContainsFunc(l.Keys, func(k Listed) bool { return k.Encryption != "" }) {
 		return b
 	}
+	b = codec.AppendBool(b, true)
 	for i := range l.Keys {
 		b = l.Keys[i].Encryption.Append(b)
 	}
@@ -231,7 +232,7 @@ func (l *ListReply) Decode(r *codec.Reader) {
 	if r.More() {
 		l.decodeMore(r)
 	}
-	if r.More() {
+	if readOptional(r) {
 		for i := range l.Keys {
 			l.Keys[i].Encryption.Decode(r)
 		}

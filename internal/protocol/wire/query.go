@@ -59,8 +59,11 @@ func (q *Query) Decode(r *codec.Reader) {
 	if r.More() {
 		q.For = Purpose(r.U8())
 	}
-	q.Appends = r.More() && r.Bool()
+	q.Appends = readOptional(r)
 }
+
+// readOptional reads a flag at the end of a message. A flag that is missing or has an unknown value is false.
+func readOptional(r *codec.Reader) bool { return r.More() && r.U8() == 1 }
 
 // QueryReply carries the replica's state and clock. If Inline is set, it also
 // carries the object's single record, with the payload as the body.
@@ -124,7 +127,7 @@ func (q *QueryReply) Append(b []byte) []byte {
 		b = q.Promises.append(b)
 	}
 	if q.Encryption != "" {
-		b = q.Encryption.Append(b)
+		b = q.Encryption.Append(codec.AppendBool(b, true))
 	}
 	return b
 }
@@ -146,7 +149,7 @@ func (q *QueryReply) Decode(r *codec.Reader) {
 	if q.Promises = (Promises{}); r.More() && r.Bool() {
 		q.Promises.decode(r)
 	}
-	if q.Encryption = ""; r.More() {
+	if q.Encryption = ""; readOptional(r) {
 		q.Encryption.Decode(r)
 	}
 }

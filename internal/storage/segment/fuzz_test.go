@@ -23,6 +23,7 @@ func FuzzRecovery(f *testing.F) {
 	chunk, moved := object(3, 300), object(4, 5)
 	chunk.Op = record.OpChunk
 	moved.Copy, moved.Epoch, moved.Extension = true, 7, []byte("extension")
+	chunk.Encrypted, chunk.Extension = true, []byte("envelope")
 	write(f, w, true, chunk, moved)
 	write(f, w, true, &Record{Kind: Mark})
 	whole, err := vfs.ReadFile(fs, dir+"/"+fileName(1), MaxSize)

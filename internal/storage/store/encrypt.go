@@ -37,7 +37,7 @@ func (noKeys) ByID(envelope.KeyID) ([]byte, error)  { return nil, errNoKeys }
 // noKey returns the error for an unavailable key. Its kind makes the requester try another replica,
 // and never suggests that the record is damaged or absent.
 func noKey(name string, cause error) error {
-	return foci.Errorf(foci.NotReady, "%w %q: %w", ErrNoKey, foci.Clip(name), cause)
+	return foci.Errorf(foci.NotReady, "%w %q: %s", ErrNoKey, foci.Clip(name), cause.Error())
 }
 
 // The log's checksums and the envelope's tags must cover the same blocks, and a head must have room for
