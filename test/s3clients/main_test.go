@@ -22,6 +22,7 @@ var (
 	endpoint string // host:port
 	onlyV4   string // host:port of a gateway that refuses signature version 2
 	remote   string
+	running  *cluster
 	pair     keys
 )
 
@@ -34,6 +35,7 @@ type keys struct {
 const (
 	nodes    = 3
 	patience = 2 * time.Minute
+	namedKey = "payroll" // namedKey is the master key that serves as an SSE-KMS key ID.
 )
 
 func TestMain(m *testing.M) {
@@ -64,7 +66,7 @@ func serve(m *testing.M) (int, error) {
 	if pair, err = addUser(c.Remotes()[0], "foci"); err != nil {
 		return 0, err
 	}
-	endpoint, onlyV4, remote = c.s3[0], c.s3[nodes-1], c.Remotes()[0]
+	endpoint, onlyV4, remote, running = c.s3[0], c.s3[nodes-1], c.Remotes()[0], c
 	return m.Run(), nil
 }
 
@@ -79,10 +81,18 @@ const s3Section = `[s3]
 listen = %q
 trusted_proxies = ["127.0.0.1"]
 disable_signature_v2 = %t
+[encryption]
+master_key_file = %q
 `
 
 // start starts a cluster below a directory. The last node refuses signature version 2.
 func start(dir string) (*cluster, error) {
+	masterKeys := filepath.Join(dir, "master.key")
+	for _, name := range []string{"default", namedKey} {
+		if out, err := exec.Command(binary, "key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("foci key create %s: %w\n%s", name, err, out)
+		}
+	}
 	port, release, err := testports.Find(2 * nodes)
 	if err != nil {
 		return nil, err
@@ -97,7 +107,7 @@ func start(dir string) (*cluster, error) {
 		config := filepath.Join(n.Dir, "foci.toml")
 		text, err := os.ReadFile(config)
 		if err == nil {
-			err = os.WriteFile(config, fmt.Appendf(text, s3Section, c.s3[i], i == nodes-1), 0o600)
+			err = os.WriteFile(config, fmt.Appendf(text, s3Section, c.s3[i], i == nodes-1, masterKeys), 0o600)
 		}
 		if err == nil {
 			err = n.Start(binary, patience)
