@@ -196,6 +196,9 @@ func sourceError(err error) error {
 	if errors.Is(err, foci.Gone) && foci.KindOf(err) != foci.OutcomeUnknown {
 		return s3err.SlowDown.With("The source was deleted or replaced during the copy. Nothing was copied. Send the request again.").Because(err)
 	}
+	if errors.Is(err, foci.Corrupt) { // A put reports any unreadable content as its caller's mistake.
+		return s3err.Internal.Because(err)
+	}
 	return err
 }
 
