@@ -323,6 +323,6 @@ func (c *call) join(u *upload.Upload, parts []*upload.Part, a *objmeta.Attribute
 		if err != nil && foci.KindOf(err) == foci.Gone { // Repeating the request would not help.
 			err = s3err.InvalidPart.Because(err).About("UploadId", u.ID)
 		}
-		return res, err
+		return res, c.explainNewDefault(u, err)
 	})
 }

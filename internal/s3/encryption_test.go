@@ -14,6 +14,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -220,6 +222,49 @@ func TestBucketEncryption(t *testing.T) {
 	d.want(d.do("GET", setting, ""), 404, missing)
 	d.encrypted(d.do("HEAD", target, ""), useS3...)
 	d.encrypted(d.do("PUT", target, "x"))
+
+	d.bucket("sse-reused")
+	d.want(d.do("PUT", "/sse-reused?encryption", encryptionConfig(byDefault("AES256", "")+blocked)), 200, "")
+	d.want(d.do("DELETE", "/sse-reused", ""), 204, "")
+	d.bucket("sse-reused")
+	d.want(d.do("GET", "/sse-reused?encryption", ""), 404, missing)
+}
+
+func TestDefaultEncryptionChangesDuringAnUpload(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("sse-late")
+	const target, setting = "/sse-late/a", "/sse-late?encryption"
+	id := d.begun(target)
+	early := d.part(target, id, 1, "x")
+	d.want(d.do("PUT", setting, encryptionConfig(byDefault("AES256", ""))), 200, "")
+	d.want(d.do("POST", target+"?uploadId="+id, complete(early)), 400, "InvalidPart")
+	d.encrypted(d.do("POST", target+"?uploadId="+id, complete(d.part(target, id, 1, "x"))), useS3...)
+
+	id = d.begun(target)
+	early = d.part(target, id, 1, "y")
+	d.want(d.do("PUT", setting, encryptionConfig(byDefault("aws:kms", testcluster.NamedKey))), 200, "")
+	d.encrypted(d.do("POST", target+"?uploadId="+id, complete(early)), useS3...)
+	d.holds(target, "y")
+}
+
+func TestEncryptionWithoutMasterKey(t *testing.T) {
+	bare, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, c *node.Config) { c.MasterKeys = nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = bare.Close() })
+	own, err := peerclient.New(bare.Nodes[0].Peer())
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, c := newSecureDoor(t, func(c *Config) { c.Session = own.Session(client.SessionOptions{}) }), newCustomer()
+	d.bucket("bare")
+	d.want(d.do("PUT", "/bare/a", "x", useS3...), 501, "needs a master key")
+	d.want(d.do("PUT", "/bare?encryption", encryptionConfig(byDefault("AES256", ""))), 501, "needs a master key")
+	d.want(d.do("PUT", "/bare/a", "x", useKMS...), 400, testcluster.NamedKey)
+	d.want(d.do("HEAD", "/bare/a", ""), 404, "")
+	d.want(d.do("PUT", "/bare/a", "x", c.key...), 200, "")
+	d.holds("/bare/a", "x", c.key...)
 }
 
 func TestCopiesBetweenEncryptions(t *testing.T) {

@@ -52,6 +52,15 @@ func (c *call) resumeUpload() (*upload.Upload, error) {
 	return u, c.resumeEncryption(u)
 }
 
+// explainNewDefault converts the error of a completion whose parts lack a default encryption that was set
+// during the upload. It returns other errors unchanged.
+func (c *call) explainNewDefault(u *upload.Upload, err error) error {
+	if err == nil || foci.KindOf(err) != foci.Invalid || !u.Encryption.IsZero() || c.defaultEncryption().IsZero() {
+		return err
+	}
+	return s3err.InvalidPart.With("The bucket's default encryption was set after some parts were uploaded. Upload those parts again, or start a new upload.").Because(err).About("UploadId", u.ID)
+}
+
 // showUploadEncryption sets the response headers that describe the encryption of an upload.
 func (c *call) showUploadEncryption(u *upload.Upload) {
 	if !c.sse.mark.IsZero() {
