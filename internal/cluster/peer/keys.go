@@ -40,10 +40,11 @@ func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 	return err
 }
 
-// isKeyRequest reports whether q asks a node to create a data key or to list its master keys.
+// isKeyRequest reports whether q asks a node to create a data key or to list its master keys. The status of a
+// node lists them too.
 func isKeyRequest(q codec.Message) bool {
 	ask, is := q.(*wire.Ask)
-	return is && (strings.HasPrefix(ask.What, wire.AskKey) || ask.What == status.AskKeys)
+	return is && (strings.HasPrefix(ask.What, wire.AskKey) || ask.What == status.AskKeys || ask.What == status.AskNode)
 }
 
 // RotateKey wraps the data keys of a name with the newest generation of that master key, and returns the epoch
