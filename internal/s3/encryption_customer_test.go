@@ -175,7 +175,7 @@ func TestCustomerUploadWithChecksums(t *testing.T) {
 		t.Errorf("a completion without the key returns a checksum: %s", again.body)
 	}
 	d.wantHeaders(d.holds(target+"?partNumber=1", content, append(c.key, "X-Amz-Checksum-Mode: ENABLED")...), "X-Amz-Checksum-Sha256: "+sum)
-	for _, text := range []string{content, sum[:40], whole[:40], c.raw, c.text, c.md5} {
+	for _, text := range []string{content, sum[:40], strings.ReplaceAll(sum, "/", "_"), whole[:40], c.raw, c.text, c.md5} {
 		if onDisk(t, text) {
 			t.Errorf("%q is on disk", text)
 		}
