@@ -39,7 +39,7 @@ func (c *call) getObjectAttributes() error {
 		return s3err.NoSuchKey // The version is a delete marker.
 	}
 	if err == nil {
-		_, err = unlock(c.sse.customer, &info, a)
+		_, err = checkCustomerKey(c.sse.customer, &info, a)
 	}
 	if err != nil {
 		return err

@@ -87,7 +87,7 @@ func (c *call) openSource() (*source, error) {
 	if id != "" || s.info.VersionID != client.NullVersion {
 		c.w.Header().Set("X-Amz-Copy-Source-Version-Id", string(s.info.VersionID))
 	}
-	key, err := unlock(c.sse.source, &s.info, a)
+	key, err := checkCustomerKey(c.sse.source, &s.info, a)
 	if err == nil {
 		err = objmeta.CheckConditions(c.r.Header, copySource+"-", &s.info, s.a)
 	}

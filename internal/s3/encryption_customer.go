@@ -29,9 +29,9 @@ func loggable(err error, f *s3err.Fault) error {
 	return err
 }
 
-// unlock checks that a customer key, which may be nil, is right for an object. For an SSE-C object, it
+// checkCustomerKey checks that a customer key, which may be nil, is right for an object. For an SSE-C object, it
 // decrypts the checksums in a and returns the object key.
-func unlock(customer *ssec.CustomerKey, info *client.Info, a *objmeta.Attributes) (*ssec.ObjectKey, error) {
+func checkCustomerKey(customer *ssec.CustomerKey, info *client.Info, a *objmeta.Attributes) (*ssec.ObjectKey, error) {
 	switch sealed := a.Customer != nil || info.Encryption.Customer; {
 	case !sealed && customer == nil:
 		return nil, nil
@@ -55,7 +55,7 @@ type readable struct {
 	plain *ssec.Object // plain is nil unless the object uses SSE-C.
 }
 
-// decrypt prepares an open object for reading. key is the result of [unlock].
+// decrypt prepares an open object for reading. key is the result of [checkCustomerKey].
 func decrypt(o *client.Object, a *objmeta.Attributes, key *ssec.ObjectKey) (r readable, err error) {
 	if r.Object = o; key == nil {
 		return r, nil

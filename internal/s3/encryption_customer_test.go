@@ -101,6 +101,29 @@ func TestCustomerEncryption(t *testing.T) {
 	}
 }
 
+func TestEncryptedObjectsSurviveVersioning(t *testing.T) {
+	d, c := newSecureDoor(t), newCustomer()
+	d.bucket("ssec-late")
+	small, large := noise(100), noise(foci.MaxPayload+1)
+	for i, content := range []string{small, large} {
+		d.want(d.do("PUT", fmt.Sprint("/ssec-late/c", i), content, c.key...), 200, "")
+		d.want(d.do("PUT", fmt.Sprint("/ssec-late/k", i), content, useKMS...), 200, "")
+	}
+	d.versioning("ssec-late", "Enabled")
+	for i, content := range []string{small, large} {
+		for target, h := range map[string]struct{ read, shown []string }{fmt.Sprint("/ssec-late/c", i): {c.key, c.shown}, fmt.Sprint("/ssec-late/k", i): {nil, useKMS}} {
+			newer := versionOf(d.want(d.do("PUT", target, "plain"), 200, ""))
+			d.want(d.do("PUT", target+"?tagging&versionId=null", "<Tagging><TagSet></TagSet></Tagging>"), 200, "")
+			d.encrypted(d.holds(target+"?versionId=null", content, h.read...), h.shown...)
+			d.want(d.do("DELETE", target+"?versionId="+newer, ""), 204, "")
+			d.encrypted(d.holds(target, content, h.read...), h.shown...)
+		}
+		if onDisk(t, content[:100]) {
+			t.Error("the content is on disk")
+		}
+	}
+}
+
 func TestCustomerKeyIsRequired(t *testing.T) {
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec-keys")

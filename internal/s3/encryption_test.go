@@ -152,6 +152,7 @@ func TestEncryptedUpload(t *testing.T) {
 	d.want(d.do("GET", target+"?uploadId="+id, ""), 200, strings.Trim(etag, `"`))
 	d.want(d.do("GET", "/sse-parts?uploads", ""), 200, id)
 	body := complete(listedPart(1, d.do("HEAD", "/sse-parts/plain", "")), "<Part><PartNumber>2</PartNumber><ETag>"+etag+"</ETag></Part>")
+	d.want(d.do("POST", target+"?uploadId="+id, body, append(useKMS, contextHeader+": e30=")...), 400, "did not match")
 	d.encrypted(d.do("POST", target+"?uploadId="+id, body, useKMS...), useKMS...)
 	d.encrypted(d.do("POST", target+"?uploadId="+id, body), useKMS...)
 	d.wantHeaders(d.encrypted(d.holds(target, first+last, "X-Amz-Checksum-Mode: ENABLED"), useKMS...), "X-Amz-Checksum-Crc64nvme: "+sumOf(checksum.Default, first+last))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -22,14 +23,11 @@ func (c *call) beginEncryption(u *upload.Upload) {
 // resumeEncryption checks the encryption headers of a request for an open upload, and sets c.sse. A
 // request that stores a part needs the customer key. As in S3, other requests need the key only if the
 // upload has a checksum algorithm, because the checksums of the parts are encrypted.
-func (c *call) resumeEncryption(u *upload.Upload) (err error) {
+func (c *call) resumeEncryption(u *upload.Upload) error {
 	c.sse.mark = cmp.Or(u.Encryption, c.defaultEncryption()) // A default can be set during an upload.
-	key, kms, err := c.requestedEncryption()
-	switch {
+	switch err := c.checkRepeatedEncryption(u); {
 	case err != nil:
 		return err
-	case key != "" && key != c.sse.mark.Key && (kms == nil || c.r.Header.Get(kmsKeyHeader) != "" || c.sse.mark.Key == ""):
-		return s3err.WrongUploadKey
 	case u.Customer == nil && c.sse.customer != nil:
 		return s3err.EncryptionNotApplicable
 	case u.Customer == nil:
@@ -39,6 +37,24 @@ func (c *call) resumeEncryption(u *upload.Upload) (err error) {
 		}
 	case u.Algorithm != "" || c.op.Name == "UploadPart" || c.op.Name == "UploadPartCopy":
 		return s3err.MissingUploadKey
+	}
+	return nil
+}
+
+// checkRepeatedEncryption fails if a completion has SSE-S3 or SSE-KMS headers that contradict the upload.
+func (c *call) checkRepeatedEncryption(u *upload.Upload) error {
+	key, kms, err := c.requestedEncryption()
+	switch {
+	case err != nil || key == "":
+		return err
+	case key != c.sse.mark.Key:
+		return s3err.WrongUploadKey
+	case kms == nil:
+		return nil
+	}
+	stored, bucketKey := cmp.Or(objmeta.Decode(u.Object).KMS, new(objmeta.KMS)), c.r.Header.Get(bucketKeyHeader)
+	if kms.Context != "" && kms.Context != stored.Context || bucketKey != "" && strings.EqualFold(bucketKey, "true") != stored.BucketKey {
+		return s3err.WrongUploadKey
 	}
 	return nil
 }
@@ -146,7 +162,7 @@ func (c *call) unsealCompleted(info *client.Info, a *objmeta.Attributes) {
 	if a.Customer == nil {
 		return
 	}
-	if _, err := unlock(c.sse.customer, info, a); err != nil {
+	if _, err := checkCustomerKey(c.sse.customer, info, a); err != nil {
 		a.Sum = ""
 	}
 }

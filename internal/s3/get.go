@@ -38,7 +38,7 @@ func (c *call) getObject() error {
 		return err
 	}
 	c.showVersion(r.VersionID)
-	if _, err := unlock(nil, &r.Info, a); err != nil {
+	if _, err := checkCustomerKey(nil, &r.Info, a); err != nil {
 		return err
 	}
 	if err := c.checkRead(&r.Info, a); err != nil {
@@ -190,7 +190,7 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	info := describe(o, a)
 	shrink(info.Size)
 	c.showVersion(info.VersionID)
-	key, err := unlock(c.sse.customer, &info, a)
+	key, err := checkCustomerKey(c.sse.customer, &info, a)
 	if err != nil {
 		return err
 	}
@@ -235,7 +235,7 @@ func (c *call) headObject() error {
 	if err != nil {
 		return err
 	}
-	if _, err := unlock(c.sse.customer, &info, a); err != nil {
+	if _, err := checkCustomerKey(c.sse.customer, &info, a); err != nil {
 		return err
 	}
 	if err := c.checkRead(&info, a); err != nil {
