@@ -88,7 +88,7 @@ func awaitSameLayout(t *testing.T, c *testcluster.Cluster) {
 	})
 }
 
-func TestKeyRotation(t *testing.T) {
+func TestMasterKeyRotation(t *testing.T) {
 	t.Chdir(t.TempDir())
 	paths, old := []string{"n1.key", "n2.key", "n3.key"}, keyring.NewFile(keyring.Default)
 	writeKeyFiles(t, old, paths...)
