@@ -162,7 +162,14 @@ func (s *stage) endKey() {
 func (s *stage) drop(v *client.ObjectVersion) {
 	if v.DeleteMarker {
 		s.report(DeleteMarker, v, v.ID)
-	} else {
+		return
+	}
+	switch locked, err := s.p.locked(s.p.ctx, foci.Name{Bucket: s.p.Name, Key: v.Key}, v.ID); {
+	case err != nil:
+		s.p.err = cmp.Or(s.p.err, ignoreNotFound(err))
+	case locked:
+		s.next.add(v)
+	default:
 		s.report(DeleteVersion, v, v.ID)
 	}
 }

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"context"
+	"errors"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -20,9 +21,15 @@ type batch struct {
 	limit int
 	ring  []expiry
 	added int
+	// done is the newest version of the key that an earlier batch held. Locked versions outlast their
+	// batch, and would otherwise fill every later batch.
+	done foci.Version
 }
 
 func (b *batch) add(v, successor *client.ObjectVersion) {
+	if !b.done.Less(v.Cursor) {
+		return
+	}
 	e := expiry{version: v.Cursor}
 	if successor != nil {
 		e.successor = successor.Cursor
@@ -42,7 +49,10 @@ func (b *batch) take() (oldest []expiry, more bool) {
 		oldest = append(oldest, b.ring[(b.added-1-i)%b.limit])
 	}
 	more = b.added > b.limit
-	b.ring, b.added = b.ring[:0], 0
+	b.ring, b.added, b.done = b.ring[:0], 0, foci.Version{}
+	if more {
+		b.done = oldest[len(oldest)-1].version
+	}
 	return oldest, more
 }
 
@@ -84,6 +94,7 @@ func (b *Bucket) finishKey(ctx context.Context, n foci.Name, s *sieve, expired *
 		}
 		for v, err := range b.Session.Versions(ctx, n) {
 			if err != nil {
+				expired.take()
 				return ignoreNotFound(err)
 			}
 			s.add(&v)
@@ -91,13 +102,16 @@ func (b *Bucket) finishKey(ctx context.Context, n foci.Name, s *sieve, expired *
 	}
 }
 
-// deleteVersion deletes an expired version, unless its tags have changed or its successor has been
-// deleted since the listing. Without its successor, the version may be current again.
+// deleteVersion deletes an expired version, unless it is locked, or its tags have changed or its
+// successor has been deleted since the listing. Without its successor, the version may be current again.
 func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expiry) error {
 	if err := b.inForce(ctx, r); err != nil {
 		return err
 	}
 	id := client.VersionID(e.version.String())
+	if locked, err := b.locked(ctx, n, id); err != nil || locked {
+		return ignoreNotFound(err)
+	}
 	if len(r.Filter.Tags) > 0 {
 		if v, err := b.Session.StatVersion(ctx, n, id); err != nil || !r.selects(v.Size, v.Meta) {
 			return ignoreNotFound(err)
@@ -108,10 +122,20 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 			return ignoreNotFound(err)
 		}
 	}
-	if err := b.Session.ExpireVersion(ctx, n, id); foci.KindOf(err) != foci.PreconditionFailed {
+	if err := b.Session.ExpireVersion(ctx, n, id); foci.KindOf(err) != foci.PreconditionFailed && !errors.Is(err, foci.ErrLocked) {
 		return ignoreNotFound(err)
 	}
 	return nil
+}
+
+// locked reports whether object lock protects a version at b.Now. The replicas decide by their own
+// clocks; this check serves previews, and keeps refused deletions out of the audit log.
+func (b *Bucket) locked(ctx context.Context, n foci.Name, id client.VersionID) (bool, error) {
+	if b.Session.Client().Bucket(b.Name).ObjectLock == nil {
+		return false, nil
+	}
+	lock, err := b.Session.ObjectLock(ctx, n, id)
+	return lock.LegalHold || lock.RetainUntil.After(b.Now), err
 }
 
 func ignoreNotFound(err error) error {
