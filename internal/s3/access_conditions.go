@@ -4,13 +4,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"maps"
-	"math"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -35,6 +32,9 @@ func (c *call) extendedValues(q *access, key string) (values []string, pending b
 		tags, _ := url.ParseQuery(text) // The handler refuses malformed tags.
 		return slices.Collect(maps.Keys(tags)), pending
 	}
+	if isLockKey(key) {
+		return c.lockValues(q, key)
+	}
 	if value := c.extendedValue(q, key); value != "" {
 		return []string{value}, false
 	}
@@ -54,14 +54,6 @@ func (c *call) extendedValue(q *access, key string) string {
 			return ""
 		}
 		return n.Bucket + "/" + n.Key
-	case key == iam.RetentionDays:
-		until, err := time.Parse(time.RFC3339, c.writeHeader(q, "X-Amz-Object-Lock-Retain-Until-Date"))
-		if err != nil {
-			return ""
-		}
-		return strconv.Itoa(int(math.Ceil(until.Sub(c.cfg.Now()).Hours() / 24)))
-	case strings.HasPrefix(name, "object-lock-"):
-		name = "x-amz-" + name
 	}
 	value := c.writeHeader(q, name)
 	if strings.HasPrefix(name, "x-amz-server-side-encryption") && strings.EqualFold(value, "false") {
@@ -137,7 +129,7 @@ func (c *call) writeHeader(q *access, name string) string {
 func uploadHeaders(h http.Header) map[string]string {
 	kept := map[string]string{}
 	for name := range h {
-		if strings.HasPrefix(name, grantPrefix) || name == "X-Amz-Storage-Class" {
+		if strings.HasPrefix(name, grantPrefix) || strings.HasPrefix(name, objmeta.LockPrefix) || name == "X-Amz-Storage-Class" {
 			kept[name] = h.Get(name)
 		}
 	}

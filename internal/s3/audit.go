@@ -62,7 +62,7 @@ func (c *call) isAdministrative() bool {
 // auditEntry describes the request and its failure, which may be nil. It leaves out the query, the
 // headers and the error's message, all of which can contain a signature or a key.
 func (c *call) auditEntry(key string, f *s3err.Fault) audit.Entry {
-	e := audit.Entry{Interface: audit.S3, Action: c.operation(), Bucket: c.bucket, Key: key, Request: c.id}
+	e := audit.Entry{Interface: audit.S3, Action: c.operation(), Bucket: c.bucket, Key: key, Request: c.id, Detail: c.auditDetail}
 	if addr := c.clientAddr(); addr.IsValid() {
 		e.Address = addr.String()
 	}

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"net/http"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
@@ -25,12 +23,7 @@ func (c *call) putBucketVersioning() error {
 	if status == s3xml.Enabled {
 		settings.Versioning = client.VersioningEnabled
 	}
-	switch err := c.s.Client().SetBucket(c.r.Context(), c.bucket, settings); {
-	case foci.KindOf(err) == foci.NotFound:
-		return s3err.NoSuchBucket.Because(err)
-	case foci.KindOf(err) == foci.Unreachable, foci.KindOf(err) == foci.OutcomeUnknown:
-		return s3err.ServiceUnavailable.With("%s", err.Error())
-	case err != nil:
+	if err := c.setBucket(settings); err != nil {
 		return err
 	}
 	c.w.WriteHeader(http.StatusOK)
@@ -39,10 +32,7 @@ func (c *call) putBucketVersioning() error {
 
 // getBucketVersioning handles GetBucketVersioning.
 func (c *call) getBucketVersioning() error {
-	b, err := c.s.StatBucket(c.r.Context(), c.bucket)
-	if foci.KindOf(err) == foci.NotFound {
-		return s3err.NoSuchBucket.Because(err)
-	}
+	b, err := c.statBucket()
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,10 @@ func (c *call) createBucket() error {
 		return err
 	}
 	c.forgetBucket()
-	if err := c.storeSettings(tags, owns, acl); err != nil {
+	if err = c.storeSettings(tags, owns, acl); err == nil {
+		err = c.lockNewBucket()
+	}
+	if err != nil {
 		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), marker) // undo the creation, so that the client can retry
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/checksum"
@@ -44,6 +45,12 @@ type call struct {
 	provisional []*access
 	// newTags holds the encoded tags of a copy or of PutObjectTagging, once they are known.
 	newTags *string
+	// lock is the lock that a write gives to its new version.
+	lock client.ObjectLock
+	// lockFields holds the body of PutObjectRetention or PutObjectLegalHold as headers, once it is read.
+	lockFields http.Header
+	// auditDetail holds the parameters that the request's line in the audit log shows, or nil.
+	auditDetail any
 
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
 	placeholder checksum.Algorithm

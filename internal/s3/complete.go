@@ -100,6 +100,9 @@ func (c *call) complete(u *upload.Upload, named []s3xml.Part, when *objmeta.Expe
 		err = c.completeACL(u, a)
 	}
 	if err == nil {
+		err = c.resumeLock(u.Headers)
+	}
+	if err == nil {
 		err = c.checkObjectSum(u, a, parts, kind, sum)
 	}
 	if err != nil {

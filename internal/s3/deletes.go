@@ -203,6 +203,6 @@ func (c *call) removeVersion(n foci.Name, text string, when *objmeta.Expected) (
 		}
 		id = client.VersionID(v.Cursor.String()) // "null" could come to mean a newer version.
 	}
-	v, err := c.s.DeleteVersion(c.r.Context(), n, id)
+	v, err := c.deleteVersion(n, text, id)
 	return v.DeleteMarker, err
 }

@@ -60,6 +60,10 @@ func (c *call) checkHeader(name, value string) error {
 		return invalid("Only UploadPartCopy can copy a range.")
 	case name == "Content-Range" && c.op.Method == http.MethodPut:
 		return s3err.Header(name, "A PUT cannot replace a range of an object")
+	case isMisplacedLockHeader(c.op, name, value):
+		return invalid(c.op.Name + " does not accept this header.")
+	case (name == bucketLockHeader || name == bypassHeader) && !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false"):
+		return invalid("The value must be true or false.")
 	case name == "X-Amz-Mfa":
 		return s3err.NotImplemented("MFA delete (x-amz-mfa)")
 	case name == "X-Amz-Bucket-Namespace" && value != "global":

@@ -7,7 +7,7 @@ var changesObjects = map[string]bool{
 	"PutObjectTagging": true, "DeleteObjectTagging": true, "PutObjectAcl": true,
 	"CreateMultipartUpload": true, "UploadPart": true, "UploadPartCopy": true, "CompleteMultipartUpload": true,
 	"DeleteBucket": true, "PutBucketVersioning": true, "PutBucketLifecycleConfiguration": true,
-	"PutBucketEncryption": true, "DeleteBucketEncryption": true,
+	"PutBucketEncryption": true, "DeleteBucketEncryption": true, "PutObjectLockConfiguration": true,
 }
 
 // refuseFileSystem fails if the request would change the objects of a file system. The replicas refuse

@@ -52,13 +52,16 @@ func (c *call) getObject() error {
 }
 
 // checkRead evaluates the conditional headers of a read. If the object is not modified, checkRead
-// sets the headers with which a cache refreshes its copy.
+// sets the headers with which a cache refreshes its copy. Otherwise it sets the lock headers.
 func (c *call) checkRead(info *client.Info, a *objmeta.Attributes) error {
 	err := objmeta.CheckConditions(c.r.Header, "", info, a)
 	if errors.Is(err, s3err.NotModified) {
 		a.ShowCaching(c.w.Header(), info, c.query)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.showLock(info, c.query.Get("versionId"))
 }
 
 // show sets the response headers that describe an object. id is the version ID in the request, or "".

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // handler implements one S3 operation.
@@ -27,29 +26,6 @@ func unsupportedSetting(fault *s3err.Fault) func(*call) error {
 		c.w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-}
-
-// noLock handles requests for an object's lock state. Foci does not support object lock.
-func (c *call) noLock() error {
-	if _, _, err := c.stat(""); err != nil {
-		return err
-	}
-	return s3err.InvalidRequest.With("Bucket is missing Object Lock Configuration")
-}
-
-// lock validates and then refuses requests to lock an object.
-func (c *call) lock() error {
-	if err := c.requireBucket(c.bucket); err != nil {
-		return err
-	}
-	in, err := c.content("")
-	if err == nil {
-		err = s3xml.ReadLock(in)
-	}
-	if err != nil {
-		return err
-	}
-	return c.noLock()
 }
 
 // handlers maps the supported operations to their handlers. Other operations return 501.
@@ -85,13 +61,15 @@ var handlers = map[string]handler{
 	"PutBucketLifecycleConfiguration": {rights.Write, (*call).putLifecycle},
 	"DeleteBucketLifecycle":           {rights.Write, lifecycleDocument.delete},
 
-	"GetBucketWebsite":           {rights.Read, unsupportedSetting(s3err.NoSuchWebsite)},
-	"DeleteBucketWebsite":        {rights.Write, unsupportedSetting(nil)},
-	"GetObjectLockConfiguration": {rights.Read, unsupportedSetting(s3err.NoSuchLock)},
-	"GetObjectLegalHold":         {rights.Read, (*call).noLock},
-	"GetObjectRetention":         {rights.Read, (*call).noLock},
-	"PutObjectLegalHold":         {rights.Write, (*call).lock},
-	"PutObjectRetention":         {rights.Write, (*call).lock},
+	"GetBucketWebsite":    {rights.Read, unsupportedSetting(s3err.NoSuchWebsite)},
+	"DeleteBucketWebsite": {rights.Write, unsupportedSetting(nil)},
+
+	"GetObjectLockConfiguration": {rights.Read, (*call).getLockConfiguration},
+	"PutObjectLockConfiguration": {rights.Write, (*call).putLockConfiguration},
+	"GetObjectLegalHold":         {rights.Read, (*call).getLegalHold},
+	"GetObjectRetention":         {rights.Read, (*call).getRetention},
+	"PutObjectLegalHold":         {rights.Write, (*call).putLegalHold},
+	"PutObjectRetention":         {rights.Write, (*call).putRetention},
 
 	"GetBucketCors":       {rights.Read, corsDocument.get},
 	"PutBucketCors":       {rights.Write, corsDocument.put},

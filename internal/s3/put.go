@@ -90,7 +90,7 @@ func (c *call) newObject() (*objmeta.Attributes, error) {
 			return nil, err
 		}
 	}
-	if err := objmeta.CheckLock(c.r.Header, c.cfg.Now()); err != nil {
+	if err := c.newLock(); err != nil {
 		return nil, err
 	}
 	a, err := objmeta.FromHeaders(c.r.Header)
@@ -145,7 +145,7 @@ func (c *call) storeBytes(r io.Reader, size int64, when precondition, a *objmeta
 		return res, err
 	}
 	if when == nil { // The put is never repeated, so the content need not be buffered.
-		return c.writer().Put(ctx, c.name(), r, size, client.PutOptions{Meta: func() ([]byte, error) {
+		return c.writer().Put(ctx, c.name(), r, size, client.PutOptions{Lock: c.lock, Meta: func() ([]byte, error) {
 			if err := complete(); err != nil {
 				return nil, err
 			}
@@ -174,7 +174,7 @@ func (c *call) commit(when precondition, a *objmeta.Attributes, put func(client.
 		return res, err
 	}
 	err = c.writeIf(c.r.Context(), c.name(), when, func(o client.Condition) (err error) {
-		res, err = put(client.PutOptions{Meta: client.Meta(meta), Encryption: c.sse.mark, IfAbsent: o.IfAbsent, IfVersion: o.IfVersion})
+		res, err = put(client.PutOptions{Meta: client.Meta(meta), Encryption: c.sse.mark, IfAbsent: o.IfAbsent, IfVersion: o.IfVersion, Lock: c.lock})
 		return err
 	})
 	return res, err
@@ -183,7 +183,6 @@ func (c *call) commit(when precondition, a *objmeta.Attributes, put func(client.
 // refused lists the header prefixes of unsupported features that would change the meaning of a
 // write.
 var refused = []struct{ prefix, what string }{
-	{"X-Amz-Bucket-Object-Lock-Enabled", "object lock"},
 	{"X-Amz-Write-Offset-Bytes", "appending by PutObject"},
 }
 

@@ -18,6 +18,8 @@ func Of(err error) *Fault {
 		return known
 	case errors.Is(err, foci.ErrFileSystem):
 		return AccessDenied.With("%s", err.Error())
+	case errors.Is(err, foci.ErrLocked) && foci.KindOf(err) != foci.OutcomeUnknown:
+		return Locked.Because(err)
 	case isOverQuota(err):
 		return QuotaExceeded.With("%s", err.Error())
 	case errors.As(err, &large):

@@ -25,7 +25,6 @@ func FuzzRequest(f *testing.F) {
 		_, _ = ReadTagging(strings.NewReader(text))
 		_, _ = ReadACL(strings.NewReader(text))
 		_, _ = ReadPublicAccessBlock(strings.NewReader(text))
-		_ = ReadLock(strings.NewReader(text))
 		if rules, err := ReadLifecycle(strings.NewReader(text)); err == nil && len(rules) == 0 {
 			t.Error("no rules")
 		}

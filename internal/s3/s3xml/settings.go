@@ -3,7 +3,6 @@ package s3xml
 import (
 	"encoding/xml"
 	"io"
-	"time"
 
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -43,27 +42,6 @@ func ReadVersioning(r io.Reader) (status string, err error) {
 		return "", s3err.MalformedXML
 	}
 	return status, nil
-}
-
-// ReadLock checks the body of PutObjectLegalHold and PutObjectRetention.
-func ReadLock(r io.Reader) error {
-	var in struct {
-		XMLName               xml.Name
-		Status                string
-		Mode, RetainUntilDate string
-	}
-	text, err := io.ReadAll(io.LimitReader(r, maxBody))
-	if err != nil {
-		return err
-	}
-	err = xml.Unmarshal(text, &in)
-	_, dated := time.Parse(time.RFC3339, in.RetainUntilDate)
-	hold := in.XMLName.Local == "LegalHold" && (in.Status == "ON" || in.Status == "OFF")
-	retention := in.XMLName.Local == "Retention" && (in.Mode == "GOVERNANCE" || in.Mode == "COMPLIANCE") && dated == nil
-	if err != nil || !hold && !retention {
-		return s3err.MalformedXML
-	}
-	return nil
 }
 
 // ACL is the response to GetBucketAcl and GetObjectAcl.
