@@ -54,7 +54,9 @@ This command needs an administrator credential, such as the admin.credential tha
   # Keep three replicas, ten earlier versions, and at least 30 days of history
   foci bucket create papers --groups 1,2,3 --versions 10 --age 720h
   # Encrypt every object of the bucket under the master key "default"
-  foci bucket create records --encrypt`
+  foci bucket create records --encrypt
+  # Protect every version from deletion for 30 days; see foci bucket set
+  foci bucket create backups --object-lock --default-retention compliance:30d`
 
 func bucketCreate(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
@@ -62,6 +64,7 @@ func bucketCreate(a *app) *cobra.Command {
 	var groups []uint
 	var keep client.Retention
 	var encrypt encryptFlag
+	var locking bucketLockFlags
 	wait := true
 	c := &cobra.Command{
 		Use:   "create BUCKET",
@@ -86,13 +89,17 @@ func bucketCreate(a *app) *cobra.Command {
 		if !wait && !encrypt.IsZero() {
 			return usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
 		}
+		if err := locking.parseForCreate(c, wait); err != nil {
+			return err
+		}
 		o.NoWait, o.Why = !wait, commandLine()
 		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
-			return a.createBucket(ctx, cl, name, o, encrypt.Encryption)
+			return a.createBucket(ctx, cl, name, o, encrypt.Encryption, &locking)
 		})
 	}
+	locking.add(c)
 	f := c.Flags()
 	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
 	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
@@ -104,9 +111,12 @@ func bucketCreate(a *app) *cobra.Command {
 	return c
 }
 
-func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions, e client.Encryption) error {
+func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions, e client.Encryption, locking *bucketLockFlags) error {
 	defer a.waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
 	if err := createEncrypted(ctx, cl, name, o, e); err != nil {
+		return err
+	}
+	if err := locking.lockCreated(ctx, cl, name, &o); err != nil {
 		return err
 	}
 	b := cl.Bucket(name)
@@ -124,7 +134,7 @@ func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, 
 		if n := len(b.Groups); n%2 == 0 {
 			a.message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
 		}
-		return a.line("bucket %s on groups %s %s", name, layout.GroupList(b.Groups), state)
+		return a.line("bucket %s on groups %s %s%s", name, layout.GroupList(b.Groups), state, lockSuffix(&b))
 	})
 }
 
@@ -174,7 +184,7 @@ This command needs an administrator credential, such as the admin.credential tha
 				uploads := upload.Store{Session: cl.Session(client.SessionOptions{})}
 				aborted, err := uploads.RemoveBucket(ctx, name, o)
 				_ = uploads.DiscardAll(ctx, aborted) // If this fails, the nodes free the parts by age.
-				return err
+				return explainLockedBucket(cl, name, err)
 			})
 		},
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -9,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 )
 
-const bucketSetHelp = `Change the versioning state, quota or default encryption of an existing bucket. Settings that you
-omit stay as they are. The settings apply to the CLI, the Go client and S3 alike.
+const bucketSetHelp = `Change the versioning state, quota, default encryption or object lock of an existing bucket.
+Settings that you omit stay as they are. They apply to the CLI, the Go client and S3 alike.
 
 With --versioning enabled, every put and remove keeps the version that it replaces. With
 --versioning suspended, new writes replace each other and the existing versions stay. Versioning
@@ -21,11 +22,17 @@ limit. Deletes work even if a bucket is over its quota.
 
 With --encrypt, the nodes encrypt every later write. Stored objects do not change. See foci help key.
 
+With --object-lock, versions can be protected from deletion; see foci retention. Object lock enables
+versioning, and neither can be turned off again. --default-retention protects every version that is
+written afterwards. Nobody can delete a version under compliance retention before the retention ends.
+
 This command needs an administrator credential. Its first use in a cluster needs every node to be up
 and upgraded, and the nodes cannot be downgraded to release 4d0204f6 afterwards.
 
   # Keep every version from now on
   foci bucket set photos --versioning enabled
+  # Protect every new version for 30 days
+  foci bucket set backups --object-lock --default-retention compliance:30d
   # Limit a bucket to 100 GiB and a million objects
   foci bucket set photos --quota-bytes 100GiB --quota-objects 1000000
   # Encrypt new objects under the master key "payroll"
@@ -37,7 +44,7 @@ func bucketSet(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "set BUCKET",
-		Short: "Change a bucket's versioning state, quota or encryption",
+		Short: "Change a bucket's versioning, quota, encryption or object lock",
 		Long:  bucketSetHelp,
 		Args:  usageArgs(cobra.ExactArgs(1)),
 	}
@@ -48,9 +55,11 @@ func bucketSet(a *app) *cobra.Command {
 	objects := f.Int64("quota-objects", 0, "maximum number of objects and versions; 0 removes the limit")
 	var encryption bucketEncryptionFlags
 	encryption.add(c)
+	var locking bucketLockFlags
+	locking.add(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := bucketName(args[0])
-		if err != nil {
+		if err := cmp.Or(err, locking.parse(c)); err != nil {
 			return err
 		}
 		s := client.BucketSettings{Versioning: client.Versioning(*versioning), Why: commandLine()}
@@ -68,12 +77,15 @@ func bucketSet(a *app) *cobra.Command {
 			return usagef("--versioning %.40q: want enabled or suspended; versioning cannot be turned off", *versioning)
 		case *objects < 0:
 			return usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
-		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil:
-			return usagef("nothing to change: give --versioning, --quota-bytes, --quota-objects, --encrypt or --no-encrypt")
+		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.lock == nil:
+			return usagef("nothing to change: give --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
 		}
 		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
+			if err := locking.addTo(&s, cl.Bucket(name)); err != nil {
+				return err
+			}
 			return a.setBucket(ctx, cl, name, s)
 		})
 	}
@@ -91,8 +103,8 @@ func (a *app) setBucket(ctx context.Context, cl *client.Client, name string, s c
 	}
 	return a.print(b, func() error {
 		if s.Encryption != nil {
-			return a.line("bucket %s: versioning %s, quota %s, encryption %v", name, versioningText(&b), quotaText(b.Quota), b.Encryption)
+			return a.line("bucket %s: versioning %s, quota %s, encryption %v%s", name, versioningText(&b), quotaText(b.Quota), b.Encryption, lockSuffix(&b))
 		}
-		return a.line("bucket %s: versioning %s, quota %s", name, versioningText(&b), quotaText(b.Quota))
+		return a.line("bucket %s: versioning %s, quota %s%s", name, versioningText(&b), quotaText(b.Quota), lockSuffix(&b))
 	})
 }

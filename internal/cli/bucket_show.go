@@ -25,7 +25,8 @@ the current objects. They come from counters, and are "-" if you have no right t
 nodes do not respond. foci bucket stat also shows older versions and unfinished uploads. KIND is
 "file system" for a bucket that foci fs create made, and otherwise "objects".
 
-ENCRYPTION names the master key that encrypts new objects by default.
+ENCRYPTION names the master key that encrypts new objects by default. LOCK is the state of object
+lock: off, enabled, or the default retention.
 
   # Print a table
   foci bucket ls
@@ -75,7 +76,7 @@ func (a *app) buckets(ctx context.Context, s *client.Session) error {
 		}
 		rows = append(rows, []string{
 			b.Name, layout.GroupList(b.Groups), historyText(&b), bucketState(&b), versioningText(&b), objects, size, quotaText(b.Quota), kindText(&b),
-			cmp.Or(b.Encryption.Key, "-"),
+			cmp.Or(b.Encryption.Key, "-"), lockText(b.ObjectLock),
 		})
 	}
 	if usageErr != nil {
@@ -84,7 +85,7 @@ func (a *app) buckets(ctx context.Context, s *client.Session) error {
 	if a.json {
 		return nil
 	}
-	return a.table("BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION", rows)
+	return a.table("BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK", rows)
 }
 
 // omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. Such a bucket is
@@ -195,6 +196,7 @@ func (a *app) statBucket(ctx context.Context, s *client.Session, name string) er
 			{"quota", quotaText(b.Quota)},
 			{"kind", kindText(&b)},
 			{"encryption", b.Encryption.String()},
+			{"object lock", lockText(b.ObjectLock)},
 		})
 	})
 }

@@ -37,6 +37,7 @@ type remoteFlags struct {
 	trace      foci.TraceID // trace is set when the command starts, if traced or span is set.
 	span       *otlp.Call   // span is this command's span in its caller's trace, or nil.
 
+	bypassGovernance     bool            // bypassGovernance lets the session override governance retention.
 	timeoutPerOperation  bool            // timeoutPerOperation makes --timeout apply to each operation instead of the command.
 	timeoutGiven         bool            // timeoutGiven reports whether --timeout was given.
 	timeoutCoversCommand bool            // timeoutCoversCommand reports whether --timeout limits the whole command.
@@ -225,7 +226,7 @@ func (r *remoteFlags) session(ctx context.Context, a *app, do func(*client.Sessi
 	if r.read.Level == foci.One {
 		a.message("--read one: the result may be stale")
 	}
-	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask], Encryption: r.encrypt.Encryption}))
+	err = do(c.Session(client.SessionOptions{Ack: r.ack.Level, Read: r.read.Level, Ask: askModes[r.ask], Encryption: r.encrypt.Encryption, BypassGovernance: r.bypassGovernance}))
 	if r.traced && r.signalCtx.Err() == nil {
 		a.showTrace(r.signalCtx, c, r.trace)
 	}

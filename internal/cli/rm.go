@@ -50,6 +50,10 @@ With -r, each KEY is a bucket or bucket/prefix, and all objects below it are rem
 --versions, all versions and delete markers are deleted permanently. Both flags make the command
 count the objects first and ask for confirmation.
 
+Object lock does not prevent a delete marker, but a version with a retention or a legal hold cannot
+be deleted. --versions leaves such a version and the newer versions of its object, continues with the
+other objects, and then fails. See foci retention.
+
   # Remove two objects
   foci rm docs/hello.txt docs/old.txt
   # Remove everything below a prefix
@@ -63,7 +67,7 @@ func rmCommand(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
 	var version string
 	var when conditionFlags
-	var recursive, versions, yes bool
+	var recursive, versions, yes, bypass bool
 	c := &cobra.Command{
 		Use:   "rm KEY…",
 		Short: "Remove objects, or delete their versions",
@@ -79,7 +83,10 @@ func rmCommand(a *app) *cobra.Command {
 				return usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version or --versions")
 			case oneVersion && many:
 				return usagef("--version applies to a single object: name one KEY, without -r and --versions")
+			case bypass && !oneVersion && !versions:
+				return usagef("--%s applies only to --version and --versions; a plain removal adds a delete marker, which no lock prevents", bypassFlag)
 			}
+			r.bypassGovernance = bypass
 			places, err := parsePlaces(args, recursive, "remove")
 			switch {
 			case err != nil:
@@ -98,6 +105,7 @@ func rmCommand(a *app) *cobra.Command {
 	c.Flags().StringVar(&version, "version", "", "permanently delete only the version with this `ID`")
 	c.Flags().BoolVar(&versions, "versions", false, "permanently delete all versions and delete markers")
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove all objects below each KEY")
+	c.Flags().BoolVar(&bypass, bypassFlag, false, "with --version or --versions, also delete versions under governance retention; needs an administrator credential")
 	c.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt of -r and --versions")
 	return c
 }

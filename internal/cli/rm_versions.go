@@ -3,9 +3,11 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -95,14 +97,35 @@ func (a *app) purge(ctx context.Context, s *client.Session, p transfer.Place, re
 	}
 	g, deleting := errgroup.WithContext(ctx)
 	g.SetLimit(maxRemovals)
-	listed := deleteListed(deleting, g, s, p.Bucket, versions(deleting), &done)
+	var locked lockedObjects
+	listed := deleteListed(deleting, g, s, p.Bucket, versions(deleting), &done, &locked)
 	switch err := cmp.Or(g.Wait(), listed); {
 	case err != nil:
 		return fmt.Errorf("at most %s were deleted: %w", done.text(), err)
+	case locked.count > 0:
+		return fmt.Errorf("object lock kept versions of %d of %s, and the other objects were deleted: %w", locked.count, plural(int(done.Objects), "object"), locked.first)
 	case done.Versions == 0:
 		return none
 	}
 	return a.print(done, func() error { return a.line("%s deleted", done.text()) })
+}
+
+// lockedObjects counts the objects that a purge cannot delete because of object lock.
+type lockedObjects struct {
+	mu    sync.Mutex
+	count int
+	first error
+}
+
+// note counts err and returns nil if err is due to object lock. It returns other errors unchanged.
+func (l *lockedObjects) note(err error) error {
+	if !errors.Is(err, foci.ErrLocked) {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.count, l.first = l.count+1, cmp.Or(l.first, err)
+	return nil
 }
 
 // maxPendingVersions is how many version IDs of one key a purge holds in memory.
@@ -110,11 +133,12 @@ const maxPendingVersions = 10_000
 
 // deleteListed deletes the listed versions, with one goroutine of g for each key. It deletes a key's
 // current version last, so that an interrupted run never makes an older version current.
-func deleteListed(ctx context.Context, g *errgroup.Group, s *client.Session, bucket string, versions iter.Seq2[client.ObjectVersion, error], total *purgeResult) error {
+func deleteListed(ctx context.Context, g *errgroup.Group, s *client.Session, bucket string, versions iter.Seq2[client.ObjectVersion, error], total *purgeResult, locked *lockedObjects) error {
 	var name foci.Name
 	var pending []client.VersionID // newest first
+	skip := false                  // skip reports that the key has a locked version.
 	finishKey := func(name foci.Name, ids []client.VersionID) {
-		g.Go(func() error { return deleteOldestFirst(ctx, s, name, ids) })
+		g.Go(func() error { return locked.note(deleteOldestFirst(ctx, s, name, ids)) })
 	}
 	for v, err := range versions {
 		if err != nil {
@@ -122,13 +146,18 @@ func deleteListed(ctx context.Context, g *errgroup.Group, s *client.Session, buc
 		}
 		if total.count(&v) {
 			finishKey(name, pending)
-			name, pending = foci.Name{Bucket: bucket, Key: v.Key}, nil
+			name, pending, skip = foci.Name{Bucket: bucket, Key: v.Key}, nil, false
 		}
 		if len(pending) == maxPendingVersions {
-			if err := deleteOldestFirst(ctx, s, name, pending[1:]); err != nil {
+			err := deleteOldestFirst(ctx, s, name, pending[1:])
+			if err := locked.note(err); err != nil {
 				return err
 			}
-			pending = pending[:1]
+			pending, skip = pending[:1], err != nil
+		}
+		if skip {
+			pending = nil
+			continue
 		}
 		// Unlike the ID null, the cursor cannot select a version that is written later.
 		pending = append(pending, client.VersionID(v.Cursor.String()))

@@ -137,7 +137,7 @@ var commandGroups = []struct {
 	{"Objects", []func(*app) *cobra.Command{
 		putCommand, getCommand, appendCommand, updateCommand, rmCommand, undeleteCommand,
 		lsCommand, statCommand, historyCommand, duCommand,
-		cpCommand, mvCommand, syncCommand, watchCommand, lockCommand,
+		cpCommand, mvCommand, syncCommand, watchCommand, lockCommand, retentionCommand,
 	}},
 	{"Buckets and users", []func(*app) *cobra.Command{
 		bucketCommand, userCommand, credentialCommand, keyCommand,

@@ -47,7 +47,7 @@ func TestObjectCommandsRefuseFileSystems(t *testing.T) {
 		}
 	}
 	for command, want := range map[string]string{
-		"get home/p/1": "^page$", "bucket ls": `KIND\nhome .* file system\n$`, "bucket ls --json": `"file_system":true`,
+		"get home/p/1": "^page$", "bucket ls": `KIND .*\nhome .* file system .*\n$`, "bucket ls --json": `"file_system":true`,
 	} {
 		if stdout, stderr, _ := c.run(nil, strings.Fields(command)...); !regexp.MustCompile(want).MatchString(stdout) {
 			t.Errorf("foci %s: %s%s", command, stdout, stderr)
