@@ -22,7 +22,7 @@ func describeBuckets(m *archive.Manifest, l *layout.Snapshot) {
 			continue // A restore would create an ordinary bucket for the settings.
 		}
 		m.Groups[name] = b.Groups
-		if s := (archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption}); s != (archive.BucketSettings{}) {
+		if s := (archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}); s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
 		}
 	}

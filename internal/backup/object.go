@@ -114,8 +114,8 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		if err != nil {
 			return err
 		}
-		if rights.IsReferences(o.name.Bucket) || s.skips(o.name) {
-			p.newest = foci.Version{} // see log.isReferences
+		if rights.IsReferences(o.name.Bucket) || rights.IsLocks(o.name.Bucket) || s.skips(o.name) {
+			p.newest = foci.Version{} // see log.isReferences and log.isLock
 			return nil
 		}
 		next, err := s.records(ctx, p, &o)

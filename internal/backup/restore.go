@@ -86,6 +86,9 @@ func (r *restoring) finish(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.applyLocks(ctx); err != nil {
+		return orCanceled(ctx, err)
+	}
 	if err := r.writeSuperblocks(ctx); err != nil {
 		return err
 	}
@@ -123,6 +126,9 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 		return nil
 	}
 	if err := r.requireEmpty(ctx); err != nil {
+		return err
+	}
+	if err := r.requireNoLocks(); err != nil {
 		return err
 	}
 	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (numFiles(r.m)+7)/8), Began: time.Now(), s: s}

@@ -67,6 +67,9 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	}
 	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
 	describeBuckets(&m, l)
+	if err := b.saveLocks(ctx, &m); err != nil {
+		return Report{}, orCanceled(ctx, err)
+	}
 	if err := m.Write(o.fs, dir); err != nil {
 		return Report{}, err
 	}
@@ -226,7 +229,7 @@ func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 			return 0, err
 		}
 		s.last = all[i].id
-		if s.last == markerID || all[i].isReferences() || len(all[i].records) > 0 && s.skips(all[i].records[0].Name) {
+		if s.last == markerID || all[i].isReferences() || all[i].isLock() || len(all[i].records) > 0 && s.skips(all[i].records[0].Name) {
 			continue
 		}
 		if err := s.log(ctx, &all[i]); err != nil {

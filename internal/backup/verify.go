@@ -60,6 +60,9 @@ func verify(caller context.Context, m *archive.Manifest, dir string, o *Options,
 	for i, f := range m.FileSystemFiles() {
 		start(len(m.Files)+i, f.Name, f.Size, func() (bool, error) { return verifyFileSystemFile(ctx, m, &f, dir, o, unwrap) })
 	}
+	if m.Locks != nil {
+		start(numFiles(m), archive.LockFileName, m.Locks.Size, func() (bool, error) { return true, verifyLocks(ctx, m, dir, o) })
+	}
 	if err := cmp.Or(eg.Wait(), caller.Err()); err != nil {
 		return orCanceled(caller, err)
 	}

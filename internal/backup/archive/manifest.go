@@ -64,6 +64,9 @@ type Manifest struct {
 	// DataKeys holds the cluster's wrapped data keys, which wrap the keys of the files; see [WrappedKey].
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
 
+	// Locks describes the file of object locks. It is nil if no bucket has object lock.
+	Locks *LockFile `json:"locks,omitempty"`
+
 	Total Counts `json:"total"`
 	Files []File `json:"files"`            // sorted by range; together they cover the ring
 	Sum   string `json:"sha256,omitempty"` // checksum of the manifest without this field
@@ -75,6 +78,7 @@ type BucketSettings struct {
 	QuotaBytes   int64             `json:"quota_bytes,omitempty"`
 	QuotaObjects int64             `json:"quota_objects,omitempty"`
 	Encryption   string            `json:"encryption,omitempty"` // name of the default master key
+	ObjectLock   record.BucketLock `json:"object_lock,omitzero"`
 }
 
 // objectModelFormat is the format of a manifest that has ObjectModel set. Release 4d0204f6 refuses it.
@@ -93,6 +97,9 @@ func (m *Manifest) Bytes() (n int64) {
 	}
 	for _, f := range m.FileSystemFiles() {
 		n += f.Size
+	}
+	if m.Locks != nil {
+		n += m.Locks.Size
 	}
 	return n
 }
