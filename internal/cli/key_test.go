@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -88,6 +88,26 @@ func awaitSameLayout(t *testing.T, c *testcluster.Cluster) {
 	})
 }
 
+// restartNodes restarts one node after another, and waits until all nodes are linked.
+func restartNodes(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+	for i := range c.Nodes {
+		if err := errors.Join(c.Stop(i), c.Start(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testwait.Until(t, time.Minute, "all links", func() error {
+		for _, n := range c.Nodes {
+			for _, r := range n.Peer().KeyReports(t.Context(), c.Layout.Nodes) {
+				if r.Err != nil {
+					return r.Err
+				}
+			}
+		}
+		return nil
+	})
+}
+
 func TestMasterKeyRotation(t *testing.T) {
 	t.Chdir(t.TempDir())
 	paths, old := []string{"n1.key", "n2.key", "n3.key"}, keyring.NewFile(keyring.Default)
@@ -119,32 +139,14 @@ func TestMasterKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantOutput(t, false, "did not report their keys: n3", "key", "rotate")
-	restart := func() {
-		t.Helper()
-		for i := range c.Nodes {
-			if err := errors.Join(c.Stop(i), c.Start(i)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		testwait.Until(t, time.Minute, "all links", func() error {
-			for _, n := range c.Nodes {
-				for _, r := range n.Peer().KeyReports(t.Context(), c.Layout.Nodes) {
-					if r.Err != nil {
-						return r.Err
-					}
-				}
-			}
-			return nil
-		})
-	}
-	restart()
+	restartNodes(t, c)
 	wantOutput(t, true, "rotated to fingerprint", "key", "rotate")
 	wantOutput(t, true, "already uses its newest generation", "key", "rotate")
 	wantOutput(t, true, first.Master.String()+" +old", "key", "ls")
 	awaitSameLayout(t, c)
 
 	writeKeyFiles(t, onlyNew, paths...)
-	restart()
+	restartNodes(t, c)
 	for _, n := range c.Nodes {
 		got, err := n.Keys().ByID(first.ID)
 		current, _, currentErr := n.Keys().Current(keyring.Default)
@@ -157,7 +159,7 @@ func TestMasterKeyRotation(t *testing.T) {
 	}
 
 	writeKeyFiles(t, keyring.NewFile(keyring.Default), paths[1])
-	restart()
+	restartNodes(t, c)
 	wantOutput(t, false, "(?s)n2.*cannot read or write some encrypted objects.*a different key", "doctor")
 	writeKeyFiles(t, onlyNew, paths[1])
 	testwait.Until(t, time.Minute, "the reload of the corrected file", c.Nodes[1].Keys().Check)

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/envelope"

@@ -13,9 +13,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/keyring"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 

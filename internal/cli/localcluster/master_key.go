@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/protocol/keyring"
 )
 
 // makeMasterKey creates the master key file if it is missing. It creates no file if the cluster has already

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/base/keyring"
 )
 
 // CurrentKey returns the data key that encrypts new records under the named master key, or nil if that

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/base/keyring"
 )
 
 func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 

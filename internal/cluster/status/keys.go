@@ -1,6 +1,6 @@
 package status
 
-import "github.com/foci-store/foci/internal/protocol/keyring"
+import "github.com/foci-store/foci/internal/base/keyring"
 
 // AskKeys asks a node to read its master key file again, and to describe its keys. The response is a Keys.
 const AskKeys = "keys"
