@@ -23,7 +23,7 @@ type Keys interface {
 }
 
 // ErrNoKey is wrapped by the NotReady error of a read or write that needs an unavailable key.
-var ErrNoKey = errors.New("this node lacks the encryption key")
+var ErrNoKey = errors.New("cannot use the encryption key")
 
 // noKeys implements Keys for a backend that has no keys.
 type noKeys struct{}
