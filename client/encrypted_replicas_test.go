@@ -208,12 +208,22 @@ func TestPlainAndEncryptedCopiesAreEqual(t *testing.T) {
 	s, content := c.dial(client.SessionOptions{}), confidentialText("", 100<<10)
 	put(t, s.Client().Session(markedWrites), "first", nil) // creates the data key, which needs all nodes
 	c.stop(2)
-	put(t, s, "key", content)
+	writer := c.dial(client.SessionOptions{})
+	put(t, writer, "key", content)
+	if err := writer.Client().Close(); err != nil { // or it might still deliver the put under the earlier layout
+		t.Fatal(err)
+	}
 	soon(t, "the bucket has its default", func() bool { // the keepers may be electing a leader
 		return s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Encryption: &markedWrites.Encryption}) == nil
 	})
+	soon(t, "the running nodes know the default", func() bool {
+		return c.Nodes[0].Layout().EncryptionOf(name("").Bucket) != "" && c.Nodes[1].Layout().EncryptionOf(name("").Bucket) != ""
+	})
 	c.start(2)
-	c.hintsDelivered(t, s.Client())
+	soon(t, "the last node has the object", func() bool {
+		_, err := s.With(client.SessionOptions{Read: foci.All}).Stat(t.Context(), name("key"))
+		return err == nil
+	})
 	if len(c.holdsPlainText(0)) == 0 || len(c.holdsPlainText(2)) > 0 {
 		t.Fatal("want a plain copy on the first node and an encrypted copy on the last")
 	}
