@@ -80,9 +80,6 @@ func (o *Options) fill() error {
 	if o.Buckets == nil {
 		o.Buckets = func() Buckets { return defaultBuckets{} }
 	}
-	if o.Keys == nil {
-		o.Keys = noKeys{}
-	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}

@@ -7,7 +7,9 @@ import (
 // connectParts gives each part its dependencies. Open calls it before any goroutine starts.
 func (b *Backend) connectParts() {
 	rd, h := &b.reader, &b.health
-	rd.keys = b.opts.Keys
+	if rd.keys = b.opts.Keys; rd.keys == nil {
+		rd.keys = noKeys{}
+	}
 	b.health = health{opts: &b.opts, log: b.log, reader: rd, closing: b.closing}
 	heads := &headTracker{opts: &b.opts}
 	heads.lastRemoval.Store(b.opts.Now()) // the previous run may have left work behind
