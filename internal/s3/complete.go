@@ -152,6 +152,9 @@ func (c *call) answerCompleted(a *completion) error {
 func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, error) {
 	stored := make(map[int]*upload.Part, len(named))
 	for i := range named {
+		if i > 0 && named[i].PartNumber > 0 && named[i].PartNumber <= named[i-1].PartNumber {
+			return nil, s3err.InvalidPartOrder // In the wrong order, the last part would be reported as too small.
+		}
 		stored[named[i].PartNumber] = nil
 	}
 	for p, err := range c.uploads().PartsOf(c.r.Context(), u, 0) {
@@ -174,8 +177,6 @@ func (c *call) choose(u *upload.Upload, named []s3xml.Part) ([]*upload.Part, err
 			return nil, s3err.MalformedXML
 		case n.PartNumber < 0:
 			return nil, s3err.Argument("PartNumber", strconv.Itoa(n.PartNumber), "PartNumber must be >= 1")
-		case i > 0 && n.PartNumber <= named[i-1].PartNumber:
-			return nil, s3err.InvalidPartOrder
 		case p == nil || strings.Trim(n.ETag, `"`) != p.ETag():
 			return nil, s3err.InvalidPart.About("UploadId", u.ID).About("PartNumber", n.PartNumber).About("ETag", strings.Trim(n.ETag, `"`))
 		case i < len(named)-1 && u.ContentSize(p) < minPart:

@@ -40,6 +40,12 @@ var conditionalWrites = map[string][]string{
 	"X-Amz-If-Match-Initiated-Time":     {"AbortMultipartUpload"},
 }
 
+// storageClasses lists the storage classes of AWS. Foci refuses all but the first as not implemented.
+var storageClasses = []string{
+	standard, "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "GLACIER_IR", "DEEP_ARCHIVE",
+	"OUTPOSTS", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP", "AWS_BACKUP_WARM", "AWS_BACKUP_LOW_COST_WARM",
+}
+
 // checkHeader fails if the operation cannot honor a header. name is in canonical form.
 func (c *call) checkHeader(name, value string) error {
 	invalid := func(why string) error { return s3err.Argument(strings.ToLower(name), value, "%s", why) }
@@ -60,6 +66,12 @@ func (c *call) checkHeader(name, value string) error {
 		return invalid("Only UploadPartCopy can copy a range.")
 	case name == "Content-Range" && c.op.Method == http.MethodPut:
 		return s3err.Header(name, "A PUT cannot replace a range of an object")
+	case strings.HasPrefix(name, "X-Amz-Object-Lock-Event-Hold"):
+		return s3err.NotImplemented("an event hold (" + foci.Clip(strings.ToLower(name)) + ")")
+	case name == "X-Amz-Object-Annotation-Directive" && value != "COPY" && value != "EXCLUDE": // No object has annotations.
+		return invalid("Unknown annotation directive.")
+	case name == "X-Amz-Storage-Class" && !reads && !slices.Contains(storageClasses, value):
+		return s3err.InvalidStorageClass.About("StorageClassRequested", foci.Clip(value))
 	case isMisplacedLockHeader(c.op, name, value):
 		return invalid(c.op.Name + " does not accept this header.")
 	case (name == bucketLockHeader || name == bypassHeader) && !strings.EqualFold(value, "true") && !strings.EqualFold(value, "false"):

@@ -21,8 +21,7 @@ const (
 
 // getLifecycle handles GetBucketLifecycleConfiguration.
 func (c *call) getLifecycle() error {
-	c.w.Header().Set(transitionSizeHeader, defaultTransitionSize)
-	return lifecycleDocument.get(c)
+	return c.withTransitionSize(lifecycleDocument.get)
 }
 
 // putLifecycle handles PutBucketLifecycleConfiguration.
@@ -30,8 +29,17 @@ func (c *call) putLifecycle() error {
 	if size := c.r.Header.Get(transitionSizeHeader); size != "" && size != defaultTransitionSize {
 		return s3err.NotImplemented("the minimum transition size " + foci.Clip(size))
 	}
+	return c.withTransitionSize(lifecycleDocument.put)
+}
+
+// withTransitionSize runs a handler, and reports the minimum size for transitions if the handler succeeds.
+func (c *call) withTransitionSize(run func(*call) error) error {
 	c.w.Header().Set(transitionSizeHeader, defaultTransitionSize)
-	return lifecycleDocument.put(c)
+	err := run(c)
+	if err != nil {
+		c.w.Header().Del(transitionSizeHeader)
+	}
+	return err
 }
 
 // lifecycleRules returns the cached rules of the request's bucket. It returns nil if they cannot be

@@ -103,11 +103,13 @@ func resolvePart(number int, h http.Header, info *client.Info, a *Attributes) (f
 		if sizes, err = ParseSizes(a.Parts); err != nil {
 			return 0, 0, s3err.NotImplemented("partNumber of an object with many different part sizes")
 		}
-		h.Set("X-Amz-Mp-Parts-Count", strconv.Itoa(sizes.Count()))
 	}
 	from, length, ok := sizes.Find(number)
 	if !ok {
 		return 0, 0, s3err.InvalidPartNumber.About("ActualPartCount", sizes.Count()).About("PartNumberRequested", number)
+	}
+	if a.Joined != "" {
+		h.Set("X-Amz-Mp-Parts-Count", strconv.Itoa(sizes.Count()))
 	}
 	showRange(h, from, length, info.Size)
 	return from, length, nil

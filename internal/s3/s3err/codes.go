@@ -79,3 +79,6 @@ var (
 	SlowDown                = of("SlowDown", http.StatusServiceUnavailable, "Please reduce your request rate.")
 	ServiceUnavailable      = of("ServiceUnavailable", http.StatusServiceUnavailable, "Too few nodes are reachable. Please try again.")
 )
+
+// InvalidStorageClass is the error for a storage class that AWS does not have either.
+var InvalidStorageClass = of("InvalidStorageClass", http.StatusBadRequest, "The storage class is not valid. Use STANDARD.")
