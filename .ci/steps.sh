@@ -133,6 +133,18 @@ need_nginx() {
   return $status
 }
 
+# need_minio copies the release of MinIO that TestDifferential needs out of conda-forge's package, if
+# micromamba is available.
+need_minio() {
+  ! command -v minio >/dev/null && command -v micromamba >/dev/null || return 0
+  local at status=0
+  at=$(mktemp -d)
+  (micromamba create -q -y -p "$at/env" -c conda-forge minio-server=2025.01.20.14.49.07 &&
+    install "$at/env/bin/minio" /usr/local/bin/minio) >/dev/null || status=1
+  rm -rf "$at"
+  return $status
+}
+
 # tools installs the programs without which some tests are skipped. With the argument "helm", it also
 # builds Helm, which takes minutes.
 tools() {
@@ -140,7 +152,7 @@ tools() {
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
     stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 npm=npm || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
-  need_nginx || return 1
+  need_nginx && need_minio || return 1
   if [ "${1:-}" = helm ] && ! command -v helm >/dev/null; then
     go install helm.sh/helm/v3/cmd/helm@v3.22.2 && PATH=$PATH:$(go env GOPATH)/bin
   fi
