@@ -34,7 +34,7 @@ type BucketSettings struct {
 	Quota *Quota
 	// ObjectLock enables object lock, and replaces the default retention. Versioning must be enabled, at
 	// the latest by the same call. Object lock cannot be disabled, and versioning cannot be suspended
-	// afterwards. Enabling it needs every node of the bucket to be up.
+	// afterwards. Enabling it needs every node to be up.
 	ObjectLock *BucketLock
 	// Encryption replaces the bucket's default encryption, and &Encryption{} removes it. The replicas encrypt
 	// every later write to the bucket under this master key, unless the write names another key. Stored

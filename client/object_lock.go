@@ -3,9 +3,12 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versioning"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -89,10 +92,10 @@ func (s *Session) withLock(o *ObjectLock) (*Session, error) {
 // ObjectLock fails with Invalid if the bucket does not have object lock or the version is a delete
 // marker, and otherwise as [Session.StatVersion] does.
 func (s *Session) ObjectLock(ctx context.Context, n foci.Name, id VersionID) (ObjectLock, error) {
-	version, err := s.lockable(ctx, n, id)
+	v, err := s.lockable(ctx, n, id)
 	var reply *wire.ObjectLockReply
 	if err == nil {
-		reply, err = s.callLock(ctx, wire.ObjectLock{Name: n, Version: version})
+		reply, err = s.callLock(ctx, wire.ObjectLock{Name: n, Version: v.Cursor})
 	}
 	if err != nil {
 		return ObjectLock{}, annotate("read the lock of", n, err)
@@ -129,23 +132,36 @@ func (s *Session) SetLegalHold(ctx context.Context, n foci.Name, id VersionID, o
 	return annotate("set the legal hold of", n, s.changeLock(ctx, id, q))
 }
 
-// lockable returns the ID of a version that can have a lock.
-func (s *Session) lockable(ctx context.Context, n foci.Name, id VersionID) (foci.Version, error) {
+// lockable describes a version that can have a lock.
+func (s *Session) lockable(ctx context.Context, n foci.Name, id VersionID) (ObjectVersion, error) {
 	v, err := s.StatVersion(ctx, n, id) // The read also refreshes the layout.
 	switch {
 	case (err == nil || foci.KindOf(err) == foci.NotFound) && !s.client.layout.Load().IsLocked(n.Bucket):
-		return foci.Version{}, wire.NoObjectLockError(n.Bucket)
+		return v, wire.NoObjectLockError(n.Bucket)
 	case err == nil && v.DeleteMarker:
-		return foci.Version{}, foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", v.ID)
+		return v, foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", v.ID)
 	}
-	return v.Cursor, err
+	return v, err
 }
 
 // changeLock sends a change, based on the lock's latest revision.
-func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock) (err error) {
-	if q.Version, err = s.lockable(ctx, q.Name, id); err != nil {
+func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock) error {
+	v, err := s.lockable(ctx, q.Name, id)
+	if err == nil && v.ID == NullVersion { // Unversioned content may need a copy to become a version.
+		v, err = s.inOrder(ctx, "", q.Name, func(s *Session) (ObjectVersion, error) {
+			_, err := editVersions(ctx, s, q.Name, func(cfg quorum.Config) *versioning.Machine[versioning.Current] {
+				return versioning.NewConvert(cfg, q.Name, foci.Version{})
+			})
+			if err != nil {
+				return ObjectVersion{}, err
+			}
+			return s.lockable(ctx, q.Name, NullVersion)
+		})
+	}
+	if err != nil {
 		return err
 	}
+	q.Version = v.Cursor
 	for range maxTries {
 		read, err := s.callLock(ctx, wire.ObjectLock{Name: q.Name, Version: q.Version})
 		if err != nil {
@@ -167,10 +183,14 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 		if err != nil {
 			return nil, err
 		}
-		for i, g := range cfg.Plan.Groups {
+		groups := slices.DeleteFunc(slices.Clone(cfg.Plan.Groups), func(g foci.Group) bool { return !s.client.peer.Reachable(g, q.About()) })
+		if len(groups) == 0 {
+			groups = cfg.Plan.Groups
+		}
+		for i, g := range groups {
 			attempt, now := q, s.client.peer.Now()
 			attempt.Target = wire.Target{Epoch: cfg.Plan.Epoch, Group: g, Trace: traceOf(ctx)}
-			share := (cfg.Deadline - now) / time.Duration(len(cfg.Plan.Groups)-i)
+			share := (cfg.Deadline - now) / time.Duration(len(groups)-i)
 			msg, _, err := s.client.peer.Call(ctx, &attempt, foci.Reg, now+share)
 			if reply, ok := msg.(*wire.ObjectLockReply); ok && err == nil {
 				return reply, nil
@@ -178,6 +198,8 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			switch foci.KindOf(err) {
 			case foci.Denied, foci.Invalid, foci.NotFound, foci.PreconditionFailed, foci.Conflict, foci.Gone:
 				return nil, err
+			case foci.NoQuorum: // Another replica would lack the same groups.
+				return nil, lockFailure(ctx, q.Action, err)
 			}
 			failed = err
 		}
@@ -185,8 +207,12 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			break
 		}
 	}
-	if q.Action == wire.ReadLock {
-		return nil, orCanceled(ctx, &foci.Error{Kind: foci.NoQuorum, Msg: "no replica could read the lock", Err: failed})
+	return nil, lockFailure(ctx, q.Action, failed)
+}
+
+func lockFailure(ctx context.Context, action wire.LockAction, failed error) error {
+	if action == wire.ReadLock {
+		return orCanceled(ctx, &foci.Error{Kind: foci.NoQuorum, Msg: "no replica could read the lock", Err: failed})
 	}
-	return nil, &foci.Error{Kind: foci.OutcomeUnknown, Msg: "no replica confirmed the change", Fix: "repeat the request", Err: failed}
+	return &foci.Error{Kind: foci.OutcomeUnknown, Msg: "no replica confirmed the change", Fix: "repeat the request", Err: failed}
 }

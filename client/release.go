@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -30,6 +31,9 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 	}
 	if len(parts) == 0 || !s.client.peer.CanShare(ctx, n.Bucket) {
 		return nil
+	}
+	if s.client.layout.Load().IsLocked(n.Bucket) {
+		return annotate("release", n, s.releaseLocked(ctx, n, parts))
 	}
 	uploads := s.client.peer.Uploads(foci.Recovery)
 	eg, ctx := errgroup.WithContext(ctx)
@@ -62,4 +66,15 @@ func (s *Session) hold(ctx context.Context, to foci.Name, head record.Head) erro
 		})
 	}
 	return eg.Wait()
+}
+
+// releaseLocked releases parts in a bucket with object lock. Only storage nodes may change the reference
+// records there, and they do so before they let a client free a chunk. The claims on shared parts expire by age.
+func (s *Session) releaseLocked(ctx context.Context, n foci.Name, parts []Part) error {
+	for i := range parts {
+		if err := s.free(ctx, n, []record.Manifest{parts[i].manifest}); err != nil && !errors.Is(err, foci.ErrLocked) {
+			return err
+		}
+	}
+	return nil
 }

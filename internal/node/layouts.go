@@ -145,6 +145,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	if q.SetBucket != nil {
 		return ls.setBucket(ctx, q, commit)
 	}
+	if b := q.Bucket; b != nil && b.Remove && ls.isLocked(b.Name) {
+		return ls.removeLockedBucket(ctx, q, commit)
+	}
 	if b := q.Bucket; b != nil && b.FileSystem && !b.Remove {
 		return ls.createFileSystem(ctx, q, commit)
 	}
@@ -242,6 +245,8 @@ func describeChange(next *layout.Layout) *status.Change {
 // buildLayout returns the layout that results from applying q to l.
 func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
 	switch b := q.Bucket; {
+	case b != nil && b.Remove && l.IsLocked(b.Name):
+		return nil, errBucketChanged
 	case b != nil && b.Remove:
 		if err := l.CheckRemoval(b.Name, b.FileSystem); err != nil {
 			return nil, err

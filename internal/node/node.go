@@ -93,6 +93,7 @@ func (n *Node) createParts() {
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector,
 		awaiting:    awaiting,
 		quotas:      newQuotaGuard(e, n.backends),
+		lockChecks:  newSlots(maxLockChecks, "too many object locks are being checked on this node", 20*time.Millisecond),
 		readRepairs: newSlots(maxReadRepairs, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.admin = &adminService{
@@ -191,7 +192,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
 		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go
 		serve.On(rs.usage),                                          // usage.go
-		serve.On(rs.objectLock),                                     // object_lock.go
+		serve.On(asyncIfLocal(rs.objectLock)),                       // object_lock.go
 		serve.On(rs.backupKey),                                      // backup_key.go
 		serve.On(rs.referenced),                                     // heads.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go

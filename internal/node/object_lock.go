@@ -1,10 +1,168 @@
 package node
 
 import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/objectlock"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
+// This file runs the machines of package objectlock for a replica.
+
+const (
+	maxLockChecks    = 2048            // concurrent operations on lock records, divided among principals
+	lockCheckTimeout = 8 * time.Second // short enough for a client to try each of three replicas
+)
+
+var (
+	errNodeOwned = &foci.Error{
+		Kind: foci.Denied, Msg: "this bucket protects locked versions, and only storage nodes may change it", Fix: "leave the bucket as it is", Err: foci.Cause(foci.ErrLocked),
+	}
+	errOldLockClient = &foci.Error{Kind: foci.Invalid, Msg: "the bucket has object lock, which this client's release does not support", Fix: "upgrade the client"}
+)
+
+// isStorageNode reports whether a request comes from a node of the layout. A member that stores nothing,
+// such as a separate S3 gateway, has all rights but is not a storage node.
+func isStorageNode(l *layout.Snapshot, from *mesh.Identity) bool {
+	return from.Role == foci.RoleData && l.Node(from.Node) != nil
+}
+
+// guardAndStore stores a complete record and responds. In a bucket with object lock the record must first
+// be admitted, which waits for other nodes. A node's own gateway has the node's identity, so only the
+// repairs of storage nodes are exempt.
+func (rs *replicaService) guardAndStore(in *mesh.Incoming, m *wire.Store) {
+	l, r := rs.layout.Load(), &m.Record
+	switch locked := l.IsLocked(r.Name.Bucket); {
+	case l.IsNodeOwned(r.Name.Bucket) && !isStorageNode(l, &in.From):
+		in.Fail(errNodeOwned)
+	case !locked && m.Lock != record.Lock{}:
+		in.Fail(wire.NoObjectLockError(r.Name.Bucket))
+	case !locked, m.Repair && isStorageNode(l, &in.From):
+		rs.admitAndStore(in, m)
+	case !m.Repair && wire.PredatesProtection(in.From.Protocol):
+		in.Fail(errOldLockClient)
+	default:
+		rs.withLockSlot(in, &m.Target, r.ID, func(b *store.Backend) {
+			err := rs.admitLocked(b, m, l.Buckets[r.Name.Bucket].ObjectLock, in.From.Rights.Allows(rights.Admin, ""))
+			if m.Bypass && r.Op == record.OpErase {
+				e, _ := record.ErasureOf(r.Meta) // the record is valid
+				rs.auditLock(in, "lock.bypass", r.Name, e.ID, nil, err)
+			}
+			if err != nil {
+				in.Fail(err)
+				return
+			}
+			rs.admitAndStore(in, m)
+		})
+	}
+}
+
+// withLockSlot runs f on its own goroutine, or fails the request.
+func (rs *replicaService) withLockSlot(in *mesh.Incoming, t *wire.Target, id foci.ID, f func(*store.Backend)) {
+	b := rs.quorumBackend(in, t, &id)
+	if b == nil || rs.peerOrFail(in) == nil {
+		return
+	}
+	slot, err := rs.lockChecks.take(in.From.Who())
+	if err != nil {
+		in.Fail(err)
+		return
+	}
+	rs.tasks.Go(func() {
+		defer rs.lockChecks.release(slot)
+		f(b)
+	})
+}
+
+// admitLocked returns an error if object lock forbids storing a record on b.
+func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) error {
+	r := &m.Record
+	unknown := slices.DeleteFunc(objectlock.Statements(r), func(s objectlock.Statement) bool {
+		set, err := b.VersionSet(&wire.VersionSet{ID: r.ID, Only: s.ID, Limit: 1})
+		return err == nil && objectlock.IsKnown(s, &set)
+	})
+	class := foci.Reg
+	if objectlock.FreesChunk(r) {
+		class = foci.Recovery
+	}
+	_, err := rs.runLock(r.Name.Bucket, r.ID, class, func(cfg quorum.Config) *objectlock.Machine {
+		return objectlock.NewAdmit(cfg, objectlock.Admission{Store: m, Setting: setting, Statements: unknown, Admin: admin})
+	})
+	switch kind := foci.KindOf(err); {
+	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict:
+		return err
+	}
+	// The outcome of a change to a lock record may be unknown, but the record is not stored. Busy tells the client so.
+	return &foci.Error{Kind: foci.Busy, Msg: "cannot check the object lock: " + err.Error(), RetryAfter: 100 * time.Millisecond}
+}
+
+func (rs *replicaService) runLock(bucket string, id foci.ID, class foci.Class, build func(quorum.Config) *objectlock.Machine) (objectlock.Record, error) {
+	p := rs.peer.Load()
+	cfg, err := p.Config(bucket, id, foci.Quorum, p.Now()+lockCheckTimeout)
+	if err != nil {
+		return objectlock.Record{}, err
+	}
+	m := build(cfg)
+	p.RunAndWait(rs.running, m, peer.Op{ID: id, Bucket: bucket, Class: class, Deadline: cfg.Deadline})
+	return m.Result()
+}
+
+// objectLock serves a request to read or change the lock of a version.
 func (rs *replicaService) objectLock(in *mesh.Incoming, m *wire.ObjectLock) {
-	in.Fail(wire.NoObjectLockError(m.Name.Bucket))
+	rs.traceArrival(in, &m.Target)
+	rs.withLockSlot(in, &m.Target, m.About(), func(*store.Backend) {
+		rec, err := rs.applyLock(m, in.From.Rights)
+		switch {
+		case err != nil && foci.KindOf(err) == foci.PreconditionFailed: // the client repeats the request
+		case m.Action == wire.SetRetention && m.Bypass:
+			rs.auditLock(in, "lock.bypass", m.Name, m.Version, map[string]any{"mode": m.Lock.Mode, "retain_until": m.Lock.Date()}, err)
+		case m.Action == wire.SetLegalHold && m.Lock.Hold == record.HoldOff:
+			rs.auditLock(in, "lock.hold.lift", m.Name, m.Version, nil, err)
+		}
+		if err != nil {
+			in.Fail(err)
+			return
+		}
+		reply := wire.ObjectLockReply{Epoch: m.Epoch, Lock: rec.Lock, Revision: rec.Revision}
+		in.Reply(reply.Append(nil), nil)
+	})
+}
+
+func (rs *replicaService) applyLock(m *wire.ObjectLock, may rights.Rights) (none objectlock.Record, err error) {
+	bucket := m.Name.Bucket
+	switch setting := rs.layout.Load().Buckets[bucket].ObjectLock; {
+	case m.Name.Validate() != nil || m.Version.IsZero():
+		return none, foci.Errorf(foci.Invalid, "the request does not name a version of an object")
+	case !setting.Enabled:
+		return none, wire.NoObjectLockError(bucket)
+	case m.Action == wire.ReadLock:
+		return rs.runLock(bucket, m.About(), foci.Reg, func(cfg quorum.Config) *objectlock.Machine { return objectlock.NewRead(cfg, m.Name, m.Version) })
+	case !may.Allows(rights.Write, bucket):
+		return none, &foci.Error{Kind: foci.Denied, Msg: "changing a lock requires the right to write to bucket " + bucket, Fix: "use a credential with the right " + bucket + "=rw"}
+	case setting.Pending:
+		return none, objectlock.ErrPending
+	}
+	return rs.runLock(bucket, m.About(), foci.Reg, func(cfg quorum.Config) *objectlock.Machine {
+		degraded := slices.ContainsFunc(cfg.Plan.Groups, func(g foci.Group) bool { return !rs.peer.Load().Reachable(g, m.About()) })
+		return objectlock.NewChange(cfg, objectlock.Change{ObjectLock: m, Admin: may.Allows(rights.Admin, ""), Degraded: degraded})
+	})
+}
+
+// auditLock records a request that weakens a lock with the admin right.
+func (e *env) auditLock(in *mesh.Incoming, action string, n foci.Name, version foci.Version, detail any, err error) {
+	if err != nil { // A refusal is recorded as a denial.
+		return
+	}
+	entry := in.AuditEntry(action)
+	entry.Bucket, entry.Key, entry.Request, entry.Detail = n.Bucket, n.Key, version.String(), detail
+	e.cfg.Audit.Change(entry, nil)
 }

@@ -77,6 +77,9 @@ func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest,
 		}
 		return next, err
 	})
+	if err == nil && commit && q.SetBucket.ObjectLock != nil {
+		next, err = ls.confirmObjectLock(ctx, q.SetBucket.Name, next)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 			return
 		}
 		m.Evidence = initialEvidence(&in.From)
-		rs.admitAndStore(in, m)
+		rs.guardAndStore(in, m)
 	})
 }
 

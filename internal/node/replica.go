@@ -30,6 +30,7 @@ type replicaService struct {
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
 	readRepairs *slots          // one slot per read repair done for a reader
+	lockChecks  *slots          // one slot per operation on lock records
 }
 
 // quorumBackend is [replicaService.backend] for requests whose responses count towards a quorum, such as gets, puts

@@ -94,8 +94,9 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 		b.Encryption = *c.Encryption
 	}
 	if c.ObjectLock != nil {
+		pending := b.ObjectLock.Pending || !b.ObjectLock.Enabled
 		b.ObjectLock = *c.ObjectLock
-		b.ObjectLock.Enabled, b.ObjectLock.Closing = true, false
+		b.ObjectLock.Enabled, b.ObjectLock.Pending, b.ObjectLock.Closing = true, pending, false
 	}
 	if c.QuotaBytes != nil {
 		b.Quota.Bytes = *c.QuotaBytes

@@ -33,12 +33,22 @@ func (l *Layout) IsNodeOwned(bucket string) bool {
 // CloseBucket returns a layout in which a bucket with object lock refuses new versions, or accepts them
 // again if the closing argument is false. Every request with an older epoch becomes stale.
 func (l *Layout) CloseBucket(name string, closing bool) (*Layout, error) {
+	return l.editObjectLock(name, func(b *record.BucketLock) { b.Closing = closing })
+}
+
+// ConfirmObjectLock returns a layout in which the versions of a bucket can be locked. The caller must have
+// checked that every node of the bucket has a layout with the bucket's object lock.
+func (l *Layout) ConfirmObjectLock(name string) (*Layout, error) {
+	return l.editObjectLock(name, func(b *record.BucketLock) { b.Pending = false })
+}
+
+func (l *Layout) editObjectLock(name string, edit func(*record.BucketLock)) (*Layout, error) {
 	next := l.next()
 	b := next.Buckets[name]
 	if !b.ObjectLock.Enabled {
 		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket with object lock", "foci bucket ls lists the buckets")
 	}
-	b.ObjectLock.Closing = closing
+	edit(&b.ObjectLock)
 	next.Buckets[name] = b
 	next.recordSwitch([]TokenRange{{}}) // the whole ring
 	return next.validated()

@@ -34,12 +34,14 @@ type Host interface {
 	Note(id foci.TraceID, format string, args ...any)
 }
 
-// Config configures Paths. All fields except Self are required.
+// Config configures Paths. All fields except Self and Unlisted are required.
 type Config struct {
 	Self foci.NodeID // zero for a transport client
 
 	Membership Membership
 	Host       Host
+	// Unlisted reports whether a member is not a node of the layout.
+	Unlisted func(foci.NodeID) bool
 }
 
 // Paths tracks the paths from this process to all nodes. It is safe for

@@ -20,6 +20,11 @@ func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, 
 	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {
 		return f.Method, f.Head
 	}
+	return wrapped(requester, f)
+}
+
+// wrapped returns a request together with the identity of its requester.
+func wrapped(requester *mesh.Identity, f *wire.Forward) (wire.Method, []byte) {
 	m := wire.Relayed{Requester: requester.Principal, Rights: requester.Rights, Protocol: requester.Protocol, Method: f.Method, Head: f.Head}
 	return wire.MethodRelayed, m.Append(make([]byte, 0, len(f.Head)+256))
 }

@@ -80,6 +80,8 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 // CheckBucketChange fails unless every node of l supports the settings that c changes.
 func (p *Peer) CheckBucketChange(ctx context.Context, l *layout.Snapshot, c *layout.BucketChange) error {
 	switch {
+	case c.ObjectLock != nil && !l.IsLocked(c.Name):
+		return p.checkProtocol(ctx, l, wire.ProtocolProtection, "locked versions", "enabling object lock for a bucket needs all nodes")
 	case c.NeedsProtection():
 		return p.CheckProtection(ctx, l)
 	case !l.ObjectModel:
@@ -100,6 +102,15 @@ func (p *Peer) EnableObjectModel(ctx context.Context, why string) error {
 // AwaitOwners waits until no majority of the owners of any object of a bucket has a layout older than
 // the given epoch. This process must already have that epoch.
 func (p *Peer) AwaitOwners(ctx context.Context, bucket string, epoch foci.Epoch) error {
+	return p.awaitOwners(ctx, bucket, epoch, false)
+}
+
+// AwaitAllOwners is like [Peer.AwaitOwners], but waits for every node that stores the bucket.
+func (p *Peer) AwaitAllOwners(ctx context.Context, bucket string, epoch foci.Epoch) error {
+	return p.awaitOwners(ctx, bucket, epoch, true)
+}
+
+func (p *Peer) awaitOwners(ctx context.Context, bucket string, epoch foci.Epoch, all bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var polls sync.WaitGroup
 	defer polls.Wait()
@@ -118,7 +129,7 @@ func (p *Peer) AwaitOwners(ctx context.Context, bucket string, epoch foci.Epoch)
 			})
 		}
 	}
-	for !l.Fenced(groups, func(n foci.NodeID) bool { return !behind[n] }) {
+	for all && len(behind) > 0 || !l.Fenced(groups, func(n foci.NodeID) bool { return !behind[n] }) {
 		select {
 		case n := <-adopted:
 			delete(behind, n)

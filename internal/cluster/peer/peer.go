@@ -84,7 +84,7 @@ func New(cfg Config) (*Peer, error) {
 
 // wire creates the components of the peer and connects them.
 func (p *Peer) wire() (err error) {
-	p.paths = pathfinder.New(pathfinder.Config{Self: p.cfg.Mesh.Node, Membership: p, Host: pathsHost{p}})
+	p.paths = pathfinder.New(pathfinder.Config{Self: p.cfg.Mesh.Node, Membership: p, Host: pathsHost{p}, Unlisted: p.isUnlisted})
 	p.ops = oprunner.New(oprunner.Config{
 		Paths: p.paths, Layouts: planner{p}, Traces: p.traces, Now: p.Now,
 		Stall: p.cfg.Stall, Resends: p.cfg.Resends, MaxOps: p.cfg.MaxOps, MaxHeld: p.cfg.MaxHeld, Linger: p.cfg.Linger,

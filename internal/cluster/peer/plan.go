@@ -128,3 +128,9 @@ func (p planner) Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.G
 func (p planner) Need(epoch foci.Epoch, deadline time.Duration, notify func(*layout.Snapshot)) {
 	p.NeedLayout(epoch, deadline, notify)
 }
+
+// isUnlisted reports whether a member is not a node of the current layout.
+func (p *Peer) isUnlisted(id foci.NodeID) bool {
+	l := p.Layout()
+	return l == nil || l.Node(id) == nil
+}

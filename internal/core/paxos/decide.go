@@ -86,7 +86,7 @@ func (p *Proposer) confirm(now time.Duration) quorum.Out {
 		if p.err != nil {
 			p.last = p.lost()
 		}
-		return p.End()
+		return p.endApplied(now, p.union.header.ID, p.union.replicaState.Base)
 	}
 	return p.fold(now, record.Entry{}, p.keep)
 }
@@ -118,7 +118,7 @@ func (p *Proposer) stored(now time.Duration, w *quorum.Write, changes bool) quor
 		p.confirmed = p.ballot
 		return p.propose(now)
 	case err == nil: // the decided result is confirmed
-		return p.End()
+		return p.endApplied(now, p.union.header.ID, p.ballot)
 	case w.Outbid():
 		return p.retry(now, p.ballot)
 	case !changes && len(p.sent) == 0: // the record only confirmed other clients' changes

@@ -65,7 +65,7 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	}
 	switch e := &c.Edit; {
 	case e.Kind == Clear:
-		if h.Older = p.migrating; !p.migrating { // otherwise versions with lower IDs may still be imported
+		if h.Older = p.migrating; !p.migrating && !p.cfg.Plan.Locked { // otherwise versions with lower IDs may still be imported
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		}
 		op = record.OpEmpty
@@ -80,7 +80,7 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 		if !e.NullID.IsZero() {
 			h.NullID = e.NullID
 		}
-	case e.Kind == Extend, c.Record.Op == record.OpAppend && u.replicaState.Exists():
+	case !p.cfg.Plan.Locked && (e.Kind == Extend || c.Record.Op == record.OpAppend && u.replicaState.Exists()):
 		h.ID, h.Written, h.Null = prev.ID, p.ballot, prev.Null
 	default:
 		return p.newVersion(op, h)
@@ -93,7 +93,7 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 // next record must state them again. Otherwise a delayed Keep fact would bring a version back.
 func (p *Proposer) formerVersions() foci.Version {
 	switch u := p.union; {
-	case p.migrating, u.header.Older, !u.header.ID.IsZero(), mutant.On(mutant.FloorForgotten):
+	case p.migrating, p.cfg.Plan.Locked, u.header.Older, !u.header.ID.IsZero(), mutant.On(mutant.FloorForgotten):
 		return foci.Version{}
 	case u.replicaState.BaseOp.IsVersioned():
 		return u.replicaState.Base

@@ -71,12 +71,14 @@ func (p *Proposer) versionedRecord(rec *record.Record, l *record.Lineage, meta [
 	var h record.VersionHeader
 	if changes {
 		rec.Op, h = p.successor()
+		p.forObjectLock(&h)
 		if p.headers == nil {
 			p.headers = map[foci.Version]record.VersionHeader{}
 		}
 		p.headers[p.ballot] = h
 	} else {
 		rec.Op, h = p.confirmation(meta)
+		p.forObjectLock(&h)
 	}
 	if !rec.Op.HoldsVersion() && len(l.Fences) > 0 {
 		rec.Op = record.OpFencedEmpty
@@ -91,6 +93,8 @@ func (p *Proposer) release(now time.Duration) quorum.Out {
 	c, h := &p.change, p.headers[p.ballot]
 	var fact record.Record
 	switch {
+	case p.cfg.Plan.Locked && h.ID == p.ballot && h.Replaces.ID.IsZero():
+		return p.endApplied(now, h.ID, p.ballot)
 	case !h.Replaces.ID.IsZero():
 		fact = h.Replaces.Record(c.Record.ID, c.Record.Name)
 	case !h.ID.IsZero() && c.Edit.Kind != Write:

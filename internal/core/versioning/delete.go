@@ -98,11 +98,11 @@ func (o *operation) find(now time.Duration, c *Current, id foci.Version, next st
 // IDs, so that replicas can drop their erasures.
 func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next step) quorum.Out {
 	store := func(now time.Duration, andOlder bool) quorum.Out {
-		o.changed = true
+		o.erasing, o.changed = !o.changed, true
 		return o.store(now, record.Erasure{ID: id, AndOlder: andOlder}.Record(o.id, o.name), next)
 	}
 	switch {
-	case o.cfg.Plan.Migrating, !c.ID.IsZero() && c.ID.Less(id):
+	case o.cfg.Plan.Migrating, o.cfg.Plan.Locked, !c.ID.IsZero() && c.ID.Less(id):
 		return store(now, false)
 	case id == c.ID && !c.Header.Older:
 		return store(now, true)
@@ -143,7 +143,9 @@ func (o *operation) eraseReplaced(now time.Duration, c *Current, next step) quor
 	if c.Header.Replaces.ID.IsZero() {
 		return next(now)
 	}
-	return o.store(now, c.Header.Replaces.Record(o.id, o.name), next)
+	e := c.Header.Replaces
+	e.AndOlder = e.AndOlder && !o.cfg.Plan.Locked
+	return o.store(now, e.Record(o.id, o.name), next)
 }
 
 // newest finds the newest version below an ID that is not erased. If there is none and wrap is

@@ -1,6 +1,7 @@
 package versioning
 
 import (
+	"errors"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -47,6 +48,7 @@ type operation struct {
 	id   foci.ID
 
 	changed   bool // a change was sent, so a failure leaves the outcome unknown
+	erasing   bool // the only change so far is an erasure that is being stored
 	offered   bool // an import has sent its record as the current version
 	needsCopy bool
 	restarts  int
@@ -89,9 +91,14 @@ func (o *operation) restart(now time.Duration, again step) quorum.Out {
 func (o *operation) store(now time.Duration, rec record.Record, next step) quorum.Out {
 	w := quorum.NewRepeat(o.cfg, rec)
 	return o.Begin(now, w, func(now time.Duration) quorum.Out {
+		first := o.erasing
+		o.erasing = false
 		switch _, err := w.Result(); {
 		case err == nil:
 			return next(now)
+		case errors.Is(err, foci.ErrLocked):
+			o.changed = o.changed && !first // if a replica may have stored the erasure, err says so
+			return o.fail(err)
 		case w.Outbid() || w.Lagging():
 			return o.restart(now, func(now time.Duration) quorum.Out { return o.storeAgain(now, rec, next) })
 		default:
@@ -122,7 +129,7 @@ func (o *operation) propose(now time.Duration, c paxos.Change, next, again step)
 		switch kind := foci.KindOf(err); {
 		case err == nil:
 			return next(now)
-		case kind == foci.PreconditionFailed, kind == foci.OutcomeUnknown:
+		case kind == foci.PreconditionFailed, kind == foci.OutcomeUnknown && !errors.Is(err, foci.ErrLocked):
 			return o.restart(now, again)
 		}
 		o.needsCopy = p.NeedsCopy()

@@ -176,3 +176,22 @@ func classifyByNext(r, next *record.Record) (Need, error) {
 	}
 	return Superseded, nil
 }
+
+// ClassifyLocked is [Classify] for a bucket with object lock. There a client may have forged the lineage of
+// the next record. A record that stores a version again is therefore kept until a newer record of that
+// version replaces it, because a Keep fact that names it may already be on another replica.
+func ClassifyLocked(r *record.Record, log View) (Need, error) {
+	need, err := Classify(r, log)
+	if err != nil || need != Superseded || r.Op != record.OpVersion {
+		return need, err
+	}
+	h, err := record.VersionHeaderOf(r.Meta)
+	if err != nil || h.ID == r.Version {
+		return need, err
+	}
+	row, err := rowOf(h.ID, log)
+	if err != nil || !r.Version.Less(row.At) {
+		return Undecided, err
+	}
+	return Superseded, nil
+}

@@ -30,7 +30,7 @@ type Cause uint8
 const (
 	CauseNoSpace    Cause = 1 // [foci.ErrNoSpace]
 	CauseFileSystem Cause = 2 // [foci.ErrFileSystem]
-	CauseLocked     Cause = 8 // [foci.ErrLocked]
+	CauseLocked     Cause = 3 // [foci.ErrLocked]
 )
 
 // Overload says which kind of overload made a node refuse a request. Zero means that the

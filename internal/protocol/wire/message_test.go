@@ -62,6 +62,8 @@ func samples() []codec.Message {
 		&Pulled{Epoch: 3, Logs: []FetchReply{{Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true}}},
 		&Uploads{Target: target, Refuse: true, Uploads: []Upload{{Object: foci.ID{1}, Upload: foci.UploadID{2}, Version: foci.Version{Time: 3, Nonce: 4}}}},
 		&Removed{Target: target, Destroy: true, Objects: []Tombstone{{Object: foci.ID{1}, Version: v}}},
+		&ObjectLock{Target: target, Name: foci.Name{Bucket: "b", Key: "k"}, Version: v, Action: SetRetention, Lock: record.Lock{Mode: record.Governance, Until: 5}, Bypass: true, Revision: 2},
+		&ObjectLockReply{Epoch: 3, Lock: record.Lock{Hold: record.HoldOn}, Revision: 1},
 		&Referenced{Target: target, Object: foci.ID{1}, Upload: foci.UploadID{2}}, &ReferencedReply{Epoch: 3, Base: v, Referenced: true},
 		&Verdicts{Epoch: 3, Yes: []bool{true, false}},
 		&Generations{Founding: true, Generations: []Generation{{Backend: foci.BackendID{1}, Birth: foci.Birth{2}, Began: LogPos{Segment: 3, Offset: 4}, End: LogPos{Segment: 5, Offset: 6}, New: true}}},
@@ -93,7 +95,7 @@ func fresh(i int) codec.Message {
 	return []codec.Message{
 		&Error{}, &Routes{}, &Routes{}, &Routes{}, &Digest{}, &Versions{}, &Watch{}, &Watched{}, &Beacon{}, &Empty{}, &Ask{}, &Query{}, &QueryReply{}, &Store{}, &StoreReply{}, &Have{}, &HaveReply{}, &Hint{}, &HintReply{},
 		&Fetch{}, &FetchReply{}, &List{}, &ListReply{}, &record.Manifest{}, &record.ChunkMeta{},
-		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
+		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &ObjectLock{}, &ObjectLockReply{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{},
 	}[i]

@@ -59,7 +59,7 @@ func (s *Store) Append(b []byte) []byte {
 		b = append(b, byte(s.Access))
 	}
 	if locks {
-		b = codec.AppendBool(s.Lock.Append(b), s.Bypass)
+		b = codec.AppendBool(s.Lock.Append(append(b, 1)), s.Bypass)
 	}
 	return b
 }
@@ -79,7 +79,7 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
-	if s.LockOptions = (LockOptions{}); r.More() {
+	if s.LockOptions = (LockOptions{}); r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
 	}

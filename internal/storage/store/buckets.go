@@ -22,6 +22,8 @@ type Buckets interface {
 	Retentions() map[string]compaction.Retention
 	// VersioningOf returns the versioning state of a bucket.
 	VersioningOf(bucket string) record.Versioning
+	// IsLocked reports whether a bucket has object lock.
+	IsLocked(bucket string) bool
 }
 
 // defaultBuckets is a Buckets in which every bucket has the default settings.
@@ -32,6 +34,7 @@ func (defaultBuckets) SetOf(string) uint32                         { return 0 }
 func (defaultBuckets) Sets() []uint32                              { return nil }
 func (defaultBuckets) Retentions() map[string]compaction.Retention { return nil }
 func (defaultBuckets) VersioningOf(string) record.Versioning       { return record.VersioningOff }
+func (defaultBuckets) IsLocked(string) bool                        { return false }
 
 func (b *Backend) setOf(bucket string) uint32 { return b.opts.Buckets().SetOf(bucket) }
 

@@ -116,7 +116,7 @@ func (g *Garbage) findExpired(id *foci.ID, x *Expired) error {
 // classifyHead adds a versioned head to x.
 func (g *Garbage) classifyHead(r *record.Record, s *index.Summary, now int64, x *Expired) error {
 	log := &logView{g.reader, &r.ID, s}
-	need, err := versionset.Classify(r, log)
+	need, err := g.history.classify(r, log)
 	if err != nil || need == versionset.Needed {
 		return err
 	}

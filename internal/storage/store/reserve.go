@@ -44,7 +44,7 @@ func (i *item) spaceToLeave(reserve int64) int64 {
 // helpsDeleting reports whether a deletion or garbage collection may depend on the record.
 func helpsDeleting(r *record.Record) bool {
 	effect := r.Effect()
-	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket)
+	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket)
 }
 
 // refuseRegular fails the batch's items that are not allowed to use the remaining disk space.

@@ -22,12 +22,20 @@ func (hp *historyPolicy) keepsVersioned(r *record.Record, s *index.Summary, now 
 		return true, nil
 	}
 	log := &logView{hp.reader, &r.ID, s}
-	need, err := versionset.Classify(r, log)
+	need, err := hp.classify(r, log)
 	if err != nil || need != versionset.Superseded {
 		return need != versionset.Dead, err
 	}
 	replaced, err := log.replacedAt(r)
 	return replaced > now-int64(hp.retentionOf(r.Name.Bucket).Age), err
+}
+
+// classify decides whether a versioned record or a fact is still needed.
+func (hp *historyPolicy) classify(r *record.Record, log *logView) (versionset.Need, error) {
+	if hp.opts.Buckets().IsLocked(r.Name.Bucket) {
+		return versionset.ClassifyLocked(r, log)
+	}
+	return versionset.Classify(r, log)
 }
 
 // logView implements [versionset.View] with the index. Its rows may be newer than its summary. That

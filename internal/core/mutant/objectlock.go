@@ -1,0 +1,29 @@
+package mutant
+
+// These mutants break rules of object lock; see package objectlock.
+const (
+	// OneClockTrusted ends a retention by the fastest clock, and starts a default retention by the slowest.
+	OneClockTrusted Name = "one-clock-trusted"
+	// ComplianceBypassed lets an administrator bypass a compliance retention.
+	ComplianceBypassed Name = "compliance-bypassed"
+	// ReleaseUnrecorded accepts an erasure without marking the lock record as released.
+	ReleaseUnrecorded Name = "release-unrecorded"
+	// ReleasedLocked acknowledges a lock on a version that is released.
+	ReleasedLocked Name = "released-locked"
+	// AdoptedByQuorum locks a version that is older than the bucket's object lock after asking only a quorum.
+	AdoptedByQuorum Name = "adopted-by-quorum"
+	// RepairTrusted accepts a client's repair that no replica holds.
+	RepairTrusted Name = "repair-trusted"
+	// HeaderTrusted does not validate the facts in a version header.
+	HeaderTrusted Name = "header-trusted"
+	// FloorAccepted accepts an erasure of all older versions if its own ID may be erased.
+	FloorAccepted Name = "floor-accepted"
+	// KeepTrusted accepts a Keep fact without looking for its record.
+	KeepTrusted Name = "keep-trusted"
+	// ContentUnchecked lets a version be stored again with other content.
+	ContentUnchecked Name = "content-unchecked"
+	// TakenIDAccepted stores a new version although its ID has the lock record of another request.
+	TakenIDAccepted Name = "taken-id-accepted"
+	// LockedUnkept acknowledges a new version before a quorum has its Keep fact.
+	LockedUnkept Name = "locked-unkept"
+)

@@ -1,0 +1,116 @@
+package objectlock
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versioning"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+var (
+	errTaken    = foci.Errorf(foci.Outbid, "another request has already used the new version's ID")
+	errNotEmpty = foci.Errorf(foci.Outbid, "the object still has versions")
+	errAlters   = lockedError("in a bucket with object lock, only the tags and the ACL of a version can change", "write a new version instead")
+	errClosing  = &foci.Error{
+		Kind: foci.Busy, Msg: "the bucket is being removed", Fix: "if the removal was interrupted, repeat it or set the bucket's object lock again", RetryAfter: 100 * time.Millisecond,
+	}
+	// ErrPending refuses a lock while some node may still accept the deletions of an older layout.
+	ErrPending error = &foci.Error{
+		Kind: foci.Busy, Msg: "not every node has confirmed the bucket's object lock yet", Fix: "start all nodes, then enable object lock again", RetryAfter: 100 * time.Millisecond,
+	}
+)
+
+// admitVersioned admits a record with a version header.
+func (m *Machine) admitVersioned(now time.Duration, a *Admission, next step) quorum.Out {
+	r := &a.Store.Record
+	h, _ := record.VersionHeaderOf(r.Meta)                    // the record is valid
+	if !h.Older || h.Erased.AndOlder || h.Replaces.AndOlder { // without Older, readers would skip the version set
+		return m.fail(errHeader)
+	}
+	return m.validate(now, a, a.Statements, func(now time.Duration) quorum.Out {
+		switch {
+		case !r.Op.HoldsVersion():
+			return m.requireEmpty(now, foci.Version{}, next)
+		case h.ID != r.Version:
+			return m.restate(now, r, h.ID, next)
+		case r.Op == record.OpMarker:
+			return next(now)
+		}
+		return m.create(now, a, FingerprintOf(r), next)
+	})
+}
+
+// create makes sure that a new version has a lock record. All replicas of the version race to create it.
+func (m *Machine) create(now time.Duration, a *Admission, content Fingerprint, next step) quorum.Out {
+	lock, setting := a.Store.Lock, &a.Setting
+	switch {
+	case setting.Closing:
+		return m.fail(errClosing)
+	case setting.Pending && (lock != record.Lock{} || setting.Mode != 0):
+		return m.fail(ErrPending)
+	}
+	again := func(now time.Duration) quorum.Out { return m.create(now, a, content, next) }
+	return m.read(now, a.Store.Record.Version, func(now time.Duration, s *snapshot) quorum.Out {
+		switch {
+		case s.Content == content && s.Requested == lock: // if it is released, the version was deleted after it was stored
+			return next(now)
+		case !s.base.IsZero() && mutant.On(mutant.TakenIDAccepted):
+			return next(now)
+		case !s.base.IsZero():
+			return m.fail(errTaken)
+		}
+		s.Record = Record{Lock: lock, Requested: lock, Content: content}
+		if lock.Mode != 0 || setting.Mode == 0 {
+			return m.write(now, s, next, again)
+		}
+		return m.clocks(now, func(now time.Duration, t interval) quorum.Out {
+			s.Lock.Mode, s.Lock.Until = setting.Mode, setting.End(t.latest)
+			return m.write(now, s, next, again)
+		})
+	})
+}
+
+// restate admits a record that stores an existing version again.
+func (m *Machine) restate(now time.Duration, r *record.Record, version foci.Version, next step) quorum.Out {
+	return m.ifBound(now, version, func(now time.Duration, content Fingerprint) quorum.Out {
+		if FingerprintOf(r) != content && !mutant.On(mutant.ContentUnchecked) {
+			return m.fail(errAlters)
+		}
+		return next(now)
+	}, next)
+}
+
+// ifBound continues with check if a version's content is fixed, and otherwise with next. It creates a
+// missing lock record, so that no new version can take an ID about which a record already exists.
+func (m *Machine) ifBound(now time.Duration, version foci.Version, check stepWith[Fingerprint], next step) quorum.Out {
+	return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
+		switch {
+		case s.base.IsZero():
+			return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.ifBound(now, version, check, next) })
+		case s.Released || !s.isBound():
+			return next(now)
+		}
+		return check(now, s.Content)
+	})
+}
+
+// requireEmpty fails if the object has a version below the given ID, or any version if that ID is zero. A
+// tombstone would hide the versions from listings.
+func (m *Machine) requireEmpty(now time.Duration, before foci.Version, next step) quorum.Out {
+	scan := versioning.NewScan(m.cfg, m.name, versioning.Range{Before: before})
+	return m.Begin(now, scan, func(now time.Duration) quorum.Out {
+		switch page, err := scan.Result(); {
+		case err != nil:
+			return m.fail(err)
+		case page.Live() != nil:
+			return m.fail(errNotEmpty)
+		case page.Next.IsZero():
+			return next(now)
+		default:
+			return m.requireEmpty(now, page.Next, next)
+		}
+	})
+}

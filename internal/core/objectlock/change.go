@@ -1,0 +1,108 @@
+package objectlock
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versioning"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+const needsAll = "the first lock of a version that is older than the bucket's object lock needs every group"
+
+var (
+	errReleased = &foci.Error{
+		Kind: foci.NotFound, Msg: "the version cannot be locked, because its deletion has begun", Fix: "if the version is still readable, copy it and lock the copy",
+	}
+	errChanged   = foci.Errorf(foci.PreconditionFailed, "another request has changed the version's lock")
+	errHoldRight = lockedError("lifting a legal hold requires the admin right", "use the credential of an administrator")
+	errDegraded  = &foci.Error{Kind: foci.NoQuorum, Msg: needsAll, Fix: "run foci nodes to see which nodes are down"}
+	errAltered   = &foci.Error{
+		Kind: foci.Conflict, Msg: "the version cannot be locked, because its content differs from the content in its lock record", Fix: "copy the version and lock the copy",
+	}
+)
+
+// Change describes a request to set the retention or the legal hold of a version.
+type Change struct {
+	*wire.ObjectLock
+	Admin bool // Admin reports whether the requester has the admin right.
+	// Degraded reports that some group is unreachable. A change that needs every group then fails at once.
+	Degraded bool
+}
+
+// NewChange returns a machine that applies a change. The result is the changed lock record.
+//
+// The machine fails with Denied if the lock forbids the change, with NotFound if the version is missing or
+// released, and with PreconditionFailed if the request's revision is outdated.
+func NewChange(cfg quorum.Config, q Change) *Machine {
+	m := newMachine(cfg, q.Name)
+	m.start = func(now time.Duration) quorum.Out {
+		return m.read(now, q.Version, func(now time.Duration, s *snapshot) quorum.Out {
+			old, lock := s.Lock, changed(s.Lock, q.ObjectLock)
+			store := func(now time.Duration) quorum.Out {
+				return m.pin(now, q.Version, s, func(now time.Duration) quorum.Out {
+					s.Lock, s.Revision = lock, s.Revision+1
+					return m.write(now, s, func(time.Duration) quorum.Out { return m.finish(s.Record) }, m.start)
+				})
+			}
+			switch {
+			case s.Released && !mutant.On(mutant.ReleasedLocked):
+				return m.fail(errReleased)
+			case s.Revision == q.Revision+1 && lock == old: // an earlier attempt took effect
+				return m.finish(s.Record)
+			case s.Revision != q.Revision:
+				return m.fail(errChanged)
+			case q.Degraded && !s.isBound():
+				return m.fail(errDegraded)
+			case old.Hold == record.HoldOn && lock.Hold != record.HoldOn && !q.Admin:
+				return m.fail(errHoldRight)
+			case lock.Mode == old.Mode && lock.Until >= old.Until:
+				return store(now)
+			}
+			return m.unlessRetained(now, &old, q.Bypass && q.Admin, "shorten the retention or change its mode", store)
+		})
+	}
+	return m
+}
+
+// changed returns the lock that results from a request.
+func changed(l record.Lock, q *wire.ObjectLock) record.Lock {
+	if q.Action == wire.SetLegalHold {
+		l.Hold = q.Lock.Hold
+	} else {
+		l.Mode, l.Until = q.Lock.Mode, q.Lock.Until
+	}
+	return l
+}
+
+// pin checks that a version exists, stores its Keep fact, and sets its fingerprint in s.
+//
+// Until the fingerprint is set, single replicas may hold an erasure or other content of the version from
+// before the bucket had object lock. Repair would spread those records later, so pin then asks all groups.
+func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next step) quorum.Out {
+	cfg := m.cfg
+	if !s.isBound() && !mutant.On(mutant.AdoptedByQuorum) {
+		cfg.Level = foci.All
+	}
+	p := versioning.NewPin(cfg, m.name, version)
+	return m.Begin(now, scoped{p, m.name}, func(now time.Duration) quorum.Out {
+		rec, err := p.Result()
+		switch {
+		case err != nil && foci.KindOf(err) != foci.NotFound && !s.isBound():
+			return m.fail(foci.Errorf(foci.KindOf(err), "%s: %w", needsAll, err))
+		case err != nil:
+			return m.fail(err)
+		case rec.Op != record.OpVersion:
+			return m.fail(foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", version))
+		}
+		content := FingerprintOf(&rec)
+		if s.isBound() && s.Content != content {
+			return m.fail(errAltered)
+		}
+		s.Content = content
+		return next(now)
+	})
+}

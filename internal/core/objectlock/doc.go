@@ -1,0 +1,30 @@
+// Package objectlock decides which records a replica accepts from a client in a bucket with object lock.
+// docs/internals/object-lock.md explains the design.
+//
+// A version has a lock [Record], a small object that only storage nodes change, by compare-and-set. The
+// record holds the version's retention, its legal hold and a fingerprint of its content, or says that the
+// version is released for deletion. A released record stays released.
+//
+// To store a record that is not a repair by a storage node, a replica does the following, in order:
+//
+//  1. Call [Statements], and drop those for which [IsKnown] is true.
+//  2. Run [NewAdmit]. Refuse the record if it fails.
+//  3. Store the record under the epoch of its request.
+//
+// A replica serves a [wire.ObjectLock] request with [NewRead] or [NewChange].
+//
+// Invariants:
+//
+//  1. A replica stores an erasure only after the version's lock record is released. A change of the lock
+//     is a compare-and-set on the same record, so it either precedes the release or fails.
+//  2. A lock record is released only if it has no legal hold, and its retention is bypassed or has ended
+//     by the clocks of a quorum.
+//  3. Every record that holds a version has the fingerprint in the version's lock record.
+//  4. A Keep fact names only a record of its version that a quorum holds.
+//  5. A lock is acknowledged only after a quorum has a Keep fact for the version. No later header can
+//     then make the version look like a losing ballot.
+//  6. A chunk is replaced only after its upload is dead; see package claims.
+//
+// The machines need the rights of a storage node. Their plan is that of the version's bucket, and they
+// set the scope of their requests themselves. The package has no goroutines, locks or clock.
+package objectlock

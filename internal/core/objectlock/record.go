@@ -1,0 +1,98 @@
+package objectlock
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// RecordName returns the name of a version's lock record.
+func RecordName(n foci.Name, version foci.Version) foci.Name {
+	id := foci.ObjectID(n)
+	return foci.Name{Bucket: rights.LocksOf(n.Bucket), Key: hex.EncodeToString(codec.AppendVersion(id[:sha256.Size], version))}
+}
+
+// Record is the content of a lock record. A missing record is like the zero value.
+type Record struct {
+	Lock record.Lock
+	// Requested is the lock that the version's writer asked for. It lets each replica recognize the same write.
+	Requested record.Lock
+	// Content is zero for a delete marker, and until the first lock of a version that is older than the
+	// bucket's object lock. Such a version cannot be protected yet.
+	Content  Fingerprint
+	Revision uint64 // Revision counts the changes by [NewChange].
+	Released bool   // Released reports that replicas may erase the version.
+}
+
+const recordFormat = 1
+
+// Append appends the binary encoding to b.
+func (r *Record) Append(b []byte) []byte {
+	b = r.Requested.Append(r.Lock.Append(append(b, recordFormat)))
+	return codec.AppendBool(codec.AppendU64(append(b, r.Content[:]...), r.Revision), r.Released)
+}
+
+// Decode reads the encoding that Append writes.
+func (r *Record) Decode(from *codec.Reader) {
+	if from.U8() != recordFormat {
+		from.Fail()
+	}
+	r.Lock.Decode(from)
+	r.Requested.Decode(from)
+	from.Fixed(r.Content[:])
+	if r.Revision, r.Released = from.U64(), from.Bool(); from.More() {
+		from.Fail()
+	}
+}
+
+// isBound reports whether the version's content is fixed.
+func (r *Record) isBound() bool { return r.Content != Fingerprint{} }
+
+// Fingerprint identifies the parts of a version that must not change. It is a SHA-256 hash, because a
+// client can construct collisions of a record's own hash.
+type Fingerprint [sha256.Size]byte
+
+// FingerprintOf returns the fingerprint of a complete, valid record that holds a version.
+func FingerprintOf(r *record.Record) (f Fingerprint) {
+	h, _ := record.VersionHeaderOf(r.Meta) // the record is valid
+	b := codec.AppendVersion(codec.AppendVersion([]byte{byte(r.Op)}, h.ID), h.Written)
+	b = codec.AppendBool(codec.AppendBool(codec.AppendBool(b, h.Null), r.Manifest), r.Encryption.IsCustomer())
+	b = codec.AppendBytes(codec.AppendU64(b, r.Size), fixedMeta(record.ContentMeta(r.Op, r.Meta)))
+	sum := sha256.New()
+	_, _ = sum.Write(b) // never fails
+	_, _ = sum.Write(r.Payload)
+	sum.Sum(f[:0])
+	return f
+}
+
+// fixedMeta encodes the part of a version's metadata that must not change. S3 allows changing the tags and
+// the ACL of a locked version, and the gateway stores them as two strings in a JSON object. All other
+// metadata is fixed, because readers may need it to decode or decrypt the content.
+func fixedMeta(meta []byte) (fixed []byte) {
+	if len(meta) == 0 {
+		return nil
+	}
+	whole := append([]byte{0}, meta...)
+	d := json.NewDecoder(bytes.NewReader(meta))
+	if open, err := d.Token(); err != nil || open != json.Delim('{') || !json.Valid(meta) {
+		return whole
+	}
+	for d.More() {
+		var value json.RawMessage
+		token, err := d.Token()
+		name, ok := token.(string)
+		if err != nil || !ok || d.Decode(&value) != nil {
+			return whole
+		}
+		if name != "tags" && name != "s3_acl" || value[0] != '"' {
+			fixed = codec.AppendBytes(codec.AppendString(append(fixed, 1), name), value)
+		}
+	}
+	return fixed
+}

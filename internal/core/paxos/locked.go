@@ -1,0 +1,41 @@
+package paxos
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// In a bucket with object lock, a proposer follows three more rules; see package objectlock.
+//
+//  1. No header erases older versions in bulk, or claims that there are none.
+//  2. An append adds a version, because the content of a version never changes.
+//  3. A new version is acknowledged only after a quorum has its Keep fact.
+
+// forObjectLock applies the first rule to a header.
+func (p *Proposer) forObjectLock(h *record.VersionHeader) {
+	if p.cfg.Plan.Locked {
+		h.Older, h.Erased.AndOlder, h.Replaces.AndOlder = true, false, false
+	}
+}
+
+// endApplied ends a change whose result is decided. The current version has the given ID, and a quorum
+// holds that version in the record at. If another version has followed the change, that version's header
+// has already stated the Keep fact.
+func (p *Proposer) endApplied(now time.Duration, id, at foci.Version) quorum.Out {
+	c := &p.change.Record
+	if !p.cfg.Plan.Locked || p.version.IsZero() || p.version != id || c.Op == record.OpRemove || mutant.On(mutant.LockedUnkept) {
+		return p.End()
+	}
+	w := quorum.NewRepeat(p.cfg, record.Keep{ID: id, At: at}.Record(c.ID, c.Name))
+	return p.Begin(now, w, func(time.Duration) quorum.Out {
+		if _, err := w.Result(); err != nil {
+			p.version = foci.Version{}
+			return p.fail(err)
+		}
+		return p.End()
+	})
+}

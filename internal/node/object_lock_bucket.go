@@ -1,0 +1,129 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// confirmObjectLock completes a change that has enabled object lock. It waits until every node of the
+// bucket has that layout, because a single node with an older layout would accept any erasure, and repair
+// would spread the erasure. It returns the layout in which versions can be locked.
+func (ls *layoutService) confirmObjectLock(ctx context.Context, name string, enabled *layout.Layout) (*layout.Layout, error) {
+	if !enabled.Buckets[name].ObjectLock.Pending {
+		return enabled, nil
+	}
+	if err := ls.peer.Load().AwaitAllOwners(ctx, name, enabled.Epoch); err != nil {
+		return nil, err
+	}
+	return ls.changeLayout(ctx, true, "all nodes enforce the object lock of bucket "+name, func(l *layout.Snapshot) (*layout.Layout, error) {
+		if l.LastSwitch() > enabled.Epoch {
+			return nil, errBucketChanged
+		}
+		return l.ConfirmObjectLock(name)
+	})
+}
+
+var errBucketChanged = &foci.Error{Kind: foci.Busy, Msg: "another layout change has intervened", Fix: "try again", RetryAfter: 50 * time.Millisecond}
+
+// removeLockedBucket removes a bucket with object lock. Removal ends the protection, so the node does not
+// rely on the client's check that the bucket is empty. It closes the bucket to new versions, checks the
+// replicas, and then either removes the bucket or opens it again.
+func (ls *layoutService) removeLockedBucket(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	name := q.Bucket.Name
+	if err := ls.layout.Load().CheckRemoval(name, q.Bucket.FileSystem); err != nil {
+		return nil, err
+	}
+	leave, err := ls.takeTurn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if err := ls.requireNoVersions(ctx, name); err != nil { // Do not disturb the writers of a bucket that is in use.
+		return nil, err
+	}
+	closed, err := ls.changeLayout(ctx, commit, "bucket "+name+" is closed for its removal", func(l *layout.Snapshot) (*layout.Layout, error) { return l.CloseBucket(name, true) })
+	if err != nil {
+		return nil, err
+	}
+	if !commit {
+		return describeChange(closed), nil
+	}
+	p, next := ls.peer.Load(), closed
+	if err = p.AwaitLayout(ctx, closed.Epoch, p.Now()+changeTimeout); err == nil {
+		err = ls.requireNoVersions(ctx, name)
+	}
+	if err == nil {
+		next, err = ls.changeLayout(ctx, true, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+			if l.LastSwitch() > closed.Epoch { // The bucket may have been open in between.
+				return nil, errBucketChanged
+			}
+			return l.RemoveBucket(name)
+		})
+	}
+	if err != nil {
+		ls.reopenBucket(name)
+		return nil, err
+	}
+	return describeChange(next), nil
+}
+
+func (ls *layoutService) reopenBucket(name string) {
+	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
+	defer cancel()
+	_, err := ls.changeLayout(ctx, true, "bucket "+name+" is not removed", func(l *layout.Snapshot) (*layout.Layout, error) { return l.CloseBucket(name, false) })
+	if err != nil && foci.KindOf(err) != foci.NotFound {
+		ls.log.Warn("a bucket refuses new versions after a failed removal: set its object lock again", "bucket", name, "err", err)
+	}
+}
+
+const (
+	emptyChecks     = 5 // The last deletions may still be on their way to some replicas.
+	emptyCheckPause = 200 * time.Millisecond
+	usageTimeout    = 3 * time.Second
+)
+
+// requireNoVersions fails unless a quorum of a bucket's groups holds no version of any object. Every
+// acknowledged version is in one of those groups.
+func (ls *layoutService) requireNoVersions(ctx context.Context, name string) error {
+	for range emptyChecks {
+		l := ls.layout.Load()
+		groups := l.GroupsOf(name)
+		needs := foci.Quorum.Need(len(groups))
+		for _, g := range groups {
+			if !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && !ls.isEmptyOn(ctx, l.Epoch, &b, name) }) {
+				needs--
+			}
+			if needs == 0 {
+				return nil
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(emptyCheckPause):
+		}
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "bucket " + name, Msg: "cannot be removed: the bucket has object lock, and too few groups confirm that it has no versions",
+		Fix: "delete all versions, and run foci nodes to see which nodes are down",
+	}
+}
+
+// isEmptyOn reports whether a backend confirms that it holds no version of a bucket.
+func (ls *layoutService) isEmptyOn(ctx context.Context, epoch foci.Epoch, b *layout.Backend, bucket string) bool {
+	p := ls.peer.Load()
+	q := &wire.Usage{Target: wire.Target{Epoch: epoch, Group: b.Group, Backend: b.ID}, Buckets: []string{bucket}}
+	msg, _, err := p.Call(ctx, q, foci.Reg, p.Now()+usageTimeout)
+	reply, ok := msg.(*wire.UsageReply)
+	return err == nil && ok && !slices.ContainsFunc(reply.Buckets, func(u wire.BucketUsage) bool { return u.Usage.Objects != 0 || u.Usage.Versions != 0 })
+}
+
+func (ls *layoutService) isLocked(bucket string) bool {
+	l := ls.layout.Load()
+	return l != nil && l.IsLocked(bucket)
+}
