@@ -37,6 +37,9 @@ enough groups to see every such write.
 Each file system is saved as of one moment. Its mounts cannot make changes while the command copies
 its metadata to memory and to a file in $TMPDIR.
 
+Encrypted objects stay encrypted in the backup. Keep a copy of the nodes' master key file, because a
+restore needs it.
+
 The backup is complete once DIR contains manifest.json. If the command is interrupted, run it again:
 it verifies and keeps the complete files, and fetches the rest.
 
@@ -76,8 +79,8 @@ may write to the cluster during the restore.
 
 File systems are recreated, and can be mounted when the command has finished.
 
-The whole backup is verified first, and nothing is stored if it is damaged. If the command is
-interrupted, run it again to resume.
+The whole backup is verified first, and nothing is stored if it is damaged, or if the nodes lack a
+master key that the backup needs. If the command is interrupted, run it again to resume.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 
