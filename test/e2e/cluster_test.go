@@ -303,6 +303,9 @@ var held struct {
 	ports []func()
 }
 
+// maxSaid is the capacity of a safeBuffer.
+const maxSaid = 1 << 20
+
 // safeBuffer keeps what several processes say, up to a bound.
 type safeBuffer struct {
 	mu sync.Mutex
@@ -310,10 +313,9 @@ type safeBuffer struct {
 }
 
 func (s *safeBuffer) Write(p []byte) (int, error) {
-	const most = 1 << 20
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.b = append(s.b, p[:min(len(p), most-min(most, len(s.b)))]...)
+	s.b = append(s.b, p[:min(len(p), maxSaid-min(maxSaid, len(s.b)))]...)
 	return len(p), nil
 }
 

@@ -1,0 +1,114 @@
+package e2e
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// needles maps the description of a secret to the byte strings that would reveal it.
+type needles map[string][][]byte
+
+// add adds a secret in raw form, in hexadecimal, and in base64 at each of the three alignments.
+func (n needles) add(what string, secret []byte) {
+	digits := hex.EncodeToString(secret)
+	n[what] = append(n[what], secret, []byte(digits), []byte(strings.ToUpper(digits)))
+	for skip := range 3 {
+		whole := secret[skip:][:(len(secret)-skip)/3*3]
+		n[what] = append(n[what], base64.StdEncoding.AppendEncode(nil, whole), base64.URLEncoding.AppendEncode(nil, whole))
+	}
+}
+
+// in returns the descriptions of the secrets that b reveals.
+func (n needles) in(b []byte) (found []string) {
+	for what, forms := range n {
+		for _, form := range forms {
+			if bytes.Contains(b, form) {
+				found = append(found, what)
+				break
+			}
+		}
+	}
+	return found
+}
+
+// below returns a file for each secret that a file below dir reveals.
+func (n needles) below(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	found := map[string]string{}
+	must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			var b []byte
+			b, err = os.ReadFile(path)
+			for _, what := range n.in(b) {
+				found[what] = path
+			}
+		}
+		if os.IsNotExist(err) { // A running node has removed the file.
+			return nil
+		}
+		return err
+	}))
+	return found
+}
+
+// addMasterKeys adds the keys of a master key file, and returns them.
+func (n needles) addMasterKeys(t *testing.T, path string) *keyring.Masters {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	must(t, err)
+	masters, err := keyring.Parse(text)
+	must(t, err)
+	added := 0
+	for _, word := range strings.Fields(string(text)) {
+		if key, err := hex.DecodeString(word); err == nil && len(key) == keyring.KeySize {
+			n.add("a master key", key)
+			added++
+		}
+	}
+	if added != len(masters.List()) {
+		t.Fatalf("found %d of the file's %d master keys", added, len(masters.List()))
+	}
+	return masters
+}
+
+// addBackupKeys adds the cluster's data keys, and the keys of a backup's files.
+func (n needles) addBackupKeys(t *testing.T, masters *keyring.Masters, dir string) {
+	t.Helper()
+	m, err := archive.ReadManifest(vfs.OS(), dir)
+	must(t, err)
+	byID := map[keyring.ID]*keyring.DataKey{}
+	for _, d := range m.DataKeys {
+		key, err := masters.Unwrap(&d)
+		must(t, err)
+		n.add("a data key", key.Bytes())
+		byID[d.ID] = &d
+	}
+	unwrap := func(w archive.WrappedKey) ([]byte, error) {
+		k, err := masters.BackupKey(byID[w.DataKey], w.Wrapped)
+		if err == nil {
+			n.add("the key of a backup file", k.Key)
+		}
+		return k.Key, err
+	}
+	for _, f := range m.Files {
+		_, _, err := archive.VerifyWith(vfs.OS(), dir, f.Name, unwrap, func(int64) error { return nil })
+		must(t, err)
+	}
+	for _, f := range m.FileSystemFiles() {
+		_, err := archive.ReadFileSystemFileWith(vfs.OS(), dir, f.Name, unwrap, func(string, []byte, string) error { return nil })
+		must(t, err)
+	}
+	if n["a data key"] == nil || n["the key of a backup file"] == nil {
+		t.Fatal("the backup has no keys")
+	}
+}
