@@ -63,6 +63,13 @@ func (t *tally) add(r *record.Record) error {
 	if r.Op == record.OpChunk {
 		return t.chunk(r)
 	}
+	var head record.Head
+	if r.Manifest {
+		var err error
+		if head, err = record.DecodeHead(r.Payload); err != nil {
+			return err
+		}
+	}
 	for _, u := range t.unassigned {
 		if u.key != r.Name.Key {
 			t.counts.Shared += uint64(u.chunks)
@@ -73,6 +80,11 @@ func (t *tally) add(r *record.Record) error {
 			return foci.Errorf(foci.Corrupt, "object %v is out of order", r.Name)
 		}
 		t.finish()
+		for i := range head { // A copy may share the chunks of the object before it.
+			if u, ok := t.current[head[i].Upload]; ok {
+				t.unassigned[head[i].Upload] = u
+			}
+		}
 		t.current, t.unassigned = t.unassigned, t.current
 		clear(t.unassigned)
 		t.object, t.version = r.ID, foci.Version{}
@@ -85,15 +97,9 @@ func (t *tally) add(r *record.Record) error {
 	if !t.version.Less(r.Version) {
 		return foci.Errorf(foci.Corrupt, "version %v of %v is out of order", r.Version, r.Name)
 	}
-	if r.Manifest {
-		head, err := record.DecodeHead(r.Payload)
-		if err != nil {
-			return err
-		}
-		for i := range head {
-			if !t.has(&head[i]) {
-				return foci.Errorf(foci.Corrupt, "version %v of %v references chunks that are missing from the file", r.Version, r.Name)
-			}
+	for i := range head {
+		if !t.has(&head[i]) {
+			return foci.Errorf(foci.Corrupt, "version %v of %v references chunks that are missing from the file", r.Version, r.Name)
 		}
 	}
 	t.version = r.Version
