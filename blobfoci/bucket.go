@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"gocloud.dev/blob"
@@ -135,7 +134,7 @@ func (b *store) ListPaged(ctx context.Context, opts *driver.ListOptions) (*drive
 }
 
 // Copy implements driver.Bucket. The copy shares the chunks of a large blob. A blob that was appended
-// to passes through this process, so that the copy gets a correct MD5.
+// to is read first, so that the copy gets a correct MD5. The copy of an encrypted blob is encrypted.
 func (b *store) Copy(ctx context.Context, dstKey, srcKey string, opts *driver.CopyOptions) error {
 	source, err := b.s.Open(ctx, b.name(srcKey), client.OpenOptions{})
 	if err != nil {
@@ -151,9 +150,11 @@ func (b *store) Copy(ctx context.Context, dstKey, srcKey string, opts *driver.Co
 		_, err = source.CopyTo(ctx, b.name(dstKey), client.PutOptions{})
 		return err
 	}
-	r, sum := source.Range(0, -1), newDigest()
-	defer r.Close()
-	_, err = b.s.Put(ctx, b.name(dstKey), io.TeeReader(r, sum), info.Size, client.PutOptions{Meta: func() ([]byte, error) { return a.encode(sum) }})
+	sum := newDigest()
+	if _, err := source.WriteTo(sum); err != nil {
+		return err
+	}
+	_, err = source.CopyTo(ctx, b.name(dstKey), client.PutOptions{Meta: func() ([]byte, error) { return a.encode(sum) }})
 	return err
 }
 
