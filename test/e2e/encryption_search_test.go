@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/backup/archive"
-	"github.com/foci-store/foci/internal/protocol/keyring"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
