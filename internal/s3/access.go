@@ -310,7 +310,7 @@ func (c *call) receiveACL(canned func(string) (iam.ACL, error)) (iam.ACL, error)
 	case in.size == 0:
 		return nil, s3err.MissingHeader
 	default:
-		acl, err = s3xml.ReadACL(in)
+		acl, err = s3xml.ReadNewACL(in, ownerID)
 	}
 	if err == nil {
 		err = in.rest()

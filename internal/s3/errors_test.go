@@ -52,3 +52,20 @@ func TestRefusedWriteHeaders(t *testing.T) {
 	d.want(d.do("HEAD", target, ""), 404, "")
 	d.want(d.do("PUT", target, "", from, "X-Amz-Object-Annotation-Directive: EXCLUDE"), 200, "")
 }
+
+// An ACL that names another owner is refused. A grant to that owner would otherwise be dropped.
+func TestACLCannotChangeOwner(t *testing.T) {
+	d := newDoor(t)
+	d.want(d.do("PUT", "/acl-owner", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
+	d.want(d.do("PUT", "/acl-owner/a", "content"), 200, "")
+	acl := func(owner string) string {
+		return "<AccessControlPolicy><Owner><ID>" + owner + `</ID></Owner><AccessControlList><Grant>` +
+			`<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser"><ID>alice</ID></Grantee>` +
+			"<Permission>READ</Permission></Grant></AccessControlList></AccessControlPolicy>"
+	}
+	for _, target := range []string{"/acl-owner/a?acl", "/acl-owner?acl"} {
+		d.want(d.do("PUT", target, acl("alice")), 400, "cannot change the owner")
+		d.want(d.do("PUT", target, acl(ownerID)), 200, "")
+		d.want(d.do("GET", target, ""), 200, "<ID>alice</ID>")
+	}
+}

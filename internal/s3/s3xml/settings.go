@@ -83,11 +83,25 @@ func NewACL(o Owner, others iam.ACL) *ACL {
 // maxGrants limits the number of grants in an ACL.
 const maxGrants = 100
 
-// ReadACL reads the body of PutBucketAcl or PutObjectAcl and returns the grants to everyone except the owner.
+// ReadNewACL reads the body of PutBucketAcl or PutObjectAcl. It fails unless the document names the given
+// owner, because an ACL cannot change the owner.
+func ReadNewACL(r io.Reader, ownerID string) (iam.ACL, error) {
+	acl, owner, err := readACL(r)
+	if err == nil && owner.ID != ownerID {
+		return nil, s3err.Argument("CanonicalUser/ID", owner.ID, "An ACL cannot change the owner. Set the owner's ID to %q.", ownerID)
+	}
+	return acl, err
+}
+
+// ReadACL reads a stored ACL and returns the grants to everyone except the owner.
 func ReadACL(r io.Reader) (iam.ACL, error) {
-	var owner Owner
-	all := iam.ACL{}
-	err := read(r, "AccessControlPolicy", func(x *xml.Decoder, e *xml.StartElement) error {
+	acl, _, err := readACL(r)
+	return acl, err
+}
+
+func readACL(r io.Reader) (all iam.ACL, owner Owner, err error) {
+	all = iam.ACL{}
+	err = read(r, "AccessControlPolicy", func(x *xml.Decoder, e *xml.StartElement) error {
 		switch e.Name.Local {
 		case "Owner":
 			return x.DecodeElement(&owner, e)
@@ -124,7 +138,7 @@ func ReadACL(r io.Reader) (iam.ACL, error) {
 	if err == nil && owner.ID == "" {
 		err = s3err.MalformedACL
 	}
-	return all, err
+	return all, owner, err
 }
 
 // Ownership is the response to GetBucketOwnershipControls.
