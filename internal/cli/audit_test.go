@@ -5,6 +5,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,7 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/testing/testports"
@@ -215,6 +219,25 @@ func TestAuditOfDenials(t *testing.T) {
 		"s3 DeleteObjects client/alice photos one AccessDenied",
 		"metrics GET /metrics",
 	}, "allowed", "5ec7e7")
+}
+
+// A mount opens its file system with volume.Open. The node logs the requests that the mount's credential
+// does not allow.
+func TestAuditOfDeniedMount(t *testing.T) {
+	n := serveAudited(t)
+	mustRun(t, "fs", "create", "home")
+	for name, rights := range map[string]string{"stranger": "photos=rw", "reader": "home=r"} {
+		mustRun(t, "credential", name, "--key", "cluster.key", "--rights", rights, "--out", name)
+		c, err := client.Dial(t.Context(), client.Config{Remotes: []string{os.Getenv("FOCI_REMOTE")}, Credential: name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := volume.Open(t.Context(), c, "home", volume.Options{}); !errors.Is(err, foci.Denied) {
+			t.Errorf("%s mounts with %v, want %v", name, err, foci.Denied)
+		}
+		_ = c.Close()
+	}
+	n.expect("audit/denied.log", []string{"native query client/stranger home super", "native prepare client/reader home counter"})
 }
 
 // One node logs a change of the layout, and each replica logs a change of a user.
