@@ -9,7 +9,7 @@ import (
 
 // deviations lists the known differences between Foci and MinIO. Add an entry only if AWS does not support
 // MinIO's response, and make the entry as narrow as the difference.
-var deviations = slices.Concat(minioStatuses, minioObjects, minioVersions, minioListings, minioUploads, undocumented, fociDifferences)
+var deviations = slices.Concat(minioStatuses, minioObjects, minioVersions, minioListings, minioUploads, minioLocks, undocumented, fociDifferences)
 
 // Patterns for values.
 const (
@@ -120,7 +120,9 @@ var minioObjects = []deviation{
 	differs("GetObjectAttributes", "/ObjectSize", "0", none, "AWS returns the size of an empty object."),
 	differs("GetObjectAttributes", "/ObjectParts/.*", none, ".+", "Only a multipart object has parts.").
 		onlyIf(func(x *exchange, _ string) bool { return !strings.Contains(x.head(x.request)["etag"], "-") }),
-	differs("GetObjectAttributes", "/ObjectParts/MaxParts", "1000", "10000", "A page has at most 1,000 parts."),
+	differs("GetObjectAttributes", "/ObjectParts/MaxParts", "1000", "10000", "A page has at most 1,000 parts.").seldom(),
+	differs("(HeadObject after )?CopyObject", "x-amz-server-side-encryption", "AES256", none, "AWS never stores a copy unencrypted.").
+		onlyIf(func(x *exchange, field string) bool { return x.run.sourceEncryption == x.foci[field] }).diverging(),
 	differs("CopyObject", "etag|"+sumHeaders, none, ".+", "AWS returns the ETag and the checksum of a copy only in the body."),
 	differs("CopyObject", "/Checksum("+algorithms+")", base64Sum, none, "A copy keeps the checksum algorithm of its source."),
 	differs("HeadObject after CopyObject", sumHeaders, base64Sum, none, "A copy keeps the checksum algorithm of its source.").diverging(),
@@ -190,11 +192,13 @@ var minioVersions = []deviation{
 		onlyIf(func(x *exchange, field string) bool { return x.head(x.request)[field] == "true" }),
 	differs(reads+"|.*ObjectTagging", "allow|last-modified", `DELETE|\{time\}`, none, "AWS sends both headers for a delete marker.").onlyIf(failedWith("405")),
 	status("CopyObject|UploadPartCopy", `\?versionId=`, "400 InvalidRequest", "405 MethodNotAllowed", "A copy of a delete marker fails with 400."),
+	differs("DeleteObjects", "/Deleted/DeleteMarker(VersionId)?", "true|"+anyVersion, none, "AWS reports that the deleted version was a delete marker.").seldom().
+		onlyIf(func(x *exchange, field string) bool { return x.run.markers[x.foci[path.Dir(field)+"/VersionId"]] }),
 	differs("DeleteObjects", "/Deleted/DeleteMarkerVersionId", "null", none, "AWS names the null delete marker.").onlyIf(versioned),
 	differs("ListObjectVersions", "/DeleteMarker/(ETag|Size|StorageClass)", none, "|0|STANDARD", "A delete marker has no such elements."),
 	differs("ListObjectVersions", "/NextVersionIdMarker", "null", "", "AWS names the last version of a truncated page, also the null version."),
 	differs("(.* after )?CompleteMultipartUpload", `x-amz-version-id|entries|/Version/(VersionId|IsLatest)`, ".+", ".+",
-		"The state of versioning at the completion of an upload decides its version ID.").
+		"The state of versioning at the completion of an upload decides its version ID.").seldom().
 		onlyIf(func(x *exchange, _ string) bool {
 			u := x.run.began[x.cause.query.Get("uploadId")]
 			return (u == "Enabled") != (x.run.versioning == "Enabled")
@@ -227,11 +231,19 @@ var minioUploads = []deviation{
 	differs("CompleteMultipartUpload", "etag|x-amz-checksum-type|"+sumHeaders, none, ".+", "AWS returns the ETag and the checksum only in the body."),
 	differs("ListMultipartUploads|ListParts", "/Max(Uploads|Parts)", "1000", "10000", "A page has at most 1,000 entries."),
 	differs("ListMultipartUploads", "/Upload/((Initiator|Owner)/(ID|DisplayName)|StorageClass)", `\{owner\}|STANDARD`, "", "AWS fills in these elements."),
-	differs("GetObjectAttributes", "/ObjectParts/IsTruncated", "false", "true", "A page that has all parts is not truncated.").onlyIf(hasGaps),
+	differs("GetObjectAttributes", "/ObjectParts/IsTruncated", "false", "true", "A page that has all parts is not truncated.").seldom().onlyIf(hasGaps),
 	differs("(HeadObject after )?CompleteMultipartUpload", "/ChecksumCRC32C?|x-amz-checksum-crc32c?", "AAAAAA==", none, "An empty object has a checksum too.").seldom().diverging(),
 	differs("ListParts", "/Checksum(Algorithm|Type)", none, "", "AWS omits these elements if the upload has no algorithm."),
 	differs("ListParts", "/NextPartNumberMarker", "1|2|7", "0", "AWS names the last part of every page.").
 		onlyIf(func(x *exchange, _ string) bool { return x.foci["/IsTruncated"] == "false" }),
+}
+
+// minioLocks lists MinIO's deviations in buckets with object lock.
+var minioLocks = []deviation{
+	status("DeleteObject|PutObjectRetention", "", "403 AccessDenied", "400 InvalidRequest", "AWS denies access to a locked version.").
+		onlyIf(func(x *exchange, _ string) bool { return x.run.g.locks }),
+	status("GetObjectLegalHold|GetObjectRetention", "", "404 NoSuchObjectLockConfiguration", "400 NoSuchObjectLockConfiguration", "AWS gives this code the status 404."),
+	status("PutBucketVersioning", "Suspended", "409 InvalidBucketState", "400 InvalidBucketState", "AWS gives this code the status 409."),
 }
 
 // hasGaps reports whether the parts of the object were not numbered 1, 2, 3 and so on.
@@ -244,16 +256,18 @@ var undocumented = []deviation{
 	status("PutBucketTagging", "", "204", "200", "The reference shows both 200 and 204."),
 	status("GetObjectAttributes", `attributes=;$`, "400 InvalidRequest", "400 InvalidArgument", "No code is documented for a missing list of attributes."),
 	status("PutObject", "tagging: (a=1&a=2|=1);", "400 InvalidArgument", "400 InvalidTag", "No code is documented for a repeated or empty key in the header."),
-	status(reads, `range: bytes=-(1|20);|partNumber=1;`, "200", "206", "A Content-Range cannot describe a part of an empty object.").
+	status(reads, `range: bytes=-(1|20);|partNumber=1;`, "200", "206", "A Content-Range cannot describe a part of an empty object.").seldom().
 		onlyIf(func(x *exchange, _ string) bool { return x.foci["content-length"] == "0" }),
 	differs(reads+"|CopyObject|UploadPartCopy", "x-amz-(copy-source-)?version-id", anyVersion+"|null", none, "An error may name the version that it is about.").
 		onlyIf(failedWith("400|412|416")),
 	status("CopyObject", `versionId=null`, "400 InvalidRequest", "200", "An unversioned object is copied onto itself by its version ID.").seldom().
 		onlyIf(func(x *exchange, _ string) bool { return x.subject.key == x.key && !versioned(x, "") }),
-	status("GetObjectAttributes", "versionId=", "404 NoSuchKey", "405 MethodNotAllowed", "No code is documented for the attributes of a delete marker."),
+	status("GetObjectAttributes", "versionId=", "404 NoSuchKey", "405 MethodNotAllowed", "No code is documented for the attributes of a delete marker.").seldom(),
 	differs("CopyObject|UploadPartCopy", "x-amz-(delete-marker|version-id)", none, "true|"+anyVersion, "An error may describe the source's delete marker.").onlyIf(failedWith("404 NoSuchKey")),
 	differs("GetObjectAttributes", "/Checksum/Checksum("+algorithms+")", `.+-\d`, ".+", "A composite checksum may include the number of parts.").seldom().
 		onlyIf(func(x *exchange, field string) bool { return strings.HasPrefix(x.foci[field], x.minio[field]+"-") }),
+	status("UploadPartCopy", "range: bytes=1-9", "400 InvalidArgument", "416 InvalidRange", "No code is documented for a range beyond the source.").seldom(),
+	differs("(Get|Put)Object(Retention|LegalHold)", "x-amz-version-id", anyVersion, none, "The SDKs do not read this header from these responses."),
 	differs(listings, "/MaxKeys", "1000", "5000", "MaxKeys may be the requested or the effective limit.").with("max-keys=5000"),
 	differs("CompleteMultipartUpload", "/Location", ".+", ".+", "A URL may escape reserved characters.").onlyIf(sameKey),
 }
@@ -262,7 +276,7 @@ var undocumented = []deviation{
 var fociDifferences = []deviation{
 	differs(reads, "x-amz-storage-class", "STANDARD", none, "AWS omits the header for this class."),
 	status("DeleteObjects", "<Delete></Delete>", "200", "400 MalformedXML", "AWS requires at least one key."),
-	differs("GetObjectAttributes", "/ObjectParts/(NextPartNumberMarker|Part/PartNumber)", "[12]", "[27]", "AWS keeps the numbers of the parts.").onlyIf(hasGaps),
+	differs("GetObjectAttributes", "/ObjectParts/(NextPartNumberMarker|Part/PartNumber)", "[12]", "[27]", "AWS keeps the numbers of the parts.").seldom().onlyIf(hasGaps),
 	differs("DeleteObjects", "/Deleted/DeleteMarker", "false", none, "AWS omits the element unless it is true."),
 	differs("(.* after )?CopyObject", "etag|/ETag|/Version/ETag", `"[0-9a-f]{32}-\d"`, `"[0-9a-f]{32}"`, "AWS computes a new ETag for the copy of a multipart object.").diverging(),
 }

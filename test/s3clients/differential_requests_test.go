@@ -15,6 +15,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/aws/smithy-go/encoding/httpbinding"
 )
@@ -67,6 +68,8 @@ type generator struct {
 	nextPage *request
 	// suspends reports whether the generator may suspend and resume versioning.
 	suspends bool
+	// locks reports whether bucket has object lock.
+	locks bool
 }
 
 func (g *generator) one(of ...string) string { return of[g.IntN(len(of))] }
@@ -172,6 +175,7 @@ func (g *generator) put() *request {
 	r.body, r.subject = g.content(), newRequest("HeadObject", "HEAD", r.bucket, r.key)
 	g.describe(r)
 	g.maybe(r, 20, "Content-Md5", checksumOf("MD5", r.body))
+	g.maybe(r, 15, "X-Amz-Server-Side-Encryption", "AES256")
 	algorithm := g.algorithm()
 	g.maybe(r, 50, "X-Amz-Checksum-"+algorithm, checksumOf(algorithm, r.body))
 	if g.chance(50) {
@@ -350,11 +354,13 @@ func (g *generator) multipart() *request {
 	return r
 }
 
+var largePart = sync.OnceValue(func() string { return string(random(minPart)) })
+
 func (g *generator) part(r *request, u *openUpload) {
 	r.op, r.method, r.body = "UploadPart", "PUT", g.content()
 	r.query.Set("partNumber", g.one("1", "1", "2", "7"))
 	if r.query.Get("partNumber") == "1" && g.chance(60) {
-		r.body = string(random(minPart))
+		r.body = largePart()
 	}
 	g.maybe(r, 20, "Content-Md5", checksumOf("MD5", r.body))
 	if u.algorithm != "" {

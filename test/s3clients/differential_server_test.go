@@ -47,6 +47,7 @@ func startMinIO(t *testing.T) (string, keys) {
 	c.Env = []string{
 		"HOME=" + dir, "MINIO_ROOT_USER=" + k.AccessKey, "MINIO_ROOT_PASSWORD=" + k.SecretKey,
 		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
+		"MINIO_KMS_SECRET_KEY=default:" + checksumOf("SHA256", "a master key"),
 		"MINIO_CI_CD=on", // Otherwise MinIO rejects a directory on the root disk and reserves gigabytes of memory.
 	}
 	c.Stdout, c.Stderr = &log, &log

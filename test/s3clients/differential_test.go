@@ -18,13 +18,14 @@ import (
 // not occur. FOCI_DIFF_SEED, FOCI_DIFF_SEEDS and FOCI_DIFF_STEPS select another run.
 func TestDifferential(t *testing.T) {
 	addr, minioPair := startMinIO(t)
-	first, seeds, steps := envNumber(t, "FOCI_DIFF_SEED", 1), envNumber(t, "FOCI_DIFF_SEEDS", 6), envNumber(t, "FOCI_DIFF_STEPS", 500)
+	fociAddr, fociPair := ownCluster(t)
+	first, seeds, steps := envNumber(t, "FOCI_DIFF_SEED", 1), envNumber(t, "FOCI_DIFF_SEEDS", 7), envNumber(t, "FOCI_DIFF_STEPS", 500)
 	found := &findings{used: map[*deviation]bool{}, succeeded: map[string]int{}, examples: map[string][]string{}}
 	for seed := first; seed < first+seeds; seed++ {
 		server := func(addr string, k keys) *s3Server {
 			return &s3Server{t: t, addr: addr, pair: k, values: map[string]string{}, symbols: map[string]string{}}
 		}
-		c := &comparison{foci: server(endpoint, pair), minio: server(addr, minioPair), seed: seed, began: map[string]string{}, found: found}
+		c := &comparison{foci: server(fociAddr, fociPair), minio: server(addr, minioPair), seed: seed, markers: map[string]bool{}, began: map[string]string{}, found: found}
 		c.run(steps)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(found.examples)) {
@@ -35,7 +36,7 @@ func TestDifferential(t *testing.T) {
 		return
 	}
 	t.Log("requests that both servers accepted:", found.succeeded)
-	for op := range strings.SplitSeq("PutObject|CopyObject|DeleteObject|DeleteObjects|PutObjectTagging|GetObjectAttributes|"+reads+"|"+listings+"|"+uploadCalls, "|") {
+	for op := range strings.SplitSeq("PutObject|PutObjectRetention|PutObjectLegalHold|CopyObject|DeleteObject|DeleteObjects|PutObjectTagging|GetObjectAttributes|"+reads+"|"+listings+"|"+uploadCalls, "|") {
 		if n := found.succeeded[op]; n < 5 { // Failures and removed keys must not crowd out the comparison of results.
 			t.Errorf("%s succeeded only %d times", op, n)
 		}
@@ -67,20 +68,27 @@ type comparison struct {
 	// hadNoObject holds the keys of a versioned bucket that had no current object before the current
 	// step deleted them.
 	hadNoObject map[string]bool
+	// sourceEncryption is the encryption of the source of the current step's copy.
+	sourceEncryption string
+	// markers holds the IDs of the delete markers that MinIO has created.
+	markers map[string]bool
 	// began holds the state of versioning at the creation of each upload.
 	began map[string]string
 	found *findings
 }
 
-// run uses an unversioned bucket, a versioned bucket, or a bucket whose versioning changes, depending on
-// the seed. The first seed of every six also sends each invalid request once.
+// run uses an unversioned bucket, a versioned bucket, a bucket whose versioning changes, or a bucket with
+// object lock, depending on the seed. The first seed of every six also sends each invalid request once.
 func (c *comparison) run(steps int) {
 	bucket := fmt.Sprint("differential-", c.seed)
 	g := &generator{Rand: rand.New(rand.NewPCG(uint64(c.seed), 0)), bucket: bucket, other: bucket + "-other", versions: map[string][]string{}, suspends: c.seed%3 == 0}
 	for _, i := range g.Perm(len(differentialKeys))[:8] {
 		g.keys = append(g.keys, differentialKeys[i])
 	}
-	c.g = g
+	if c.g = g; c.seed%7 == 0 {
+		c.runLocks(steps)
+		return
+	}
 	c.do(newRequest("CreateBucket", "PUT", g.bucket, ""))
 	c.do(newRequest("CreateBucket", "PUT", g.other, ""))
 	c.do(c.fixedSource())
@@ -112,7 +120,7 @@ func (c *comparison) do(r *request) {
 	c.step++
 	if r.method != "GET" && r.method != "HEAD" {
 		c.g.nextPage = nil // MinIO restarts a key whose marked version has been deleted.
-		c.noteMissing(r)
+		c.noteState(r)
 	}
 	x := c.exchange(r, r)
 	c.compare(x)
@@ -130,8 +138,11 @@ func (c *comparison) do(r *request) {
 	}
 }
 
-// noteMissing sets hadNoObject for a request.
-func (c *comparison) noteMissing(r *request) {
+// noteState sets hadNoObject and sourceEncryption before a write.
+func (c *comparison) noteState(r *request) {
+	if r.op == "CopyObject" {
+		c.sourceEncryption = c.minio.exchange(r.subject, c.step)["x-amz-server-side-encryption"]
+	}
 	c.hadNoObject = map[string]bool{}
 	if !strings.HasPrefix(r.op, "DeleteObject") || r.bucket != c.g.bucket || c.versioning == "" {
 		return
@@ -164,6 +175,9 @@ func (c *comparison) sameState(write *request, key string) bool {
 	}
 	head := newRequest("HeadObject", "HEAD", write.bucket, key)
 	head.header.Set("X-Amz-Checksum-Mode", "ENABLED")
+	if write.method == "PUT" && write.query.Has("versionId") {
+		head.query.Set("versionId", write.query.Get("versionId"))
+	}
 	same := c.compare(c.exchange(head, write))
 	if write.bucket == c.g.bucket && c.versioning != "" {
 		same = c.compare(c.exchange(newRequest("ListObjectVersions", "GET", write.bucket, "", "versions", "prefix="+key), write)) && same
@@ -172,6 +186,10 @@ func (c *comparison) sameState(write *request, key string) bool {
 }
 
 func (c *comparison) wipe(bucket, key string) {
+	if c.g.locks {
+		c.g.retire(key, c.step)
+		return
+	}
 	for _, s := range []*s3Server{c.foci, c.minio} {
 		s.wipe(bucket, key)
 		if bucket == c.g.other && key == "source" {
@@ -192,6 +210,10 @@ func (c *comparison) learn(x *exchange) {
 	}
 	at := slices.IndexFunc(g.uploads, func(u *openUpload) bool { return u.id == r.query.Get("uploadId") })
 	switch r.op {
+	case "DeleteObject":
+		if x.minio["x-amz-delete-marker"] == "true" {
+			c.markers[x.minio["x-amz-version-id"]] = true
+		}
 	case "PutBucketVersioning":
 		c.versioning = regexp.MustCompile("Enabled|Suspended").FindString(r.body)
 	case "CreateMultipartUpload":

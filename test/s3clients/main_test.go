@@ -120,6 +120,17 @@ func start(dir string) (*cluster, error) {
 	return c, nil
 }
 
+// ownCluster starts a cluster for one test, and returns the address of a gateway and an
+// administrator's key pair.
+func ownCluster(t *testing.T) (string, keys) {
+	c, err := start(t.TempDir())
+	must(t, err)
+	t.Cleanup(c.stop)
+	k, err := addUser(c.Remotes()[0], "foci", "--rights", "*=rw,admin")
+	must(t, err)
+	return c.s3[0], k
+}
+
 func (c *cluster) stop() {
 	c.Kill()
 	c.release()
