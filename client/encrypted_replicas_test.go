@@ -31,14 +31,17 @@ func confidentialText(label string, size int) []byte {
 }
 
 // holdsPlainText returns the files of node i that contain confidential text.
-func (c *cluster) holdsPlainText(i int) (files []string) {
+func (c *cluster) holdsPlainText(i int) []string { return c.filesWith(i, confidential) }
+
+// filesWith returns the files of node i that contain the text, once for each occurrence.
+func (c *cluster) filesWith(i int, text string) (files []string) {
 	c.t.Helper()
 	err := filepath.WalkDir(c.Dir(i), func(path string, d fs.DirEntry, err error) error {
 		var b []byte
 		if err == nil && !d.IsDir() {
 			b, err = os.ReadFile(path)
 		}
-		if bytes.Contains(b, []byte(confidential)) {
+		for range bytes.Count(b, []byte(text)) {
 			files = append(files, path)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // the node is running
@@ -56,7 +59,10 @@ func (c *cluster) wantNoPlainText(after string) {
 	c.t.Helper()
 	for i := range c.Nodes {
 		if files := c.holdsPlainText(i); len(files) > 0 {
-			c.t.Fatalf("after %s, plain text is in %v", after, files)
+			c.t.Fatalf("after %s, plain text is in %v", after, slices.Compact(files))
+		}
+		if files := c.filesWith(i, unsaltedEnvelope); len(files) > 0 {
+			c.t.Fatalf("after %s, a readable content hash is in %v", after, files)
 		}
 	}
 }

@@ -76,6 +76,8 @@ func (s *Session) markContent(ctx context.Context, rec *record.Record) error {
 		return nil
 	case rec.Op == record.OpAppend && s.opts.Encryption.Customer:
 		return record.ErrCustomerAppend
+	case rec.Encryption.IsSalted(): // A repeated transaction keeps its mark, and thus its hash.
+		return nil
 	}
 	rec.Encryption = s.opts.Encryption.mark()
 	return s.requireEncryption(ctx, rec.Name.Bucket)

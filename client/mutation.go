@@ -34,8 +34,9 @@ type mutation struct {
 	ctxDeadline time.Duration // ctxDeadline is the context's deadline. Progress extends deadline, but never past ctxDeadline.
 	calledAt    time.Duration // calledAt is when the caller started the write.
 	trace       foci.TraceID
-	transfer    bool         // transfer reports whether the mutation runs under a progress timeout.
-	active      writeMachine // active is the state machine that is running the write, or that ran it last.
+	transfer    bool              // transfer reports whether the mutation runs under a progress timeout.
+	active      writeMachine      // active is the state machine that is running the write, or that ran it last.
+	sentMark    record.Encryption // sentMark is the mark with which an unconditional write has sent the record.
 	future      *Future[Result]
 	syncFuture  Future[Result] // syncFuture is the future of a blocking call; see await.
 
@@ -280,11 +281,16 @@ func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool)
 // Ended is called when the state machine has finished, and completes the mutation with its result.
 func (m *mutation) Ended() {
 	w := m.active
-	if plain, ok := w.(*quorum.Write); ok && plain.Outbid() && m.resolveOutbid(plain.Version()) {
-		return
+	if plain, ok := w.(*quorum.Write); ok {
+		if m.sentMark = plain.Encryption(); plain.Outbid() && m.resolveOutbid(plain.Version()) {
+			return
+		}
 	}
 	v, err := w.Result()
 	r := Result{Version: v, Size: int64(m.rec.Size)}
+	if err != nil {
+		r.mark = m.sentMark
+	}
 	if p, ok := w.(*paxos.Proposer); ok {
 		err = m.proposed(p, &r, err)
 	}

@@ -234,7 +234,7 @@ func (u *Upload) complete(ctx context.Context, parts []Part, o *PutOptions) (Res
 		u.named = append(u.named, head...)
 	case kind == foci.OutcomeUnknown:
 		if u.condition == (paxos.Condition{}) && !res.Version.IsZero() { // Only an unconditional write repeats its version. A conditional write picks a new version on each attempt.
-			rec.Version = res.Version
+			rec.Version, rec.Encryption = res.Version, cmp.Or(res.mark, rec.Encryption)
 		}
 		u.head, u.sent = rec, cmp.Or(res.sent, u.sent)
 	}

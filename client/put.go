@@ -29,10 +29,11 @@ type Result struct {
 	// Encryption says how the content of a put is encrypted at rest. It is zero for other writes.
 	Encryption Encryption
 
-	sent      *attempts // sent holds the records that a failed write to a versioned bucket has sent.
-	needsCopy bool      // needsCopy reports that the write failed because [Session.convert] must run first.
-	needsHead bool      // needsHead reports that an append failed because it needs [Session.extend].
-	unsent    bool      // unsent reports that a compare-and-set failed before its record was sent to any replica.
+	mark      record.Encryption // mark is the mark with which a failed write has sent its record.
+	sent      *attempts         // sent holds the records that a failed write to a versioned bucket has sent.
+	needsCopy bool              // needsCopy reports that the write failed because [Session.convert] must run first.
+	needsHead bool              // needsHead reports that an append failed because it needs [Session.extend].
+	unsent    bool              // unsent reports that a compare-and-set failed before its record was sent to any replica.
 }
 
 // PutOptions are the options of a put. The zero value is an unconditional put without metadata.

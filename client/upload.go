@@ -313,6 +313,7 @@ func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payloa
 	}
 	cfg.Deadline = permit.deadline
 	timeout := u.extendOnProgress(&cfg, int64(rec.Size), u.deadlineAfter(u.ctx, Off))
+	cfg.AddSalt(&rec)
 	w := quorum.NewChunk(cfg, rec)
 	u.mu.Lock()
 	u.inFlight[index] = func() {}

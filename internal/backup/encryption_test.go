@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -66,6 +67,10 @@ func TestEncryptedObjectsStayEncrypted(t *testing.T) {
 	if holds(t, dir, "<secret>") || holds(t, dir, "of hidden/") || !holds(t, dir, "<control>") {
 		t.Error("the backup has encrypted content or metadata in plain text, or lacks the plain object")
 	}
+	hash := record.ContentHash(record.OpAppend, false, nil, []byte("<secret>"))
+	if holds(t, dir, string(hash[:])) {
+		t.Error("the backup has the content hash of an encrypted record")
+	}
 	_, err = Verify(ctx, dir, Options{})
 	must(t, err)
 	var m archive.Manifest
@@ -87,6 +92,9 @@ func TestEncryptedObjectsStayEncrypted(t *testing.T) {
 	}
 	if v, err := s.StatVersion(ctx, versioned, first.VersionID); err != nil || v.Encryption != namedKey || to.Bucket("vault").Encryption != namedKey {
 		t.Errorf("the old version is %+v, %v, and its bucket is %+v", v, err, to.Bucket("vault"))
+	}
+	if holds(t, cluster.Dir(0), string(hash[:])) {
+		t.Error("the new node has the content hash of an encrypted record")
 	}
 	if holds(t, cluster.Dir(0), "<secret>") || !holds(t, cluster.Dir(0), "<control>") {
 		t.Error("the new node has encrypted content in plain text, or lacks the plain object")

@@ -49,7 +49,7 @@ var errMarkTooEarly = &foci.Error{
 
 // adaptMark prepares an entry of the given bucket for a requester that may predate encryption. Such a
 // requester gets the entry without its mark if the bucket's default key restores the mark when the record
-// is stored again. Otherwise adaptMark fails.
+// is stored again, and if the hash has no salt. Otherwise adaptMark fails.
 func (e *env) adaptMark(in *mesh.Incoming, bucket string, entry *record.Entry) error {
 	if entry.Encryption == "" || !wire.PredatesProtection(in.From.Protocol) {
 		return nil

@@ -56,11 +56,13 @@ func TestOldClientsCannotLoseAMark(t *testing.T) {
 		{"photos", "default", "", true},
 		{"photos", "customer", record.CustomerEncrypted, false},
 		{"music", "marked", record.EncryptWith("default"), false},
+		{"photos", "salted", record.EncryptWith("default").WithSalt(record.Salt{1}), false},
 		{"music", "plain", "", true},
 	}
 	for _, o := range objects {
 		s := g.store(o.bucket, o.key)
 		s.Record.Encryption = o.mark
+		s.Record.Seal()
 		g.allowed(t, now(s))
 	}
 	g.become(t, "*=rw", wire.ProtocolFileSystems)

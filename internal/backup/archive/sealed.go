@@ -112,11 +112,12 @@ func (h *sealedHead) Decode(r *codec.Reader) {
 	h.outline.Decode(r)
 }
 
-// outlineOf returns the fields of a record that stay readable. The content hash is not among them,
-// because it would let a reader confirm a guess of the content.
+// outlineOf returns the fields of a record that stay readable. The hash and its salt are not among them,
+// because they would let a reader confirm a guess of the content.
 func outlineOf(r *record.Record) record.Record {
 	o := record.Record{Entry: r.Entry, ID: r.ID, Name: r.Name}
 	clear(o.Hash[:])
+	o.Encryption = o.Encryption.WithoutSalt()
 	if r.Op == record.OpChunk {
 		o.Meta = r.Meta
 	}

@@ -153,9 +153,10 @@ func unlessSame(o *Options, path func(job) string, do func(context.Context, job)
 }
 
 // sameContent reports whether a file and an object have the same content. The sizes must match. An
-// object that fits in one record is then compared by hash, or byte by byte if it is versioned. If the
-// object is larger or has no hash, the two count as equal unless the target is older. With --at, a newer
-// target may well have other content, so the times are ignored and a large object counts as different.
+// object that fits in one record is then compared by hash, or byte by byte if it is versioned or
+// encrypted. If the object is larger or has no hash, the two count as equal unless the target is older.
+// With --at, a newer target may well have other content, so the times are ignored and a large object
+// counts as different.
 func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, error) {
 	if j.file.Size() != j.item.Size {
 		return false, nil
@@ -174,12 +175,17 @@ func sameContent(ctx context.Context, o *Options, j *job, path string) (bool, er
 		return true, nil
 	}
 	name := foci.Name{Bucket: j.name.Bucket, Key: j.item.Key}
-	if j.item.Versioned {
-		stored, _, err := o.Objects.Read(ctx, name)
-		return err == nil && bytes.Equal(stored, content), err
+	if !j.item.Versioned {
+		meta, err := o.Objects.Meta(ctx, name)
+		if err != nil || len(meta) > 0 && record.ContentHash(record.OpPut, false, meta, content) == j.item.Hash {
+			return err == nil, err
+		}
+		if e, err := o.Objects.Encryption(ctx, name); err != nil || e.Key == "" {
+			return false, err
+		}
 	}
-	meta, err := o.Objects.Meta(ctx, name)
-	return err == nil && len(meta) > 0 && record.ContentHash(record.OpPut, false, meta, content) == j.item.Hash, err
+	stored, _, err := o.Objects.Read(ctx, name)
+	return err == nil && bytes.Equal(stored, content), err
 }
 
 // encryptedAsWanted reports whether an object in the target has the encryption that the options ask for.

@@ -204,7 +204,10 @@ func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 // PlanFor returns the plan for an operation on a bucket.
 func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quorum.Plan {
 	b := l.Buckets[bucket]
-	return quorum.Plan{Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem, Locked: b.ObjectLock.Enabled}
+	return quorum.Plan{
+		Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem,
+		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption,
+	}
 }
 
 // AsOf returns the layout's epoch.

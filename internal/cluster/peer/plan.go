@@ -1,6 +1,7 @@
 package peer
 
 import (
+	cryptorand "crypto/rand"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Config returns the configuration for an operation on a bucket. It uses the
@@ -28,8 +30,13 @@ func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time
 	epoch, _ := l.PlannedBy(bucket)
 	return quorum.Config{
 		Plan: l.PlanFor(bucket, epoch, groups), Level: level, Deadline: deadline, Hedge: hedge,
-		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names,
+		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names, NewSalt: newSalt,
 	}, nil
+}
+
+func newSalt() (s record.Salt) {
+	_, _ = cryptorand.Read(s[:]) // never fails
+	return s
 }
 
 // Nearest returns the groups of an object in the current layout, nearest owner

@@ -260,7 +260,9 @@ func (p *Voiding) Record(id foci.ID, n foci.Name, recs []record.Record) (record.
 
 // Join concatenates the content of recs, which must be [Joinable], into rec and seals rec. The result
 // has the last encryption mark among recs, so that no encrypted part is stored again in plain text.
+// It also has the last salt, so that its hash reveals no part whose hash was hidden.
 func Join(rec *record.Record, recs []record.Record) error {
+	var salted record.Encryption
 	for i := range recs {
 		r := &recs[i]
 		if r.Encryption.IsCustomer() && len(recs) > 1 {
@@ -268,6 +270,11 @@ func Join(rec *record.Record, recs []record.Record) error {
 		}
 		if r.Encryption != "" {
 			rec.Encryption = r.Encryption
+		}
+		if r.Encryption.IsSalted() {
+			salted = r.Encryption
+		} else if salted != "" {
+			rec.Encryption = rec.Encryption.WithSalt(salted.Salt())
 		}
 		if r.Size == 0 {
 			continue

@@ -93,6 +93,9 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 	if err := object.Join(&rec, recs); err != nil {
 		return p.fail(err)
 	}
+	if changes || p.change.Edit.Kind == Convert { // any other record repeats content whose hash is already stored
+		p.cfg.AddSalt(&rec)
+	}
 	if changes && !mutant.On(mutant.JudgedAfresh) {
 		p.sent = append(p.sent, p.ballot)
 	}

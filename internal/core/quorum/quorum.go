@@ -77,6 +77,7 @@ type Plan struct {
 	Migrating  bool              // Migrating reports that versions of release 4d0204f6 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
+	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unmarked records, if any.
 }
 
 // Ask moves the given groups to the front of the plan.
@@ -113,6 +114,10 @@ type Config struct {
 	// LockOptions is the value of [wire.Store.LockOptions] in the operation's writes.
 	LockOptions wire.LockOptions
 
+	// NewSalt returns a secret random salt; see [Config.AddSalt]. If it is nil, no salts are added.
+	NewSalt func() record.Salt
+	salt    record.Salt // salt is the result of NewSalt, once a record has needed it.
+
 	Name func(foci.NodeID) string // Name returns a node's name in the layout, for errors. It may be nil.
 }
 
@@ -145,6 +150,24 @@ func (c *Config) heldBy(op record.Op) int {
 		return max(c.Owners, len(c.Plan.Groups))/2 + 1
 	}
 	return c.Holders()
+}
+
+// AddSalt salts the hash of a sealed record that replicas will encrypt, before the record is first sent.
+// An operation uses one salt, so it gets the same hash if it builds a record twice.
+func (c *Config) AddSalt(rec *record.Record) {
+	if c.NewSalt == nil {
+		return
+	}
+	defaultKey := c.Plan.DefaultKey
+	if defaultKey != "" && rights.IsReserved(rec.Name.Bucket) { // such records may use the plan of another bucket
+		defaultKey = ""
+	}
+	rec.AddSalt(defaultKey, func() record.Salt {
+		if c.salt == (record.Salt{}) {
+			c.salt = c.NewSalt()
+		}
+		return c.salt
+	})
 }
 
 // CheckAccess fails if the replicas would refuse a change to an object because its bucket holds a

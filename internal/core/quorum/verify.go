@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -32,7 +31,7 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 		}
 		data := rest[:e.Bytes]
 		rest = rest[e.Bytes:]
-		if e.Length > 0 && e.Bytes == e.Length && e.Hash != record.ContentHash(e.Op, e.Manifest, e.Meta, data) {
+		if e.Length > 0 && e.Bytes == e.Length && !e.Matches(e.Meta, data) {
 			return foci.Errorf(foci.Corrupt, "version %v: its content does not match its hash", e.Version)
 		}
 	}

@@ -23,7 +23,7 @@ type state struct {
 func (v *state) hasContent(object *record.ReplicaState) bool {
 	e := &v.reply.Entry
 	return v.reply.Inline && object.Count == 1 && e.Version == object.Base && e.Sum() == object.Sum &&
-		e.Hash == record.ContentHash(e.Op, e.Manifest, v.reply.Meta, v.body)
+		e.Matches(v.reply.Meta, v.body)
 }
 
 // describes reports whether the response carries the object's metadata, which is the metadata of

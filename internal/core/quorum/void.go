@@ -208,6 +208,7 @@ func (v *Void) store(now time.Duration, recs []record.Record) Out {
 	if err != nil {
 		return v.finish(err)
 	}
+	v.cfg.AddSalt(&rec)
 	v.write = NewRepeat(v.cfg, rec)
 	return v.Begin(now, v.write, nil)
 }

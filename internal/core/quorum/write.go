@@ -79,6 +79,10 @@ func NewRestore(cfg Config, rec record.Record) *Write {
 	return w
 }
 
+// Encryption returns the mark with which the record was sent. A repeat of the write needs that mark,
+// because the record's hash depends on its salt.
+func (w *Write) Encryption() record.Encryption { return w.rec.Encryption }
+
 // Start implements [Machine].
 func (w *Write) Start(now time.Duration) Out {
 	switch {
@@ -197,6 +201,7 @@ func (w *Write) choose() {
 		w.finish(err)
 		return
 	}
+	w.cfg.AddSalt(&w.rec)
 	seen := w.query.seen()
 	v, err := version.Next(seen, w.cfg.Clock(), w.query.clocks(), w.cfg.Nonce())
 	if err != nil {

@@ -59,7 +59,8 @@ func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, ne
 	}
 	return o.content(now, v, func(now time.Duration, rec record.Record) quorum.Out {
 		rec = plain(rec)
-		rec.Meta = meta
+		rec.Name, rec.Meta = o.name, meta
+		o.cfg.AddSalt(&rec) // storeOlder computes the hash
 		return o.storeOlder(now, rec, at, &v.Header, func(now time.Duration) quorum.Out {
 			return o.settle(now, func(now time.Duration, c Current) quorum.Out {
 				if c.ID == v.ID || !c.State.BaseOp.IsVersioned() {

@@ -36,6 +36,7 @@ func (v *Import) recordVersion() foci.Version {
 // Importing is idempotent. The result reports whether the object now uses the given record. It is
 // false if the object has or had a version with that ID, or has another null version.
 func NewImport(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
+	cfg.AddSalt(&v.Record) // before the record's version is derived from its hash
 	m := newMachine[bool](cfg, n)
 	skipped := func(now time.Duration) quorum.Out { return m.finish(now, m.offered) }
 	imported := func(now time.Duration) quorum.Out { return m.finish(now, true) }

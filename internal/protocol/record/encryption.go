@@ -15,8 +15,8 @@ import (
 //   - [CustomerEncrypted]: the payload, or the content that it refers to, is ciphertext under a key
 //     that only the customer has (SSE-C). Replicas store the record as it is.
 //
-// The content hash does not cover the mark, because a replica adds the mark of a bucket's default key.
-// Code that stores a record again must therefore copy the mark.
+// A mark that names a key may also hold the [Salt] of the record's hash. The hash does not cover the key's
+// name, because a replica applies a bucket's default key. Code that stores a record again must copy the mark.
 //
 // The value is the mark's binary encoding. It is a string so that entries stay comparable.
 type Encryption string
@@ -41,7 +41,10 @@ func EncryptWith(key string) Encryption {
 
 // Key returns the name of the key under which replicas encrypt the record, or "" if they do not.
 func (m Encryption) Key() string {
-	if m == "" || m[:1] != markKey {
+	switch {
+	case m.IsSalted():
+		return string(m[saltedPrefix:])
+	case m == "" || m[:1] != markKey:
 		return ""
 	}
 	return string(m[1:])
@@ -71,7 +74,7 @@ func (m *Encryption) Append(b []byte) []byte { return codec.AppendString(b, stri
 
 // Decode reads the encoding that Append writes.
 func (m *Encryption) Decode(r *codec.Reader) {
-	if *m = Encryption(r.String(len(markKey) + MaxKeyName)); !m.Valid() {
+	if *m = Encryption(r.String(saltedPrefix + MaxKeyName)); !m.Valid() {
 		r.Fail()
 	}
 }
@@ -114,7 +117,7 @@ func (c *Record) Inherit(content Encryption) error {
 		return ErrCustomerAppend
 	}
 	if c.Encryption == "" {
-		c.Encryption = content
+		c.Encryption = content.WithoutSalt() // the append is already sealed
 	}
 	return nil
 }
@@ -124,6 +127,8 @@ func (c *Record) checkEncryption() error {
 	switch {
 	case !c.Encryption.Valid():
 		return foci.Errorf(foci.Invalid, "record %v of %v: the encryption mark is malformed", c.Version, c.Name)
+	case c.Encryption.IsSalted() && !c.HoldsContent():
+		return foci.Errorf(foci.Invalid, "record %v of %v: a record without content must not have a salted hash", c.Version, c.Name)
 	case c.Op == OpAppend && c.Encryption.IsCustomer():
 		return ErrCustomerAppend
 	}

@@ -15,7 +15,7 @@ type Entry struct {
 	Manifest bool   // the payload is a manifest of chunks, not content
 	Size     uint64 // content size in bytes, including content stored in chunks
 	Length   uint32 // bytes of payload
-	Hash     Hash   // Hash covers the operation, manifest flag, metadata and payload.
+	Hash     Hash   // Hash covers the operation, manifest flag, metadata and payload. It may be hidden by a [Salt].
 
 	// Encryption is the record's encryption mark. The index does not store marks, so a response has the
 	// mark only for an entry that comes with its metadata or with some of its payload.

@@ -31,14 +31,15 @@ func (c *Record) SealFrom(r io.Reader, size int64, scratch []byte) error {
 	if n, err := io.CopyBuffer(h, io.LimitReader(r, size), scratch); n < size {
 		return cmp.Or(err, io.EOF)
 	}
-	c.Length, c.Hash = uint32(size), hash128(h.Sum128())
+	c.Length = uint32(size)
+	c.setHash(hash128(h.Sum128()))
 	return nil
 }
 
-// Seal fills Length and Hash from the metadata and payload.
+// Seal fills Length and Hash from the metadata, the payload and the salt in the mark.
 func (c *Record) Seal() {
 	c.Length = uint32(len(c.Payload))
-	c.Hash = ContentHash(c.Op, c.Manifest, c.Meta, c.Payload)
+	c.setHash(ContentHash(c.Op, c.Manifest, c.Meta, c.Payload))
 }
 
 // Check validates the record, which includes hashing its payload.
@@ -56,7 +57,7 @@ func (c *Record) Check() error {
 		return foci.Errorf(foci.Invalid, "record %v of %v: size %d differs from its length %d", c.Version, c.Name, c.Size, c.Length)
 	case !c.placed():
 		return foci.Errorf(foci.Invalid, "record %v of %v: the ID does not match the name", c.Version, c.Name)
-	case c.Hash != ContentHash(c.Op, c.Manifest, c.Meta, c.Payload):
+	case !c.Matches(c.Meta, c.Payload):
 		return foci.Errorf(foci.Corrupt, "record %v of %v: content hash does not match", c.Version, c.Name)
 	}
 	if err := cmp.Or(c.checkEncryption(), c.checkVoid(), c.checkLineage(), c.checkVersionHeader(), c.checkFact()); err != nil {

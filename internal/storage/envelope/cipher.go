@@ -19,6 +19,9 @@ const keyLabel = "foci record key 1"
 
 const keySize = 32
 
+// hashSaltPart is the part number of the salt of the record's hash. No block has that number.
+const hashSaltPart = 1<<31 - 1
+
 // Cipher encrypts or decrypts the parts of one record. Part 0 is the metadata, and part n+1 is block n
 // of the payload. A Cipher is not safe for concurrent use.
 type Cipher struct {
@@ -63,15 +66,23 @@ func (c *Cipher) tagOf(part int) []byte { return c.tags[part*TagSize:][:TagSize]
 // slice. It returns the record's envelope, which is complete once the caller has passed every block of
 // the payload to [Cipher.SealBlock]. The key's name must have 1 to [record.MaxKeyName] bytes.
 func Seal(r *record.Record, key *Key) (envelope []byte, c *Cipher, err error) {
-	n, readable := size(len(key.Name), &r.Entry), len(r.Meta)-len(r.SecretMeta())
+	scheme := byte(schemeGCM)
+	if r.Encryption.IsSalted() {
+		scheme = schemeSalted
+	}
+	n, readable := size(scheme, len(key.Name), &r.Entry), len(r.Meta)-len(r.SecretMeta())
 	memory := make([]byte, n+len(r.Meta)+TagSize)
 	envelope, meta := memory[:n:n], memory[n:n+len(r.Meta)]
-	envelope[0], envelope[1] = schemeGCM, byte(len(key.Name))
+	envelope[0], envelope[1] = scheme, byte(len(key.Name))
 	rest := envelope[2+copy(envelope[2:], key.Name):]
 	rest = rest[copy(rest, key.ID[:]):]
 	_, _ = rand.Read(rest[:saltSize]) // never fails
 	if c, err = newCipher(key.Secret, rest[:saltSize], rest[saltSize:], r); err != nil {
 		return nil, nil, err
+	}
+	if scheme == schemeSalted {
+		salt := r.Encryption.Salt()
+		c.aead.Seal(envelope[n-hashSaltSize:][:0], c.nonceOf(hashSaltPart), salt[:], nil)
 	}
 	copy(meta, r.Meta[:readable])
 	c.seal(meta[readable:], 0, r.Meta[readable:], r.Meta[:readable])
@@ -95,7 +106,7 @@ func (c *Cipher) seal(dst []byte, part int, plain, readable []byte) {
 }
 
 // Open decrypts the metadata of r with the data key that v.KeyID identifies, and replaces r.Meta
-// without modifying the old slice. It fails with Corrupt if the metadata, the envelope or the record's
+// without modifying the old slice. It also sets r's complete mark. It fails with Corrupt if the metadata, the envelope or the record's
 // identity has been altered.
 func (v *Envelope) Open(r *record.Record, secret []byte) (*Cipher, error) {
 	c, err := newCipher(secret, v.salt, v.tags, r)
@@ -107,7 +118,15 @@ func (v *Envelope) Open(r *record.Record, secret []byte) (*Cipher, error) {
 	if !c.open(meta[readable:], 0, meta[readable:], r.Meta[:readable]) {
 		return nil, foci.Errorf(foci.Corrupt, "record %v: its encrypted metadata fails authentication", c.version)
 	}
-	r.Meta = meta
+	mark := v.Mark
+	if len(v.hashSalt) > 0 {
+		salt, err := c.aead.Open(nil, c.nonceOf(hashSaltPart), v.hashSalt, nil)
+		if err != nil {
+			return nil, foci.Errorf(foci.Corrupt, "record %v: the encrypted salt of its hash fails authentication", c.version)
+		}
+		mark = mark.WithSalt(record.Salt(salt))
+	}
+	r.Meta, r.Encryption = meta, mark
 	return c, nil
 }
 

@@ -12,14 +12,18 @@ const (
 	keyIDSize = 8
 	saltSize  = 16
 
+	// hashSaltSize is the length of an encrypted [record.Salt] with its tag.
+	hashSaltSize = len(record.Salt{}) + TagSize
+
 	// MaxSize is the length of the longest envelope.
-	MaxSize = 2 + record.MaxKeyName + keyIDSize + saltSize + TagSize*(1+foci.MaxPayload/Block)
+	MaxSize = 2 + record.MaxKeyName + keyIDSize + saltSize + hashSaltSize + TagSize*(1+foci.MaxPayload/Block)
 )
 
 // The first byte of an envelope.
 const (
 	schemeGCM      = 1 // name length, name, key ID, salt and tags follow
 	schemeCustomer = 2 // nothing follows; the backend has not encrypted the record
+	schemeSalted   = 3 // like schemeGCM, and the encrypted salt of the record's hash follows the tags
 )
 
 // KeyID identifies a data key.
@@ -34,10 +38,12 @@ type Key struct {
 
 // Envelope is a decoded envelope.
 type Envelope struct {
-	Mark  record.Encryption
-	KeyID KeyID // KeyID is zero if Mark is [record.CustomerEncrypted].
+	Mark  record.Encryption // Mark lacks the salt of the record's hash, which [Envelope.Open] decrypts.
+	KeyID KeyID             // KeyID is zero if Mark is [record.CustomerEncrypted].
 	salt  []byte
 	tags  []byte // the metadata's tag, then one tag for each encrypted block
+
+	hashSalt []byte // hashSalt is empty if the record's hash has no salt.
 }
 
 // ForCustomer returns the envelope of a record that is marked [record.CustomerEncrypted].
@@ -49,19 +55,24 @@ func Parse(b []byte, e *record.Entry) (v Envelope, err error) {
 	if len(b) == 1 && b[0] == schemeCustomer {
 		return Envelope{Mark: record.CustomerEncrypted}, nil
 	}
-	if len(b) < 2 || b[0] != schemeGCM || b[1] == 0 || len(b) != size(int(b[1]), e) {
+	if len(b) < 2 || b[0] != schemeGCM && b[0] != schemeSalted || b[1] == 0 || len(b) != size(b[0], int(b[1]), e) {
 		return v, foci.Errorf(foci.Corrupt, "record %v: its encryption envelope of %d bytes is malformed", e.Version, len(b))
 	}
-	name, rest := b[2:2+int(b[1])], b[2+int(b[1]):]
+	end := size(schemeGCM, int(b[1]), e)
+	name, rest := b[2:2+int(b[1])], b[2+int(b[1]):end]
 	return Envelope{
 		Mark: record.EncryptWith(string(name)), KeyID: KeyID(rest),
-		salt: rest[keyIDSize:][:saltSize], tags: rest[keyIDSize+saltSize:],
+		salt: rest[keyIDSize:][:saltSize], tags: rest[keyIDSize+saltSize:], hashSalt: b[end:],
 	}, nil
 }
 
 // size returns the length of a record's envelope, given the length of the key's name.
-func size(name int, e *record.Entry) int {
-	return 2 + name + keyIDSize + saltSize + TagSize*(1+Blocks(e))
+func size(scheme byte, name int, e *record.Entry) int {
+	n := 2 + name + keyIDSize + saltSize + TagSize*(1+Blocks(e))
+	if scheme == schemeSalted {
+		n += hashSaltSize
+	}
+	return n
 }
 
 // Blocks returns the number of payload blocks that are encrypted. A manifest is not encrypted, so that

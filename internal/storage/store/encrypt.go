@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/envelope"
+	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -48,11 +49,11 @@ var (
 	_ [segment.Slack - envelope.TagSize]struct{}
 )
 
-// markOf returns the mark under which a record is stored.
+// markOf returns the mark under which a record is stored. The salt of its hash stays in the record's own mark.
 func (rd *reader) markOf(r *record.Record) record.Encryption {
 	mark := r.Encryption
-	if mark == "" {
-		mark = record.EncryptWith(rd.keys.DefaultOf(r.Name.Bucket))
+	if mark == "" || mark.FollowsDefault() {
+		mark = cmp.Or(record.EncryptWith(rd.keys.DefaultOf(r.Name.Bucket)), mark)
 	}
 	if mark == "" || !r.HoldsContent() {
 		return ""
@@ -146,18 +147,36 @@ func (b *Backend) AppendState(id foci.ID) (v record.ReplicaState, mark record.En
 }
 
 // contentMark returns an object's state and the mark of its base. If the base has no mark, it returns
-// the mark of the newest record, because appends pass their mark on.
+// the mark of the newest append, because appends pass their mark on.
 func (rd *reader) contentMark(id *foci.ID) (v record.ReplicaState, mark record.Encryption, err error) {
 	err = retryIfMoved(func() (err error) {
 		if v, err = rd.replicaState(id, false, new(cachedRow)); err != nil || !v.Exists() {
 			return err
 		}
 		if mark, err = rd.markAt(id, v.Base); err == nil && mark == "" && v.Newest != v.Base {
-			mark, err = rd.markAt(id, v.Newest)
+			mark, err = rd.newestAppendMark(id, &v)
 		}
 		return err
 	})
 	return v, mark, err
+}
+
+// newestAppendMark returns the mark of the newest append above the base, or zero if there is none.
+func (rd *reader) newestAppendMark(id *foci.ID, v *record.ReplicaState) (record.Encryption, error) {
+	at, _, found, err := rd.locate(id, v.Newest)
+	if err == nil && found && at.Entry.Op != record.OpAppend { // a void, which has no mark to pass on
+		found = false
+		err = rd.index.Versions(id, v.Base, func(p index.Placed) bool {
+			if p.Entry.Op == record.OpAppend {
+				at, found = p, true
+			}
+			return !v.Newest.Less(p.Entry.Version.Next())
+		})
+	}
+	if err != nil || !found {
+		return "", err
+	}
+	return rd.markAt(id, at.Entry.Version)
 }
 
 // markAt returns the mark of a stored record, or zero if there is no such record.
@@ -173,7 +192,7 @@ func (rd *reader) markAt(id *foci.ID, v foci.Version) (record.Encryption, error)
 	return storedMark(h)
 }
 
-// storedMark returns the mark with which a record was stored.
+// storedMark returns the mark with which a record was stored, without its salt.
 func storedMark(h *segment.Head) (record.Encryption, error) {
 	if !h.Encrypted {
 		return "", nil

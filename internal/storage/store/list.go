@@ -71,6 +71,7 @@ func (rd *reader) decryptListed(h *segment.Head, mode wire.ListMode) (err error)
 		h.Encryption, err = storedMark(h)
 	} else {
 		_, err = rd.decryptHead(h)
+		h.Encryption = h.Encryption.WithoutSalt() // a listing has no content to verify
 	}
 	return err
 }

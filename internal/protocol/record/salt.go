@@ -1,0 +1,97 @@
+package record
+
+import "crypto/sha256"
+
+// A record's hash is readable on disk, and the content hash has no key. It would reveal short content, and
+// confirm guesses of any content. The writer of an encrypted record therefore salts the hash:
+//
+//  1. The writer adds a secret random salt to the record's mark.
+//  2. The record's hash becomes the start of the SHA-256 of the salt and the content hash.
+//  3. Replicas store the salt encrypted, and return it in the mark to requesters that get the content.
+//
+// The hashes of different content are unrelated even if their salts are equal. Code that derives a new
+// record from a fetched one may thus keep the mark, and only needs to call [Record.Seal].
+
+// Salt is the secret that hides a record's content hash.
+type Salt [16]byte
+
+// The first bytes of the marks that continue with a salt and the name of a key.
+const (
+	markSalted        = "\x03"
+	markSaltedDefault = "\x04" // the writer took the name from the bucket's default
+)
+
+// saltedPrefix is the length of a salted mark without the key's name.
+const saltedPrefix = len(markSalted) + len(Salt{})
+
+// IsSalted reports whether the mark holds a salt.
+func (m Encryption) IsSalted() bool {
+	return len(m) > saltedPrefix && (m[:1] == markSalted || m[:1] == markSaltedDefault)
+}
+
+// Salt returns the mark's salt, or zero if the mark has none.
+func (m Encryption) Salt() (s Salt) {
+	if m.IsSalted() {
+		copy(s[:], m[1:])
+	}
+	return s
+}
+
+// WithSalt returns a mark with the same key and the given salt. The mark must name a key.
+func (m Encryption) WithSalt(s Salt) Encryption {
+	return Encryption(markSalted + string(s[:]) + m.Key())
+}
+
+// WithoutSalt returns the mark without its secret. The result cannot verify a salted hash.
+func (m Encryption) WithoutSalt() Encryption {
+	if m.IsSalted() {
+		return EncryptWith(m.Key())
+	}
+	return m
+}
+
+// FollowsDefault reports whether the writer asked for no particular key. A replica then prefers the
+// bucket's default key in its own layout, which may be newer than the writer's layout.
+func (m Encryption) FollowsDefault() bool { return m.IsSalted() && m[:1] == markSaltedDefault }
+
+// hide returns the hash of a record with this mark and the given content hash.
+func (m Encryption) hide(content Hash) Hash {
+	if !m.IsSalted() {
+		return content
+	}
+	var b [len(Salt{}) + len(content)]byte
+	copy(b[copy(b[:], m[1:saltedPrefix]):], content[:])
+	sum := sha256.Sum256(b[:])
+	return Hash(sum[:len(content)])
+}
+
+// Matches reports whether the entry's hash is that of the given metadata and payload. The entry must have
+// its mark.
+func (e *Entry) Matches(meta, payload []byte) bool {
+	return e.Hash == e.Encryption.hide(ContentHash(e.Op, e.Manifest, meta, payload))
+}
+
+// setHash sets the record's hash from its content hash. Length must be set. A record without content
+// loses its salt, because replicas do not store the mark of such a record.
+func (c *Record) setHash(content Hash) {
+	if c.Encryption.IsSalted() && !c.HoldsContent() {
+		c.Encryption = c.Encryption.WithoutSalt()
+	}
+	c.Hash = c.Encryption.hide(content)
+}
+
+// AddSalt salts the hash of a sealed record, if replicas will encrypt the record and the hash has no salt
+// yet. defaultKey is the name of the bucket's default key, or "". AddSalt does not need the payload.
+// Call it only before the record is first sent, because one version must not have two hashes.
+func (c *Record) AddSalt(defaultKey string, newSalt func() Salt) {
+	form, key := markSalted, c.Encryption.Key()
+	if c.Encryption == "" {
+		form, key = markSaltedDefault, defaultKey
+	}
+	if key == "" || c.Encryption.IsSalted() || !c.HoldsContent() {
+		return
+	}
+	salt := newSalt()
+	c.Encryption = Encryption(form + string(salt[:]) + key)
+	c.Hash = c.Encryption.hide(c.Hash)
+}
