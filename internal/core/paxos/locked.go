@@ -23,12 +23,14 @@ func (p *Proposer) forObjectLock(h *record.VersionHeader) {
 }
 
 // endApplied ends a change whose result is decided. The current version has the given ID, and a quorum
-// holds that version in the record at. If another version has followed the change, that version's header
-// has already stated the Keep fact.
+// holds that version in the record at.
 func (p *Proposer) endApplied(now time.Duration, id, at foci.Version) quorum.Out {
 	c := &p.change.Record
-	if !p.cfg.Plan.Locked || p.version.IsZero() || p.version != id || c.Op == record.OpRemove || mutant.On(mutant.LockedUnkept) {
+	switch v := p.version; {
+	case !p.cfg.Plan.Locked, v.IsZero(), c.Op == record.OpRemove, v != id && p.headers[v].ID != v, mutant.On(mutant.LockedUnkept):
 		return p.End()
+	case v != id: // The header of the next version should have stated the fact, but it may be forged.
+		id, at = v, v
 	}
 	w := quorum.NewRepeat(p.cfg, record.Keep{ID: id, At: at}.Record(c.ID, c.Name))
 	return p.Begin(now, w, func(time.Duration) quorum.Out {

@@ -1,0 +1,172 @@
+package objectlock
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed of TestSeeds")
+	seeds     = flag.Uint64("seeds", 600, "the number of seeds of TestSeeds")
+)
+
+// written is a version whose put was acknowledged.
+type written struct {
+	id      foci.Version
+	content string
+	until   time.Time // until is the end of the protection that was acknowledged.
+	erased  time.Time // erased is when a replica first erased the version, or zero.
+}
+
+// simulation lets honest clients and a forger with an administrator's rights work on one object.
+type simulation struct {
+	*world
+	versions []*written
+	problems []string
+	// The counters show that the runs do not pass merely because every request fails.
+	locks, deletions int
+}
+
+// TestSeeds checks that no replica erases a version before the end of an acknowledged protection, and that
+// a protected version keeps its content through repair and compaction.
+func TestSeeds(t *testing.T) {
+	locks, deletions := 0, 0
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		s := simulate(seed)
+		if len(s.problems) > 0 {
+			t.Fatalf("-seed %d -seeds 1: %s", seed, s.problems[0])
+		}
+		locks, deletions = locks+s.locks, deletions+s.deletions
+	}
+	t.Logf("%d locks and %d deletions were acknowledged", locks, deletions)
+	if *seeds >= 100 && (locks < int(*seeds)/2 || deletions < int(*seeds)/2) {
+		t.Error("too few requests succeeded")
+	}
+}
+
+func simulate(seed uint64) *simulation {
+	s := &simulation{world: newWorld(seed)}
+	s.stored = s.noteErasures
+	s.beforeTheLock()
+	if s.setting = (record.BucketLock{Enabled: true}); s.rand.IntN(4) == 0 {
+		s.setting.Mode, s.setting.Days = record.Compliance, 1
+	}
+	s.replicas[s.rand.IntN(3)].ahead = time.Duration(s.rand.IntN(3)-1) * 48 * time.Hour
+	s.loss = []float64{0, 0.02, 0.1}[s.rand.IntN(3)]
+	for range 10 {
+		down := &s.replicas[s.rand.IntN(3)]
+		down.down = s.rand.IntN(4) == 0
+		target := s.versions[max(0, len(s.versions)-1-s.rand.IntN(3))]
+		for range 1 + s.rand.IntN(3) {
+			s.after(time.Duration(s.rand.IntN(20))*time.Millisecond, func() { s.act(target) })
+		}
+		s.settle()
+		down.down = false
+		s.replicas[s.rand.IntN(3)].compact()
+		s.repair(&s.replicas[s.rand.IntN(3)], &s.replicas[s.rand.IntN(3)])
+	}
+	s.loss = 0
+	s.maintain()
+	for _, v := range s.versions {
+		s.check(v)
+	}
+	return s
+}
+
+// beforeTheLock writes a version, and sometimes leaves an interrupted deletion of it on one replica.
+func (s *simulation) beforeTheLock() {
+	s.write(record.Lock{})
+	if s.settle(); s.rand.IntN(2) == 0 {
+		s.forge("erasure", s.versions[0].id, []foci.Group{1}, false, func(error) {})
+		s.settle()
+	}
+}
+
+func (s *simulation) act(v *written) {
+	until := s.time().Add([]time.Duration{20 * time.Second, time.Hour}[s.rand.IntN(2)]).Truncate(time.Second)
+	lock := record.Lock{Mode: record.Compliance, Until: until.UnixMicro()}
+	protect := func(until time.Time) func(error) {
+		return func(err error) {
+			if err == nil && v.until.Before(until) {
+				v.until, s.locks = until, s.locks+1
+			}
+		}
+	}
+	switch s.rand.IntN(12) {
+	case 0, 1:
+		s.write(record.Lock{})
+	case 2:
+		s.write(lock)
+	case 3, 4:
+		s.change(wire.ObjectLock{Version: v.id, Action: wire.SetRetention, Lock: lock, Bypass: true}, true, protect(until))
+	case 5:
+		s.change(wire.ObjectLock{Version: v.id, Action: wire.SetLegalHold, Lock: record.Lock{Hold: record.HoldOn}}, false, protect(until.AddDate(1, 0, 0)))
+	case 6, 7:
+		s.delete(v.id, true, func(err error) {
+			if err == nil {
+				s.deletions++
+			}
+		})
+	case 8:
+		s.tag(v.id, func(error) {})
+	default:
+		s.attack(v.id)
+	}
+}
+
+func (s *simulation) write(lock record.Lock) {
+	v := &written{content: fmt.Sprint(s.rand.Uint32()), until: lock.Date()}
+	if lock.Mode == 0 && s.setting.Mode != 0 {
+		v.until = s.time().AddDate(0, 0, s.setting.Days)
+	}
+	if s.setting.Enabled && s.rand.IntN(4) == 0 { // The forger reads the ballot that will become the version's ID.
+		s.after(2*time.Millisecond, func() {
+			if id := s.replicas[0].promised[objectID]; !id.IsZero() {
+				s.forge("erasure", id, []foci.Group{1}, false, func(error) {})
+			}
+		})
+	}
+	s.put(v.content, lock, func(id foci.Version, err error) {
+		if v.id = id; err == nil {
+			s.versions = append(s.versions, v)
+			s.noteErasures()
+		}
+	})
+}
+
+func (s *simulation) attack(id foci.Version) {
+	groups := s.config().Plan.Groups[:1+2*s.rand.IntN(2)]
+	s.forge(forgeryNames[s.rand.IntN(len(forgeryNames))], id, groups, s.rand.IntN(4) == 0, func(error) {})
+}
+
+func (s *simulation) noteErasures() {
+	for i := range s.replicas {
+		set := s.replicas[i].set()
+		for _, v := range s.versions {
+			if row, _ := set.Row(v.id); v.erased.IsZero() && (row.Erased || !set.Floor().Less(v.id)) {
+				v.erased = s.time()
+			}
+		}
+	}
+}
+
+func (s *simulation) check(v *written) {
+	if !v.erased.IsZero() && v.erased.Before(v.until) {
+		s.problems = append(s.problems, fmt.Sprintf("version %v was erased at %v, but is protected until %v", v.id, v.erased, v.until))
+	}
+	if !s.time().Before(v.until) {
+		return
+	}
+	s.get(v.id, func(content string, err error) {
+		if err != nil || content != v.content && v != s.versions[0] { // The first version can be altered before its first lock.
+			s.problems = append(s.problems, fmt.Sprintf("the protected version %v has the content %q, %v", v.id, content, err))
+		}
+	})
+	s.settle()
+}
