@@ -101,6 +101,8 @@ func (s *Session) Put(ctx context.Context, n foci.Name, r io.Reader, size int64,
 // acknowledged append is never lost, and no append is applied twice. Concurrent appends may be
 // ordered either way, but all readers eventually agree on the order.
 //
+// In a bucket with object lock, Append adds a version and leaves the current version unchanged.
+//
 // Append reads r and fails as [Session.Put] does. After OutcomeUnknown the append may have been
 // applied, so calling Append again may add the bytes twice.
 //

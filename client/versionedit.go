@@ -55,7 +55,8 @@ func editVersions[T any](ctx context.Context, s *Session, n foci.Name, build fun
 //
 // DeleteVersion requires the rights to read and to write. It fails with NotFound if there is no
 // such version, and otherwise as [Session.Put] does. After OutcomeUnknown, call it again: success
-// and NotFound then both mean that the version is deleted.
+// and NotFound then both mean that the version is deleted. If object lock protects the version, the
+// error matches [foci.ErrLocked].
 func (s *Session) DeleteVersion(ctx context.Context, n foci.Name, id VersionID) (ObjectVersion, error) {
 	if _, err := ParseVersionID(string(id)); err != nil {
 		return ObjectVersion{}, err
@@ -179,7 +180,8 @@ func (s *Session) Undelete(ctx context.Context, n foci.Name) (ObjectVersion, err
 //
 // The callback may be called several times, must be quick and must not call the client. If it
 // fails, SetMeta returns an error that wraps the callback's error. SetMeta fails with Invalid if id
-// names a delete marker, and otherwise as [Session.DeleteVersion] does.
+// names a delete marker, and otherwise as [Session.DeleteVersion] does. In a bucket with object lock, it
+// fails with [foci.ErrLocked] unless only the S3 tags or ACL change.
 func (s *Session) SetMeta(ctx context.Context, n foci.Name, id VersionID, change func(old []byte) ([]byte, error)) (ObjectVersion, error) {
 	sel, err := id.selector()
 	if err != nil {

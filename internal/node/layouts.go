@@ -151,6 +151,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	if b := q.Bucket; b != nil && b.FileSystem && !b.Remove {
 		return ls.createFileSystem(ctx, q, commit)
 	}
+	if err := ls.checkGiveUp(ctx, q.GiveUp); err != nil {
+		return nil, err
+	}
 	begun := false
 	if commit && !q.Refill.IsZero() {
 		var err error

@@ -116,14 +116,35 @@ func (ls *layoutService) requireNoVersions(ctx context.Context, name string) err
 
 // isEmptyOn reports whether a backend confirms that it holds no version of a bucket.
 func (ls *layoutService) isEmptyOn(ctx context.Context, epoch foci.Epoch, b *layout.Backend, bucket string) bool {
-	p := ls.peer.Load()
-	q := &wire.Usage{Target: wire.Target{Epoch: epoch, Group: b.Group, Backend: b.ID}, Buckets: []string{bucket}}
-	msg, _, err := p.Call(ctx, q, foci.Reg, p.Now()+usageTimeout)
-	reply, ok := msg.(*wire.UsageReply)
-	return err == nil && ok && !slices.ContainsFunc(reply.Buckets, func(u wire.BucketUsage) bool { return u.Usage.Objects != 0 || u.Usage.Versions != 0 })
+	reply := ls.usageOn(ctx, epoch, b, bucket)
+	return reply != nil && !slices.ContainsFunc(reply.Buckets, func(u wire.BucketUsage) bool { return u.Usage.Objects != 0 || u.Usage.Versions != 0 })
 }
 
 func (ls *layoutService) isLocked(bucket string) bool {
 	l := ls.layout.Load()
 	return l != nil && l.IsLocked(bucket)
+}
+
+// usageOn returns a backend's counters of some or all buckets, or nil if the backend does not report them.
+func (ls *layoutService) usageOn(ctx context.Context, epoch foci.Epoch, b *layout.Backend, buckets ...string) *wire.UsageReply {
+	p := ls.peer.Load()
+	q := &wire.Usage{Target: wire.Target{Epoch: epoch, Group: b.Group, Backend: b.ID}, Buckets: buckets}
+	msg, _, err := p.Call(ctx, q, foci.Reg, p.Now()+usageTimeout)
+	if reply, ok := msg.(*wire.UsageReply); ok && err == nil {
+		return reply
+	}
+	return nil
+}
+
+// checkGiveUp refuses to give up a working backend in a cluster with object lock, because that discards
+// the copies of locked versions that have not been moved yet.
+func (ls *layoutService) checkGiveUp(ctx context.Context, id foci.BackendID) error {
+	l := ls.layout.Load()
+	if l == nil || !l.HasObjectLock() || l.Backend(id) == nil || ls.usageOn(ctx, l.Epoch, l.Backend(id)) == nil {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Denied, Where: "backend " + id.Short(), Err: foci.Cause(foci.ErrLocked),
+		Msg: "cannot be given up: the backend still responds, and the cluster has a bucket with object lock", Fix: "wait until its data has moved, or stop its node first",
+	}
 }

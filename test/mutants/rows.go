@@ -75,6 +75,7 @@ var rows = []row{
 	{mutant.FloorAccepted, "internal/core/objectlock", "TestSeeds"},
 	{mutant.KeepTrusted, "internal/core/objectlock", "TestSeeds"},
 	{mutant.ContentUnchecked, "internal/core/objectlock", "TestSeeds"},
+	{mutant.AdmittedUnnoted, "internal/core/objectlock", "TestStories"},
 	{mutant.TakenIDAccepted, "internal/core/objectlock", "TestSeeds"},
 	{mutant.LockedUnkept, "internal/core/objectlock", "TestSeeds"},
 }

@@ -204,6 +204,8 @@ func TestLayoutChangesCannotEndALock(t *testing.T) {
 	}
 	_, err = p.ChangeLayout(ctx, node, &status.ChangeRequest{SetBucket: &layout.BucketChange{Name: bucket, ObjectLock: &record.BucketLock{}}}, false)
 	c.must(err)
+	_, err = p.ChangeLayout(ctx, node, &status.ChangeRequest{GiveUp: p.Layout().Backends[1].ID}, false)
+	c.wantKind("give up a working disk", foci.Denied, err)
 	_, err = p.Paths().Call(ctx, node, foci.State, wire.MethodKeep, nil)
 	c.wantKind("a message to a keeper", foci.Denied, err)
 	c.wantLocked("delete", c.delete(c.s, v))

@@ -22,6 +22,8 @@ const (
 	KeepTrusted Name = "keep-trusted"
 	// ContentUnchecked lets a version be stored again with other content.
 	ContentUnchecked Name = "content-unchecked"
+	// AdmittedUnnoted admits content for a version without a fingerprint, and does not note it in the lock record.
+	AdmittedUnnoted Name = "admitted-unnoted"
 	// TakenIDAccepted stores a new version although its ID has the lock record of another request.
 	TakenIDAccepted Name = "taken-id-accepted"
 	// LockedUnkept acknowledges a new version before a quorum has its Keep fact.

@@ -35,7 +35,7 @@ func (m *Machine) admitVersioned(now time.Duration, a *Admission, next step) quo
 		case !r.Op.HoldsVersion():
 			return m.requireEmpty(now, foci.Version{}, next)
 		case h.ID != r.Version:
-			return m.restate(now, r, h.ID, next)
+			return m.match(now, h.ID, FingerprintOf(r), next)
 		case r.Op == record.OpMarker:
 			return next(now)
 		}
@@ -73,27 +73,23 @@ func (m *Machine) create(now time.Duration, a *Admission, content Fingerprint, n
 	})
 }
 
-// restate admits a record that stores an existing version again.
-func (m *Machine) restate(now time.Duration, r *record.Record, version foci.Version, next step) quorum.Out {
-	return m.ifBound(now, version, func(now time.Duration, content Fingerprint) quorum.Out {
-		if FingerprintOf(r) != content && !mutant.On(mutant.ContentUnchecked) {
-			return m.fail(errAlters)
-		}
-		return next(now)
-	}, next)
-}
-
-// ifBound continues with check if a version's content is fixed, and otherwise with next. It creates a
-// missing lock record, so that no new version can take an ID about which a record already exists.
-func (m *Machine) ifBound(now time.Duration, version foci.Version, check stepWith[Fingerprint], next step) quorum.Out {
+// match admits content for an existing version. If the version's content is not fixed yet, match notes the
+// fingerprint, so that a concurrent first lock cannot protect other content.
+func (m *Machine) match(now time.Duration, version foci.Version, content Fingerprint, next step) quorum.Out {
 	return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
 		switch {
-		case s.base.IsZero():
-			return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.ifBound(now, version, check, next) })
-		case s.Released || !s.isBound():
+		case s.Released, s.Content == content, mutant.On(mutant.ContentUnchecked):
 			return next(now)
+		case s.isBound():
+			return m.fail(errAlters)
+		case s.Seen == content, s.Seen == mixed, mutant.On(mutant.AdmittedUnnoted):
+			return next(now)
+		case s.Seen == Fingerprint{}:
+			s.Seen = content
+		default:
+			s.Seen = mixed
 		}
-		return check(now, s.Content)
+		return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.match(now, version, content, next) })
 	})
 }
 

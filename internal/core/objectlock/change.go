@@ -1,6 +1,7 @@
 package objectlock
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -99,7 +100,7 @@ func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next
 			return m.fail(foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", version))
 		}
 		content := FingerprintOf(&rec)
-		if s.isBound() && s.Content != content {
+		if known := cmp.Or(s.Content, s.Seen, content); known != content {
 			return m.fail(errAltered)
 		}
 		s.Content = content

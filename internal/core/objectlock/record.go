@@ -25,7 +25,10 @@ type Record struct {
 	Requested record.Lock
 	// Content is zero for a delete marker, and until the first lock of a version that is older than the
 	// bucket's object lock. Such a version cannot be protected yet.
-	Content  Fingerprint
+	Content Fingerprint
+	// Seen applies while Content is zero. It is the fingerprint of the records that replicas have admitted
+	// for the version, or [mixed] if those records differ. Such a record may still be on its way to a log.
+	Seen     Fingerprint
 	Revision uint64 // Revision counts the changes by [NewChange].
 	Released bool   // Released reports that replicas may erase the version.
 }
@@ -35,7 +38,7 @@ const recordFormat = 1
 // Append appends the binary encoding to b.
 func (r *Record) Append(b []byte) []byte {
 	b = r.Requested.Append(r.Lock.Append(append(b, recordFormat)))
-	return codec.AppendBool(codec.AppendU64(append(b, r.Content[:]...), r.Revision), r.Released)
+	return codec.AppendBool(codec.AppendU64(append(append(b, r.Content[:]...), r.Seen[:]...), r.Revision), r.Released)
 }
 
 // Decode reads the encoding that Append writes.
@@ -46,6 +49,7 @@ func (r *Record) Decode(from *codec.Reader) {
 	r.Lock.Decode(from)
 	r.Requested.Decode(from)
 	from.Fixed(r.Content[:])
+	from.Fixed(r.Seen[:])
 	if r.Revision, r.Released = from.U64(), from.Bool(); from.More() {
 		from.Fail()
 	}
@@ -57,6 +61,9 @@ func (r *Record) isBound() bool { return r.Content != Fingerprint{} }
 // Fingerprint identifies the parts of a version that must not change. It is a SHA-256 hash, because a
 // client can construct collisions of a record's own hash.
 type Fingerprint [sha256.Size]byte
+
+// mixed is a fingerprint that matches no content.
+var mixed = Fingerprint{1}
 
 // FingerprintOf returns the fingerprint of a complete, valid record that holds a version.
 func FingerprintOf(r *record.Record) (f Fingerprint) {

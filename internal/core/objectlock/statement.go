@@ -74,7 +74,7 @@ func (m *Machine) validate(now time.Duration, a *Admission, all []Statement, nex
 	case mutant.On(mutant.KeepTrusted):
 		return rest(now)
 	}
-	return m.ifBound(now, s.ID, func(now time.Duration, content Fingerprint) quorum.Out { return m.checkKeep(now, s, content, rest) }, rest)
+	return m.checkKeep(now, s, rest)
 }
 
 // release marks a version as deletable for good, unless its lock forbids that. It also creates a lock
@@ -98,11 +98,11 @@ func (m *Machine) release(now time.Duration, version foci.Version, bypass bool, 
 
 // checkKeep checks that a quorum holds the record that a Keep fact names, and that this record has the
 // version's content. The fact lets replicas drop the version's earlier records.
-func (m *Machine) checkKeep(now time.Duration, s Statement, content Fingerprint, next step) quorum.Out {
+func (m *Machine) checkKeep(now time.Duration, s Statement, next step) quorum.Out {
 	id := foci.ObjectID(m.name)
 	stored := func(replies []*wire.FetchReply, needs int) bool {
 		for _, reply := range replies {
-			if len(reply.Entries) == 0 || reply.Entries[0].Op != record.OpVersion {
+			if len(reply.Entries) == 0 || !reply.Entries[0].Op.HoldsVersion() {
 				continue
 			}
 			if h, err := record.VersionHeaderOf(reply.Entries[0].Meta); err == nil && h.ID == s.ID {
@@ -111,7 +111,14 @@ func (m *Machine) checkKeep(now time.Duration, s Statement, content Fingerprint,
 		}
 		return needs <= 0
 	}
-	unstored := func(time.Duration) quorum.Out { return m.fail(errUnstored) }
+	unstored := func(now time.Duration) quorum.Out { // the records of a deleted version may be gone
+		return m.read(now, s.ID, func(now time.Duration, lock *snapshot) quorum.Out {
+			if !lock.Released {
+				return m.fail(errUnstored)
+			}
+			return next(now)
+		})
+	}
 	return m.survey(now, wire.Fetch{ID: id, From: s.At, To: s.At, Limit: 1}, stored, func(now time.Duration, replies []*wire.FetchReply) quorum.Out {
 		switch {
 		case !stored(replies, m.quorum()):
@@ -120,10 +127,7 @@ func (m *Machine) checkKeep(now time.Duration, s Statement, content Fingerprint,
 			return next(now)
 		}
 		return m.fetch(now, id, s.At, func(now time.Duration, r *record.Record) quorum.Out {
-			if FingerprintOf(r) != content && !mutant.On(mutant.ContentUnchecked) {
-				return m.fail(errAlters)
-			}
-			return next(now)
+			return m.match(now, s.ID, FingerprintOf(r), next)
 		}, unstored)
 	})
 }

@@ -61,6 +61,9 @@ func NewWrite(cfg Config, rec record.Record) *Write {
 // NewChunk returns a machine that stores an immutable record whose ID no other client can
 // write. The record already has its version, so there is no version query.
 func NewChunk(cfg Config, rec record.Record) *Write {
+	if cfg.Plan.Locked && cfg.Level == foci.One { // replicas protect a chunk from forgeries only once a quorum has it
+		cfg.Level = foci.Quorum
+	}
 	w := NewWrite(cfg, rec)
 	w.chosen = true
 	return w
