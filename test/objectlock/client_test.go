@@ -242,3 +242,18 @@ func TestUnlockedContentIsFreed(t *testing.T) {
 	})
 	c.wantIntact(version{name("kept"), r.VersionID, large(2)})
 }
+
+// Replicas compare the plain text of a version, although each of them stores other ciphertext.
+func TestEncryptedVersionsAreLocked(t *testing.T) {
+	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
+	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
+	for _, content := range [][]byte{[]byte("small"), large(1)} {
+		v := c.put("doc", content, client.ObjectLock{})
+		_, err := c.s.SetMeta(ctx, v.name, v.id, func([]byte) ([]byte, error) { return []byte(`{"tags":"a=1"}`), nil })
+		c.must(err)
+		c.must(c.delete(c.bypass, c.put("doc", []byte("newer"), client.ObjectLock{})))
+		c.must(c.s.SetLegalHold(ctx, v.name, v.id, true))
+		c.wantLocked("delete", c.delete(c.bypass, v))
+		c.wantIntact(v)
+	}
+}

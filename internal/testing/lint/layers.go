@@ -29,6 +29,7 @@ var layers = []layer{
 	{"internal/core/paxos", 6},
 	{"internal/core/versioning", 7},
 	{"internal/core/claims", 7},
+	{"internal/core/objectlock", 8},
 	{"internal/core", 5},
 
 	{"internal/storage/vfs", 7},
