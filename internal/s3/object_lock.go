@@ -148,7 +148,7 @@ func (c *call) deleteVersion(n foci.Name, text string, id client.VersionID) (cli
 		return client.ObjectVersion{}, err
 	}
 	v, err := s.DeleteVersion(c.r.Context(), n, id)
-	if bypass && c.hasLock() && !v.DeleteMarker && (err == nil || foci.KindOf(err) == foci.OutcomeUnknown) {
+	if bypass && c.hasLock() && !v.DeleteMarker && (err == nil || foci.KindOf(err) == foci.OutcomeUnknown && !errors.Is(err, foci.ErrLocked)) {
 		e := c.auditEntry(n.Key, nil)
 		e.Detail = lockChange{Version: id, Bypass: true}
 		c.cfg.Audit.Change(e, err)

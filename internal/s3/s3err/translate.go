@@ -18,7 +18,7 @@ func Of(err error) *Fault {
 		return known
 	case errors.Is(err, foci.ErrFileSystem):
 		return AccessDenied.With("%s", err.Error())
-	case errors.Is(err, foci.ErrLocked) && foci.KindOf(err) != foci.OutcomeUnknown:
+	case errors.Is(err, foci.ErrLocked):
 		return Locked.Because(err)
 	case isOverQuota(err):
 		return QuotaExceeded.With("%s", err.Error())
