@@ -8,12 +8,15 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// maxBatch is how many expired versions of one key a run holds in memory, at 32 bytes each.
+// maxBatch is how many expired versions of one key a run holds in memory, at 40 bytes each.
 const maxBatch = 1 << 16
 
 // expiry names an expired version and its successor, which is zero for a delete marker that is the
 // only version of its key. Both are IDs of the store, because "null" may come to mean a newer version.
-type expiry struct{ version, successor foci.Version }
+type expiry struct {
+	version, successor foci.Version
+	marker             bool // marker reports whether the version is a delete marker.
+}
 
 // batch holds the oldest expired versions of one key. Listings yield the newest version first, so a
 // full batch overwrites its earliest entry.
@@ -30,7 +33,7 @@ func (b *batch) add(v, successor *client.ObjectVersion) {
 	if !b.done.Less(v.Cursor) {
 		return
 	}
-	e := expiry{version: v.Cursor}
+	e := expiry{version: v.Cursor, marker: v.DeleteMarker}
 	if successor != nil {
 		e.successor = successor.Cursor
 	}
@@ -109,8 +112,10 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 		return err
 	}
 	id := client.VersionID(e.version.String())
-	if locked, err := b.locked(ctx, n, id); err != nil || locked {
-		return ignoreNotFound(err)
+	if !e.marker {
+		if locked, err := b.locked(ctx, n, id); err != nil || locked {
+			return ignoreNotFound(err)
+		}
 	}
 	if len(r.Filter.Tags) > 0 {
 		if v, err := b.Session.StatVersion(ctx, n, id); err != nil || !r.selects(v.Size, v.Meta) {
@@ -128,7 +133,7 @@ func (b *Bucket) deleteVersion(ctx context.Context, r rule, n foci.Name, e expir
 	return nil
 }
 
-// locked reports whether object lock protects a version at b.Now. The replicas decide by their own
+// locked reports whether object lock protects a version with content at b.Now. The replicas decide by their own
 // clocks; this check serves previews, and keeps refused deletions out of the audit log.
 func (b *Bucket) locked(ctx context.Context, n foci.Name, id client.VersionID) (bool, error) {
 	if b.Session.Client().Bucket(b.Name).ObjectLock == nil {
