@@ -49,6 +49,9 @@ func (c *call) deleteObjects() error {
 		})
 	}
 	_ = eg.Wait() // The goroutines return no errors.
+	if c.client.Name == "" && allDenied(faults) {
+		return s3err.AccessDenied
+	}
 	out := new(s3xml.Deleted)
 	for i, f := range faults {
 		switch {
@@ -60,6 +63,11 @@ func (c *call) deleteObjects() error {
 		}
 	}
 	return c.answer(http.StatusOK, out)
+}
+
+// allDenied reports whether the client was allowed to delete none of the keys of a request.
+func allDenied(faults []*s3err.Fault) bool {
+	return len(faults) > 0 && !slices.ContainsFunc(faults, func(f *s3err.Fault) bool { return f != s3err.AccessDenied })
 }
 
 // deletionOrder groups the indexes of a request's entries by key. The entries of one key are deleted

@@ -183,13 +183,10 @@ func (c *call) showLock(info *client.Info, id string) error {
 	return nil
 }
 
-// lockedVersion returns the ID of the version whose lock the request reads or changes.
+// lockedVersion returns the ID of the version whose lock the request reads or changes. An empty
+// versionId selects the current version, because the versitygw suite requires that.
 func (c *call) lockedVersion() (client.VersionID, error) {
-	id, err := c.asked()
-	if err != nil {
-		return "", err
-	}
-	info, _, err := c.stat(id)
+	info, _, err := c.stat(c.query.Get("versionId"))
 	if err != nil {
 		return "", err
 	}
