@@ -86,7 +86,10 @@ master_key_file = %q
 `
 
 // start starts a cluster below a directory. The last node refuses signature version 2.
-func start(dir string) (*cluster, error) {
+func start(dir string) (*cluster, error) { return startWith(dir, "") }
+
+// startWith is like start, and adds settings to the configuration of each node.
+func startWith(dir, settings string) (*cluster, error) {
 	masterKeys := filepath.Join(dir, "master.key")
 	for _, name := range []string{"default", namedKey} {
 		if out, err := exec.Command(binary, "key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
@@ -98,7 +101,7 @@ func start(dir string) (*cluster, error) {
 		return nil, err
 	}
 	c := &cluster{release: release}
-	if c.Cluster, err = process.NewCluster(binary, dir, port, nodes, ""); err != nil {
+	if c.Cluster, err = process.NewCluster(binary, dir, port, nodes, settings); err != nil {
 		release()
 		return nil, err
 	}
