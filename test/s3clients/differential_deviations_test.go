@@ -8,7 +8,8 @@ import (
 )
 
 // deviations lists the known differences between Foci and MinIO. Add an entry only if AWS does not support
-// MinIO's response, and make the entry as narrow as the difference.
+// MinIO's response, and make the entry as narrow as the difference. The reasons rest on AWS's API reference and
+// on RFC 9110, not on requests to AWS.
 var deviations = slices.Concat(minioStatuses, minioObjects, minioVersions, minioListings, minioUploads, minioLocks, undocumented, fociDifferences)
 
 // Patterns for values.
@@ -178,7 +179,7 @@ var minioVersions = []deviation{
 	differs(reads, "x-amz-version-id", "null", none, "AWS names the null version in a versioned bucket.").onlyIf(versioned),
 	differs(reads+"|DeleteObject|(Get|Put|Delete)ObjectTagging|GetObjectAttributes", "x-amz-version-id", "null", none, "AWS repeats the requested version ID.").with("versionId=null"),
 	differs("DeleteObject|(Get|Put|Delete)ObjectTagging|GetObjectAttributes", "x-amz-version-id", anyVersion+"|null", none, "AWS names the version that it used.").onlyIf(versioned),
-	differs("CopyObject|UploadPartCopy", "x-amz-copy-source-version-id", anyVersion, none, "AWS names the source version of every copy.").
+	differs("CopyObject|UploadPartCopy", "x-amz-copy-source-version-id", anyVersion+"|null", none, "AWS names the source version of every copy.").
 		onlyIf(func(x *exchange, _ string) bool { return x.op == "UploadPartCopy" || !x.subject.query.Has("versionId") }),
 	differs("DeleteObject|HeadObject after DeleteObjects?", "x-amz-delete-marker|x-amz-version-id", "true|null|"+anyVersion, none+"|null|"+anyVersion, alwaysAddsMarker).
 		onlyIf(func(x *exchange, _ string) bool { return x.run.hadNoObject[x.key] }).diverging(),
@@ -262,6 +263,8 @@ var undocumented = []deviation{
 		onlyIf(failedWith("400|412|416")),
 	status("CopyObject", `versionId=null`, "400 InvalidRequest", "200", "An unversioned object is copied onto itself by its version ID.").seldom().
 		onlyIf(func(x *exchange, _ string) bool { return x.subject.key == x.key && !versioned(x, "") }),
+	status("CopyObject", "", "400 InvalidRequest", "200", "An encrypted object is copied onto itself without an encryption header.").seldom().
+		onlyIf(func(x *exchange, _ string) bool { return x.subject.key == x.key && x.run.sourceEncryption != "" }),
 	status("GetObjectAttributes", "versionId=", "404 NoSuchKey", "405 MethodNotAllowed", "No code is documented for the attributes of a delete marker.").seldom(),
 	differs("CopyObject|UploadPartCopy", "x-amz-(delete-marker|version-id)", none, "true|"+anyVersion, "An error may describe the source's delete marker.").onlyIf(failedWith("404 NoSuchKey")),
 	differs("GetObjectAttributes", "/Checksum/Checksum("+algorithms+")", `.+-\d`, ".+", "A composite checksum may include the number of parts.").seldom().
@@ -277,6 +280,10 @@ var fociDifferences = []deviation{
 	differs(reads, "x-amz-storage-class", "STANDARD", none, "AWS omits the header for this class."),
 	status("DeleteObjects", "<Delete></Delete>", "200", "400 MalformedXML", "AWS requires at least one key."),
 	differs("GetObjectAttributes", "/ObjectParts/(NextPartNumberMarker|Part/PartNumber)", "[12]", "[27]", "AWS keeps the numbers of the parts.").seldom().onlyIf(hasGaps),
+	status(reads, "partNumber=2;", "206", "416( InvalidPartNumber)?", "AWS keeps the numbers of the parts.").seldom().
+		onlyIf(func(x *exchange, _ string) bool { return strings.HasSuffix(x.head(x.request)["etag"], `-2"`) }),
+	differs("UploadPartCopy", "/ETag", `"[0-9a-f]{32}"`, `"[0-9a-f]{32}"`, "In AWS, the ETag of a part that is copied from a multipart object is its MD5.").seldom().
+		onlyIf(func(x *exchange, _ string) bool { return strings.Contains(x.head(x.request)["etag"], "-") }),
 	differs("DeleteObjects", "/Deleted/DeleteMarker", "false", none, "AWS omits the element unless it is true."),
 	differs("(.* after )?CopyObject", "etag|/ETag|/Version/ETag", `"[0-9a-f]{32}-\d"`, `"[0-9a-f]{32}"`, "AWS computes a new ETag for the copy of a multipart object.").diverging(),
 }

@@ -341,7 +341,7 @@ func (g *generator) multipart() *request {
 	case n < 17:
 		r.op, r.method = "ListParts", "GET"
 		g.maybe(r, 40, "?max-parts", "1", "2", "1000")
-		// MinIO exits if the marker is the last part, and ignores a marker that is not a part.
+		// MinIO can crash if no part follows the marker, and ignores a marker that is not a part.
 		numbers := slices.Sorted(maps.Keys(u.parts))
 		g.maybe(r, 40, "?part-number-marker", append(numbers[:max(0, len(numbers)-1)], "0")...)
 	case n < 19:
