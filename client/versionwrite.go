@@ -229,6 +229,9 @@ func (s *Session) extend(ctx context.Context, rec *record.Record, condition paxo
 	if o.info.Encryption.Customer {
 		return Result{unsent: true}, record.ErrCustomerAppend
 	}
+	if err := rec.CheckChunks(o.info.Encryption.mark(), s.bucketEncryption(rec.Name.Bucket).Key); err != nil {
+		return Result{unsent: true}, err
+	}
 	s = s.encrypting(cmp.Or(s.opts.Encryption, o.info.Encryption))
 	head, err := o.head(ctx)
 	if err == nil && s.effectiveEncryption(rec.Name.Bucket) != o.info.Encryption {

@@ -60,6 +60,11 @@ func (p *Proposer) apply(now time.Duration, recs []record.Record, meta []byte) q
 	case c.Op == record.OpPut:
 		recs, meta = []record.Record{*c}, c.Meta
 	case c.Op == record.OpAppend:
+		for i := range recs {
+			if err := c.CheckChunks(recs[i].Encryption, p.cfg.Plan.DefaultKey); err != nil {
+				return p.fail(err)
+			}
+		}
 		recs = append(recs, *c)
 	}
 	if p.change.If.isNone() && isBlind(c.Op) && (!p.isVersioned() || p.addsNullVersion()) {

@@ -200,7 +200,8 @@ func (w *Write) choose() {
 		w.finish(foci.Errorf(foci.Outbid, "the object has fencing tokens, so it does not accept an unconditional %v", w.rec.Op))
 		return
 	}
-	if err := w.rec.Inherit(w.query.encryption()); err != nil { // only the query of an append reports a mark
+	extended := w.query.encryption() // only the query of an append reports a mark
+	if err := cmp.Or(w.rec.CheckChunks(extended, w.cfg.Plan.DefaultKey), w.rec.Inherit(extended)); err != nil {
 		w.finish(err)
 		return
 	}

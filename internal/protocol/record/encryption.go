@@ -110,6 +110,22 @@ var ErrCustomerAppend = &foci.Error{
 	Kind: foci.Invalid, Msg: "an object that is encrypted with a customer's key does not support appends", Fix: "write the whole object again",
 }
 
+// ErrPlainChunks refuses an append that would leave part of an encrypted object in plain text.
+var ErrPlainChunks = &foci.Error{
+	Kind: foci.Invalid, Msg: "the object is encrypted, but the chunks of this append are not",
+	Fix: "append again and ask for encryption explicitly; upgrade the client if it is older than the nodes",
+}
+
+// CheckChunks fails with [ErrPlainChunks] if c is an append that lists plain chunks, and the content that
+// it extends has the given mark with a key. Chunks are stored before their append, so they cannot inherit
+// a mark. defaultKey is the name of the bucket's default key, or "".
+func (c *Record) CheckChunks(content Encryption, defaultKey string) error {
+	if c.Op == OpAppend && c.Manifest && c.Encryption == "" && defaultKey == "" && content.Key() != "" {
+		return ErrPlainChunks
+	}
+	return nil
+}
+
 // Inherit gives an append without a mark the mark of the content that it extends. It fails with
 // [ErrCustomerAppend] if that content is encrypted with a customer's key.
 func (c *Record) Inherit(content Encryption) error {

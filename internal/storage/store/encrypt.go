@@ -108,11 +108,6 @@ func (b *Backend) encryptWrite(it *item) error {
 	return err
 }
 
-// errPlainChunks refuses an append that would leave part of an encrypted object in plain text.
-var errPlainChunks = &foci.Error{
-	Kind: foci.Invalid, Msg: "the object is encrypted, but the chunks of this append are not", Fix: "upgrade the client if it is older than the nodes, and append again",
-}
-
 // markOfWrite is like markOf, but a new append inherits the mark of the content that it extends. A
 // current client has already done that. An older client cannot.
 func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
@@ -122,10 +117,7 @@ func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
 	r := s.Record
 	_, content, err := b.contentMark(&r.ID)
 	if err == nil {
-		err = r.Inherit(content)
-	}
-	if err == nil && r.Manifest && r.Encryption != "" && b.markOf(&s.Record) == "" {
-		err = errPlainChunks
+		err = cmp.Or(r.CheckChunks(content, b.keys.DefaultOf(r.Name.Bucket)), r.Inherit(content))
 	}
 	return b.markOf(&r), err
 }

@@ -298,7 +298,7 @@ func TestAppendInheritsEncryption(t *testing.T) {
 	}
 	large := secretRecord(record.OpAppend, "put", 3, 100, "")
 	large.Manifest = true
-	if _, err := storetest.Put(b, large); !errors.Is(err, errPlainChunks) {
+	if _, err := storetest.Put(b, large); !errors.Is(err, record.ErrPlainChunks) {
 		t.Errorf("append of plain chunks: %v", err)
 	}
 	again := storetest.Record(record.OpAppend, "put", 5, []byte("readable"), nil)

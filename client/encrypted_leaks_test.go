@@ -2,6 +2,8 @@ package client_test
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -102,4 +104,41 @@ func TestRepeatedCompletionKeepsItsSalt(t *testing.T) {
 	checked(u.Complete(t.Context(), nil, client.PutOptions{}))(t)
 	wantContent(t, s.With(client.SessionOptions{Read: foci.All}), "key", client.GetOptions{}, content)
 	c.wantNoPlainText("the completion")
+}
+
+// interrupting calls a function after its content has been read.
+type interrupting struct {
+	io.Reader
+	atEnd func()
+}
+
+func (r *interrupting) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err == io.EOF && r.atEnd != nil {
+		r.atEnd()
+		r.atEnd = nil
+	}
+	return n, err
+}
+
+// The append finds a plain object and stores plain chunks. An encrypted put then replaces the object.
+func TestPlainChunksAreNotAppendedToAnEncryptedObject(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 3, 3), t.Context()
+	marking, s := c.dial(markedWrites), c.dial(client.SessionOptions{})
+	race := func(key string, size int) {
+		t.Helper()
+		put(t, s, key, []byte("public"))
+		want := confidentialText(key, size)
+		content := &interrupting{bytes.NewReader(make([]byte, foci.MaxPayload+1)), func() { put(t, marking, key, want) }}
+		if _, err := s.Append(ctx, name(key), content, -1); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "chunks of this append") {
+			t.Errorf("%s: %v, want a refusal", key, err)
+			return
+		}
+		wantContent(t, s, key, client.GetOptions{}, want)
+	}
+	race("unversioned", 100)
+	keepVersions(t, s, client.VersioningEnabled)
+	race("small version", 100)
+	race("large version", foci.MaxPayload+1)
 }
