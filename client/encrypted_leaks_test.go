@@ -142,3 +142,32 @@ func TestPlainChunksAreNotAppendedToAnEncryptedObject(t *testing.T) {
 	race("small version", 100)
 	race("large version", foci.MaxPayload+1)
 }
+
+// The replicas of a bucket with object lock compare each record that stores a version again with the original.
+func TestLockedVersionsStayEncrypted(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 3, 3), t.Context()
+	s := c.dial(client.SessionOptions{})
+	put(t, s, "first", nil) // creates the bucket
+	settings := client.BucketSettings{
+		Versioning: client.VersioningEnabled, Encryption: &markedWrites.Encryption, ObjectLock: &client.BucketLock{Mode: client.Compliance, Days: 1},
+	}
+	if err := s.Client().SetBucket(ctx, name("").Bucket, settings); err != nil {
+		t.Fatal(err)
+	}
+	tag := func(value string) func([]byte) ([]byte, error) {
+		return func([]byte) ([]byte, error) { return []byte(`{"tags":"` + confidential + value + `"}`), nil }
+	}
+	for key, size := range map[string]int{"empty": 0, "small": 100, "chunks": foci.MaxPayload + 1} {
+		content := confidentialText(key, size)
+		id := put(t, s, key, content).VersionID
+		checked(s.SetMeta(ctx, name(key), id, tag("current")))(t)
+		marker := checked(s.Delete(ctx, name(key), client.Condition{}))(t).VersionID
+		checked(s.SetMeta(ctx, name(key), id, tag("older")))(t)
+		checked(s.DeleteVersion(ctx, name(key), marker))(t)
+		wantContent(t, s, key, client.GetOptions{}, content)
+		appended(t, s, key, confidential)
+		wantContent(t, s, key, client.GetOptions{}, append(content, confidential...))
+	}
+	c.wantNoPlainText("the changes")
+}
