@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 
 // door is a server with a client of it.
 type door struct {
-	t    *testing.T
+	t    testing.TB
 	url  string
 	pair account.Pair
 	s    *Server
@@ -53,7 +53,7 @@ func newDoor(t *testing.T) *door {
 	return newDoorWith(t, func(*Config) {})
 }
 
-func newDoorWith(t *testing.T, change func(*Config)) *door {
+func newDoorWith(t testing.TB, change func(*Config)) *door {
 	t.Helper()
 	n := cluster.Nodes[0]
 	own, err := peerclient.New(n.Peer())

@@ -41,7 +41,7 @@ func newCustomer() customer {
 }
 
 // newSecureDoor returns a server whose requests arrive as if a trusted proxy had terminated TLS.
-func newSecureDoor(t *testing.T, changes ...func(*Config)) *door {
+func newSecureDoor(t testing.TB, changes ...func(*Config)) *door {
 	t.Helper()
 	return newDoorWith(t, func(c *Config) {
 		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}

@@ -193,6 +193,9 @@ func (c *call) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	info := describe(o, a)
 	shrink(info.Size)
 	c.showVersion(info.VersionID)
+	if !c.wantsChecksum() {
+		a.Sum, a.PartSums = "", nil // Decrypting them would cost a key derivation each.
+	}
 	key, err := checkCustomerKey(c.sse.customer, &info, a)
 	if err != nil {
 		return err
