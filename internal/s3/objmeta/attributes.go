@@ -40,6 +40,9 @@ type Attributes struct {
 
 	// KMS is set if the request or the bucket chose SSE-KMS.
 	KMS *KMS `json:"s3_kms,omitempty"`
+	// Salt holds random bytes if the replicas encrypt the object. The hash of a record's metadata and
+	// content is readable on disk, and without the salt it would confirm a guess of the content.
+	Salt []byte `json:"s3_salt,omitempty"`
 
 	// Written is the original write time in ns since 1970 if unversioned content was stored again,
 	// and otherwise 0. Earlier releases also set it for versions.
