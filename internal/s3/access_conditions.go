@@ -23,6 +23,9 @@ func (c *call) extendedValues(q *access, key string) (values []string, pending b
 	if tag, ok := strings.CutPrefix(key, iam.ExistingTag); ok {
 		return tagValues(c.objectOf(q).Tags, tag), false
 	}
+	if key != iam.TLSVersion && key != iam.CopySource && c.completesEndedUpload(q) {
+		return nil, true // The other keys describe the request that created the upload.
+	}
 	if tag, ok := strings.CutPrefix(key, iam.RequestTag); ok {
 		tags, pending := c.requestTags(q)
 		return tagValues(tags, tag), pending
@@ -139,6 +142,15 @@ func uploadHeaders(h http.Header) map[string]string {
 
 func (c *call) continuesUpload() bool {
 	return c.op.Name == "UploadPart" || c.op.Name == "UploadPartCopy" || c.op.Name == "CompleteMultipartUpload"
+}
+
+// completesEndedUpload reports whether the request completes an upload that does not exist. If so, the
+// request writes nothing. It can only repeat the response of the completion that the policy has allowed.
+func (c *call) completesEndedUpload(q *access) bool {
+	if c.op.Name == "CompleteMultipartUpload" && c.uploadOf(q).ID == "" {
+		c.uploadEnded = true
+	}
+	return c.uploadEnded
 }
 
 // uploadOf returns the upload that the request continues. It is empty if the upload does not exist,

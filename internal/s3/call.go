@@ -45,6 +45,8 @@ type call struct {
 	provisional []*access
 	// newTags holds the encoded tags of a copy or of PutObjectTagging, once they are known.
 	newTags *string
+	// uploadEnded reports whether the request was authorized on the basis that its upload does not exist.
+	uploadEnded bool
 	// lock is the lock that a write gives to its new version.
 	lock client.ObjectLock
 	// lockFields holds the body of PutObjectRetention or PutObjectLegalHold as headers, once it is read.

@@ -88,6 +88,9 @@ func (c *call) partNumber() (int, error) {
 // upload looks up the multipart upload that the request refers to.
 func (c *call) upload() (*upload.Upload, error) {
 	u, err := c.uploads().Find(c.r.Context(), c.name(), c.query.Get("uploadId"))
+	if err == nil && c.uploadEnded { // The policy has not been checked against this upload.
+		return nil, s3err.NoSuchUpload
+	}
 	if errors.Is(err, s3err.NoSuchUpload) {
 		if err := c.requireBucket(c.bucket); err != nil {
 			return nil, err

@@ -34,7 +34,9 @@ func (c *call) route(level s3op.Level) error {
 	}
 	switch {
 	case c.op.Name == "PostObject":
-		c.dropAmzHeaders()
+		if err := c.dropAmzHeaders(); err != nil {
+			return err
+		}
 		return c.refuseUnsignedParameters()
 	case !signed && c.r.Method != http.MethodGet && c.r.Method != http.MethodHead:
 		return c.refuseUnsignedParameters()
@@ -55,13 +57,18 @@ func (c *call) refuseUnsignedParameters() error {
 }
 
 // dropAmzHeaders removes the x-amz-* headers of a POST form. The form's signed policy covers only the
-// form fields, not the headers.
-func (c *call) dropAmzHeaders() {
+// form fields, not the headers. It fails for an encryption header, because dropping that header could
+// store the file in plain text.
+func (c *call) dropAmzHeaders() error {
 	for name := range c.r.Header {
+		if isEncryptionHeader(name) {
+			return s3err.InvalidArgument.With("A POST form does not accept the header %.200s. Send the value as a form field.", strings.ToLower(name))
+		}
 		if strings.HasPrefix(name, "X-Amz-") {
 			delete(c.r.Header, name)
 		}
 	}
+	return nil
 }
 
 // dropPlaceholderChecksum removes the checksum of an empty body from an upload URL. The AWS SDK

@@ -65,6 +65,9 @@ func (f *Fault) About(name string, value any) *Fault {
 
 // Argument returns an InvalidArgument error that names the argument and its value.
 func Argument(name, value, format string, args ...any) *Fault {
+	if NamesCustomerKey(name) {
+		value = Redacted
+	}
 	return InvalidArgument.With(format, args...).About("ArgumentName", name).About("ArgumentValue", value)
 }
 

@@ -131,6 +131,19 @@ func (p *Policy) read(now time.Time) ([]json.RawMessage, error) {
 
 // Verify fails unless one of the secrets has signed the policy.
 func (p *Policy) Verify(secrets *Secrets) error {
+	err := p.verify(secrets)
+	if err == nil {
+		return nil
+	}
+	for name := range p.fields {
+		if s3err.NamesCustomerKey(name) { // The string to sign is the policy, which may quote the key.
+			return p.Claim.mismatch(s3err.Redacted)
+		}
+	}
+	return err
+}
+
+func (p *Policy) verify(secrets *Secrets) error {
 	if p.Claim.Version2 {
 		return p.Claim.verifyV2(secrets)
 	}
@@ -231,5 +244,8 @@ func (p *Policy) compare(kind, name, want, bucket, condition string) error {
 }
 
 func failed(condition string) error {
+	if s3err.NamesCustomerKey(condition) {
+		condition = "a condition on the customer key or its MD5"
+	}
 	return s3err.AccessDenied.With("Invalid according to Policy: Policy Condition failed: %.200s", condition)
 }

@@ -46,7 +46,7 @@ func (c *Claim) verifyCanonical(r *http.Request, secrets *Secrets) error {
 			return nil
 		}
 	}
-	canonical = canonical[:min(len(canonical), maxShown)]
+	canonical = s3err.Redact(canonical[:min(len(canonical), maxShown)])
 	return c.mismatch(text).About("CanonicalRequest", canonical).About("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
 }
 
@@ -57,6 +57,7 @@ const maxShown = 16 << 10
 // mismatch returns SignatureDoesNotMatch with the string to sign, so that the client can compare it
 // with its own.
 func (c *Claim) mismatch(text string) *s3err.Fault {
+	text = s3err.Redact(text)
 	return s3err.SignatureDoesNotMatch.About("AWSAccessKeyId", c.AccessKey).About("StringToSign", text).
 		About("SignatureProvided", c.signature).About("StringToSignBytes", fmt.Sprintf("% x", text))
 }
