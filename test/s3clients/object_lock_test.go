@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -22,8 +25,8 @@ import (
 
 const vaultBucket = "vault"
 
-// vault is a cluster of processes with a bucket that has object lock. The cluster has no key, so every
-// native client is an administrator, and the S3 user has the admin right too.
+// vault is a cluster of processes with a bucket that has object lock. The Go client, the foci command
+// and the S3 user all have an administrator's credential.
 type vault struct {
 	t       *testing.T
 	cluster *cluster
@@ -75,7 +78,7 @@ func TestLockedVersionSurvives(t *testing.T) {
 
 func newVault(t *testing.T) *vault {
 	// The nodes keep no history, so only the lock stands between a deleted version and the collector.
-	c, err := startWith(t.TempDir(), "[retention]\nversions = 0\nage = \"1s\"\n")
+	c, err := startWith(t.TempDir(), fmt.Sprintf("key = %q\n[retention]\nversions = 0\nage = \"1s\"\n", useAdminCredential(t)))
 	must(t, err)
 	t.Cleanup(c.stop)
 	user, err := addUser(c.Remotes()[0], "root", "--rights", "*=rw,admin")
@@ -86,9 +89,23 @@ func newVault(t *testing.T) *vault {
 	return v
 }
 
+// useAdminCredential lets foci init create a cluster key, and selects the administrator's credential for
+// the commands that the test runs. It returns the path of the key.
+func useAdminCredential(t *testing.T) string {
+	dir := t.TempDir()
+	// The layout is not used, because startWith creates its own.
+	cmd := exec.CommandContext(t.Context(), binary, "init", "--nodes", "-", "--out", filepath.Join(dir, "layout.json"))
+	cmd.Stdin = strings.NewReader("cluster = \"test\"\n[[node]]\nname = \"n1\"\naddr = [\"127.0.0.1:1025:2-0\"]\n[[node.backend]]\ngroup = 1\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("foci init: %v\n%s", err, out)
+	}
+	t.Setenv("FOCI_CREDENTIAL", filepath.Join(dir, "admin.credential"))
+	return filepath.Join(dir, "cluster.key")
+}
+
 // connect opens a session that bypasses governance retention.
 func (v *vault) connect() {
-	c, err := client.Dial(v.t.Context(), client.Config{Remotes: v.cluster.Remotes(), Timeout: patience})
+	c, err := client.Dial(v.t.Context(), client.Config{Remotes: v.cluster.Remotes(), Credential: os.Getenv("FOCI_CREDENTIAL"), Timeout: patience})
 	must(v.t, err)
 	v.t.Cleanup(func() { _ = c.Close() })
 	v.session = c.Session(client.SessionOptions{BypassGovernance: true})
