@@ -257,3 +257,25 @@ func TestEncryptedVersionsAreLocked(t *testing.T) {
 		c.wantIntact(v)
 	}
 }
+
+func TestConcurrentWritersKeepEveryVersion(t *testing.T) {
+	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
+	all := make([]version, 48)
+	var wg sync.WaitGroup
+	for i := range all {
+		wg.Go(func() {
+			v := version{name: name(string(rune('a' + i%12))), content: []byte{byte(i)}}
+			r, err := c.admin.Session(client.SessionOptions{Timeout: patience}).Put(t.Context(), v.name, bytes.NewReader(v.content), 1, client.PutOptions{})
+			if v.id = r.VersionID; err != nil {
+				t.Error(err)
+			}
+			all[i] = v
+		})
+	}
+	wg.Wait()
+	c.maintain()
+	c.wantIntact(all...)
+	for _, v := range all {
+		c.wantLocked("delete", c.delete(c.bypass, v))
+	}
+}
