@@ -282,6 +282,26 @@ func TestRedescribeEncryptsOnRequest(t *testing.T) {
 	}
 }
 
+// The replicas would encrypt the new head, and the object would be reported as encrypted.
+func TestNewMetadataUnderBucketDefaultEncryptsChunks(t *testing.T) {
+	v := newVault(t, false)
+	ctx, content := t.Context(), phrase("plain", chunkedSize)
+	put(t, v.s, "redescribed", content)
+	put(t, v.s, "tagged", content)
+	v.must(v.s.Client().SetBucket(ctx, name("").Bucket, client.BucketSettings{Encryption: &namedKey}))
+	o := checked(v.s.Open(ctx, name("redescribed"), client.OpenOptions{}))(t)
+	defer o.Close()
+	checked(o.Redescribe(ctx, client.PutOptions{}))(t)
+	checked(v.s.SetMeta(ctx, name("tagged"), "", newSecretMeta))(t)
+	v.must(v.s.Client().SetBucket(ctx, name("").Bucket, client.BucketSettings{Quota: &client.Quota{Objects: 100}})) // This change allows sharing.
+	for _, key := range []string{"redescribed", "tagged"} {
+		v.want(key, namedKey, content)
+		if r := checked(v.copy(v.s, "copy", key))(t); !r.Shared {
+			t.Errorf("%s still lists plain chunks", key)
+		}
+	}
+}
+
 func TestUploadNeedsPartsWithItsEncryption(t *testing.T) {
 	v := newVault(t, false)
 	ctx := t.Context()

@@ -14,7 +14,8 @@ import (
 // made since the object was opened. In a versioned bucket it adds a version; see [Session.SetMeta].
 //
 // The content keeps its encryption. If the options or the session ask for another encryption,
-// Redescribe stores the content again.
+// Redescribe stores the content again. It also does so for plain content in a bucket that has a default
+// encryption.
 func (o *Object) Redescribe(ctx context.Context, options PutOptions) (Result, error) {
 	if options.Lock != (ObjectLock{}) {
 		return Result{}, foci.Errorf(foci.Invalid, "Redescribe cannot set an object lock: use CopyTo or SetRetention")
@@ -30,7 +31,8 @@ func (o *Object) rewrite(ctx context.Context, condition paxos.Condition, options
 	if err == nil {
 		head, err = o.head(ctx)
 	}
-	if err == nil && !o.s.forPut(options).opts.Encryption.IsZero() {
+	// The new head may gain an encryption from the caller or, if the content is plain, from the bucket's default.
+	if err == nil && (!o.s.forPut(options).opts.Encryption.IsZero() || s.opts.Encryption.IsZero()) {
 		head, err = s.shareable(ctx, c.name, head)
 	}
 	if err != nil {

@@ -176,7 +176,8 @@ func (s *Session) Undelete(ctx context.Context, n foci.Name) (ObjectVersion, err
 // SetMeta replaces the metadata of one version with the result of the change callback, and returns
 // the changed version. An empty id selects the current version. SetMeta adds no version and copies
 // no chunk. In an unversioned bucket it writes the object again, so Written changes, and content with
-// appends is copied. The version keeps its encryption.
+// appends is copied, as is plain content in a bucket with a default encryption. An encrypted version keeps
+// its encryption.
 //
 // The callback may be called several times, must be quick and must not call the client. If it
 // fails, SetMeta returns an error that wraps the callback's error. SetMeta fails with Invalid if id
