@@ -25,6 +25,11 @@ func (s *saver) write(ctx context.Context, r *record.Record) error {
 		if err != nil {
 			return err
 		}
+		if s.file.NeedsNewFile(r, head) {
+			if err := s.nextFile(r.ID.Prefix()); err != nil {
+				return err
+			}
+		}
 		for i := range head {
 			if err := s.chunks(ctx, r.Name, &head[i]); err != nil {
 				return err

@@ -23,8 +23,11 @@ func TestManyCopiesOfOneObject(t *testing.T) {
 			t.Fatalf("copy %d: %+v, %v", i, r, err)
 		}
 	}
-	_, err = Save(ctx, from, dir, Options{})
+	saved, err := Save(ctx, from, dir, Options{})
 	must(t, err)
+	if saved.Chunks != saved.Live { // Release 725c9d01 calls a file damaged unless each object has its own chunks.
+		t.Errorf("the backup has %d chunks for %d objects", saved.Chunks, saved.Live)
+	}
 	_, to := start(t, 1, 1)
 	_, err = Restore(ctx, to, dir, Options{})
 	must(t, err)

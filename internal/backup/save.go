@@ -250,10 +250,15 @@ func (s *saver) rotateFile(next uint64) error {
 	if s.file.Size() < s.backup.FileBytes || next == s.last.Prefix() {
 		return nil
 	}
-	if err := s.end(next - 1); err != nil {
+	return s.nextFile(next)
+}
+
+// nextFile finishes the current file, and starts a new file at the given id prefix.
+func (s *saver) nextFile(first uint64) error {
+	if err := s.end(first - 1); err != nil {
 		return err
 	}
-	return s.begin(next)
+	return s.begin(first)
 }
 
 // log writes one object's log to the current file.
