@@ -159,3 +159,21 @@ func TestEncryptedFileSystemStaysEncrypted(t *testing.T) {
 		t.Error("the second backup or its restore has a block in plain text")
 	}
 }
+
+// A node reads its key file only once a second, and an operator's script does not wait that long.
+func TestRestoreFindsKeyThatWasJustAppended(t *testing.T) {
+	oldKeys, ownKeys := keyring.NewFile(keyring.Default), keyring.NewFile(keyring.Default)
+	masters, err := keyring.Parse(oldKeys)
+	must(t, err)
+	_, from := startWithKeys(t, masters)
+	ctx, dir, path := t.Context(), t.TempDir(), filepath.Join(t.TempDir(), "master.key")
+	put(t, from.Session(client.SessionOptions{Encryption: defaultKey}), key("hidden"), []byte("<secret>"))
+	_, err = Save(ctx, from, dir, Options{})
+	must(t, err)
+
+	must(t, os.WriteFile(path, ownKeys, 0o600))
+	_, to := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.MasterKeys, cfg.MasterKeyFile = nil, path })
+	must(t, os.WriteFile(path, append(ownKeys, oldKeys...), 0o600))
+	_, err = Restore(ctx, to, dir, Options{})
+	must(t, err)
+}

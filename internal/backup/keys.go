@@ -33,6 +33,14 @@ func (c *cluster) newKey(ctx context.Context) archive.NewKeyFunc {
 	}
 }
 
+// reloadMasterKeys makes the nodes read their master key files, to which the operator may have just appended
+// the backup's keys. A node that fails to do so is reported when a key is needed.
+func (r *restoring) reloadMasterKeys(ctx context.Context) {
+	if len(r.m.DataKeys) > 0 {
+		r.peer.KeyReports(ctx, r.peer.Layout().Nodes)
+	}
+}
+
 // unwrap returns the function that unwraps the keys of a backup's files. That function also makes sure that
 // the new cluster can encrypt the records again.
 func (r *restoring) unwrap(ctx context.Context) archive.UnwrapFunc {
@@ -54,7 +62,7 @@ func (r *restoring) unwrap(ctx context.Context) archive.UnwrapFunc {
 			return nil, &foci.Error{
 				Kind: foci.Invalid, Where: r.dir, Err: foci.Cause(missing),
 				Msg: "the backup is encrypted under master key " + d.Name + " with fingerprint " + d.Master.String() + ", which the nodes lack",
-				Fix: "append the master key file that was in use at the time of the backup to the master key file of every node, reload the nodes, and run the command again",
+				Fix: "append the master key file that was in use when the backup ended to the master key file of every node, and run the command again",
 			}
 		}
 		if err != nil {

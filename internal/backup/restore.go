@@ -44,6 +44,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 	for _, f := range m.FileSystemFiles() {
 		o.Progress.Total.Add(int64(f.Bytes))
 	}
+	r.reloadMasterKeys(ctx)
 	if err := verify(ctx, m, dir, &o, r.unwrap(ctx), func(i int) bool { return !r.done.has(i) }); err != nil {
 		return Report{}, err
 	}
