@@ -130,7 +130,11 @@ func WriteNew(op, dir string, all []File) error {
 	for _, f := range all {
 		path := filepath.Join(dir, f.Name)
 		if _, err := os.Lstat(path); err == nil {
-			return &foci.Error{Kind: foci.Invalid, Op: op, Where: path, Msg: "the file exists", Fix: "the file may be in use: remove it if you want to replace it, or choose another location"}
+			fix := "the file may be in use: remove it if you want to replace it, or choose another location"
+			if f.Name == MasterKeyFile {
+				fix = "encrypted data and backups cannot be read without this file: move it to a safe place, or choose another location"
+			}
+			return &foci.Error{Kind: foci.Invalid, Op: op, Where: path, Msg: "the file exists", Fix: fix}
 		}
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
