@@ -113,6 +113,9 @@ func bucketCreate(a *app) *cobra.Command {
 
 func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions, e client.Encryption, locking *bucketLockFlags) error {
 	defer a.waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
+	if err := locking.checkNodes(ctx, cl); err != nil {
+		return err
+	}
 	if err := createEncrypted(ctx, cl, name, o, e); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 )
 
 // bypassFlag is the name of the flag that overrides a governance retention.
@@ -87,6 +88,16 @@ func (l *bucketLockFlags) parseForCreate(c *cobra.Command, wait bool) error {
 		return usagef("--object-lock cannot be combined with --wait=false; run foci bucket set --object-lock when the bucket is ready")
 	}
 	return nil
+}
+
+// checkNodes fails if the flags ask for object lock and a node is too old for it. Without this check, a refused
+// command would leave a bucket without object lock behind.
+func (l *bucketLockFlags) checkNodes(ctx context.Context, cl *client.Client) error {
+	if l.lock == nil {
+		return nil
+	}
+	p := peerclient.Peer(cl)
+	return p.CheckProtection(ctx, p.Layout())
 }
 
 // lockCreated enables object lock for a bucket that was just created, if the flags ask for it.
