@@ -23,7 +23,7 @@ type cluster struct {
 	credential string
 	s3         string // host:port
 	restored   bool   // the data comes from a backup, which omits chunks that no record names
-	// halfUpgraded reports that the gateway runs the current build, and some node does not.
+	// halfUpgraded reports that the gateway runs the current build, and some node predates versioning.
 	halfUpgraded bool
 }
 
@@ -70,6 +70,15 @@ func (c *cluster) configure(n *process.Member, text string) {
 	was, err := os.ReadFile(path)
 	must(c.t, err)
 	must(c.t, os.WriteFile(path, append(was, text...), 0o600))
+}
+
+// unconfigure removes the given heading and all later lines from a node's foci.toml.
+func (c *cluster) unconfigure(n *process.Member, heading string) {
+	path := filepath.Join(n.Dir, "foci.toml")
+	was, err := os.ReadFile(path)
+	must(c.t, err)
+	kept, _, _ := bytes.Cut(was, []byte(heading))
+	must(c.t, os.WriteFile(path, kept, 0o600))
 }
 
 func (c *cluster) start(binary string) {

@@ -14,7 +14,8 @@ import (
 // chunks. There are more copies than token ranges, so some copies are neighbors.
 func readsBackupOfCopies(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
-	c.run(current, nil, "bucket", "create", "copies", "--versioning", "enabled") // This change allows sharing.
+	c.run(current, nil, "bucket", "create", "copies")
+	c.run(current, nil, "bucket", "set", "copies", "--quota-objects", "100") // This change allows sharing.
 	s, done := c.session()
 	defer done()
 	original := foci.Name{Bucket: "copies", Key: "original"}

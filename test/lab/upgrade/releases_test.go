@@ -17,15 +17,17 @@ var releases = []struct {
 	{"2a03f4d15c7a96a7c91a9ae4f0c51b77eba55d1b", objects},
 	{"5ae06f981fa566642f00ff7a5c3c657728addcc4", protocol2},
 	{"4d0204f609e3630ab9ebd7d659a879e2c2916c88", s3},
+	{"725c9d01ad1d3e46f7b7c27fe1ff04748ac43736", fileSystems},
 }
 
 // features names what a release supports. Each value includes the earlier ones.
 type features int
 
 const (
-	objects   features = iota // puts, appends, removes, large objects, metadata, unlimited history
-	protocol2                 // protocol 2, [retention], removal of one version, uploads in parts
-	s3                        // S3, users, conditional puts, locks, created buckets, backups
+	objects     features = iota // puts, appends, removes, large objects, metadata, unlimited history
+	protocol2                   // protocol 2, [retention], removal of one version, uploads in parts
+	s3                          // S3, users, conditional puts, locks, created buckets, backups
+	fileSystems                 // protocol 4, versioning, quotas, shared copies, file systems
 )
 
 // release is a release that has been built.
@@ -53,7 +55,9 @@ func TestReleases(t *testing.T) {
 				test(t)
 			})
 		}
-		run("stopped", func(t *testing.T) { opensData(t, old, current, (*cluster).stop) })
+		if old.has < fileSystems { // To save time, "mixed" covers the clean stop of later releases.
+			run("stopped", func(t *testing.T) { opensData(t, old, current, (*cluster).stop) })
+		}
 		run("killed", func(t *testing.T) { opensData(t, old, current, (*cluster).Kill) })
 		if old.has < protocol2 {
 			run("history", func(t *testing.T) { keepsHistory(t, old, current, built) })
@@ -63,6 +67,12 @@ func TestReleases(t *testing.T) {
 		run("under load", func(t *testing.T) { upgradeUnderLoad(t, old.binary, current) })
 		if old.has >= s3 {
 			run("backup", func(t *testing.T) { restoresBackup(t, old, current) })
+		}
+		if old.has == fileSystems {
+			run("encryption and object lock", func(t *testing.T) { usesProtection(t, old, current) })
+			run("backup of copies", func(t *testing.T) { readsBackupOfCopies(t, old, current) })
+		}
+		if old.has == s3 {
 			run("object model", func(t *testing.T) { usesObjectModel(t, old, current) })
 			run("file system", func(t *testing.T) { usesFileSystem(t, old, current) })
 		}
@@ -133,7 +143,7 @@ func runsMixed(t *testing.T, old release, current string) {
 			d.compare(c, current)
 			c.restart(c.Nodes[0], current)
 		}
-		c.halfUpgraded = !last
+		c.halfUpgraded = !last && old.has < fileSystems
 		c.restart(n, current)
 		if last && old.has < s3 {
 			// The nodes may now change the layout at any time, and such a client cannot read a changed layout.
