@@ -50,6 +50,9 @@ type CreateOptions struct {
 	Mode fs.FileMode
 	// Owner owns the root directory. The default is the user and group of the process.
 	Owner *Owner
+	// Encryption names the master key that encrypts the content and the file names at rest. The default is
+	// no encryption.
+	Encryption client.Encryption
 }
 
 // Create makes an empty file system in a new bucket. It requires administrator rights. If it is
@@ -57,7 +60,7 @@ type CreateOptions struct {
 func Create(ctx context.Context, c *client.Client, name string, o CreateOptions) error {
 	owner := o.Owner.orProcess()
 	return volume.Create(ctx, c, name, volume.CreateOptions{
-		Groups: o.Groups, Quota: o.Quota, TTL: o.LeaseTTL, Grace: o.TrashGrace,
+		Groups: o.Groups, Quota: o.Quota, Encryption: o.Encryption, TTL: o.LeaseTTL, Grace: o.TrashGrace,
 		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID,
 	})
 }
