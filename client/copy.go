@@ -42,9 +42,10 @@ func (s *Session) Copy(ctx context.Context, to, from foci.Name, o CopyOptions) (
 // do not affect the other. If the source is deleted during the call, CopyTo either makes a complete
 // copy or fails with NotFound.
 //
-// The copy has the first encryption that is set among the options, the session, the default of the
-// target's bucket and the source. It shares only chunks that have that encryption. Content under a
-// customer's key stays so, and CopyTo fails with Invalid if it would have to add or remove that key.
+// The copy's encryption comes from the first of these that sets one: the options, the session, the target
+// bucket's default, and the source. The copy shares only chunks that have that encryption. A copy of SSE-C
+// content keeps the customer's key, and CopyTo fails with Invalid if it would have to add or remove such a
+// key.
 func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (Result, error) {
 	c := change{op: record.OpPut, name: to, size: o.info.Size, condition: options.condition()}
 	if err := c.check(); err != nil {

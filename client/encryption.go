@@ -20,7 +20,7 @@ type Encryption struct {
 // IsZero reports whether e is the zero value, which means no encryption.
 func (e Encryption) IsZero() bool { return e == Encryption{} }
 
-// String describes the encryption for people.
+// String returns a human-readable description.
 func (e Encryption) String() string {
 	switch {
 	case e.Customer:

@@ -36,9 +36,10 @@ func (s *Session) describeAppends(ctx context.Context, info *Info, f *quorum.Fou
 	return err
 }
 
-// appendsEncryption returns the encryption of an object's first append. If all is set, it returns that of
-// the first append that is encrypted. A replica reports a record's mark only with the first entry of a
-// response and with payloads, so looking at all appends transfers those that are not stored in chunks.
+// appendsEncryption returns the encryption of an object's first append. If all is set, it returns the
+// encryption of the first encrypted append instead. That search downloads the appends that are not stored in
+// chunks, because a replica reports a mark only for the first entry of a response and for entries with a
+// payload.
 func (s *Session) appendsEncryption(ctx context.Context, n foci.Name, f *quorum.Found, all bool) (Encryption, error) {
 	if len(s.client.layout.Load().DataKeys) == 0 {
 		return Encryption{}, nil

@@ -48,7 +48,7 @@ func (s *Session) effectiveEncryption(bucket string) Encryption {
 
 var errTwoEncryptions = foci.Errorf(foci.Invalid, "conflicting options: set only one of Encryption.Key and Encryption.Customer")
 
-// requireEncryption makes sure that the cluster honors the session's encryption. It sends requests only
+// requireEncryption makes sure that the cluster can encrypt with the session's key. It sends requests only
 // for the first use of a key in the cluster.
 func (s *Session) requireEncryption(ctx context.Context, bucket string) error {
 	e := s.opts.Encryption
@@ -109,8 +109,8 @@ func (s *Session) forLargeAppend(ctx context.Context, n foci.Name) (*Session, er
 	return s, nil
 }
 
-// forCopy returns the view of the session that writes a copy of an opened object. If the caller asks
-// for no encryption, the copy gets the fallback, and then the source's encryption.
+// forCopy returns the view of the session that writes a copy of an opened object. If neither the options nor
+// the session set an encryption, the copy uses fallback or, if fallback is zero, the source's encryption.
 func (s *Session) forCopy(ctx context.Context, o *Object, options *PutOptions, fallback Encryption) (*Session, error) {
 	source, err := o.encryption(ctx)
 	if source.Customer {
@@ -120,7 +120,8 @@ func (s *Session) forCopy(ctx context.Context, o *Object, options *PutOptions, f
 	return s, cmp.Or(err, checkCopy(source, s.opts.Encryption))
 }
 
-// checkCopy fails if a copy would pass ciphertext off as content, or content as ciphertext.
+// checkCopy fails if only one of the source and the target uses a customer's key. The copy would then mark
+// ciphertext as plain content, or the reverse.
 func checkCopy(source, target Encryption) error {
 	if source.Customer == target.Customer {
 		return nil

@@ -37,8 +37,8 @@ func (c *Client) CheckEncryption(ctx context.Context, e Encryption) error {
 	return err
 }
 
-// EncryptionKeys returns the sorted names of the master keys: the keys that are in use, and the other keys of
-// one node. The first write with an unused key fails unless every node has that key.
+// EncryptionKeys returns the sorted names of the master keys: the keys that are in use, and the unused keys
+// that one of the nodes reports. The first write with an unused key fails unless every node has that key.
 func (c *Client) EncryptionKeys(ctx context.Context) ([]string, error) {
 	var s status.Node
 	if err := c.peer.AnyNode(func(n foci.NodeID) error { return c.peer.Ask(ctx, n, status.AskNode, &s) }); err != nil {
@@ -53,7 +53,7 @@ type KeyFingerprint struct {
 	Fingerprint string `json:"fingerprint"`
 }
 
-// KeyState says what the cluster needs a generation of a master key for.
+// KeyState says whether the cluster needs a generation of a master key.
 type KeyState string
 
 // The states of a master key's generation.

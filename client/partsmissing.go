@@ -21,7 +21,7 @@ const presenceWindow = 64
 // One version query for each part is enough. A backup has all chunks of a part or none, and
 // Abort begins with the first chunk.
 //
-// requireStored also fails if a part does not suit an object with the given encryption.
+// requireStored also fails if a part's encryption is incompatible with the given encryption of the object.
 func (u *Upload) requireStored(caller context.Context, parts []Part, object Encryption) error {
 	known := map[foci.UploadID]bool{}
 	u.mu.Lock()
@@ -71,14 +71,15 @@ func (u *Upload) findPart(ctx context.Context, p *Part) error {
 	return e
 }
 
-// checkEncryption looks up the encryption of a part, and fails unless it suits the object's encryption.
+// checkEncryption looks up the encryption of a part, and fails unless it is compatible with the object's
+// encryption.
 func (u *Upload) checkEncryption(ctx context.Context, p *Part, object Encryption) error {
 	if !u.s.client.layout.Load().Protection {
 		return checkPartEncryption(p.Number, Encryption{}, object)
 	}
 	has, err := u.s.chunkEncryption(ctx, u.name, &p.manifest)
 	switch {
-	case errors.Is(err, foci.Denied) && object == u.s.opts.Encryption: // A client that may only write trusts its caller.
+	case errors.Is(err, foci.Denied) && object == u.s.opts.Encryption: // A write-only client cannot look up the part, so the check is skipped.
 		return nil
 	case err != nil:
 		return err

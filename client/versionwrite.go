@@ -144,8 +144,8 @@ func (s *Session) unqueued() *Session {
 	return &next
 }
 
-// openUnchanged opens the current content, and returns a condition that holds until it changes. The
-// object's session reads any stored bytes and asks for no encryption, so a rewrite keeps the content's mark.
+// openUnchanged opens the current content, and returns a condition that holds until it changes. The returned
+// object's session can read SSE-C ciphertext and sets no encryption, so a rewrite keeps the content's mark.
 func (s *Session) openUnchanged(ctx context.Context, n foci.Name) (*Object, paxos.Condition, error) {
 	o, err := s.With(SessionOptions{Read: paxos.Level(s.opts.Read), CustomerSealed: true}).encrypting(Encryption{}).open(ctx, n, selection{})
 	if err != nil {
