@@ -127,7 +127,7 @@ func (c *call) policy(bucket string) (*iam.Policy, error) {
 	return policy, err
 }
 
-// bucketACL returns the bucket's ACL as far as it is in force.
+// bucketACL returns the grants of the bucket's ACL that are in force.
 func (c *call) bucketACL(bucket string) (iam.ACL, error) {
 	v, err := c.setting(c.r.Context(), aclDocument, bucket)
 	if err != nil {

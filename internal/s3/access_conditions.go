@@ -60,7 +60,7 @@ func (c *call) extendedValue(q *access, key string) string {
 	}
 	value := c.writeHeader(q, name)
 	if strings.HasPrefix(name, "x-amz-server-side-encryption") && strings.EqualFold(value, "false") {
-		return "" // This value does not request encryption, so it must not satisfy a policy that requires some.
+		return "" // This value does not request encryption, so it must not satisfy a policy that requires encryption.
 	}
 	return value
 }
@@ -145,7 +145,8 @@ func (c *call) continuesUpload() bool {
 }
 
 // completesEndedUpload reports whether the request completes an upload that does not exist. If so, the
-// request writes nothing. It can only repeat the response of the completion that the policy has allowed.
+// request writes nothing. At most, it gets the response of an earlier completion, which the policy has
+// already allowed.
 func (c *call) completesEndedUpload(q *access) bool {
 	if c.op.Name == "CompleteMultipartUpload" && c.uploadOf(q).ID == "" {
 		c.uploadEnded = true

@@ -75,7 +75,7 @@ func (c *call) objectOf(q *access) *objmeta.Attributes {
 	case err == nil:
 		q.object = objmeta.Of(&info)
 	case foci.KindOf(err) != foci.NotFound && s3err.Of(err).Status != http.StatusBadRequest:
-		q.err = err // The handler reports a missing object or a malformed name, if the client may know.
+		q.err = err // The handler reports a missing object or a malformed name to an authorized client.
 	}
 	return q.object
 }

@@ -23,7 +23,7 @@ func (c *call) audit(err error) {
 	switch f := s3err.Of(err); {
 	case c.isDenial(f):
 		c.cfg.Audit.Denied(c.auditEntry(c.key, f))
-	case c.verified && !c.refused && c.isAdministrative(): // Strangers must not be able to fill the file of changes.
+	case c.verified && !c.refused && c.isAdministrative(): // Unauthorized clients must not be able to fill changes.log.
 		c.cfg.Audit.Change(c.auditEntry(c.key, f), f)
 	}
 }

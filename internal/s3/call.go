@@ -59,8 +59,8 @@ type call struct {
 	// committed reports whether a long copy has already sent the status and the XML declaration;
 	// see [call.keepAlive].
 	committed bool
-	// verified reports whether the request has a valid signature of client, and refused whether the
-	// request has failed its authentication or authorization. The audit log uses both.
+	// verified reports whether the request has a valid signature. refused reports whether authentication or
+	// authorization has failed. The audit log uses both.
 	verified, refused bool
 }
 

@@ -150,8 +150,8 @@ func (c *call) chooseEncryption(a *objmeta.Attributes) error {
 	return nil
 }
 
-// requireMasterKey fails unless a master key with the given name is configured. It remembers known
-// names, which is safe because the replicas refuse a write if the key is missing after all.
+// requireMasterKey fails unless a master key with the given name is configured. It caches the names that it
+// has found. A stale entry is harmless, because the replicas refuse a write whose key is missing.
 func (c *call) requireMasterKey(name string, kms bool) error {
 	if _, known := c.masterKeys.Load(name); known {
 		return nil
@@ -171,7 +171,7 @@ func (c *call) requireMasterKey(name string, kms bool) error {
 	return s3err.NoMasterKey
 }
 
-// chooseCopyEncryption fixes the encryption of a copy. If neither the request nor the bucket chooses one,
+// chooseCopyEncryption selects the encryption of a copy. If neither the request nor the bucket chooses one,
 // the copy keeps the master key of its source, so that a copy never stores such content in plain text.
 func (c *call) chooseCopyEncryption(a *objmeta.Attributes, from *source) {
 	if c.sse.mark = cmp.Or(c.sse.mark, c.defaultEncryption()); c.sse.mark.IsZero() && from.info.Encryption.Key != "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// beginEncryption fixes the encryption of a new upload.
+// beginEncryption selects the encryption of a new upload.
 func (c *call) beginEncryption(u *upload.Upload) {
 	c.sse.mark = cmp.Or(c.sse.mark, c.defaultEncryption())
 	u.Encryption, u.Customer = c.sse.mark, c.sse.envelope
@@ -68,8 +68,8 @@ func (c *call) resumeUpload() (*upload.Upload, error) {
 	return u, c.resumeEncryption(u)
 }
 
-// explainNewDefault converts the error of a completion whose parts lack a default encryption that was set
-// during the upload. It returns other errors unchanged.
+// explainNewDefault returns a clearer error if a completion failed because the bucket got a default
+// encryption after some parts were stored. It returns other errors unchanged.
 func (c *call) explainNewDefault(u *upload.Upload, err error) error {
 	if err == nil || foci.KindOf(err) != foci.Invalid || !u.Encryption.IsZero() || c.defaultEncryption().IsZero() {
 		return err
@@ -107,8 +107,8 @@ func (c *call) unsealPart(p *upload.Part) (err error) {
 	return err
 }
 
-// maxInlineLayout limits the layout in the metadata of an SSE-C object, in bytes. Listings read the metadata of
-// every object, so a longer layout is stored after the content.
+// maxInlineLayout limits the list of parts ([ssec.Layout]) in the metadata of an SSE-C object, in bytes.
+// Listings read the metadata of every object, so a longer layout is stored after the content.
 const maxInlineLayout = 512
 
 // sealObject returns the attributes and the parts that a completed upload stores.

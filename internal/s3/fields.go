@@ -40,7 +40,8 @@ var conditionalWrites = map[string][]string{
 	"X-Amz-If-Match-Initiated-Time":     {"AbortMultipartUpload"},
 }
 
-// storageClasses lists the storage classes of AWS. Foci refuses all but the first as not implemented.
+// storageClasses lists the storage classes of AWS. Foci supports only the first, and returns NotImplemented
+// for the others.
 var storageClasses = []string{
 	standard, "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "GLACIER_IR", "DEEP_ARCHIVE",
 	"OUTPOSTS", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP", "AWS_BACKUP_WARM", "AWS_BACKUP_LOW_COST_WARM",

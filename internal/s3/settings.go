@@ -110,7 +110,7 @@ func (c *call) receiveSetting() ([]byte, error) {
 // put stores the request's body as the setting.
 func (d *document) put(c *call) error { return d.putChecked(c, nil) }
 
-// putChecked is like put. Unless check is nil, it must accept the parsed setting.
+// putChecked is like put. If check is not nil, the setting is stored only if check accepts it.
 func (d *document) putChecked(c *call, check func(parsed any) error) error {
 	text, err := c.receiveSetting()
 	var parsed any

@@ -17,8 +17,8 @@ type condition struct {
 	restricts bool
 }
 
-// holds evaluates the condition for an Allow or a Deny. If the request lacks the key, only
-// ForAllValues, operators with IfExists, and negated operators without ForAnyValue hold.
+// holds evaluates the condition for an Allow or a Deny. If the request lacks the key, the condition is true
+// only for ForAllValues, for an operator with IfExists, and for a negated operator without ForAnyValue.
 func (c *condition) holds(r *Request, deny bool) bool {
 	values, pending := r.values(c.key)
 	switch {

@@ -33,8 +33,8 @@ func ParsePolicy(bucket string, text []byte) (*Policy, error) {
 // the element matches no request, and in a Deny statement it matches every request that it could
 // refer to.
 //
-// dialect is the dialect that was stored with the policy. Unless it is [Dialect], the elements that
-// this dialect added count as unsupported, so an upgrade cannot activate an Allow or narrow a Deny.
+// dialect is the dialect that was stored with the policy. If it is not [Dialect], the elements that
+// [Dialect] adds count as unsupported, so an upgrade cannot activate an Allow or narrow a Deny.
 func LoadPolicy(bucket string, text []byte, dialect string) *Policy {
 	p := parser{bucket: bucket, basic: dialect != Dialect}
 	policy := p.policy(text)

@@ -40,8 +40,9 @@ type Attributes struct {
 
 	// KMS is set if the request or the bucket chose SSE-KMS.
 	KMS *KMS `json:"s3_kms,omitempty"`
-	// Salt holds random bytes if the replicas encrypt the object. The hash of a record's metadata and
-	// content is readable on disk, and without the salt it would confirm a guess of the content.
+	// Salt holds random bytes if the replicas encrypt the object. The record's hash covers them, which keeps the
+	// hash from confirming a guess of the content. The client also salts that hash itself, if it knows that the
+	// record will be encrypted.
 	Salt []byte `json:"s3_salt,omitempty"`
 
 	// Written is the original write time in ns since 1970 if unversioned content was stored again,

@@ -80,5 +80,5 @@ var (
 	ServiceUnavailable      = of("ServiceUnavailable", http.StatusServiceUnavailable, "Too few nodes are reachable. Please try again.")
 )
 
-// InvalidStorageClass is the error for a storage class that AWS does not have either.
+// InvalidStorageClass is the error for a storage class that AWS does not define.
 var InvalidStorageClass = of("InvalidStorageClass", http.StatusBadRequest, "The storage class is not valid. Use STANDARD.")

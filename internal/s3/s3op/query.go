@@ -19,9 +19,9 @@ var subresources = func() map[string]bool {
 	return names
 }()
 
-// CheckQuery fails if a write has a query parameter that aims it at something other than the operation's
-// target. For example, [Find] takes "DELETE /bucket/key?acl" for DeleteObject, because S3 has no
-// operation that deletes an ACL.
+// CheckQuery fails if a write has a query parameter that selects a different target than the operation would
+// change. For example, [Find] routes "DELETE /bucket/key?acl" to DeleteObject, because S3 has no operation
+// that deletes an ACL.
 func CheckQuery(o *Operation, query url.Values) error {
 	if o.Method == http.MethodGet || o.Method == http.MethodHead {
 		return nil

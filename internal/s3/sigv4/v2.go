@@ -33,8 +33,8 @@ var subresources = func() map[string]bool {
 	}
 	for _, op := range s3op.All {
 		name, _, _ := strings.Cut(op.Query, "&")
-		// No client signs the two selectors that have a value. list-type=2 changes only the format of
-		// a listing, and x-id selects only operations that are not implemented.
+		// list-type and x-id are left out, because no client signs them. list-type=2 changes only the format of a
+		// listing, and x-id selects only operations that are not implemented.
 		if name != "" && name != "list-type=2" && !strings.HasPrefix(name, "x-id=") {
 			name, _, _ = strings.Cut(name, "=")
 			all[name] = true
