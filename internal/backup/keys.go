@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
-// sealWith returns the name of the master key under which the backup encrypts an object that the cluster
-// encrypts under the given name. The result is empty if the object is saved in plain text.
+// sealWith returns the name of the master key that encrypts an object in the backup, given the name of the
+// object's master key in the cluster. The result is empty if the object is saved in plain text.
 func (c *cluster) sealWith(bucket, name string) string {
 	return cmp.Or(name, c.peer.Layout().EncryptionOf(bucket))
 }

@@ -46,7 +46,7 @@ func createEncrypted(ctx context.Context, cl *client.Client, name string, o clie
 		return err
 	}
 	if err := cl.SetBucket(ctx, name, client.BucketSettings{Encryption: &e, Why: o.Why}); err != nil {
-		return fmt.Errorf("bucket %s was created, but may not encrypt yet; run foci bucket set %s --encrypt=%s: %w", name, name, e.Key, err)
+		return fmt.Errorf("bucket %s was created, but setting its default encryption may have failed; run foci bucket set %s --encrypt=%s: %w", name, name, e.Key, err)
 	}
 	return nil
 }

@@ -47,9 +47,9 @@ var errMarkTooEarly = &foci.Error{
 	Kind: foci.Invalid, Msg: "the record is marked as encrypted, but the cluster has not enabled encryption", Fix: "upgrade all nodes, and write the object again",
 }
 
-// adaptMark prepares an entry of the given bucket for a requester that may predate encryption. Such a
-// requester gets the entry without its mark if the bucket's default key restores the mark when the record
-// is stored again, and if the hash has no salt. Otherwise adaptMark fails.
+// adaptMark prepares an entry of the given bucket for a requester that may predate encryption. For such a
+// requester, adaptMark removes a mark that has no salt and names the bucket's default key, because the
+// default restores that mark if the record is stored again. For any other mark, adaptMark fails.
 func (e *env) adaptMark(in *mesh.Incoming, bucket string, entry *record.Entry) error {
 	if entry.Encryption == "" || !wire.PredatesProtection(in.From.Protocol) {
 		return nil

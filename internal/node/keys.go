@@ -30,7 +30,7 @@ import (
 // maxLayoutFetches limits the layouts that a recovery of the keepers holds in memory at once.
 const maxLayoutFetches = 8
 
-// errKeysUnchanged ends a layout change that has nothing to do.
+// errKeysUnchanged aborts a layout change that would change no key.
 var errKeysUnchanged = errors.New("the layout already has the keys")
 
 // Keys returns the node's key ring.

@@ -35,7 +35,7 @@ type Config struct {
 	MaxSize int64
 	// Keep is how many rotated files of each kind are kept. Zero means DefaultKeep.
 	Keep int
-	// Logger receives the errors of the disk. Nil discards them.
+	// Logger receives I/O errors. Nil discards them.
 	Logger *slog.Logger
 }
 
@@ -189,7 +189,7 @@ func (q *queue) store(b batch) bool {
 		err := q.write(b.text)
 		if err == nil {
 			if failed {
-				q.log.Info("the audit log is written again")
+				q.log.Info("writing to the audit log has resumed")
 			}
 			q.mu.Lock()
 			defer q.mu.Unlock()
@@ -230,6 +230,6 @@ func (q *queue) close() {
 	case <-time.After(closeTimeout):
 	}
 	if c := q.snapshot(); c.Waiting > 0 {
-		q.log.Error("the audit log is closed before all lines are written", "unwritten", c.Waiting, "dropped_since_start", c.Dropped)
+		q.log.Error("the audit log was closed with unwritten lines", "unwritten", c.Waiting, "dropped_since_start", c.Dropped)
 	}
 }

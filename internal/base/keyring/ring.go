@@ -71,8 +71,8 @@ func (r *Ring) SetDataKeys(wrapped []DataKey) {
 	r.view.Store(newView(r.load().masters, wrapped))
 }
 
-// SetMasters replaces the master keys. It fails, and changes nothing, if m cannot unwrap a data key that the
-// present master keys can unwrap. A mistake in the file therefore does not make a running node lose a key.
+// SetMasters replaces the master keys. It fails, and changes nothing, if m lacks a master key that the ring
+// has and that a data key needs. A mistake in the file therefore does not make a running node lose a key.
 func (r *Ring) SetMasters(m *Masters) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

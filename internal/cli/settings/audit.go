@@ -39,7 +39,7 @@ func (a *Audit) check() error {
 }
 
 // OpenAudit returns the node's audit log, or nil if it is off. It fails with Invalid if the configured
-// directory cannot be used. A full disk is no such failure, because it must not keep a node from starting.
+// directory cannot be used. A full disk is not an error, because it must not keep a node from starting.
 func (c *Node) OpenAudit(log *slog.Logger) (*audit.Log, error) {
 	a := &c.Audit
 	if a.Off {

@@ -63,9 +63,9 @@ func (l *Layout) putKeys(keys []keyring.DataKey) {
 	}
 }
 
-// WithKeys returns a copy of l that has the same epoch and also holds those of the given data keys that l
-// lacks. The copy is the base for another change, and must not be committed itself. A key is retired if
-// its name already has a current key.
+// WithKeys returns a copy of l, with the same epoch, and adds the given data keys that l lacks. The copy is
+// the base for another change, and must not be committed itself. An added key is marked as retired if its
+// name already has a current key.
 func (l *Layout) WithKeys(keys []keyring.DataKey) *Layout {
 	c := l.Clone()
 	for _, d := range keys {

@@ -108,7 +108,8 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 // fetch fetches a peer's layout if it is new. Only one fetch runs at a time,
 // because the next peer usually has the same layout.
 func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
-	// A storage node must not take a layout without object lock from a member such as a separate S3 gateway.
+	// A member that stores nothing, such as a separate S3 gateway, must not be able to turn object lock off by
+	// sending a layout.
 	if s := l.Layout(); s != nil && s.HasObjectLock() && s.Node(l.cfg.Node) != nil && s.Node(from.Peer().Node) == nil {
 		return nil
 	}

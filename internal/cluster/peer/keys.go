@@ -83,8 +83,8 @@ func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.N
 	}
 }
 
-// linkPatience is how long a check of all nodes waits for a link. The link to a node that has just started may
-// still be waiting for its next dial.
+// linkPatience is how long a check of all nodes waits for the link to a node to connect. The link to a node
+// that has just started may still be waiting for its next dial.
 const linkPatience = 2 * time.Second
 
 // whileUnreachable repeats a call for up to linkPatience while the call fails with Unreachable.

@@ -152,8 +152,9 @@ func (c *Config) heldBy(op record.Op) int {
 	return c.Holders()
 }
 
-// AddSalt salts the hash of a sealed record that replicas will encrypt, before the record is first sent.
-// An operation uses one salt, so it gets the same hash if it builds a record twice.
+// AddSalt salts the hash of a record that replicas will encrypt. Call it after [record.Record.Seal] and
+// before the record is first sent. An operation uses one salt, so it gets the same hash if it builds a
+// record twice.
 func (c *Config) AddSalt(rec *record.Record) {
 	if c.NewSalt == nil {
 		return

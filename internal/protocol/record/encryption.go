@@ -96,8 +96,8 @@ func (c *Record) SecretMeta() []byte {
 	return ContentMeta(c.Op, c.Meta)
 }
 
-// HoldsContent reports whether the record has, or may have, content or metadata of a user. Replicas
-// ignore the mark of any other record, so that data can be deleted without its key.
+// HoldsContent reports whether the record may contain a user's content or metadata. Replicas ignore the mark
+// of any other record, so that data can be deleted without its key.
 func (c *Record) HoldsContent() bool {
 	if c.Op == OpChunk || c.Op.IsTombstone() || c.Op.IsAnnotation() {
 		return c.Length > 0 || len(c.SecretMeta()) > 0
@@ -116,9 +116,9 @@ var ErrPlainChunks = &foci.Error{
 	Fix: "append again and ask for encryption explicitly; upgrade the client if it is older than the nodes",
 }
 
-// CheckChunks fails with [ErrPlainChunks] if c is an append that lists plain chunks, and the content that
-// it extends has the given mark with a key. Chunks are stored before their append, so they cannot inherit
-// a mark. defaultKey is the name of the bucket's default key, or "".
+// CheckChunks fails with [ErrPlainChunks] if c is an append that would add plain chunks to encrypted
+// content. The first argument is the mark of that content. Chunks are stored before their append, so they
+// cannot inherit a mark. defaultKey is the name of the bucket's default key, or "".
 func (c *Record) CheckChunks(content Encryption, defaultKey string) error {
 	if c.Op == OpAppend && c.Manifest && c.Encryption == "" && defaultKey == "" && content.Key() != "" {
 		return ErrPlainChunks

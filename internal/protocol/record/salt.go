@@ -2,8 +2,9 @@ package record
 
 import "crypto/sha256"
 
-// A record's hash is readable on disk, and the content hash has no key. It would reveal short content, and
-// confirm guesses of any content. The writer of an encrypted record therefore salts the hash:
+// A record's hash is readable on disk, and the content hash is unkeyed. An attacker could invert it for
+// short content, and could confirm a guess of any content. The writer of an encrypted record therefore salts
+// the hash:
 //
 //  1. The writer adds a secret random salt to the record's mark.
 //  2. The record's hash becomes the start of the SHA-256 of the salt and the content hash.
@@ -80,9 +81,9 @@ func (c *Record) setHash(content Hash) {
 	c.Hash = c.Encryption.hide(content)
 }
 
-// AddSalt salts the hash of a sealed record, if replicas will encrypt the record and the hash has no salt
-// yet. defaultKey is the name of the bucket's default key, or "". AddSalt does not need the payload.
-// Call it only before the record is first sent, because one version must not have two hashes.
+// AddSalt salts the hash that [Record.Seal] has computed, if replicas will encrypt the record and the hash
+// has no salt yet. defaultKey is the name of the bucket's default key, or "". AddSalt does not need the
+// payload. Call it only before the record is first sent, because one version must not have two hashes.
 func (c *Record) AddSalt(defaultKey string, newSalt func() Salt) {
 	form, key := markSalted, c.Encryption.Key()
 	if c.Encryption == "" {

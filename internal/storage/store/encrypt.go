@@ -88,7 +88,7 @@ func (rd *reader) encrypt(rec *segment.Record, mark record.Encryption) (*buffer.
 	return out, nil
 }
 
-// encryptWrite gives a write its stored form if the record must be encrypted. It runs on the writer's
+// encryptWrite converts a write to its stored form if the record must be encrypted. It runs on the writer's
 // goroutine, so that many records can be encrypted in parallel. If it succeeds, the caller must free
 // it.ciphertext or queue the item.
 func (b *Backend) encryptWrite(it *item) error {
@@ -108,8 +108,8 @@ func (b *Backend) encryptWrite(it *item) error {
 	return err
 }
 
-// markOfWrite is like markOf, but a new append inherits the mark of the content that it extends. A
-// current client has already done that. An older client cannot.
+// markOfWrite is like markOf, but a new append inherits the mark of the content that it extends. A current
+// client sets that mark itself, but an older client does not.
 func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
 	if s.Record.Op != record.OpAppend || s.Repair || !b.dir.identity.Load().Encrypted {
 		return b.markOf(&s.Record), nil
@@ -247,7 +247,7 @@ func (c *Content) loadEncrypted(f *segment.File, p []byte, from, n uint32) error
 	return err
 }
 
-// encryptCopy gives the copy that repairs a damaged record its stored form. The copy may come from a
+// encryptCopy encrypts, if necessary, the copy that replaces a damaged record. The copy may come from a
 // replica that stored the record before the bucket had a default key, so the damaged record's own mark
 // applies if it can still be read.
 func (rd *reader) encryptCopy(rec *segment.Record) (*buffer.Buffer, error) {
@@ -263,8 +263,8 @@ func (rd *reader) encryptCopy(rec *segment.Record) (*buffer.Buffer, error) {
 	return nil, nil
 }
 
-// markEncrypted gives the directory the format for encrypted records before the first one is written.
-// The higher format makes a program that would serve the ciphertext refuse the directory.
+// markEncrypted raises the directory's format before the first encrypted record is written. Older releases
+// then refuse the directory instead of serving ciphertext.
 func (d *Directory) markEncrypted(items []item) error {
 	if d.identity.Load().Encrypted {
 		return nil
