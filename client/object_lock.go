@@ -111,9 +111,9 @@ func (s *Session) ObjectLock(ctx context.Context, n foci.Name, id VersionID) (Ob
 // BypassGovernance can make any change to a governance retention. Other changes fail with the kind
 // Denied and the cause [foci.ErrLocked].
 //
-// SetRetention requires the rights to read and to write. The first lock of a version that is older than
-// the bucket's object lock needs every group. SetRetention fails with NotFound if a deletion of the
-// version has begun, and otherwise as [Session.ObjectLock] does. After OutcomeUnknown, call it again.
+// SetRetention requires the rights to read and to write. If a version was written before the bucket had
+// object lock, its first lock needs every group to be up. SetRetention fails with NotFound if a deletion of
+// the version has begun, and otherwise as [Session.ObjectLock] does. After OutcomeUnknown, call it again.
 func (s *Session) SetRetention(ctx context.Context, n foci.Name, id VersionID, mode RetentionMode, until time.Time) error {
 	l, err := (&ObjectLock{Mode: mode, RetainUntil: until}).toInternal()
 	if err == nil {
@@ -175,7 +175,8 @@ func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLoc
 	return errContention
 }
 
-// callLock sends a request to the object's replicas, one after the other, until one of them decides it.
+// callLock sends a request to the object's replicas, one after the other, until one of them gives a final
+// result.
 func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.ObjectLockReply, error) {
 	var failed error
 	for range maxTries {

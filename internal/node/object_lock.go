@@ -101,7 +101,8 @@ func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting r
 	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict:
 		return err
 	}
-	// The outcome of a change to a lock record may be unknown, but the record is not stored. Busy tells the client so.
+	// The lock record may have changed, but the client's record is certainly not stored. Busy tells the client
+	// that its write had no effect.
 	return &foci.Error{Kind: foci.Busy, Msg: "cannot check the object lock: " + err.Error(), RetryAfter: 100 * time.Millisecond}
 }
 

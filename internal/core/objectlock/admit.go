@@ -33,7 +33,7 @@ var errOtherContent = lockedError("the bucket has object lock, and already holds
 // NewAdmit returns a machine that succeeds if a replica may store a record. It takes these steps:
 //
 //  1. Compare the record with the record of the same version on the other replicas. Refuse it if they
-//     differ. If they are equal, the record cannot do any new harm. A repair passes only in this way.
+//     differ. If they are equal, the record cannot do any new harm. Any other repair is refused.
 //  2. For a chunk, check that it replaces no content that is in use.
 //  3. Validate each statement of the record. For an erasure, release the version.
 //  4. For a new version, create its lock record. For a version that is stored again, compare the fingerprint.
@@ -64,7 +64,7 @@ func NewAdmit(cfg quorum.Config, a Admission) *Machine {
 	return m
 }
 
-// comparison says what the replicas hold in the place of a record.
+// comparison describes the records that the replicas already hold under a new record's ID.
 type comparison struct {
 	same  bool       // same reports that a replica holds exactly this record.
 	other *foci.Name // other is the name in a chunk with the same ID and another version, or nil.

@@ -45,8 +45,9 @@ func (m *Machine) admitChunk(now time.Duration, r *record.Record, found *compari
 	})
 }
 
-// checkOrigin checks that a chunk names the same object as the first chunk of its upload. A collector
-// frees the whole upload if the object that any one chunk names does not reference the upload.
+// checkOrigin checks that a chunk names the same object as the first chunk of its upload. Otherwise one
+// chunk could name an object that does not reference the upload, and garbage collection would free the whole
+// upload.
 func (m *Machine) checkOrigin(now time.Duration, place *record.ChunkMeta, next step) quorum.Out {
 	if place.Index == 0 {
 		return next(now)

@@ -17,7 +17,7 @@ var (
 	errClosing  = &foci.Error{
 		Kind: foci.Busy, Msg: "the bucket is being removed", Fix: "if the removal was interrupted, repeat it or set the bucket's object lock again", RetryAfter: 100 * time.Millisecond,
 	}
-	// ErrPending refuses a lock while some node may still accept the deletions of an older layout.
+	// ErrPending refuses a lock while some node may have an older layout, and so may accept any deletion.
 	ErrPending error = &foci.Error{
 		Kind: foci.Busy, Msg: "not every node has confirmed the bucket's object lock yet", Fix: "start all nodes, then enable object lock again", RetryAfter: 100 * time.Millisecond,
 	}

@@ -18,8 +18,8 @@ type interval struct {
 	latest   int64 // a quorum of the clocks has not passed this time
 }
 
-// clockAgreement is the difference up to which the clocks of a quorum are used without waiting for the
-// remaining groups.
+// clockAgreement is the largest spread at which a quorum of clocks is used without waiting for the remaining
+// groups.
 const clockAgreement = time.Second
 
 // clocks reads the clocks of the object's replicas.

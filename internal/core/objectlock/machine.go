@@ -172,8 +172,8 @@ func (m *Machine) fetch(now time.Duration, id foci.ID, v foci.Version, next step
 	})
 }
 
-// write stores the changed record s, provided that the stored record is still the one that was read. It
-// calls again if the record changed first or the outcome is unknown.
+// write stores the changed record s, provided that the stored record is still the one that was read. If the
+// record has changed or the outcome is unknown, write continues with the step named again.
 func (m *Machine) write(now time.Duration, s *snapshot, next, again step) quorum.Out {
 	payload := s.Append(nil)
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(len(payload))}, Payload: payload}

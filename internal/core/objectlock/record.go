@@ -23,8 +23,8 @@ type Record struct {
 	Lock record.Lock
 	// Requested is the lock that the version's writer asked for. It lets each replica recognize the same write.
 	Requested record.Lock
-	// Content is zero for a delete marker, and until the first lock of a version that is older than the
-	// bucket's object lock. Such a version cannot be protected yet.
+	// Content is the version's fingerprint. It is zero for a delete marker. For a version that was written
+	// before the bucket had object lock, it is zero until the first lock.
 	Content Fingerprint
 	// Seen applies while Content is zero. It is the fingerprint of the records that replicas have admitted
 	// for the version, or [mixed] if those records differ. Such a record may still be on its way to a log.

@@ -177,9 +177,10 @@ func classifyByNext(r, next *record.Record) (Need, error) {
 	return Superseded, nil
 }
 
-// ClassifyLocked is [Classify] for a bucket with object lock. There a client may have forged the lineage of
-// the next record. A record that stores a version again is therefore kept until a newer record of that
-// version replaces it, because a Keep fact that names it may already be on another replica.
+// ClassifyLocked is [Classify] for a bucket with object lock. In such a bucket, a client may have forged the
+// lineage of the next record. If a version is stored again, the new record is therefore kept until a later
+// record of that version replaces it. Another replica may already have a Keep fact that names the new
+// record.
 func ClassifyLocked(r *record.Record, log View) (Need, error) {
 	need, err := Classify(r, log)
 	if err != nil || need != Superseded || r.Op != record.OpVersion {

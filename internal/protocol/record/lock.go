@@ -87,7 +87,8 @@ type BucketLock struct {
 	Mode  LockMode `json:"mode,omitempty"`
 	Days  int      `json:"days,omitempty"`
 	Years int      `json:"years,omitempty"`
-	// Pending is set until every node of the bucket is known to enforce the lock. No version can be locked before.
+	// Pending is set until every node of the bucket is known to enforce the lock. No version can be locked while
+	// Pending is set.
 	Pending bool `json:"pending,omitempty"`
 	// Closing is set while a node checks that the bucket can be removed. Replicas then refuse new versions.
 	Closing bool `json:"closing,omitempty"`

@@ -13,8 +13,7 @@ func LocksOf(bucket string) string {
 // IsLocks reports whether a bucket holds lock records.
 func IsLocks(bucket string) bool { return strings.HasPrefix(bucket, locksPrefix) }
 
-// ReferencesBeside returns the bucket of reference records that belongs to the same bucket as the given
-// bucket of lock records.
+// ReferencesBeside converts the name LocksOf(b) to the name ReferencesOf(b).
 func ReferencesBeside(locks string) string {
 	return referencesPrefix + strings.TrimPrefix(locks, locksPrefix)
 }

@@ -24,8 +24,8 @@ type batch struct {
 	limit int
 	ring  []expiry
 	added int
-	// done is the newest version of the key that an earlier batch held. Locked versions outlast their
-	// batch, and would otherwise fill every later batch.
+	// done is the newest version of the key that an earlier batch held. Without it, locked versions, which are
+	// not deleted, would fill every later batch.
 	done foci.Version
 }
 
