@@ -33,7 +33,8 @@ var errOtherContent = lockedError("the bucket has object lock, and already holds
 // NewAdmit returns a machine that succeeds if a replica may store a record. It takes these steps:
 //
 //  1. Compare the record with the record of the same version on the other replicas. Refuse it if they
-//     differ. If they are equal, the record cannot do any new harm. Any other repair is refused.
+//     differ. If they are equal, the record cannot do any new harm. A repair is refused unless a
+//     replica holds an equal record.
 //  2. For a chunk, check that it replaces no content that is in use.
 //  3. Validate each statement of the record. For an erasure, release the version.
 //  4. For a new version, create its lock record. For a version that is stored again, compare the fingerprint.
