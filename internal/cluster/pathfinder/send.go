@@ -33,10 +33,10 @@ func (p *Paths) Send(a *operation.Attempt, q *mesh.Request) error {
 }
 
 // Call sends a request to a node, directly or through a relay, and waits for
-// the response.
+// the response. A request that relays would deny uses only the direct link.
 func (p *Paths) Call(ctx context.Context, node foci.NodeID, class foci.Class, method wire.Method, head []byte) (*mesh.Reply, error) {
 	to, err := p.Find(node)
-	if to.Relay.IsZero() {
+	if to.Relay.IsZero() || !wire.Relayable(method, class) {
 		l := p.Link(node)
 		switch {
 		case l != nil:
