@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
@@ -187,15 +186,6 @@ func (c *call) canShare(from *source) bool {
 // changesEncryption reports whether a copy asks for encryption or changes the encryption of its source.
 func (c *call) changesEncryption(from *source) bool {
 	return c.r.Header.Get(sseHeader) != "" || c.sse.customer != nil || from.info.Encryption != c.sse.mark
-}
-
-// encodeNew encodes the attributes of a new object. It adds a new salt if the replicas encrypt the object.
-func (c *call) encodeNew(a *objmeta.Attributes) ([]byte, error) {
-	if a.Salt = nil; cmp.Or(c.sse.mark, c.defaultEncryption()).Key != "" {
-		a.Salt = make([]byte, 16)
-		_, _ = rand.Read(a.Salt) // never fails
-	}
-	return a.Encode()
 }
 
 // writer returns the session with which the request writes content.

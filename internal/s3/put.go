@@ -149,7 +149,7 @@ func (c *call) storeBytes(r io.Reader, size int64, when precondition, a *objmeta
 			if err := complete(); err != nil {
 				return nil, err
 			}
-			return c.encodeNew(a)
+			return a.Encode()
 		}})
 	}
 	b := make([]byte, size)
@@ -169,7 +169,7 @@ func (c *call) storeBytes(r io.Reader, size int64, when precondition, a *objmeta
 // meets the precondition. After a conflict, commit calls the callback again, so the callback must be
 // repeatable.
 func (c *call) commit(when precondition, a *objmeta.Attributes, put func(client.PutOptions) (client.Result, error)) (res client.Result, err error) {
-	meta, err := c.encodeNew(a)
+	meta, err := a.Encode()
 	if err != nil {
 		return res, err
 	}

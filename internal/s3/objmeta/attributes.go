@@ -40,10 +40,6 @@ type Attributes struct {
 
 	// KMS is set if the request or the bucket chose SSE-KMS.
 	KMS *KMS `json:"s3_kms,omitempty"`
-	// Salt holds random bytes if the replicas encrypt the object. The record's hash covers them, which keeps the
-	// hash from confirming a guess of the content. The client also salts that hash itself, if it knows that the
-	// record will be encrypted.
-	Salt []byte `json:"s3_salt,omitempty"`
 
 	// Written is the original write time in ns since 1970 if unversioned content was stored again,
 	// and otherwise 0. Earlier releases also set it for versions.
