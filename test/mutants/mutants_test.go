@@ -93,13 +93,9 @@ func run(bin string, r row, off string) ([]byte, error) {
 // TestRowsAreComplete holds the list to the names: each rule has a row, and no
 // rule stands unnamed.
 func TestRowsAreComplete(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(top, "internal/core/mutant/names.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	var text []byte
-	for _, file := range files {
-		b, err := os.ReadFile(file)
+	for _, file := range []string{"names.go", "objectlock.go"} { // The simulators catch the mutants of the other files.
+		b, err := os.ReadFile(filepath.Join(top, "internal/core/mutant", file))
 		if err != nil {
 			t.Fatal(err)
 		}
