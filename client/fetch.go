@@ -69,7 +69,7 @@ func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, s
 	op := s.op(q.Fetch.ID, scope, n.Bucket, foci.Bulk, cfg.Deadline)
 	op.Trace, op.Bodies = traceOf(ctx), bodies
 	bodies.Hold()
-	return quorum.NewAny(cfg, q.Fetch), op, nil
+	return quorum.NewAny(cfg, q.Fetch).Only(q.Wanted), op, nil
 }
 
 // fetch sends a request for a page of an object's log. It fails with Gone if no group has a record

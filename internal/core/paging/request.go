@@ -30,7 +30,21 @@ func (o *Object) includes(e *record.Entry) bool {
 
 // Record returns the request for one record, with up to maxBytes of its payload.
 func (o *Object) Record(v foci.Version, maxBytes uint32) Request {
-	return Request{Fetch: wire.Fetch{ID: o.ID, From: v, To: v, Limit: 1, MaxBytes: maxBytes}, holders: o.Holders, anyGroup: true}
+	return Request{Fetch: wire.Fetch{ID: o.ID, From: v, To: v, Limit: 1, MaxBytes: maxBytes}, Wanted: o.wanted(), holders: o.Holders, anyGroup: true}
+}
+
+// wanted returns the [Request.Wanted] of the object. A noncurrent version is a single record, and no
+// version query has shown which groups hold it.
+func (o *Object) wanted() func(*wire.FetchedEntry) bool {
+	if !o.Past || o.ReplicaState.BaseOp != record.OpVersion || o.ReplicaState.Count != 1 {
+		return nil
+	}
+	want := o.ReplicaState
+	return func(e *wire.FetchedEntry) bool {
+		var got record.ReplicaState
+		got.Include(&e.Entry)
+		return sameRecords(&got, &want)
+	}
 }
 
 // Config sets the size of pages.
@@ -50,6 +64,9 @@ func Default() Config { return Config{Entries: wire.MaxFetchEntries, Bytes: foci
 // in the range.
 type Request struct {
 	Fetch wire.Fetch
+	// Wanted, if not nil, reports whether a group's first entry is the requested record. A group that has
+	// another record counts as a group without the record.
+	Wanted func(*wire.FetchedEntry) bool
 
 	holders []foci.Group
 	// anyGroup reports that a wrong reply is detected at once, so that groups outside [Object.Holders]

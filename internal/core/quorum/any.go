@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -20,6 +21,7 @@ type Any struct {
 	hedge      time.Duration
 	hedgeSkips int // how often hedging was postponed since the last request
 	answer     Answer
+	wanted     func(*wire.FetchedEntry) bool
 }
 
 // maxHedgeSkips limits how many hedging delays are skipped while a response is arriving. It bounds
@@ -28,6 +30,21 @@ const maxHedgeSkips = 8
 
 // NewAny returns a machine that tries the plan's groups in order.
 func NewAny(cfg Config, f wire.Fetch) *Any { return &Any{op: op{cfg: cfg}, fetch: f} }
+
+// Only makes the machine skip a group whose first entry is not the wanted record, as if the group lacked
+// the record. A modified client can give one replica another record under the same version.
+func (y *Any) Only(wanted func(*wire.FetchedEntry) bool) *Any {
+	y.wanted = wanted
+	return y
+}
+
+// HoldsVersion returns an argument for [Any.Only] that selects the records of one version of an object.
+func HoldsVersion(id foci.Version) func(*wire.FetchedEntry) bool {
+	return func(e *wire.FetchedEntry) bool {
+		h, err := record.VersionHeaderOf(e.Meta)
+		return e.Op.HoldsVersion() && err == nil && h.ID == id
+	}
+}
 
 // Start implements [Machine].
 func (y *Any) Start(now time.Duration) Out {
@@ -48,7 +65,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	y.open--
 	m, ok := a.Msg.(*wire.FetchReply)
 	switch {
-	case foci.KindOf(a.Err) == foci.NotFound && a.Err != nil, a.Err == nil && ok && len(m.Entries) == 0:
+	case foci.KindOf(a.Err) == foci.NotFound && a.Err != nil, a.Err == nil && ok && (len(m.Entries) == 0 || y.wanted != nil && !y.wanted(&m.Entries[0])):
 		y.lack++
 		y.fail(g, &a, foci.Errorf(foci.NotFound, "the group does not have the requested data"))
 	case a.Err != nil:

@@ -58,6 +58,9 @@ func (g *Gather) fetch(now time.Duration) Out {
 		return holds(holders, b) - holds(holders, a)
 	})
 	y := NewAny(cfg, wire.Fetch{ID: g.id, From: next, To: last, Limit: wire.MaxFetchEntries, MaxBytes: foci.MaxPayload})
+	if want := &g.parts[len(g.recs)]; want.Op.IsVersioned() {
+		y.Only(func(e *wire.FetchedEntry) bool { return e.Version != want.Version || e.Hash == want.Hash })
+	}
 	return g.Begin(now, y, func(now time.Duration) Out {
 		m, body, err := y.Result()
 		if err == nil {
