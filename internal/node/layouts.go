@@ -116,6 +116,10 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		in.Fail(err)
 		return
 	}
+	if err := ls.checkMayAddNodes(&in.From, &q); err != nil {
+		in.Fail(err)
+		return
+	}
 	done, err := ls.applyRequest(&q, !m.Plan)
 	if !m.Plan {
 		ls.auditChange(in, q, done, err)

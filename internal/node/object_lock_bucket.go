@@ -8,7 +8,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // confirmObjectLock completes a change that has enabled object lock. It waits until every node of the
@@ -134,6 +136,23 @@ func (ls *layoutService) usageOn(ctx context.Context, epoch foci.Epoch, b *layou
 		return reply
 	}
 	return nil
+}
+
+// checkMayAddNodes refuses new nodes from a member that is not in the layout, if the cluster has object
+// lock. Such a member could add itself, and replicas would then trust its repairs. As a relay, it could
+// claim any requester.
+func (ls *layoutService) checkMayAddNodes(from *mesh.Identity, q *status.ChangeRequest) error {
+	l := ls.layout.Load()
+	outside := func(who rights.Principal) bool {
+		return who.IsNode() && !slices.ContainsFunc(l.Nodes, func(n layout.Node) bool { return rights.Node(n.ID) == who })
+	}
+	if len(q.AddNodes) == 0 || l == nil || !l.HasObjectLock() || !outside(from.Principal) && !outside(from.Relay) {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Denied, Err: foci.Cause(foci.ErrLocked),
+		Msg: "the cluster has a bucket with object lock, so a member outside the layout may not add nodes", Fix: "connect to a storage node with the credential of an administrator",
+	}
 }
 
 // checkGiveUp refuses to give up a working backend in a cluster with object lock, because that discards

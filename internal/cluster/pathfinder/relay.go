@@ -27,8 +27,9 @@ func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 		p.cfg.Host.Note(trace, "%v relayed to node %s, class %v", f.Method, f.Node.Short(), f.Class)
 	}
 	method, head := relayed(in, l.Peer().Protocol, f)
-	// Object lock trusts the writes of storage nodes, so no other member may write under this node's identity.
-	if method == wire.MethodStore && l.Peer().Protocol >= wire.ProtocolProtection && in.From.Principal.IsNode() && p.cfg.Unlisted != nil && p.cfg.Unlisted(in.From.Node) {
+	// Object lock trusts the writes of storage nodes, so no other member may write or add nodes under this node's identity.
+	trusted := method == wire.MethodStore || method == wire.MethodChange
+	if trusted && l.Peer().Protocol >= wire.ProtocolProtection && in.From.Principal.IsNode() && p.cfg.Unlisted != nil && p.cfg.Unlisted(in.From.Node) {
 		method, head = wrapped(&in.From, f)
 	}
 	in.Relay(l, f.Class, method, head)

@@ -51,6 +51,7 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 	in.Method, in.Head = m.Method, m.Head
 	in.From = mesh.Identity{
 		Table: relay.Table, Addr: relay.Addr + handshake.RelaySuffix, Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
+		Relay: relay.Principal,
 	}
 	if err := certs.DeniedName(m.Requester); err != nil {
 		in.Fail(err)

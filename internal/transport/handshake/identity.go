@@ -21,6 +21,8 @@ type Identity struct {
 
 	Principal rights.Principal `json:"principal,omitempty"` // empty without authentication
 	Rights    rights.Rights    `json:"-"`                   // full rights without authentication
+	// Relay is the member that vouches for Principal in a relayed request, and is otherwise empty.
+	Relay rights.Principal `json:"-"`
 }
 
 // RelaySuffix follows the relay's address in the [Identity.Addr] of a relayed request.
