@@ -1,10 +1,12 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/objectlock"
@@ -84,9 +86,18 @@ func (rs *replicaService) withLockSlot(in *mesh.Incoming, t *wire.Target, id foc
 }
 
 // admitLocked returns an error if object lock forbids storing a record on b.
-func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) error {
+func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting record.BucketLock, admin bool) (err error) {
 	r := &m.Record
-	unknown := slices.DeleteFunc(objectlock.Statements(r), func(s objectlock.Statement) bool {
+	a := objectlock.Admission{Store: m, Setting: setting, Admin: admin, Keys: lockKeys{rs.keys}}
+	if err := rs.checkRoom(b, m); err != nil {
+		return err
+	}
+	if r.Op.IsVersioned() && !m.Repair {
+		if a.NullID, err = b.NullID(r.ID); err != nil {
+			return err
+		}
+	}
+	a.Statements = slices.DeleteFunc(objectlock.Statements(r), func(s objectlock.Statement) bool {
 		set, err := b.VersionSet(&wire.VersionSet{ID: r.ID, Only: s.ID, Limit: 1})
 		return err == nil && objectlock.IsKnown(s, &set)
 	})
@@ -94,16 +105,53 @@ func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting r
 	if objectlock.FreesChunk(r) {
 		class = foci.Recovery
 	}
-	_, err := rs.runLock(r.Name.Bucket, r.ID, class, func(cfg quorum.Config) *objectlock.Machine {
-		return objectlock.NewAdmit(cfg, objectlock.Admission{Store: m, Setting: setting, Statements: unknown, Admin: admin})
+	_, err = rs.runLock(r.Name.Bucket, r.ID, class, func(cfg quorum.Config) *objectlock.Machine {
+		return objectlock.NewAdmit(cfg, a)
 	})
 	switch kind := foci.KindOf(err); {
-	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict:
+	case err == nil, kind == foci.Denied, kind == foci.Outbid, kind == foci.Busy, kind == foci.Conflict, errors.Is(err, keyring.ErrMissing):
 		return err
 	}
 	// The lock record may have changed, but the client's record is certainly not stored. Busy tells the client
 	// that its write had no effect.
 	return &foci.Error{Kind: foci.Busy, Msg: "cannot check the object lock: " + err.Error(), RetryAfter: 100 * time.Millisecond}
+}
+
+// checkRoom refuses a new version that the quota or the disk would refuse, before the version gets a lock
+// record. Lock records stay forever, and may use the space that is reserved for deletions.
+func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
+	r := &m.Record
+	if m.Repair || r.Op != record.OpVersion || r.Effect() != record.Adds {
+		return nil
+	}
+	ticket, err := rs.quotas.admit(b, m)
+	if ticket.end(); err != nil {
+		return err
+	}
+	if err = b.CheckSpace(int64(r.Length)); err == nil {
+		return nil
+	}
+	// A refusal states that the record is not stored, which is false for a resent record.
+	if have, herr := b.Have(r.ID, r.Version, r.Hash); herr != nil || have != wire.HaveNo {
+		return herr
+	}
+	return err
+}
+
+// lockKeys implements [objectlock.Keys].
+type lockKeys struct{ ring *keyring.Ring }
+
+func (k lockKeys) CurrentID(name string) (objectlock.KeyID, error) {
+	id, _, err := k.ring.Current(name)
+	return objectlock.KeyID(id), err
+}
+
+func (k lockKeys) Secret(id objectlock.KeyID) ([]byte, error) {
+	key, err := k.ring.ByID(keyring.ID(id))
+	if err != nil {
+		return nil, err
+	}
+	return key.Bytes(), nil
 }
 
 func (rs *replicaService) runLock(bucket string, id foci.ID, class foci.Class, build func(quorum.Config) *objectlock.Machine) (objectlock.Record, error) {
@@ -154,7 +202,7 @@ func (rs *replicaService) applyLock(m *wire.ObjectLock, may rights.Rights) (none
 	}
 	return rs.runLock(bucket, m.About(), foci.Reg, func(cfg quorum.Config) *objectlock.Machine {
 		degraded := slices.ContainsFunc(cfg.Plan.Groups, func(g foci.Group) bool { return !rs.peer.Load().Reachable(g, m.About()) })
-		return objectlock.NewChange(cfg, objectlock.Change{ObjectLock: m, Admin: may.Allows(rights.Admin, ""), Degraded: degraded})
+		return objectlock.NewChange(cfg, objectlock.Change{ObjectLock: m, Admin: may.Allows(rights.Admin, ""), Degraded: degraded, Keys: lockKeys{rs.keys}})
 	})
 }
 

@@ -32,6 +32,8 @@ type cluster struct {
 	t     *testing.T
 	ahead [3]atomic.Int64
 	admin *client.Client
+	// change, if not nil, edits the configuration of each node that starts.
+	change func(*node.Config)
 	// s is an administrator's session, and bypass is the same with BypassGovernance.
 	s, bypass *client.Session
 }
@@ -43,6 +45,9 @@ func newCluster(t *testing.T) *cluster {
 	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		cfg.Auth, cfg.HistoryAge, cfg.CompactGarbage, cfg.KeepersNow = auth.WithKey(clusterKey), time.Millisecond, 5, true
 		cfg.Now = func() int64 { return time.Now().UnixNano() + c.ahead[i].Load() }
+		if c.change != nil {
+			c.change(cfg)
+		}
 	}})
 	c.must(err)
 	t.Cleanup(func() { c.must(c.Close()) })

@@ -19,6 +19,9 @@ type Admission struct {
 	Setting    record.BucketLock
 	Statements []Statement // Statements are those of the record that the replica does not know yet.
 	Admin      bool        // Admin reports whether the sender has the admin right.
+	// NullID is the ID of the null version according to the replica's newest version header, or zero.
+	NullID foci.Version
+	Keys   Keys
 }
 
 // Honest clients can cause these refusals by racing with other clients. Outbid makes them read again.
@@ -44,6 +47,7 @@ var errOtherContent = lockedError("the bucket has object lock, and already holds
 func NewAdmit(cfg quorum.Config, a Admission) *Machine {
 	r := &a.Store.Record
 	m := newMachine(cfg, r.Name)
+	m.keys = a.Keys
 	accept := func(time.Duration) quorum.Out { return m.End() }
 	m.start = func(now time.Duration) quorum.Out {
 		return m.compare(now, a.Store, func(now time.Duration, found *comparison) quorum.Out {
@@ -99,7 +103,7 @@ func (m *Machine) compare(now time.Duration, s *wire.Store, next stepWith[*compa
 		if !slices.ContainsFunc(replies, has) {
 			return next(now, found)
 		}
-		return m.fetch(now, r.ID, r.Version, func(now time.Duration, held *record.Record) quorum.Out {
+		return m.fetch(now, r.ID, r.Version, nil, func(now time.Duration, held *record.Record) quorum.Out {
 			if found.same = isSame(held, r); !found.same {
 				return m.fail(errOtherContent)
 			}

@@ -30,21 +30,37 @@ func (m *Machine) admitVersioned(now time.Duration, a *Admission, next step) quo
 	if !h.Older || h.Erased.AndOlder || h.Replaces.AndOlder { // without Older, readers would skip the version set
 		return m.fail(errHeader)
 	}
-	return m.validate(now, a, a.Statements, func(now time.Duration) quorum.Out {
+	admit := func(now time.Duration) quorum.Out {
 		switch {
 		case !r.Op.HoldsVersion():
 			return m.requireEmpty(now, foci.Version{}, next)
 		case h.ID != r.Version:
-			return m.match(now, h.ID, FingerprintOf(r), next)
+			return m.match(now, h.ID, contentOf(r), next)
 		case r.Op == record.OpMarker:
 			return next(now)
 		}
-		return m.create(now, a, FingerprintOf(r), next)
+		return m.create(now, a, contentOf(r), next)
+	}
+	return m.checkNull(now, a.NullID, &h, func(now time.Duration) quorum.Out { return m.validate(now, a, a.Statements, admit) })
+}
+
+// checkNull refuses a header that would take the name "null" from a version that has had a lock. Readers
+// find that version through the current header. The version's first lock has put it on every replica, so
+// the replica's own null ID is reliable.
+func (m *Machine) checkNull(now time.Duration, null foci.Version, h *record.VersionHeader, next step) quorum.Out {
+	if null.IsZero() || (h.NullID == null || h.Imported) && (h.ID == null || !h.Null) {
+		return next(now)
+	}
+	return m.read(now, null, func(now time.Duration, s *snapshot) quorum.Out {
+		if s.isBound() && !s.Released {
+			return m.fail(errHeader)
+		}
+		return next(now)
 	})
 }
 
 // create makes sure that a new version has a lock record. All replicas of the version race to create it.
-func (m *Machine) create(now time.Duration, a *Admission, content Fingerprint, next step) quorum.Out {
+func (m *Machine) create(now time.Duration, a *Admission, c content, next step) quorum.Out {
 	lock, setting := a.Store.Lock, &a.Setting
 	switch {
 	case setting.Closing:
@@ -52,9 +68,12 @@ func (m *Machine) create(now time.Duration, a *Admission, content Fingerprint, n
 	case setting.Pending && (lock != record.Lock{} || setting.Mode != 0):
 		return m.fail(ErrPending)
 	}
-	again := func(now time.Duration) quorum.Out { return m.create(now, a, content, next) }
+	again := func(now time.Duration) quorum.Out { return m.create(now, a, c, next) }
 	return m.read(now, a.Store.Record.Version, func(now time.Duration, s *snapshot) quorum.Out {
+		content, err := s.fingerprint(c, m.keys)
 		switch {
+		case err != nil:
+			return m.fail(err)
 		case s.Content == content && s.Requested == lock: // if it is released, the version was deleted after it was stored
 			return next(now)
 		case !s.base.IsZero() && mutant.On(mutant.TakenIDAccepted):
@@ -62,7 +81,7 @@ func (m *Machine) create(now time.Duration, a *Admission, content Fingerprint, n
 		case !s.base.IsZero():
 			return m.fail(errTaken)
 		}
-		s.Record = Record{Lock: lock, Requested: lock, Content: content}
+		s.Record = Record{Lock: lock, Requested: lock, Content: content, Key: s.Key}
 		if lock.Mode != 0 || setting.Mode == 0 {
 			return m.write(now, s, next, again)
 		}
@@ -75,10 +94,18 @@ func (m *Machine) create(now time.Duration, a *Admission, content Fingerprint, n
 
 // match admits content for an existing version. If the version's content is not fixed yet, match notes the
 // fingerprint, so that a concurrent first lock cannot protect other content.
-func (m *Machine) match(now time.Duration, version foci.Version, content Fingerprint, next step) quorum.Out {
+func (m *Machine) match(now time.Duration, version foci.Version, c content, next step) quorum.Out {
 	return m.read(now, version, func(now time.Duration, s *snapshot) quorum.Out {
+		if s.Released || mutant.On(mutant.ContentUnchecked) {
+			return next(now)
+		}
+		content, err := s.fingerprint(c, m.keys)
 		switch {
-		case s.Released, s.Content == content, mutant.On(mutant.ContentUnchecked):
+		case err != nil:
+			return m.fail(err)
+		case s.wasAlwaysEncrypted() && c.key == "":
+			return m.fail(errAlters)
+		case s.Content == content:
 			return next(now)
 		case s.isBound():
 			return m.fail(errAlters)
@@ -89,7 +116,7 @@ func (m *Machine) match(now time.Duration, version foci.Version, content Fingerp
 		default:
 			s.Seen = mixed
 		}
-		return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.match(now, version, content, next) })
+		return m.write(now, s, next, func(now time.Duration) quorum.Out { return m.match(now, version, c, next) })
 	})
 }
 

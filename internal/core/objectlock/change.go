@@ -32,6 +32,7 @@ type Change struct {
 	Admin bool // Admin reports whether the requester has the admin right.
 	// Degraded reports that some group is unreachable. A change that needs every group then fails at once.
 	Degraded bool
+	Keys     Keys
 }
 
 // NewChange returns a machine that applies a change. The result is the changed lock record.
@@ -40,6 +41,7 @@ type Change struct {
 // released, and with PreconditionFailed if the request's revision is outdated.
 func NewChange(cfg quorum.Config, q Change) *Machine {
 	m := newMachine(cfg, q.Name)
+	m.keys = q.Keys
 	m.start = func(now time.Duration) quorum.Out {
 		return m.read(now, q.Version, func(now time.Duration, s *snapshot) quorum.Out {
 			old, lock := s.Lock, changed(s.Lock, q.ObjectLock)
@@ -99,9 +101,15 @@ func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next
 		case rec.Op != record.OpVersion:
 			return m.fail(foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", version))
 		}
-		content := FingerprintOf(&rec)
+		content, err := s.fingerprint(contentOf(&rec), m.keys)
+		if err != nil {
+			return m.fail(err)
+		}
 		if known := cmp.Or(s.Content, s.Seen, content); known != content {
 			return m.fail(errAltered)
+		}
+		if !s.isBound() {
+			s.Seen = content
 		}
 		s.Content = content
 		return next(now)

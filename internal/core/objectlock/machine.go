@@ -27,6 +27,7 @@ type Machine struct {
 	start step
 
 	restarts int
+	keys     Keys
 	result   Record
 	err      error
 }
@@ -153,13 +154,14 @@ func (m *Machine) read(now time.Duration, version foci.Version, next stepWith[*s
 		case found.Inline:
 			return parse(now, found.Payload)
 		}
-		return m.fetch(now, id, s.base, func(now time.Duration, r *record.Record) quorum.Out { return parse(now, r.Payload) }, again)
+		return m.fetch(now, id, s.base, nil, func(now time.Duration, r *record.Record) quorum.Out { return parse(now, r.Payload) }, again)
 	})
 }
 
-// fetch gets a complete record from any group, or calls gone if no group has the record.
-func (m *Machine) fetch(now time.Duration, id foci.ID, v foci.Version, next stepWith[*record.Record], gone step) quorum.Out {
-	y := quorum.NewAny(m.cfg, wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload})
+// fetch gets a complete record from any group, or calls gone if no group has the record. The wanted
+// argument is passed to [quorum.Any.Only], and may be nil.
+func (m *Machine) fetch(now time.Duration, id foci.ID, v foci.Version, wanted func(*wire.FetchedEntry) bool, next stepWith[*record.Record], gone step) quorum.Out {
+	y := quorum.NewAny(m.cfg, wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload}).Only(wanted)
 	return m.Begin(now, y, func(now time.Duration) quorum.Out {
 		switch reply, body, err := y.Result(); {
 		case err == nil:

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -26,9 +27,11 @@ type Record struct {
 	// Content is the version's fingerprint. It is zero for a delete marker. For a version that was written
 	// before the bucket had object lock, it is zero until the first lock.
 	Content Fingerprint
-	// Seen applies while Content is zero. It is the fingerprint of the records that replicas have admitted
-	// for the version, or [mixed] if those records differ. Such a record may still be on its way to a log.
+	// Seen is zero if Content was set when the version was written. Otherwise it is the fingerprint of the
+	// records that replicas have admitted for the version, or [mixed] if those records differ. Such a record
+	// may still be on its way to a log.
 	Seen     Fingerprint
+	Key      KeyID  // Key, if not zero, names the data key that hides both fingerprints.
 	Revision uint64 // Revision counts the changes by [NewChange].
 	Released bool   // Released reports that replicas may erase the version.
 }
@@ -38,7 +41,7 @@ const recordFormat = 1
 // Append appends the binary encoding to b.
 func (r *Record) Append(b []byte) []byte {
 	b = r.Requested.Append(r.Lock.Append(append(b, recordFormat)))
-	return codec.AppendBool(codec.AppendU64(append(append(b, r.Content[:]...), r.Seen[:]...), r.Revision), r.Released)
+	return codec.AppendBool(codec.AppendU64(slices.Concat(b, r.Content[:], r.Seen[:], r.Key[:]), r.Revision), r.Released)
 }
 
 // Decode reads the encoding that Append writes.
@@ -50,6 +53,7 @@ func (r *Record) Decode(from *codec.Reader) {
 	r.Requested.Decode(from)
 	from.Fixed(r.Content[:])
 	from.Fixed(r.Seen[:])
+	from.Fixed(r.Key[:])
 	if r.Revision, r.Released = from.U64(), from.Bool(); from.More() {
 		from.Fail()
 	}

@@ -99,13 +99,10 @@ func (m *Machine) release(now time.Duration, version foci.Version, bypass bool, 
 // checkKeep checks that a quorum holds the record that a Keep fact names, and that this record has the
 // version's content. The fact lets replicas drop the version's earlier records.
 func (m *Machine) checkKeep(now time.Duration, s Statement, next step) quorum.Out {
-	id := foci.ObjectID(m.name)
+	id, holds := foci.ObjectID(m.name), quorum.HoldsVersion(s.ID)
 	stored := func(replies []*wire.FetchReply, needs int) bool {
 		for _, reply := range replies {
-			if len(reply.Entries) == 0 || !reply.Entries[0].Op.HoldsVersion() {
-				continue
-			}
-			if h, err := record.VersionHeaderOf(reply.Entries[0].Meta); err == nil && h.ID == s.ID {
+			if len(reply.Entries) > 0 && holds(&reply.Entries[0]) {
 				needs--
 			}
 		}
@@ -126,8 +123,8 @@ func (m *Machine) checkKeep(now time.Duration, s Statement, next step) quorum.Ou
 		case s.At == s.ID: // the version's first record replaces no other record
 			return next(now)
 		}
-		return m.fetch(now, id, s.At, func(now time.Duration, r *record.Record) quorum.Out {
-			return m.match(now, s.ID, FingerprintOf(r), next)
+		return m.fetch(now, id, s.At, holds, func(now time.Duration, r *record.Record) quorum.Out {
+			return m.match(now, s.ID, contentOf(r), next)
 		}, unstored)
 	})
 }
