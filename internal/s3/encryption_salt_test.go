@@ -26,14 +26,18 @@ func TestHashOfEncryptedObjectIsUnpredictable(t *testing.T) {
 		t.Error("the hash of a plain object varies")
 	}
 	for _, headers := range [][]string{useS3, useKMS} {
-		if write("1234", headers...) || write("1234", headers...) {
-			t.Errorf("a put with %q stores a predictable hash", headers)
+		for range 2 {
+			if write("1234", headers...) {
+				t.Errorf("a put with %q stores a predictable hash", headers)
+			}
 		}
 	}
 	d.want(d.do("PUT", "/sse-salt/source", "1234"), 200, "")
 	d.want(d.do("PUT", "/sse-salt?encryption", `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>
 		<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`), 200, "")
-	if write("1234") || write("1234") || write("", copySource+": sse-salt/source") {
-		t.Error("a write under the bucket's default stores a predictable hash")
+	for range 2 {
+		if write("1234") || write("", copySource+": sse-salt/source") {
+			t.Error("a write under the bucket's default stores a predictable hash")
+		}
 	}
 }

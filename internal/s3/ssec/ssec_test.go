@@ -191,6 +191,7 @@ func TestEnvelopeNeedsItsKey(t *testing.T) {
 	if _, err := other.OpenSum(object.SealSum([]byte("sum"))); foci.KindOf(err) != foci.Corrupt {
 		t.Errorf("the checksum of another object: %v", err)
 	}
+	//lint:ignore SA9005 The test checks that JSON shows nothing of the key.
 	if got := fmt.Sprintf("%v %x %#v %s", k, *k, object, must(json.Marshal(k))); got != "[secret] [secret] [secret] {}" {
 		t.Errorf("keys are printed as %s", got)
 	}
