@@ -22,7 +22,9 @@ type holder struct {
 
 func hold(t *testing.T, c *cluster, name string) *holder {
 	t.Helper()
-	h := &holder{cmd: exec.Command(binary, "lock", name, "--ttl", "2s", "--", "sh", "-c", `trap "exit 9" TERM; echo $FOCI_FENCE; read x`)}
+	// The script blocks in wait, because dash misses a signal that arrives just before its read blocks.
+	const script = `trap "exit 9" TERM; exec 3<&0; cat <&3 >/dev/null & echo $FOCI_FENCE; wait`
+	h := &holder{cmd: exec.Command(binary, "lock", name, "--ttl", "2s", "--", "sh", "-c", script)}
 	h.cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
 	out, err := h.cmd.StdoutPipe()
 	must(t, err)

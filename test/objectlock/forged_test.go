@@ -32,17 +32,23 @@ func (c *cluster) gateway() *peer.Peer {
 	return peerclient.Peer(m)
 }
 
-// recordOf returns the first record of a version, from group 1.
+// recordOf returns the first record of a version, from the first group that has it. A put may return before
+// its last replica has stored the record.
 func (c *cluster) recordOf(v version) record.Record {
 	c.t.Helper()
 	p := peerclient.Peer(c.admin)
 	at, err := foci.ParseVersion(string(v.id))
 	c.must(err)
-	q := &wire.Fetch{Target: wire.Target{Epoch: p.Layout().Epoch, Group: 1}, ID: foci.ObjectID(v.name), From: at, To: at, MaxBytes: foci.MaxPayload}
-	m, body, err := p.Call(c.t.Context(), q, foci.Reg, p.Now()+patience)
-	c.must(err)
-	e := m.(*wire.FetchReply).Entries[0]
-	return record.Record{Entry: e.Entry, ID: q.ID, Name: v.name, Meta: e.Meta, Payload: body}
+	for g := range foci.Group(3) {
+		q := &wire.Fetch{Target: wire.Target{Epoch: p.Layout().Epoch, Group: g + 1}, ID: foci.ObjectID(v.name), From: at, To: at, MaxBytes: foci.MaxPayload}
+		m, body, err := p.Call(c.t.Context(), q, foci.Reg, p.Now()+patience)
+		c.must(err)
+		if found := m.(*wire.FetchReply).Entries; len(found) > 0 {
+			return record.Record{Entry: found[0].Entry, ID: q.ID, Name: v.name, Meta: found[0].Meta, Payload: body}
+		}
+	}
+	c.t.Fatalf("no replica has version %s of %v", v.id, v.name)
+	return record.Record{}
 }
 
 func soon() foci.Version {
