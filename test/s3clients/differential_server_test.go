@@ -2,6 +2,7 @@ package s3clients
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -122,7 +124,23 @@ type s3Server struct {
 
 // rawClient neither decompresses responses nor follows redirects. It uses a connection only once, because
 // a server may close its connection after an error.
-var rawClient = &http.Transport{DisableCompression: true, DisableKeepAlives: true}
+var rawClient = &http.Transport{
+	DisableCompression: true, DisableKeepAlives: true,
+	DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, addr)
+		return earlyResponseConn{c}, err
+	},
+}
+
+// earlyResponseConn hides write errors. A server may refuse a request and close the connection before
+// it has read the body, and the transport would report the failed write instead of the response. If
+// there is no response, the read fails.
+type earlyResponseConn struct{ net.Conn }
+
+func (c earlyResponseConn) Write(b []byte) (int, error) {
+	_, _ = c.Conn.Write(b)
+	return len(b), nil
+}
 
 var symbol = regexp.MustCompile(`\{([vut]\d+|etag|modified)\}`)
 
