@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -173,6 +174,11 @@ type LayoutChange struct {
 	// applies to a refill that is already running, too.
 	AcceptLoss bool
 
+	// IfEpoch, if not zero, makes the change fail with PreconditionFailed unless the layout still has
+	// this epoch. Use it to apply exactly the change that PlanLayout has shown. IfEpoch cannot be combined
+	// with Cancel, GiveUp or Refill. A node of a release without IfEpoch refuses the change.
+	IfEpoch foci.Epoch
+
 	Why string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 }
 
@@ -236,6 +242,9 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	} else {
 		err = ask(n)
 	}
+	if ch.IfEpoch != 0 && foci.KindOf(err) == foci.Invalid && strings.Contains(err.Error(), "the layout change is empty") {
+		err = foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -278,7 +287,13 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 		}
 		q.AddBackends = append(q.AddBackends, layout.Backend{ID: id, Node: b.Node, Group: b.Group, Dir: b.Dir, Weight: b.Weight})
 	}
-	return q, nil
+	switch {
+	case ch.IfEpoch == 0:
+		return q, nil
+	case !ch.Cancel.IsZero() || !ch.GiveUp.IsZero() || !ch.Refill.IsZero():
+		return nil, foci.Errorf(foci.Invalid, "IfEpoch cannot be combined with Cancel, GiveUp or Refill")
+	}
+	return &status.ChangeRequest{Conditional: &status.ConditionalChange{Epoch: ch.IfEpoch, Change: q.Change}, Why: q.Why}, nil
 }
 
 // estimate builds the plan of a change, and estimates the size of each transfer from the backends'

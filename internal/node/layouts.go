@@ -112,6 +112,9 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		in.Fail(foci.Errorf(foci.Invalid, "cannot parse the layout change request: %w", err))
 		return
 	}
+	if q.Conditional != nil {
+		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Why: q.Why}
+	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
 		in.Fail(err)
 		return
@@ -251,6 +254,9 @@ func describeChange(next *layout.Layout) *status.Change {
 
 // buildLayout returns the layout that results from applying q to l.
 func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
+	if err := q.CheckEpoch(l.Epoch); err != nil {
+		return nil, err
+	}
 	switch b := q.Bucket; {
 	case b != nil && b.Remove && l.IsLocked(b.Name):
 		return nil, errBucketChanged

@@ -2,6 +2,7 @@ package status
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -50,12 +51,37 @@ type ChangeRequest struct {
 	// create the bucket.
 	SetBucket *layout.BucketChange `json:"set_bucket,omitempty"`
 
+	// Conditional is a Change that applies to only one epoch. It is not a part of Change, because an
+	// older node would ignore the unknown condition. An older node refuses this request as empty.
+	Conditional *ConditionalChange `json:"conditional,omitempty"`
+
 	// RotateKey names a master key whose newest generation takes over. It may be combined only with Why.
 	RotateKey string `json:"rotate_key,omitempty"`
 
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
 	Recover *Recover       `json:"recover,omitempty"` // may be combined only with Why
 	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history
+}
+
+// ConditionalChange is a layout change that fails unless the layout has the given epoch.
+type ConditionalChange struct {
+	Epoch  foci.Epoch    `json:"epoch"`
+	Change layout.Change `json:"change"`
+}
+
+// CheckEpoch fails if q is conditional and does not apply to the layout with the given epoch.
+func (q *ChangeRequest) CheckEpoch(epoch foci.Epoch) error {
+	switch c := q.Conditional; {
+	case c == nil || c.Epoch == epoch:
+		return nil
+	case c.Epoch > epoch:
+		return foci.Errorf(foci.NotReady, "the change is for the layout of epoch %d, but this node has only epoch %d", c.Epoch, epoch)
+	default:
+		return &foci.Error{
+			Kind: foci.PreconditionFailed, Msg: fmt.Sprintf("the layout has changed from epoch %d to epoch %d since the change was planned", c.Epoch, epoch),
+			Fix: "check the layout, and plan the change again",
+		}
+	}
 }
 
 // BucketRequest creates a bucket, or removes it.
