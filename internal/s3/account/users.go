@@ -109,6 +109,22 @@ func (u Users) renew(ctx context.Context, user *User, secret string, version foc
 	return u.write(ctx, user, version)
 }
 
+// SetRights replaces a user's rights, and keeps the user's secrets.
+func (u Users) SetRights(ctx context.Context, name string, r rights.Rights) error {
+	user, version, err := u.existing(ctx, name)
+	if err != nil {
+		return err
+	}
+	user.Rights = r.String()
+	return u.write(ctx, user, version)
+}
+
+// Find returns a user's record. It fails with NotFound if the user does not exist.
+func (u Users) Find(ctx context.Context, name string) (*User, error) {
+	user, _, err := u.existing(ctx, name)
+	return user, err
+}
+
 // Remove removes a user. The record stays, so that a derived pair with the same name does not become
 // valid.
 func (u Users) Remove(ctx context.Context, name string) error {
