@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/cli/topology"
 )
 
 func backendCommand(a *app) *cobra.Command {
@@ -32,13 +32,6 @@ its ID.
 	}
 	c.AddCommand(backendList(a), backendAdd(a), backendRemove(a), backendWeight(a), backendIDs(a), backendCancel(a), backendLost(a), backendRefill(a))
 	return c
-}
-
-// backendStatus combines a backend's layout entry with its node's report.
-type backendStatus struct {
-	client.LayoutBackend
-	State  string                `json:"state"`
-	Report *client.BackendReport `json:"report,omitempty"` // nil if the node is down or does not serve the backend
 }
 
 func backendList(a *app) *cobra.Command {
@@ -63,7 +56,7 @@ of objects and bytes that it stores.
 		}
 		var rows [][]string
 		for _, b := range l.Backends {
-			s := statusOf(&b, l, nodes)
+			s := topology.BackendStatusOf(&b, l, nodes)
 			if a.json {
 				if err := a.print(s, nil); err != nil {
 					return err
@@ -83,29 +76,8 @@ of objects and bytes that it stores.
 	})
 }
 
-func statusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []client.NodeStatus) backendStatus {
-	s := backendStatus{LayoutBackend: *b, State: "down"}
-	for _, n := range nodes {
-		if n.ID != b.Node || n.Node == nil {
-			continue
-		}
-		s.State = "not served"
-		for i := range n.Node.Backends {
-			if r := &n.Node.Backends[i]; r.ID == b.ID {
-				s.Report, s.State = r, worseState("up", r)
-			}
-		}
-	}
-	for _, m := range l.Moves {
-		if m.Backend == b.ID && s.State == "up" {
-			s.State = moveState(&m)
-		}
-	}
-	return s
-}
-
 func backendAdd(a *app) *cobra.Command {
-	b, group, weight := client.NewBackend{}, uint32(0), weightFlag(0)
+	dir, group, weight := "", uint32(0), weightFlag(0)
 	c := a.layoutChangeCommand(&cobra.Command{
 		Use:   "add NODE --group G",
 		Short: "Add a backend to a running node",
@@ -119,19 +91,14 @@ has no [[backend]] entries, the backend is created inside the node's directory.
   # Give the disk twice the default weight, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
-		n, err := findNode(l, args[0])
-		if err == nil && group == 0 {
-			err = usagef("--group is missing: give the group that the backend joins; run foci layout show to list the groups")
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		if group == 0 {
+			return nil, usagef("--group is missing: give the group that the backend joins; run foci layout show to list the groups")
 		}
-		if err != nil {
-			return nil, err
-		}
-		b.Node, b.Group, b.Weight = n.ID, foci.Group(group), uint32(weight)
-		return &layoutRequest{LayoutChange: client.LayoutChange{AddBackends: []client.NewBackend{b}}}, nil
+		return topology.AddBackend(l, args[0], topology.Disk{Group: foci.Group(group), Dir: dir, Weight: uint32(weight)})
 	})
 	c.Flags().Uint32Var(&group, "group", 0, "group that the backend joins")
-	c.Flags().StringVar(&b.Dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
+	c.Flags().StringVar(&dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
 	c.Flags().Var(&weight, "weight", weightHelp)
 	return c
 }
@@ -149,12 +116,11 @@ func (w *weightFlag) String() string {
 
 // Set parses a weight.
 func (w *weightFlag) Set(s string) error {
-	n, err := strconv.ParseUint(s, 10, 32)
-	if err != nil || n == 0 || n > ring.MaxWeight {
-		return foci.Errorf(foci.Invalid, "want 1 to %d", ring.MaxWeight)
+	n, err := topology.ParseWeight(s)
+	if err == nil {
+		*w = weightFlag(n)
 	}
-	*w = weightFlag(n)
-	return nil
+	return err
 }
 
 // Type names the flag's value in help texts.
@@ -164,19 +130,19 @@ const weightHelp = "relative weight, which sets the backend's share of its group
 
 // changeBackend turns c into a layout change command for the backend named by its first argument.
 // fillRequest fills in the request and receives the remaining arguments.
-func (a *app) changeBackend(c *cobra.Command, fillRequest func(b *client.LayoutBackend, q *layoutRequest, args []string) error) *cobra.Command {
-	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
-		b, err := findBackend(l, args[0])
+func (a *app) changeBackend(c *cobra.Command, fillRequest func(b *client.LayoutBackend, q *topology.Request, args []string) error) *cobra.Command {
+	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		b, err := topology.FindBackend(l, args[0])
 		if err != nil {
 			return nil, err
 		}
-		q := new(layoutRequest)
+		q := new(topology.Request)
 		return q, fillRequest(b, q, args[1:])
 	})
 }
 
 func backendRemove(a *app) *cobra.Command {
-	return a.changeBackend(&cobra.Command{
+	return a.layoutChangeCommand(&cobra.Command{
 		Use:   "remove ID",
 		Short: "Move a backend's objects to the rest of its group, then remove it",
 		Long: `Move a backend's objects to the other backends of its group, then remove the backend. If its disk
@@ -188,9 +154,8 @@ once foci layout show stops listing it.
   # Remove the backend without a prompt, and wait until it is gone
   foci backend remove 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
-		q.Remove, q.warning = []foci.BackendID{b.ID}, fmt.Sprintf("this removes backend %s of node %s", b.ID.Short(), b.Name)
-		return nil
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		return topology.RemoveBackend(l, args[0])
 	})
 }
 
@@ -204,7 +169,7 @@ its weight.
   # Set half the default weight, and wait until the objects have moved
   foci backend weight 3f1c 50 --wait`,
 		Args: usageArgs(cobra.ExactArgs(2)),
-	}, func(b *client.LayoutBackend, q *layoutRequest, args []string) error {
+	}, func(b *client.LayoutBackend, q *topology.Request, args []string) error {
 		var w weightFlag
 		if err := w.Set(args[0]); err != nil {
 			return usagef("weight %.80q: %w; to remove a backend, use foci backend remove", args[0], err)
@@ -225,7 +190,7 @@ happen to be on one disk. The backend's share stays the same.
   # Preview what would move
   foci backend ids 3f1c --dry-run`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Redraw = []foci.BackendID{b.ID}
 		return nil
 	})
@@ -243,7 +208,7 @@ Only moves in the copying state can be canceled. A backend that is already mergi
   # Cancel the move to backend 3f1c
   foci backend cancel 3f1c`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Cancel = b.ID
 		return nil
 	})
@@ -269,9 +234,9 @@ backend, and those writes would be lost.
   # Declare the backend lost, and wait until the takeover has finished
   foci backend lost 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
 		q.GiveUp = b.ID
-		q.warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
+		q.Warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
 		a.message("Objects that only backend %s has will be lost: these are the objects not yet copied, in buckets stored only in group %d.", b.ID.Short(), b.Group)
 		return nil
 	})
@@ -298,11 +263,11 @@ includes backends that are already being refilled.
   # Refill the backend without a prompt, and wait until it is complete
   foci backend refill 3f1c --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(b *client.LayoutBackend, q *layoutRequest, _ []string) error {
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Refill, q.AcceptLoss = b.ID, accept
-		q.warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
+		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
 		if accept {
-			q.warning += ", and accepts the loss of objects that no other group has"
+			q.Warning += ", and accepts the loss of objects that no other group has"
 		}
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/topology"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
@@ -81,7 +82,7 @@ func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStat
 	for n := range cl.NodeStates(ctx) {
 		for i := range l.Backends {
 			b := &l.Backends[i]
-			if report := statusOf(b, l, []client.NodeStatus{n}).Report; report != nil && b.Dir == "" {
+			if report := topology.BackendStatusOf(b, l, []client.NodeStatus{n}).Report; report != nil && b.Dir == "" {
 				b.Dir = report.Dir
 			}
 		}
@@ -118,12 +119,8 @@ func (a *app) showLayout(l *client.LayoutStatus) error {
 		return err
 	}
 	var keepers, nodes [][]string
-	up := 0
 	for _, k := range l.Keepers {
-		if k.Up {
-			up++
-		}
-		keepers = append(keepers, []string{k.Name, keeperState(&k)})
+		keepers = append(keepers, []string{k.Name, topology.KeeperState(&k)})
 	}
 	for _, n := range l.Nodes {
 		state := "in the layout"
@@ -132,8 +129,8 @@ func (a *app) showLayout(l *client.LayoutStatus) error {
 		}
 		nodes = append(nodes, []string{n.Name, n.ID.Short(), state, strings.Join(n.Addrs, " ")})
 	}
-	if 2*up <= len(l.Keepers) {
-		a.message("only %d of %d keepers are up: the layout cannot change, and moves are paused, until a majority is up", up, len(l.Keepers))
+	if err := topology.CheckKeepers(l); err != nil {
+		a.message("%v", err)
 	}
 	if err := a.tables(
 		section{"KEEPER STATE", keepers}, section{"NODE ID STATE ADDRESSES", nodes},
@@ -171,18 +168,6 @@ func (a *app) tables(all ...section) error {
 	return nil
 }
 
-func keeperState(k *client.KeeperStatus) string {
-	switch {
-	case !k.Up:
-		return "down"
-	case k.Leader:
-		return "leader"
-	case !k.Joined:
-		return "joining"
-	}
-	return "up"
-}
-
 func backendRows(l *client.LayoutStatus) (rows [][]string) {
 	for _, b := range l.Backends {
 		dir := cmp.Or(b.Dir, "unknown") // b.Dir is "" if the node did not respond.
@@ -196,16 +181,9 @@ func (a *app) moves(moves []client.MoveReport) error {
 	var rows [][]string
 	for _, m := range moves {
 		a.warnAboutMove(m.Node, &m)
-		rows = append(rows, []string{m.Backend.Short(), m.Node, strconv.Itoa(int(m.Group)), moveState(&m), percent(m.Share), strconv.FormatInt(m.Objects, 10), orDash(m.Began)})
+		rows = append(rows, []string{m.Backend.Short(), m.Node, strconv.Itoa(int(m.Group)), topology.MoveState(&m), percent(m.Share), strconv.FormatInt(m.Objects, 10), orDash(m.Began)})
 	}
 	return a.table("TO NODE GROUP STATE SHARE OBJECTS SINCE", rows)
-}
-
-func moveState(m *client.MoveReport) string {
-	if m.Merging {
-		return "merging"
-	}
-	return "copying"
 }
 
 // warnAboutMove prints why a move is blocked, if it is.

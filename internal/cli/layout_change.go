@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/topology"
 )
 
 // changeFlags are the flags of a command that changes the layout.
@@ -23,15 +23,9 @@ type changeFlags struct {
 	dry, yes, wait bool
 }
 
-// layoutRequest is a layout change that a command wants to make.
-type layoutRequest struct {
-	client.LayoutChange
-	warning string // warning describes what is removed, for the confirmation prompt. If empty, there is no prompt.
-}
-
 // layoutChangeCommand turns c into a command that changes the layout, with the flags --dry-run,
 // --yes and --wait. buildRequest builds the request from the current layout.
-func (a *app) layoutChangeCommand(c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error)) *cobra.Command {
+func (a *app) layoutChangeCommand(c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error)) *cobra.Command {
 	s := changeFlags{remoteFlags: remoteFlags{timeoutPerOperation: true}}
 	c.Long += `
 
@@ -76,13 +70,13 @@ func (r *remoteFlags) layout(ctx context.Context, cl *client.Client) (*client.La
 	return cl.Layout(ctx)
 }
 
-func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlags, l *client.LayoutStatus, q *layoutRequest) error {
+func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlags, l *client.LayoutStatus, q *topology.Request) error {
 	one := func(do func(context.Context, *client.LayoutChange) (*client.LayoutPlan, error)) (*client.LayoutPlan, error) {
 		ctx, cancel := context.WithTimeout(ctx, s.timeout)
 		defer cancel()
 		return do(ctx, &q.LayoutChange)
 	}
-	if asks := q.warning != "" && !s.yes; s.dry || asks {
+	if asks := q.Warning != "" && !s.yes; s.dry || asks {
 		plan, err := one(cl.PlanLayout)
 		switch {
 		case err != nil:
@@ -90,12 +84,12 @@ func (a *app) changeLayout(ctx context.Context, cl *client.Client, s *changeFlag
 		case s.dry:
 			return a.printPlan(l, plan, "would move")
 		case !a.interactive():
-			return usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.warning)
+			return usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.Warning)
 		}
 		if err := a.printPlan(l, plan, "will move"); err != nil {
 			return err
 		}
-		if err := a.confirm(ctx, q.warning); err != nil {
+		if err := a.confirm(ctx, q.Warning); err != nil {
 			return err
 		}
 	}
@@ -137,57 +131,25 @@ func (a *app) printPlan(l *client.LayoutStatus, p *client.LayoutPlan, verbPhrase
 		var rows [][]string
 		var objects, bytes uint64
 		for _, t := range p.Transfers {
-			from := backendName(l, t.From)
+			from := topology.BackendName(l, t.From)
 			if t.From == t.To {
 				from = "other groups"
 			}
 			objects, bytes = objects+t.Objects, bytes+t.Bytes
 			rows = append(rows, []string{
-				strconv.Itoa(int(t.Group)), from, backendName(l, t.To), percent(t.Share),
+				strconv.Itoa(int(t.Group)), from, topology.BackendName(l, t.To), percent(t.Share),
 				strconv.FormatUint(t.Objects, 10), settings.Size(t.Bytes).String(),
 			})
 		}
 		if err := a.table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
 			return err
 		}
-		return a.line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), verbPhrase, formatAge(estimateDuration(l, p)), p.Epoch)
+		return a.line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), verbPhrase, formatAge(topology.EstimateDuration(l, p)), p.Epoch)
 	})
 }
 
-// These constants are the assumed transfer rates of one backend, per second, when there is no
-// running move to measure.
-const (
-	assumedBytesPerSecond   = 32 << 20
-	assumedObjectsPerSecond = 2000
-)
-
-// estimateDuration estimates the duration of a plan from the backend that receives the most data. If moves are
-// running, it uses the rate of the fastest.
-func estimateDuration(l *client.LayoutStatus, p *client.LayoutPlan) time.Duration {
-	objects, bytes := map[foci.BackendID]float64{}, map[foci.BackendID]float64{}
-	for _, t := range p.Transfers {
-		objects[t.To] += float64(t.Objects)
-		bytes[t.To] += float64(t.Bytes)
-	}
-	rate := 0.0
-	for _, m := range l.Moves {
-		if age := time.Since(m.Began); !m.Began.IsZero() && age > time.Second {
-			rate = max(rate, float64(m.Objects)/age.Seconds())
-		}
-	}
-	longest := 1.0
-	for to := range objects {
-		if rate > 0 {
-			longest = max(longest, objects[to]/rate)
-		} else {
-			longest = max(longest, objects[to]/assumedObjectsPerSecond, bytes[to]/assumedBytesPerSecond)
-		}
-	}
-	return time.Duration(longest) * time.Second
-}
-
 // awaitMoves waits until a change is complete.
-func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags, done *client.LayoutPlan, q *layoutRequest) error {
+func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags, done *client.LayoutPlan, q *topology.Request) error {
 	var total uint64
 	for _, t := range done.Transfers {
 		total += t.Objects
@@ -223,7 +185,7 @@ func isTransient(err error) bool {
 
 // pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The
 // result is empty but not nil if only the removal of a node or backend is outstanding.
-func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *layoutRequest) []client.MoveReport {
+func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *topology.Request) []client.MoveReport {
 	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
 		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })
 	})
@@ -233,62 +195,6 @@ func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *layoutRequ
 		return nil
 	}
 	return left
-}
-
-// findNode finds a node in the layout by its name or by a unique prefix of its ID.
-func findNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
-	var found []*client.LayoutNode
-	for i := range l.Nodes {
-		n := &l.Nodes[i]
-		if n.Name == text {
-			return n, nil
-		}
-		if hasIDPrefix(n.ID.String(), text) {
-			found = append(found, n)
-		}
-	}
-	if len(found) == 1 {
-		return found[0], nil
-	}
-	return nil, lookupError("node", text, len(found), "run foci layout show to list the nodes, or foci node add to add one")
-}
-
-// findBackend finds a backend in the layout by a unique prefix of its ID.
-func findBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
-	var found []*client.LayoutBackend
-	for i := range l.Backends {
-		if hasIDPrefix(l.Backends[i].ID.String(), text) {
-			found = append(found, &l.Backends[i])
-		}
-	}
-	if len(found) == 1 {
-		return found[0], nil
-	}
-	return nil, lookupError("backend", text, len(found), "run foci backend ls to list the backends")
-}
-
-// hasIDPrefix reports whether text is a prefix of id, ignoring hyphens and the case of text.
-func hasIDPrefix(id, text string) bool {
-	plain := strings.ReplaceAll(text, "-", "")
-	return plain != "" && strings.HasPrefix(strings.ReplaceAll(id, "-", ""), strings.ToLower(plain))
-}
-
-func lookupError(what, text string, found int, fix string) error {
-	e := &foci.Error{Kind: foci.NotFound, Where: what + " " + foci.Clip(text), Msg: "is not in the layout", Fix: fix}
-	if found > 1 {
-		e.Kind, e.Msg, e.Fix = foci.Invalid, fmt.Sprintf("matches %d IDs", found), "give more digits of the ID"
-	}
-	return e
-}
-
-// backendName formats a backend as its short ID and the name of its node.
-func backendName(l *client.LayoutStatus, id foci.BackendID) string {
-	for i := range l.Backends {
-		if b := &l.Backends[i]; b.ID == id {
-			return id.Short() + " (" + b.Name + ")"
-		}
-	}
-	return id.Short() + " (new)"
 }
 
 func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 1, 64) + "%" }

@@ -2,15 +2,12 @@ package cli
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/topology"
 )
 
 func nodeCommand(a *app) *cobra.Command {
@@ -49,26 +46,11 @@ The command refuses a node that lacks a key in use.
   # Then add it from any machine
   foci node add 10.0.0.20 --name d --group 1 --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
-		r, err := findNewMember(ctx, cl, l, args[0])
-		if err != nil {
-			return nil, err
-		}
-		n := client.NewNode{ID: r.ID, Name: name}
-		if name == "" {
-			n.Name = "node-" + r.ID.Short()
-		}
-		for _, addr := range r.Addrs {
-			n.Addrs = append(n.Addrs, addr.Addr)
-		}
-		q := &layoutRequest{LayoutChange: client.LayoutChange{AddNodes: []client.NewNode{n}}}
-		switch {
-		case group != 0:
-			q.AddBackends = []client.NewBackend{{Node: r.ID, Group: foci.Group(group), Dir: dir, Weight: uint32(weight)}}
-		case dir != "" || weight != 0:
+	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		if group == 0 && (dir != "" || weight != 0) {
 			return nil, usagef("--dir and --weight configure a backend: give its --group too")
 		}
-		return q, nil
+		return topology.AddNode(ctx, cl, l, args[0], name, topology.Disk{Group: foci.Group(group), Dir: dir, Weight: uint32(weight)})
 	})
 	f := c.Flags()
 	f.StringVar(&name, "name", "", "name of the node (default: node- followed by the start of its ID)")
@@ -76,75 +58,6 @@ The command refuses a node that lacks a key in use.
 	f.StringVar(&dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
 	f.Var(&weight, "weight", weightHelp)
 	return c
-}
-
-// discoveryTimeout is how long the client waits to discover a new member.
-const discoveryTimeout = 5 * time.Second
-
-// findNewMember finds a member that is not in the layout yet, by its address or a prefix of its ID.
-func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatus, text string) (*client.Route, error) {
-	for deadline := time.Now().Add(discoveryTimeout); ; {
-		var found, others []client.Route
-		for _, r := range cl.Routes() {
-			switch known, _ := findNode(l, r.ID.String()); {
-			case !hasAddress(&r, text) && !hasIDPrefix(r.ID.String(), text):
-				if known == nil && r.Role == foci.RoleData {
-					others = append(others, r)
-				}
-			case known != nil:
-				return nil, &foci.Error{Kind: foci.Conflict, Where: "node " + known.Name, Msg: "is in the layout already", Fix: "run foci backend add to give the node a backend"}
-			case r.Role != foci.RoleData:
-				return nil, &foci.Error{Kind: foci.Invalid, Where: "node " + r.ID.Short(), Msg: "runs with the role client, which stores nothing", Fix: "start the node with --role data"}
-			default:
-				found = append(found, r)
-			}
-		}
-		switch {
-		case len(found) == 1:
-			return &found[0], nil
-		case len(found) > 1:
-			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("matches %d new nodes", len(found)), Fix: "specify the address with its port, or the node ID"}
-		case time.Now().After(deadline) || ctx.Err() != nil:
-			return nil, notMemberError(text, others)
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pollInterval / 5):
-		}
-	}
-}
-
-func notMemberError(text string, others []client.Route) error {
-	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is not a member of the cluster", Fix: "start the node with foci serve --seed and the address of another node; see foci help node add"}
-	for i, r := range others {
-		if i == 0 {
-			e.Msg += "; the members that can be added are at"
-		}
-		for _, addr := range r.Addrs {
-			e.Msg += " " + addr.Addr
-		}
-	}
-	return e
-}
-
-// hasAddress reports whether text matches one of a node's addresses, in full, as host:port, or as a
-// host.
-func hasAddress(r *client.Route, text string) bool {
-	for _, a := range r.Addrs {
-		hostPort, _, _ := cutLast(a.Addr, ":")
-		host, _, err := net.SplitHostPort(hostPort)
-		if text == a.Addr || text == hostPort || err == nil && text == host {
-			return true
-		}
-	}
-	return false
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
-	}
-	return s, "", false
 }
 
 func nodeDrain(a *app) *cobra.Command {
@@ -160,18 +73,7 @@ necessary.
   # Drain the node without a prompt, and wait until it is empty
   foci node drain d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(l *client.LayoutStatus, n *client.LayoutNode, q *layoutRequest) error {
-		for _, b := range l.Backends {
-			if b.Node == n.ID {
-				q.Remove = append(q.Remove, b.ID)
-			}
-		}
-		if len(q.Remove) == 0 {
-			return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends, so there is nothing to drain", Fix: "run foci node remove to remove the node"}
-		}
-		q.warning = fmt.Sprintf("this removes all %d backends of node %s", len(q.Remove), n.Name)
-		return nil
-	})
+	}, topology.DrainNode)
 }
 
 func nodeRemove(a *app) *cobra.Command {
@@ -188,21 +90,12 @@ foci layout show stops listing it.
   # Remove the node without a prompt, and wait until it is gone
   foci node remove d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, func(_ *client.LayoutStatus, n *client.LayoutNode, q *layoutRequest) error {
-		q.RemoveNodes, q.warning = []foci.NodeID{n.ID}, "this removes node "+n.Name+" with all its backends"
-		return nil
-	})
+	}, topology.RemoveNode)
 }
 
-// changeNode turns c into a layout change command for the node named by its first argument. The
-// fillRequest callback fills in the request.
-func (a *app) changeNode(c *cobra.Command, fillRequest func(l *client.LayoutStatus, n *client.LayoutNode, q *layoutRequest) error) *cobra.Command {
-	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*layoutRequest, error) {
-		n, err := findNode(l, args[0])
-		if err != nil {
-			return nil, err
-		}
-		q := new(layoutRequest)
-		return q, fillRequest(l, n, q)
+// changeNode turns c into a layout change command for the node named by its first argument.
+func (a *app) changeNode(c *cobra.Command, buildRequest func(l *client.LayoutStatus, node string) (*topology.Request, error)) *cobra.Command {
+	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		return buildRequest(l, args[0])
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cli/topology"
 )
 
 // clusterQueryCommand turns c into a command that takes no arguments, connects to the cluster and
@@ -95,23 +96,6 @@ func (a *app) nodes(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// worseState returns the more severe of a node's state so far and the state of the backend b.
-func worseState(state string, b *client.BackendReport) string {
-	switch {
-	case b.Hung || state == diskHung:
-		return diskHung
-	case b.NotReady != "":
-		return "not ready"
-	case b.ReadOnly != "" && state == "up":
-		return "read only"
-	default:
-		return state
-	}
-}
-
-// diskHung is the state of a node or backend whose disk does not respond.
-const diskHung = "disk hung"
-
 // warnAboutNode prints a message for each problem that a reachable node reports, such as being out of
 // quorum, a blocked move, or a backend that is not ready, read-only or damaged.
 func (a *app) warnAboutNode(n *client.NodeStatus) {
@@ -128,14 +112,8 @@ func (a *app) warnAboutNode(n *client.NodeStatus) {
 		a.warnAboutMove(n.Name, &n.Node.Moves[i])
 	}
 	for _, b := range n.Node.Backends {
-		switch {
-		case b.NotReady != "":
-			a.message("node %s, group %d: %s", n.Name, b.Group, b.NotReady)
-		case b.ReadOnly != "":
-			a.message("node %s, group %d: %s", n.Name, b.Group, b.ReadOnly)
-		}
-		if b.Damaged > 0 || b.IndexWrong != "" {
-			a.message("node %s, group %d: a scrub has found damage: see foci scrub --status", n.Name, b.Group)
+		for _, problem := range topology.BackendProblems(&b) {
+			a.message("node %s, group %d: %s", n.Name, b.Group, problem)
 		}
 	}
 }
@@ -165,27 +143,16 @@ func nodeRow(n *client.NodeStatus) []string {
 	case s == nil:
 		return append(row, "down for "+formatAge(time.Since(n.Lost))+": "+n.Error)
 	}
-	state := "up"
-	if s.DirHung != "" {
-		state = diskHung
-	}
 	var count, bytes uint64
 	minFree := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
 	for _, b := range s.Backends {
 		count, bytes, minFree = count+b.Objects, bytes+b.Bytes, min(minFree, b.Free)
-		state = worseState(state, &b)
-	}
-	if len(s.Moves) > 0 && state == "up" {
-		state = "filling"
-	}
-	if s.NotVoting != "" {
-		state = "not voting"
 	}
 	free := "-"
 	if len(s.Backends) > 0 && minFree > 0 {
 		free = settings.Size(minFree).String()
 	}
 	served, took := servedClients(s)
-	return append(row, state, formatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
+	return append(row, topology.NodeState(n), formatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
 		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), formatQuantile(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short())
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/topology"
 )
 
 // commandLine returns this process's command line, which the layout history records as the reason
@@ -81,7 +82,7 @@ layout to keep.
 					if err != nil {
 						return err
 					}
-					n, err := findNode(l, from)
+					n, err := topology.FindNode(l, from)
 					if err != nil {
 						return err
 					}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/cli/topology"
 )
 
 // All human-readable output goes through this file. Keys, names and error texts come from other
@@ -213,7 +214,7 @@ func (m *moveProgress) show(left []client.MoveReport) {
 	state, moved := "", int64(0)
 	for i := range left {
 		moved += left[i].Objects
-		state = moveState(&left[i])
+		state = topology.MoveState(&left[i])
 		if left[i].Why != "" {
 			state += ", blocked: " + escapeText(left[i].Why)
 		}

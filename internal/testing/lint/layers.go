@@ -81,6 +81,7 @@ var layers = []layer{
 
 	{"internal/cli/credential", 14},
 	{"internal/cli/contexts", 16},
+	{"internal/cli/topology", 17},
 	{"internal/cli", 20},
 	{"cmd", 21},
 	{"examples", 21},

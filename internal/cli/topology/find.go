@@ -1,0 +1,140 @@
+package topology
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// FindNode finds a node in the layout by its name or by a unique prefix of its ID.
+func FindNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
+	var found []*client.LayoutNode
+	for i := range l.Nodes {
+		n := &l.Nodes[i]
+		if n.Name == text {
+			return n, nil
+		}
+		if hasIDPrefix(n.ID.String(), text) {
+			found = append(found, n)
+		}
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	return nil, lookupError("node", text, len(found), "run foci layout show to list the nodes, or foci node add to add one")
+}
+
+// FindBackend finds a backend in the layout by a unique prefix of its ID.
+func FindBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
+	var found []*client.LayoutBackend
+	for i := range l.Backends {
+		if hasIDPrefix(l.Backends[i].ID.String(), text) {
+			found = append(found, &l.Backends[i])
+		}
+	}
+	if len(found) == 1 {
+		return found[0], nil
+	}
+	return nil, lookupError("backend", text, len(found), "run foci backend ls to list the backends")
+}
+
+// hasIDPrefix reports whether text is a prefix of id, ignoring hyphens and the case of text.
+func hasIDPrefix(id, text string) bool {
+	plain := strings.ReplaceAll(text, "-", "")
+	return plain != "" && strings.HasPrefix(strings.ReplaceAll(id, "-", ""), strings.ToLower(plain))
+}
+
+func lookupError(what, text string, found int, fix string) error {
+	e := &foci.Error{Kind: foci.NotFound, Where: what + " " + foci.Clip(text), Msg: "is not in the layout", Fix: fix}
+	if found > 1 {
+		e.Kind, e.Msg, e.Fix = foci.Invalid, fmt.Sprintf("matches %d IDs", found), "give more digits of the ID"
+	}
+	return e
+}
+
+// BackendName formats a backend as its short ID and the name of its node.
+func BackendName(l *client.LayoutStatus, id foci.BackendID) string {
+	for i := range l.Backends {
+		if b := &l.Backends[i]; b.ID == id {
+			return id.Short() + " (" + b.Name + ")"
+		}
+	}
+	return id.Short() + " (new)"
+}
+
+// discoveryTimeout is how long the client waits to discover a new member.
+const discoveryTimeout = 5 * time.Second
+
+// discoveryInterval is how often the client looks for a new member.
+const discoveryInterval = 100 * time.Millisecond
+
+// findNewMember finds a member that is not in the layout yet, by its address or a prefix of its ID.
+func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatus, text string) (*client.Route, error) {
+	for deadline := time.Now().Add(discoveryTimeout); ; {
+		var found, others []client.Route
+		for _, r := range cl.Routes() {
+			switch known, _ := FindNode(l, r.ID.String()); {
+			case !hasAddress(&r, text) && !hasIDPrefix(r.ID.String(), text):
+				if known == nil && r.Role == foci.RoleData {
+					others = append(others, r)
+				}
+			case known != nil:
+				return nil, &foci.Error{Kind: foci.Conflict, Where: "node " + known.Name, Msg: "is in the layout already", Fix: "run foci backend add to give the node a backend"}
+			case r.Role != foci.RoleData:
+				return nil, &foci.Error{Kind: foci.Invalid, Where: "node " + r.ID.Short(), Msg: "runs with the role client, which stores nothing", Fix: "start the node with --role data"}
+			default:
+				found = append(found, r)
+			}
+		}
+		switch {
+		case len(found) == 1:
+			return &found[0], nil
+		case len(found) > 1:
+			return nil, &foci.Error{Kind: foci.Invalid, Where: foci.Clip(text), Msg: fmt.Sprintf("matches %d new nodes", len(found)), Fix: "specify the address with its port, or the node ID"}
+		case time.Now().After(deadline) || ctx.Err() != nil:
+			return nil, notMemberError(text, others)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(discoveryInterval):
+		}
+	}
+}
+
+func notMemberError(text string, others []client.Route) error {
+	e := &foci.Error{Kind: foci.NotFound, Where: "node " + foci.Clip(text), Msg: "is not a member of the cluster", Fix: "start the node with foci serve --seed and the address of another node; see foci help node add"}
+	for i, r := range others {
+		if i == 0 {
+			e.Msg += "; the members that can be added are at"
+		}
+		for _, addr := range r.Addrs {
+			e.Msg += " " + addr.Addr
+		}
+	}
+	return e
+}
+
+// hasAddress reports whether text matches one of a node's addresses, in full, as host:port, or as a
+// host.
+func hasAddress(r *client.Route, text string) bool {
+	for _, a := range r.Addrs {
+		hostPort, _, _ := cutLast(a.Addr, ":")
+		host, _, err := net.SplitHostPort(hostPort)
+		if text == a.Addr || text == hostPort || err == nil && text == host {
+			return true
+		}
+	}
+	return false
+}
+
+func cutLast(s, sep string) (before, after string, found bool) {
+	if i := strings.LastIndex(s, sep); i >= 0 {
+		return s[:i], s[i+len(sep):], true
+	}
+	return s, "", false
+}

@@ -1,0 +1,108 @@
+package topology
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// Request is a layout change that an operator wants to make.
+type Request struct {
+	client.LayoutChange
+	Warning string // Warning describes what is removed. If it is not empty, the change needs confirmation.
+}
+
+// Disk describes a backend to add. A zero Dir or Weight selects the default.
+type Disk struct {
+	Group  foci.Group
+	Dir    string
+	Weight uint32
+}
+
+func (d Disk) on(node foci.NodeID) []client.NewBackend {
+	return []client.NewBackend{{Node: node, Group: d.Group, Dir: d.Dir, Weight: d.Weight}}
+}
+
+// ParseWeight parses the weight of a backend.
+func ParseWeight(text string) (uint32, error) {
+	n, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || n == 0 || n > ring.MaxWeight {
+		return 0, foci.Errorf(foci.Invalid, "want 1 to %d", ring.MaxWeight)
+	}
+	return uint32(n), nil
+}
+
+// AddNode returns the request that adds a running member, given by its address or a prefix of its ID.
+// If disk is the zero value, the node gets no backend.
+func AddNode(ctx context.Context, cl *client.Client, l *client.LayoutStatus, member, name string, disk Disk) (*Request, error) {
+	if disk.Group == 0 && disk != (Disk{}) {
+		return nil, foci.Errorf(foci.Invalid, "a directory and a weight configure a backend: give its group too")
+	}
+	r, err := findNewMember(ctx, cl, l, member)
+	if err != nil {
+		return nil, err
+	}
+	n := client.NewNode{ID: r.ID, Name: cmp.Or(name, "node-"+r.ID.Short())}
+	for _, addr := range r.Addrs {
+		n.Addrs = append(n.Addrs, addr.Addr)
+	}
+	q := &Request{LayoutChange: client.LayoutChange{AddNodes: []client.NewNode{n}}}
+	if disk.Group != 0 {
+		q.AddBackends = disk.on(r.ID)
+	}
+	return q, nil
+}
+
+// DrainNode returns the request that removes all backends of a node, and keeps the node in the layout.
+func DrainNode(l *client.LayoutStatus, node string) (*Request, error) {
+	n, err := FindNode(l, node)
+	if err != nil {
+		return nil, err
+	}
+	q := new(Request)
+	for _, b := range l.Backends {
+		if b.Node == n.ID {
+			q.Remove = append(q.Remove, b.ID)
+		}
+	}
+	if len(q.Remove) == 0 {
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "has no backends, so there is nothing to drain", Fix: "run foci node remove to remove the node"}
+	}
+	q.Warning = fmt.Sprintf("this removes all %d backends of node %s", len(q.Remove), n.Name)
+	return q, nil
+}
+
+// RemoveNode returns the request that removes a node with all its backends.
+func RemoveNode(l *client.LayoutStatus, node string) (*Request, error) {
+	n, err := FindNode(l, node)
+	if err != nil {
+		return nil, err
+	}
+	return &Request{client.LayoutChange{RemoveNodes: []foci.NodeID{n.ID}}, "this removes node " + n.Name + " with all its backends"}, nil
+}
+
+// AddBackend returns the request that adds a backend to a node of the layout.
+func AddBackend(l *client.LayoutStatus, node string, disk Disk) (*Request, error) {
+	n, err := FindNode(l, node)
+	if err != nil {
+		return nil, err
+	}
+	if disk.Group == 0 {
+		return nil, foci.Errorf(foci.Invalid, "the group is missing: give the group that the backend joins")
+	}
+	return &Request{LayoutChange: client.LayoutChange{AddBackends: disk.on(n.ID)}}, nil
+}
+
+// RemoveBackend returns the request that removes a backend, given by a prefix of its ID.
+func RemoveBackend(l *client.LayoutStatus, backend string) (*Request, error) {
+	b, err := FindBackend(l, backend)
+	if err != nil {
+		return nil, err
+	}
+	return &Request{client.LayoutChange{Remove: []foci.BackendID{b.ID}}, fmt.Sprintf("this removes backend %s of node %s", b.ID.Short(), b.Name)}, nil
+}

@@ -1,0 +1,122 @@
+package topology
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/foci-store/foci/client"
+)
+
+// BackendStatus combines a backend's layout entry with its node's report.
+type BackendStatus struct {
+	client.LayoutBackend
+	State  string                `json:"state"`
+	Report *client.BackendReport `json:"report,omitempty"` // nil if the node is down or does not serve the backend
+}
+
+// BackendStatusOf returns the state of a backend, given the reports of the nodes.
+func BackendStatusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []client.NodeStatus) BackendStatus {
+	s := BackendStatus{LayoutBackend: *b, State: "down"}
+	for _, n := range nodes {
+		if n.ID != b.Node || n.Node == nil {
+			continue
+		}
+		s.State = "not served"
+		for i := range n.Node.Backends {
+			if r := &n.Node.Backends[i]; r.ID == b.ID {
+				s.Report, s.State = r, worseState("up", r)
+			}
+		}
+	}
+	for _, m := range l.Moves {
+		if m.Backend == b.ID && s.State == "up" {
+			s.State = MoveState(&m)
+		}
+	}
+	return s
+}
+
+// worseState returns the more severe of a node's state so far and the state of the backend b.
+func worseState(state string, b *client.BackendReport) string {
+	switch {
+	case b.Hung || state == diskHung:
+		return diskHung
+	case b.NotReady != "":
+		return "not ready"
+	case b.ReadOnly != "" && state == "up":
+		return "read only"
+	default:
+		return state
+	}
+}
+
+// diskHung is the state of a node or backend whose disk does not respond.
+const diskHung = "disk hung"
+
+// KeeperState returns "down", "leader", "joining" or "up".
+func KeeperState(k *client.KeeperStatus) string {
+	switch {
+	case !k.Up:
+		return "down"
+	case k.Leader:
+		return "leader"
+	case !k.Joined:
+		return "joining"
+	}
+	return "up"
+}
+
+// MoveState returns "copying" or "merging".
+func MoveState(m *client.MoveReport) string {
+	if m.Merging {
+		return "merging"
+	}
+	return "copying"
+}
+
+// NodeState returns the most severe state of a node: "down", "not voting", "disk hung", "not ready",
+// "read only", "filling" or "up".
+func NodeState(n *client.NodeStatus) string {
+	s := n.Node
+	switch {
+	case s == nil:
+		return "down"
+	case s.NotVoting != "":
+		return "not voting"
+	case s.DirHung != "":
+		return diskHung
+	}
+	state := "up"
+	for i := range s.Backends {
+		state = worseState(state, &s.Backends[i])
+	}
+	if len(s.Moves) > 0 && state == "up" {
+		return "filling"
+	}
+	return state
+}
+
+// BackendProblems returns a sentence for each problem that a backend reports.
+func BackendProblems(b *client.BackendReport) (problems []string) {
+	if why := cmp.Or(b.NotReady, b.ReadOnly); why != "" {
+		problems = append(problems, why)
+	}
+	if b.Damaged > 0 || b.IndexWrong != "" {
+		problems = append(problems, "a scrub has found damage: see foci scrub --status")
+	}
+	return problems
+}
+
+// CheckKeepers returns an error if no majority of the keepers is up.
+func CheckKeepers(l *client.LayoutStatus) error {
+	up := 0
+	for _, k := range l.Keepers {
+		if k.Up {
+			up++
+		}
+	}
+	if 2*up > len(l.Keepers) {
+		return nil
+	}
+	return fmt.Errorf("only %d of %d keepers are up: the layout cannot change, and moves are paused, until a majority is up", up, len(l.Keepers))
+}
