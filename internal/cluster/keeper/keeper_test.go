@@ -130,23 +130,27 @@ func TestEmptiedKeeper(t *testing.T) {
 	}
 }
 
-// settled reports whether the servers are the present directories of the keepers.
+// settled reports whether there is a leader and every node knows all current keeper directories as
+// voters. The leader's view is not enough, because a follower that has not received a promotion
+// yet refuses to vote for the promoted server.
 func (c *cluster) settled() bool {
+	var servers []*server
 	for _, n := range c.nodes {
 		s := n.k.server.Load()
-		if s == nil || !s.leads() {
-			continue
+		if s == nil || s.raft.Load() == nil {
+			return false
 		}
+		servers = append(servers, s)
+	}
+	for _, s := range servers {
 		have := s.raft.Load().GetConfiguration().Configuration()
-		for _, n := range c.nodes {
-			own := serversOf(have, n.id)
-			if s := n.k.server.Load(); s == nil || len(own) != 1 || own[0] != s.self.voter() {
+		for _, other := range servers {
+			if !slices.Equal(serversOf(have, other.self.node), []raft.Server{other.self.voter()}) {
 				return false
 			}
 		}
-		return true
 	}
-	return false
+	return slices.ContainsFunc(servers, (*server).leads)
 }
 
 // A leader that is cut off commits nothing.
