@@ -41,12 +41,12 @@ func NewAdmit(cfg quorum.Config, u Upload, a Admission) *Machine[bool] {
 	admitted := func(time.Duration) quorum.Out { return m.finish(true) }
 	m.start = func(now time.Duration) quorum.Out {
 		return m.read(now, func(now time.Duration, s *snapshot) quorum.Out {
-			if s.version.IsZero() && (a.Unproven || !a.Shared) {
+			if s.stored.Missing() && (a.Unproven || !a.Shared) {
 				return m.finish(!a.Unproven)
 			}
 			switch changed, err := s.activate(&a); {
 			case err != nil:
-				return m.fail(err)
+				return m.Fail(err)
 			case !changed:
 				return admitted(now)
 			}

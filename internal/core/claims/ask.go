@@ -21,13 +21,13 @@ func NewAsk(cfg quorum.Config, u Upload, object foci.ID) *Machine[bool] {
 }
 
 func (o *operation) ask(now time.Duration, object foci.ID, next func(time.Duration, *poll) quorum.Out) quorum.Out {
-	p := &poll{plan: o.cfg.Plan, deadline: o.cfg.Deadline, request: wire.Referenced{Object: object, Upload: o.upload.ID}}
+	p := &poll{plan: o.Config.Plan, deadline: o.Config.Deadline, request: wire.Referenced{Object: object, Upload: o.upload.ID}}
 	if mutant.On(mutant.QuorumAsked) {
 		p.plan.Groups = p.plan.Groups[:len(p.plan.Groups)/2+1]
 	}
 	return o.Begin(now, p, func(now time.Duration) quorum.Out {
 		if p.err != nil && !p.referenced {
-			return o.fail(p.err)
+			return o.Fail(p.err)
 		}
 		return next(now, p)
 	})
@@ -41,12 +41,12 @@ func (o *operation) unreferenced(now time.Duration, object foci.ID, next func(ti
 		}
 		// One replica may have sent a head to another and then replaced it. The head would be current on
 		// the replica that lacks the newer base.
-		cfg := o.cfg
-		cfg.Level, o.onObject = foci.All, true
+		cfg := o.Config
+		cfg.Level = foci.All
 		r := quorum.NewRead(cfg, object, 0)
 		return o.Begin(now, r, func(now time.Duration) quorum.Out {
 			if _, err := r.Result(); err != nil {
-				return o.fail(err)
+				return o.Fail(err)
 			}
 			return next(now, true)
 		})

@@ -49,7 +49,7 @@ func NewRelease(cfg quorum.Config, u Upload, r Release) *Machine[Outcome] {
 			if len(at) == 0 || slices.ContainsFunc(at, func(i int) bool { return s.Claims[i].HeldSince > r.HeldUntil }) {
 				return m.finish(s.outcome(&r))
 			}
-			closed, changed := s.close(at, m.cfg.Nonce)
+			closed, changed := s.close(at, m.Config.Nonce)
 			ask := func(now time.Duration) quorum.Out {
 				return m.unreferenced(now, r.Object, func(now time.Duration, is bool) quorum.Out {
 					if !is {

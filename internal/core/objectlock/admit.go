@@ -55,13 +55,13 @@ func NewAdmit(cfg quorum.Config, a Admission) *Machine {
 			case found.same && (a.Store.Repair || !r.Op.IsVersioned()), a.Store.Repair && mutant.On(mutant.RepairTrusted):
 				return accept(now)
 			case a.Store.Repair:
-				return m.fail(errNotHeld)
+				return m.Fail(errNotHeld)
 			case r.Op == record.OpChunk:
 				return m.admitChunk(now, r, found, accept)
 			case r.Op.IsFact():
 				return m.validate(now, &a, a.Statements, accept)
 			case !r.Op.IsVersioned():
-				return m.fail(errUnversioned)
+				return m.Fail(errUnversioned)
 			}
 			return m.admitVersioned(now, &a, accept)
 		})
@@ -96,7 +96,7 @@ func (m *Machine) compare(now time.Duration, s *wire.Store, next stepWith[*compa
 				if e := &reply.Entries[i]; e.Version != r.Version {
 					found.other = &reply.Name
 				} else if e.Op != r.Op || e.Hash != r.Hash {
-					return m.fail(errOtherContent)
+					return m.Fail(errOtherContent)
 				}
 			}
 		}
@@ -105,7 +105,7 @@ func (m *Machine) compare(now time.Duration, s *wire.Store, next stepWith[*compa
 		}
 		return m.fetch(now, r.ID, r.Version, nil, func(now time.Duration, held *record.Record) quorum.Out {
 			if found.same = isSame(held, r); !found.same {
-				return m.fail(errOtherContent)
+				return m.Fail(errOtherContent)
 			}
 			return next(now, found)
 		}, func(now time.Duration) quorum.Out { return next(now, found) })
@@ -120,7 +120,7 @@ func isSame(a, b *record.Record) bool {
 
 // survey sends a fetch to all groups, and passes on the responses of at least a quorum.
 func (m *Machine) survey(now time.Duration, f wire.Fetch, enough func([]*wire.FetchReply, int) bool, next stepWith[[]*wire.FetchReply]) quorum.Out {
-	b := quorum.NewBroadcast(m.cfg, func(t wire.Target) codec.Message {
+	b := quorum.NewBroadcast(m.Config, func(t wire.Target) codec.Message {
 		q := f
 		q.Target = t
 		return &q
@@ -128,7 +128,7 @@ func (m *Machine) survey(now time.Duration, f wire.Fetch, enough func([]*wire.Fe
 	return m.Begin(now, b, func(now time.Duration) quorum.Out {
 		replies, err := b.Result()
 		if err != nil {
-			return m.fail(err)
+			return m.Fail(err)
 		}
 		return next(now, replies)
 	})

@@ -23,7 +23,7 @@ func FreesChunk(r *record.Record) bool { return r.Op == record.OpChunk && r.Leng
 // admitChunk admits a chunk that no replica holds yet.
 func (m *Machine) admitChunk(now time.Duration, r *record.Record, found *comparison, next step) quorum.Out {
 	if found.other != nil && (r.Length > 0 || *found.other != r.Name) {
-		return m.fail(errOtherContent)
+		return m.Fail(errOtherContent)
 	}
 	var place record.ChunkMeta
 	_ = codec.Unmarshal(r.Meta, &place) // the record is valid
@@ -32,13 +32,13 @@ func (m *Machine) admitChunk(now time.Duration, r *record.Record, found *compari
 			return next(now)
 		}
 		u := claims.Upload{Bucket: m.name.Bucket, ID: place.Upload}
-		release := claims.NewRelease(m.cfg, u, claims.Release{Object: foci.ObjectID(m.name), Origin: true})
+		release := claims.NewRelease(m.Config, u, claims.Release{Object: foci.ObjectID(m.name), Origin: true})
 		return m.Begin(now, scoped{release, u.RecordName()}, func(now time.Duration) quorum.Out {
 			switch outcome, err := release.Result(); {
 			case err != nil: // Busy would make the sender wait for a group that is down
-				return m.fail(foci.Errorf(foci.Conflict, "the bucket has object lock, so every group must confirm that the content is unused: %v", err))
+				return m.Fail(foci.Errorf(foci.Conflict, "the bucket has object lock, so every group must confirm that the content is unused: %v", err))
 			case outcome != claims.Dead:
-				return m.fail(errChunkInUse)
+				return m.Fail(errChunkInUse)
 			}
 			return next(now)
 		})
@@ -57,7 +57,7 @@ func (m *Machine) checkOrigin(now time.Duration, place *record.ChunkMeta, next s
 	return m.survey(now, first, enough, func(now time.Duration, replies []*wire.FetchReply) quorum.Out {
 		for _, reply := range replies {
 			if len(reply.Entries) > 0 && reply.Name != m.name {
-				return m.fail(errOtherName)
+				return m.Fail(errOtherName)
 			}
 		}
 		return next(now)

@@ -28,7 +28,7 @@ func (m *Machine) admitVersioned(now time.Duration, a *Admission, next step) quo
 	r := &a.Store.Record
 	h, _ := record.VersionHeaderOf(r.Meta)                    // the record is valid
 	if !h.Older || h.Erased.AndOlder || h.Replaces.AndOlder { // without Older, readers would skip the version set
-		return m.fail(errHeader)
+		return m.Fail(errHeader)
 	}
 	admit := func(now time.Duration) quorum.Out {
 		switch {
@@ -53,7 +53,7 @@ func (m *Machine) checkNull(now time.Duration, null foci.Version, h *record.Vers
 	}
 	return m.read(now, null, func(now time.Duration, s *snapshot) quorum.Out {
 		if s.isBound() && !s.Released {
-			return m.fail(errHeader)
+			return m.Fail(errHeader)
 		}
 		return next(now)
 	})
@@ -64,22 +64,22 @@ func (m *Machine) create(now time.Duration, a *Admission, c content, next step) 
 	lock, setting := a.Store.Lock, &a.Setting
 	switch {
 	case setting.Closing:
-		return m.fail(errClosing)
+		return m.Fail(errClosing)
 	case setting.Pending && (lock != record.Lock{} || setting.Mode != 0):
-		return m.fail(ErrPending)
+		return m.Fail(ErrPending)
 	}
 	again := func(now time.Duration) quorum.Out { return m.create(now, a, c, next) }
 	return m.read(now, a.Store.Record.Version, func(now time.Duration, s *snapshot) quorum.Out {
 		content, err := s.fingerprint(c, m.keys)
 		switch {
 		case err != nil:
-			return m.fail(err)
+			return m.Fail(err)
 		case s.Content == content && s.Requested == lock: // if it is released, the version was deleted after it was stored
 			return next(now)
-		case !s.base.IsZero() && mutant.On(mutant.TakenIDAccepted):
+		case !s.stored.Missing() && mutant.On(mutant.TakenIDAccepted):
 			return next(now)
-		case !s.base.IsZero():
-			return m.fail(errTaken)
+		case !s.stored.Missing():
+			return m.Fail(errTaken)
 		}
 		s.Record = Record{Lock: lock, Requested: lock, Content: content, Key: s.Key}
 		if lock.Mode != 0 || setting.Mode == 0 {
@@ -102,13 +102,13 @@ func (m *Machine) match(now time.Duration, version foci.Version, c content, next
 		content, err := s.fingerprint(c, m.keys)
 		switch {
 		case err != nil:
-			return m.fail(err)
+			return m.Fail(err)
 		case s.wasAlwaysEncrypted() && c.key == "":
-			return m.fail(errAlters)
+			return m.Fail(errAlters)
 		case s.Content == content:
 			return next(now)
 		case s.isBound():
-			return m.fail(errAlters)
+			return m.Fail(errAlters)
 		case s.Seen == content, s.Seen == mixed, mutant.On(mutant.AdmittedUnnoted):
 			return next(now)
 		case s.Seen == Fingerprint{}:
@@ -123,13 +123,13 @@ func (m *Machine) match(now time.Duration, version foci.Version, c content, next
 // requireEmpty fails if the object has a version below the given ID, or any version if that ID is zero. A
 // tombstone would hide the versions from listings.
 func (m *Machine) requireEmpty(now time.Duration, before foci.Version, next step) quorum.Out {
-	scan := versioning.NewScan(m.cfg, m.name, versioning.Range{Before: before})
+	scan := versioning.NewScan(m.Config, m.name, versioning.Range{Before: before})
 	return m.Begin(now, scan, func(now time.Duration) quorum.Out {
 		switch page, err := scan.Result(); {
 		case err != nil:
-			return m.fail(err)
+			return m.Fail(err)
 		case page.Live() != nil:
-			return m.fail(errNotEmpty)
+			return m.Fail(errNotEmpty)
 		case page.Next.IsZero():
 			return next(now)
 		default:

@@ -53,15 +53,15 @@ func NewChange(cfg quorum.Config, q Change) *Machine {
 			}
 			switch {
 			case s.Released && !mutant.On(mutant.ReleasedLocked):
-				return m.fail(errReleased)
+				return m.Fail(errReleased)
 			case s.Revision == q.Revision+1 && lock == old: // an earlier attempt took effect
 				return m.finish(s.Record)
 			case s.Revision != q.Revision:
-				return m.fail(errChanged)
+				return m.Fail(errChanged)
 			case q.Degraded && !s.isBound():
-				return m.fail(errDegraded)
+				return m.Fail(errDegraded)
 			case old.Hold == record.HoldOn && lock.Hold != record.HoldOn && !q.Admin:
-				return m.fail(errHoldRight)
+				return m.Fail(errHoldRight)
 			case lock.Mode == old.Mode && lock.Until >= old.Until:
 				return store(now)
 			}
@@ -86,7 +86,7 @@ func changed(l record.Lock, q *wire.ObjectLock) record.Lock {
 // Until the fingerprint is set, single replicas may hold an erasure or other content of the version from
 // before the bucket had object lock. Repair would spread those records later, so pin then asks all groups.
 func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next step) quorum.Out {
-	cfg := m.cfg
+	cfg := m.Config
 	if !s.isBound() && !mutant.On(mutant.AdoptedByQuorum) {
 		cfg.Level = foci.All
 	}
@@ -95,18 +95,18 @@ func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next
 		rec, err := p.Result()
 		switch {
 		case err != nil && foci.KindOf(err) != foci.NotFound && !s.isBound():
-			return m.fail(foci.Errorf(foci.KindOf(err), "%s: %w", needsAll, err))
+			return m.Fail(foci.Errorf(foci.KindOf(err), "%s: %w", needsAll, err))
 		case err != nil:
-			return m.fail(err)
+			return m.Fail(err)
 		case rec.Op != record.OpVersion:
-			return m.fail(foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", version))
+			return m.Fail(foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", version))
 		}
 		content, err := s.fingerprint(contentOf(&rec), m.keys)
 		if err != nil {
-			return m.fail(err)
+			return m.Fail(err)
 		}
 		if known := cmp.Or(s.Content, s.Seen, content); known != content {
-			return m.fail(errAltered)
+			return m.Fail(errAltered)
 		}
 		if !s.isBound() {
 			s.Seen = content

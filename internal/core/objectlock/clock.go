@@ -25,14 +25,14 @@ const clockAgreement = time.Second
 // clocks reads the clocks of the object's replicas.
 func (m *Machine) clocks(now time.Duration, next stepWith[interval]) quorum.Out {
 	id := foci.ObjectID(m.name)
-	b := quorum.NewBroadcast(m.cfg, func(t wire.Target) codec.Message { return &wire.Query{Target: t, ID: id} }, func(replies []*wire.QueryReply, needs int) bool {
+	b := quorum.NewBroadcast(m.Config, func(t wire.Target) codec.Message { return &wire.Query{Target: t, ID: id} }, func(replies []*wire.QueryReply, needs int) bool {
 		all := sortedClocks(replies)
 		return len(all) >= needs && all[len(all)-1]-all[0] <= int64(clockAgreement)
 	})
 	return m.Begin(now, b, func(now time.Duration) quorum.Out {
 		replies, err := b.Result()
 		if err != nil {
-			return m.fail(err)
+			return m.Fail(err)
 		}
 		all, needs := sortedClocks(replies), m.quorum()
 		if mutant.On(mutant.OneClockTrusted) {
@@ -42,7 +42,7 @@ func (m *Machine) clocks(now time.Duration, next stepWith[interval]) quorum.Out 
 	})
 }
 
-func (m *Machine) quorum() int { return foci.Quorum.Need(len(m.cfg.Plan.Groups)) }
+func (m *Machine) quorum() int { return foci.Quorum.Need(len(m.Config.Plan.Groups)) }
 
 func sortedClocks(replies []*wire.QueryReply) []int64 {
 	all := make([]int64, len(replies))
@@ -67,6 +67,6 @@ func (m *Machine) unlessRetained(now time.Duration, l *record.Lock, bypass bool,
 		if l.Mode == record.Governance {
 			fix += ", or bypass the retention with the credential of an administrator"
 		}
-		return m.fail(lockedError("cannot "+action+": the version is under "+l.Mode.String()+" retention until "+l.Date().Format(time.RFC3339), fix))
+		return m.Fail(lockedError("cannot "+action+": the version is under "+l.Mode.String()+" retention until "+l.Date().Format(time.RFC3339), fix))
 	})
 }

@@ -68,7 +68,7 @@ func (m *Machine) validate(now time.Duration, a *Admission, all []Statement, nex
 	s, rest := all[0], func(now time.Duration) quorum.Out { return m.validate(now, a, all[1:], next) }
 	switch {
 	case s.AndOlder && !mutant.On(mutant.FloorAccepted): // it would cover IDs whose lock records are unknown
-		return m.fail(errFloor)
+		return m.Fail(errFloor)
 	case s.At.IsZero():
 		return m.release(now, s.ID, a.Store.Bypass && a.Admin, rest)
 	case mutant.On(mutant.KeepTrusted):
@@ -85,7 +85,7 @@ func (m *Machine) release(now time.Duration, version foci.Version, bypass bool, 
 		case s.Released:
 			return next(now)
 		case s.Lock.Hold == record.HoldOn:
-			return m.fail(errHeld)
+			return m.Fail(errHeld)
 		}
 		return m.unlessRetained(now, &s.Lock, bypass, "delete the version", func(now time.Duration) quorum.Out {
 			if s.Released = true; mutant.On(mutant.ReleaseUnrecorded) {
@@ -111,7 +111,7 @@ func (m *Machine) checkKeep(now time.Duration, s Statement, next step) quorum.Ou
 	unstored := func(now time.Duration) quorum.Out { // the records of a deleted version may be gone
 		return m.read(now, s.ID, func(now time.Duration, lock *snapshot) quorum.Out {
 			if !lock.Released {
-				return m.fail(errUnstored)
+				return m.Fail(errUnstored)
 			}
 			return next(now)
 		})

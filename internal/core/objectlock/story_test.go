@@ -99,12 +99,12 @@ func (p *teller) request(words []string, id foci.Version) {
 	case "late-lift": // late-lift NAME REVISION
 		q := &wire.ObjectLock{Name: objectName, Version: id, Action: wire.SetLegalHold, Lock: record.Lock{Hold: record.HoldOff}, Revision: uint64(p.Number(words[2]))}
 		m := NewChange(p.config(), Change{ObjectLock: q, Admin: true})
-		p.run(m, true, func() { p.report(m.err) })
+		p.run(m, true, func() { p.report(m.Err()) })
 	case "forge": // forge NAME KIND GROUP [repair]
 		p.forge(words[2], id, []foci.Group{foci.Group(p.Number(words[3]))}, has("repair"), p.report)
 	case "admit": // admit NAME: other content is admitted, and has not reached the log yet
 		m := NewAdmit(p.config(), Admission{Store: &wire.Store{Record: restated(id, id.Next(), true)}, Setting: p.setting})
-		p.run(m, true, func() { p.report(m.err) })
+		p.run(m, true, func() { p.report(m.Err()) })
 	case "show":
 		p.readLock(id, func(r Record, err error) {
 			p.effects = append(p.effects, fmt.Sprintf("%v until %v, error %v", r.Lock.Mode, r.Lock.Date().Sub(worldStart).Truncate(time.Hour), err))

@@ -28,8 +28,9 @@ var layers = []layer{
 	{"internal/core/operation", 6},
 	{"internal/core/paxos", 6},
 	{"internal/core/versioning", 7},
-	{"internal/core/claims", 7},
-	{"internal/core/objectlock", 8},
+	{"internal/core/casrecord", 7},
+	{"internal/core/claims", 8},
+	{"internal/core/objectlock", 9},
 	{"internal/core", 5},
 
 	{"internal/storage/vfs", 7},
