@@ -3,15 +3,13 @@ package cli
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 func bucketCommand(a *app) *cobra.Command {
@@ -35,10 +33,6 @@ create a bucket explicitly only to choose its groups or its history retention.
 	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketSet(a), bucketLifecycle(a), bucketRemove(a))
 	return c
 }
-
-// defaultAge is the value of --age when only --versions is given. It lets reads of a replaced
-// version finish.
-const defaultAge = time.Minute
 
 const bucketCreateHelp = `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
 --age override [retention] in the nodes' foci.toml. The groups and the retention cannot change while
@@ -81,29 +75,30 @@ func bucketCreate(a *app) *cobra.Command {
 			return err
 		}
 		if c.Flags().Changed("versions") || c.Flags().Changed("age") {
-			if keep.Versions < 0 || keep.Versions > compaction.MaxVersions || keep.Age < time.Millisecond {
-				return usagef("--versions %d --age %v: want 0 to %d versions, and at least 1ms", keep.Versions, keep.Age, compaction.MaxVersions)
+			if err := bucketadmin.CheckRetention(keep); err != nil {
+				return usagef("--versions %d --age %v: %w", keep.Versions, keep.Age, err)
 			}
 			o.Retention = &keep
 		}
 		if !wait && !encrypt.IsZero() {
 			return usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
 		}
-		if err := locking.parseForCreate(c, wait); err != nil {
+		lock, err := locking.parseForCreate(c, wait)
+		if err != nil {
 			return err
 		}
 		o.NoWait, o.Why = !wait, commandLine()
 		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.timeout)
 			defer cancel()
-			return a.createBucket(ctx, cl, name, o, encrypt.Encryption, &locking)
+			return a.createBucket(ctx, cl, name, &bucketadmin.Creation{BucketOptions: o, Encryption: encrypt.Encryption, Lock: lock})
 		})
 	}
 	locking.add(c)
 	f := c.Flags()
 	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
 	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
-	f.DurationVar(&keep.Age, "age", defaultAge, "minimum time to keep a version after it is replaced")
+	f.DurationVar(&keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
 	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
 	encrypt.addDefault(c)
@@ -111,15 +106,9 @@ func bucketCreate(a *app) *cobra.Command {
 	return c
 }
 
-func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o client.BucketOptions, e client.Encryption, locking *bucketLockFlags) error {
+func (a *app) createBucket(ctx context.Context, cl *client.Client, name string, o *bucketadmin.Creation) error {
 	defer a.waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
-	if err := locking.checkNodes(ctx, cl); err != nil {
-		return err
-	}
-	if err := createEncrypted(ctx, cl, name, o, e); err != nil {
-		return err
-	}
-	if err := locking.lockCreated(ctx, cl, name, &o); err != nil {
+	if err := bucketadmin.Create(ctx, cl, name, o); err != nil {
 		return err
 	}
 	b := cl.Bucket(name)
@@ -147,12 +136,10 @@ func bucketName(s string) (string, error) {
 	return name, usage(foci.ValidateBucket(name))
 }
 
-func groupsFlag(all []uint) (groups []foci.Group, err error) {
-	for _, g := range all {
-		if g == 0 || g > 1<<31 {
-			return nil, usagef("--groups: group %d: group numbers start at 1; run foci layout show to list the groups", g)
-		}
-		groups = append(groups, foci.Group(g))
+func groupsFlag(all []uint) ([]foci.Group, error) {
+	groups, err := bucketadmin.Groups(all)
+	if err != nil {
+		return nil, usagef("--groups: %w", err)
 	}
 	return groups, nil
 }
@@ -184,10 +171,7 @@ This command needs an administrator credential, such as the admin.credential tha
 				ctx, cancel := context.WithTimeout(ctx, r.timeout)
 				defer cancel()
 				o.Why = commandLine()
-				uploads := upload.Store{Session: cl.Session(client.SessionOptions{})}
-				aborted, err := uploads.RemoveBucket(ctx, name, o)
-				_ = uploads.DiscardAll(ctx, aborted) // If this fails, the nodes free the parts by age.
-				return explainLockedBucket(cl, name, err)
+				return bucketadmin.Remove(ctx, cl, name, o)
 			})
 		},
 	}

@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"context"
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
@@ -35,18 +32,4 @@ func (f *bucketEncryptionFlags) setting() (*client.Encryption, error) {
 		return &f.encrypt.Encryption, nil
 	}
 	return nil, nil
-}
-
-// createEncrypted creates a bucket and then gives it a default encryption, unless e is zero.
-func createEncrypted(ctx context.Context, cl *client.Client, name string, o client.BucketOptions, e client.Encryption) error {
-	if err := cl.CheckEncryption(ctx, e); err != nil {
-		return err
-	}
-	if err := cl.CreateBucket(ctx, name, o); err != nil || e.IsZero() || o.DryRun {
-		return err
-	}
-	if err := cl.SetBucket(ctx, name, client.BucketSettings{Encryption: &e, Why: o.Why}); err != nil {
-		return fmt.Errorf("bucket %s was created, but setting its default encryption may have failed; run foci bucket set %s --encrypt=%s: %w", name, name, e.Key, err)
-	}
-	return nil
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/timearg"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/oldversions"
-	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
@@ -96,20 +95,12 @@ func (a *app) previewLifecycle(ctx context.Context, b *lifecycle.Bucket) error {
 // lifecycleRules reads a bucket's rules. It fails if the bucket has none, or if gateways do not apply
 // them yet.
 func lifecycleRules(ctx context.Context, s *client.Session, bucket string) ([]s3xml.LifecycleRule, error) {
-	text, err := s.Get(ctx, reserved.Name(reserved.Lifecycle, bucket), client.GetOptions{})
-	if foci.KindOf(err) == foci.NotFound {
+	l, err := bucketadmin.ReadLifecycle(ctx, s, bucket)
+	if err != nil {
+		return nil, err
+	}
+	if len(l.Rules) == 0 {
 		return nil, &foci.Error{Kind: foci.NotFound, Where: "bucket " + bucket, Msg: "there are no lifecycle rules", Fix: "set them with the S3 call PutBucketLifecycleConfiguration"}
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer text.Close()
-	pending, err := oldversions.Store{Session: s}.Pending(ctx, bucket)
-	if err != nil {
-		return nil, err
-	}
-	if pending {
-		return nil, &foci.Error{Kind: foci.NotReady, Where: "bucket " + bucket, Msg: "the versions that an earlier release stored have not been migrated yet", Fix: "upgrade all nodes, and try again after the migration"}
-	}
-	return s3xml.ReadStoredLifecycle(text)
+	return l.Rules, bucketadmin.RequireMigrated(ctx, s, bucket)
 }

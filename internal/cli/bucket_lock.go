@@ -1,16 +1,12 @@
 package cli
 
 import (
-	"context"
-	"fmt"
-	"regexp"
-	"strconv"
+	"errors"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 // bypassFlag is the name of the flag that overrides a governance retention.
@@ -20,7 +16,7 @@ const bypassFlag = "bypass-governance"
 type bucketLockFlags struct {
 	enable    bool
 	retention string
-	lock      *client.BucketLock // lock is the parsed setting, or nil if no flag was given.
+	change    bucketadmin.LockChange // change holds the parsed flags.
 }
 
 func (l *bucketLockFlags) add(c *cobra.Command) {
@@ -28,95 +24,45 @@ func (l *bucketLockFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&l.retention, "default-retention", "", "`RETENTION` of new versions, such as compliance:30d or governance:1y, or none; needs object lock")
 }
 
-var defaultRetention = regexp.MustCompile(`^(governance|compliance):([1-9]\d{0,5})([dy])$`)
-
-// parse validates the flags and sets l.lock.
-func (l *bucketLockFlags) parse(c *cobra.Command) error {
-	retains := c.Flags().Changed("default-retention")
-	switch {
-	case c.Flags().Changed("object-lock") && !l.enable:
+// parse validates the flags and sets l.change.
+func (l *bucketLockFlags) parse(c *cobra.Command) (err error) {
+	if c.Flags().Changed("object-lock") && !l.enable {
 		return usagef("--object-lock=false: object lock cannot be turned off; --default-retention none stops locking new versions")
-	case !retains && !l.enable:
-		return nil
-	case !retains || l.retention == noRetention:
-		l.lock = new(client.BucketLock)
-		return nil
 	}
-	m := defaultRetention.FindStringSubmatch(l.retention)
-	if m == nil {
-		return usagef("--default-retention %.40q: want a mode with a number of days or years, such as compliance:30d or governance:1y, or none", l.retention)
+	l.change.Enable = l.enable
+	if c.Flags().Changed("default-retention") {
+		if l.change.Retention, err = bucketadmin.ParseRetention(l.retention); err != nil {
+			return usagef("--default-retention %w", err)
+		}
 	}
-	lock := &client.BucketLock{Mode: client.RetentionMode(m[1])}
-	n, _ := strconv.Atoi(m[2]) // The pattern matches only short numbers.
-	if m[3] == "d" {
-		lock.Days = n
-	} else {
-		lock.Years = n
-	}
-	if lock.Days > 36500 || lock.Years > 100 {
-		return usagef("--default-retention %s: want at most 36500d or 100y", l.retention)
-	}
-	l.lock = lock
 	return nil
 }
 
-// addTo adds the parsed lock to a change of bucket b. Object lock is irreversible, so only
-// --object-lock enables it. That flag alone keeps an existing default retention.
+// addTo adds the parsed flags to a change of bucket b.
 func (l *bucketLockFlags) addTo(s *client.BucketSettings, b client.Bucket) error {
+	err := l.change.AddTo(s, b.ObjectLock)
 	switch {
-	case l.lock == nil:
-		return nil
-	case s.Versioning == client.VersioningSuspended:
+	case errors.Is(err, bucketadmin.ErrLockNeedsVersioning):
 		return usagef("object lock needs versioning, so it cannot be combined with --versioning suspended")
-	case b.ObjectLock == nil && !l.enable:
+	case errors.Is(err, bucketadmin.ErrNoLock):
 		return usagef("--default-retention: bucket %s has no object lock; add --object-lock, which cannot be undone", b.Name)
-	case b.ObjectLock == nil || l.retention != "":
-		s.ObjectLock = l.lock
 	}
-	s.Versioning = client.VersioningEnabled
-	return nil
+	return err
 }
 
-// parseForCreate is like parse, for a bucket that does not exist yet.
-func (l *bucketLockFlags) parseForCreate(c *cobra.Command, wait bool) error {
-	switch err := l.parse(c); {
-	case err != nil || l.lock == nil:
-		return err
-	case !l.enable:
-		return usagef("--default-retention needs --object-lock, which cannot be undone")
-	case !wait:
-		return usagef("--object-lock cannot be combined with --wait=false; run foci bucket set --object-lock when the bucket is ready")
+// parseForCreate returns the lock of a bucket that does not exist yet, or nil.
+func (l *bucketLockFlags) parseForCreate(c *cobra.Command, wait bool) (*client.BucketLock, error) {
+	if err := l.parse(c); err != nil {
+		return nil, err
 	}
-	return nil
-}
-
-// checkNodes fails if the flags ask for object lock and a node is too old for it. Without this check, a refused
-// command would leave a bucket without object lock behind.
-func (l *bucketLockFlags) checkNodes(ctx context.Context, cl *client.Client) error {
-	if l.lock == nil {
-		return nil
+	var s client.BucketSettings
+	switch err := l.change.AddTo(&s, nil); {
+	case err != nil:
+		return nil, usagef("--default-retention needs --object-lock, which cannot be undone")
+	case s.ObjectLock != nil && !wait:
+		return nil, usagef("--object-lock cannot be combined with --wait=false; run foci bucket set --object-lock when the bucket is ready")
 	}
-	p := peerclient.Peer(cl)
-	return p.CheckProtection(ctx, p.Layout())
-}
-
-// lockCreated enables object lock for a bucket that was just created, if the flags ask for it.
-func (l *bucketLockFlags) lockCreated(ctx context.Context, cl *client.Client, name string, o *client.BucketOptions) error {
-	if l.lock == nil || o.DryRun {
-		return nil
-	}
-	if err := cl.SetBucket(ctx, name, client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: l.lock, Why: o.Why}); err != nil {
-		return fmt.Errorf("bucket %s was created, but may lack object lock, so run foci bucket set with the same lock flags: %w", name, err)
-	}
-	return nil
-}
-
-// explainLockedBucket adds a hint to the error of a refused removal if the bucket has object lock.
-func explainLockedBucket(cl *client.Client, name string, err error) error {
-	if err == nil || foci.KindOf(err) != foci.Invalid || cl.Bucket(name).ObjectLock == nil {
-		return err
-	}
-	return fmt.Errorf("%w; the bucket has object lock, so its versions can be deleted only when their retention and legal hold have ended", err)
+	return s.ObjectLock, nil
 }
 
 // lockSuffix returns the text that ends a one-line description of a bucket with object lock.
@@ -124,18 +70,5 @@ func lockSuffix(b *client.Bucket) string {
 	if b.ObjectLock == nil {
 		return ""
 	}
-	return ", object lock " + lockText(b.ObjectLock)
-}
-
-// lockText describes a bucket's object lock. A default retention has the form of --default-retention.
-func lockText(l *client.BucketLock) string {
-	switch {
-	case l == nil:
-		return "off"
-	case l.Mode == "":
-		return "enabled"
-	case l.Years > 0:
-		return fmt.Sprintf("%s:%dy", l.Mode, l.Years)
-	}
-	return fmt.Sprintf("%s:%dd", l.Mode, l.Days)
+	return ", object lock " + bucketadmin.LockText(b.ObjectLock)
 }

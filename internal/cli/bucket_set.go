@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 const bucketSetHelp = `Change the versioning state, quota, default encryption or object lock of an existing bucket.
@@ -77,7 +78,7 @@ func bucketSet(a *app) *cobra.Command {
 			return usagef("--versioning %.40q: want enabled or suspended; versioning cannot be turned off", *versioning)
 		case *objects < 0:
 			return usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
-		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.lock == nil:
+		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.change == bucketadmin.LockChange{}:
 			return usagef("nothing to change: give --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
 		}
 		return r.withClient(c.Context(), func(ctx context.Context, cl *client.Client) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 func bucketList(a *app) *cobra.Command {
@@ -75,8 +76,8 @@ func (a *app) buckets(ctx context.Context, s *client.Session) error {
 			objects, size = strconv.FormatInt(u.Objects, 10), settings.Size(u.Bytes).String()
 		}
 		rows = append(rows, []string{
-			b.Name, layout.GroupList(b.Groups), historyText(&b), bucketState(&b), versioningText(&b), objects, size, quotaText(b.Quota), kindText(&b),
-			cmp.Or(b.Encryption.Key, "-"), lockText(b.ObjectLock),
+			b.Name, layout.GroupList(b.Groups), bucketadmin.HistoryText(&b), bucketState(&b), versioningText(&b), objects, size, quotaText(b.Quota), kindText(&b),
+			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock),
 		})
 	}
 	if usageErr != nil {
@@ -109,16 +110,6 @@ func bucketState(b *client.Bucket) string {
 		return "migrating"
 	}
 	return "ready"
-}
-
-func historyText(b *client.Bucket) string {
-	switch {
-	case b.FileSystem:
-		return "none"
-	case b.Retention == nil:
-		return "default"
-	}
-	return fmt.Sprintf("%d versions, %v", b.Retention.Versions, b.Retention.Age)
 }
 
 func kindText(b *client.Bucket) string {
@@ -185,7 +176,7 @@ func (a *app) statBucket(ctx context.Context, s *client.Session, name string) er
 		return a.columns([][]string{
 			{"bucket", b.Name},
 			{"groups", layout.GroupList(b.Groups)},
-			{"history", historyText(&b)},
+			{"history", bucketadmin.HistoryText(&b)},
 			{"state", bucketState(&b)},
 			{"objects", strconv.FormatInt(u.Objects, 10)},
 			{"size", size(u.Bytes)},
@@ -196,7 +187,7 @@ func (a *app) statBucket(ctx context.Context, s *client.Session, name string) er
 			{"quota", quotaText(b.Quota)},
 			{"kind", kindText(&b)},
 			{"encryption", b.Encryption.String()},
-			{"object lock", lockText(b.ObjectLock)},
+			{"object lock", bucketadmin.LockText(b.ObjectLock)},
 		})
 	})
 }

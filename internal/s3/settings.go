@@ -82,7 +82,7 @@ func checkBucketTags(tags url.Values) error {
 }
 
 // maxDocument is the size limit of a setting, in bytes.
-const maxDocument = 64 << 10
+const maxDocument = reserved.MaxSetting
 
 func (d *document) record(bucket string) foci.Name {
 	return reserved.Name(d.kind, bucket)

@@ -54,3 +54,6 @@ const CacheTime = time.Second
 
 // Name returns the name of a bucket's marker or setting.
 func Name(prefix, bucket string) foci.Name { return foci.Name{Bucket: Bucket, Key: prefix + bucket} }
+
+// MaxSetting is the size limit of a bucket setting that a client sends, in bytes.
+const MaxSetting = 64 << 10

@@ -101,6 +101,7 @@ var sideways = map[string]string{
 	"internal/node -> internal/node/*":                           "a node wires its background services",
 	"internal/s3 -> internal/s3/*":                               "the gateway uses its parts",
 	"internal/s3/account -> internal/s3/*":                       "users are stored as the gateway's records",
+	"internal/s3/bucketadmin -> internal/s3/*":                   "uploads and lifecycle rules are stored as the gateway's records",
 	"internal/s3/oldversions -> internal/s3/*":                   "earlier releases stored versions as records",
 	"internal/s3/migrate -> internal/s3/*":                       "the migration reads the records of earlier releases",
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
