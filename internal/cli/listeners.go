@@ -90,6 +90,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 	f.s3, err = f.serveS3(&at, n, log)
 	switch {
 	case err == nil:
+		served.SignLinksWith(f.s3)
 	case c.S3.Listen == "" && foci.KindOf(err) == foci.Busy:
 		log.Info("S3 is not served", "err", err)
 		err = nil
@@ -138,7 +139,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	}
 	session := own.Session(client.SessionOptions{})
 	cfg := s3.Config{
-		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2,
+		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2, PublicURL: c.S3.PublicURL, Revoked: n.Revoked,
 		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3), Audit: n.Audit(),
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,

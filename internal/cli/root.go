@@ -136,7 +136,7 @@ var commandGroups = []struct {
 }{
 	{"Objects", []func(*app) *cobra.Command{
 		putCommand, getCommand, appendCommand, updateCommand, rmCommand, undeleteCommand,
-		lsCommand, statCommand, historyCommand, duCommand,
+		lsCommand, statCommand, shareCommand, historyCommand, duCommand,
 		cpCommand, mvCommand, syncCommand, watchCommand, lockCommand, retentionCommand,
 	}},
 	{"Buckets and users", []func(*app) *cobra.Command{

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -43,6 +44,8 @@ type Node struct {
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
 	settler   *bucketsetup.Settler
+
+	linkSigner atomic.Pointer[LinkSigner] // linkSigner is nil unless the node serves S3.
 
 	lock   io.Closer // lock keeps other processes out of the node's directory.
 	binds  []route.Bind
@@ -194,6 +197,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(rs.usage),                                          // usage.go
 		serve.On(asyncIfLocal(rs.objectLock)),                       // object_lock.go
 		serve.On(rs.backupKey),                                      // backup_key.go
+		serve.On(n.share),                                           // share.go
 		serve.On(rs.referenced),                                     // heads.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go
 		serve.On(func(in *mesh.Incoming, m *wire.Generations) { n.backends.detector.Serve(in, m) }),

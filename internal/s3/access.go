@@ -53,8 +53,10 @@ func (c *call) decide(q *access) error {
 		return s3err.AccessDenied
 	case c.client.Name == "" && signedOnly[call] != nil:
 		return signedOnly[call]
+	case c.client.Link != nil && !c.linkAllows(q):
+		return s3err.AccessDenied // Neither a policy nor an ACL extends a share link.
 	}
-	owns := q.implied || c.client.Rights.Allows(q.right, bucket)
+	owns := q.implied || c.linkAllows(q) || c.client.Rights.Allows(q.right, bucket)
 	if owns && strings.HasSuffix(call, "BucketPolicy") {
 		return nil // Otherwise a faulty policy could lock everyone out of correcting it.
 	}

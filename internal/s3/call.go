@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/sharelink"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/limit"
@@ -199,11 +200,7 @@ func (c *call) locate() s3op.Level {
 
 // hostBucket returns the bucket that the Host header names, if the request is virtual-hosted.
 func (c *call) hostBucket() (string, bool) {
-	host, _, _ := strings.Cut(c.r.Host, ":")
-	if bucket, ok := strings.CutSuffix(host, "."+c.cfg.Domain); ok && c.cfg.Domain != "" {
-		return bucket, true
-	}
-	return "", false
+	return sharelink.BucketOfHost(c.r.Host, c.cfg.Domain)
 }
 
 // parseClaim returns the request's unverified signature, or nil if the request is not signed.
@@ -226,7 +223,12 @@ func (c *call) authenticate() (err error) {
 	if c.claim == nil {
 		return c.anonymous()
 	}
-	if err = c.find(c.claim.AccessKey); err != nil {
+	if account.IsLink(c.claim.AccessKey) {
+		err = c.findLink()
+	} else {
+		err = c.find(c.claim.AccessKey)
+	}
+	if err != nil {
 		return err
 	}
 	if err := c.claim.Verify(c.sent, c.client.Secrets); err != nil {
@@ -234,8 +236,8 @@ func (c *call) authenticate() (err error) {
 	}
 	c.verified = true
 	c.r.Header = c.claim.JoinSignedHeaders(c.r.Header)
-	if err := c.cfg.Denied(c.client.Principal()); err != nil {
-		return s3err.AccessDenied.Because(err)
+	if err := c.checkRevoked(); err != nil {
+		return err
 	}
 	if owner := c.r.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != ownerID {
 		return s3err.AccessDenied

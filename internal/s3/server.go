@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
+	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
@@ -42,6 +43,11 @@ type Config struct {
 	Listen string // IP:port, or :port for all addresses
 	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
 	TLS    *tls.Config
+
+	// PublicURL is the address in share links. If it is empty, links use the listen address.
+	PublicURL string
+	// Revoked returns an error if the owner of a share link has lost access. If it is nil, all links are refused.
+	Revoked func(auth.Reference) error
 
 	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
 	TrustedProxies []netip.Prefix

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/sharelink"
 )
 
 // S3 is the [s3] section of the configuration file.
@@ -18,6 +19,10 @@ type S3 struct {
 	// Domain enables virtual-hosted-style requests to BUCKET.DOMAIN. If it is empty, only
 	// path-style requests are accepted.
 	Domain string `toml:"domain,omitempty"`
+
+	// PublicURL is the address that foci share puts in links, such as https://s3.example.org. If it is
+	// empty, links use the listen address.
+	PublicURL string `toml:"public_url,omitempty"`
 
 	// Cert and Key are the PEM files with the certificate and private key for HTTPS. Set both or
 	// neither. Without them, the gateway serves plain HTTP.
@@ -66,8 +71,24 @@ func (s *S3) check(allowPublic bool) error {
 	case !allowPublic && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
 		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to authenticate clients: set key, or set insecure to allow anyone access", s.Listen)
 	}
-	_, err := s.Proxies()
-	return err
+	if _, err := s.Proxies(); err != nil {
+		return err
+	}
+	return s.checkPublicURL()
+}
+
+func (s *S3) checkPublicURL() error {
+	if s.PublicURL == "" {
+		return nil
+	}
+	u, err := sharelink.ParseEndpoint(s.PublicURL)
+	if err != nil {
+		return foci.Errorf(foci.Invalid, "s3.public_url: %w", err)
+	}
+	if bucket, ok := sharelink.BucketOfHost(u.Host, s.Domain); ok {
+		return foci.Errorf(foci.Invalid, "s3.public_url %s is a subdomain of s3.domain, so it names the bucket %s: use the domain itself or an unrelated host", u, bucket)
+	}
+	return nil
 }
 
 func hostOr(host, other string) string {

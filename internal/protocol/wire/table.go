@@ -55,6 +55,8 @@ var (
 	MethodChange = define[Change, Empty](27, "change", state, Admins, relayed, slow)
 
 	MethodBackupKey = define[BackupKey, Empty](52, "backupkey", state, Admins, relayed, slow)
+
+	MethodSignLink = define[SignLink, Empty](53, "signlink", state, ByRights, slow)
 )
 
 // Method is the number that identifies a request's type.

@@ -18,18 +18,25 @@ type Client struct {
 	Name    string
 	Rights  rights.Rights
 	Secrets *sigv4.Secrets // Secrets holds all currently valid secrets.
+	// Link refers to the certificate of the owner of a share link. It is nil for other access keys.
+	Link *auth.Reference
 
 	stored bool // stored reports whether the client is a user with a record.
 }
 
 // Principal returns the client's identity in the form that deny lists and certificates use.
-func (c *Client) Principal() rights.Principal { return rights.Client(c.Name) }
+func (c *Client) Principal() rights.Principal {
+	if c.Link != nil {
+		return c.Link.Principal
+	}
+	return rights.Client(c.Name)
+}
 
 // Claimed returns the principal for the log of a request whose signature is not verified. Any name can
 // be the access key of a derived pair, so the name could be a secret that was entered in the wrong
 // field. Claimed abbreviates such a name.
 func (c *Client) Claimed() string {
-	if c.stored || len(c.Name) < minSecret {
+	if c.stored || c.Link != nil || len(c.Name) < minSecret {
 		return string(c.Principal())
 	}
 	return string(rights.Client(c.Name[:3])) + "…"

@@ -18,6 +18,7 @@ var layers = []layer{
 	{"internal/protocol/wire", 4},
 	{"internal/protocol/record", 3},
 	{"internal/protocol/fsformat", 3},
+	{"internal/protocol/sharelink", 3},
 	{"internal/protocol", 2},
 
 	{"internal/base/usage", 3},
