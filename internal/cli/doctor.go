@@ -3,12 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/doctor"
 )
@@ -63,7 +61,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 	if err != nil {
 		return err
 	}
-	found := append(doctor.Examine(nodesToExamine(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
+	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.withNodeNames(f.Why)
@@ -80,21 +78,4 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 		return a.line("no problems found in %d nodes and their networks", len(l.Nodes))
 	}
 	return nil
-}
-
-// nodesToExamine returns the data nodes to examine, each with the route tables of its addresses.
-func nodesToExamine(routes []client.Route, l *client.LayoutStatus) []doctor.Node {
-	var all []doctor.Node
-	for i := range routes {
-		r := &routes[i]
-		if r.Role != foci.RoleData {
-			continue
-		}
-		n := doctor.Node{ID: r.ID, Name: r.Name, Stores: slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return b.Node == r.ID })}
-		for _, addr := range r.Addrs {
-			n.Tables = append(n.Tables, addr.Table)
-		}
-		all = append(all, n)
-	}
-	return all
 }

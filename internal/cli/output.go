@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
 
@@ -76,17 +77,7 @@ func (a *app) errorText(err error) string {
 func formatTime(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05") }
 
 // formatAge formats a duration for people: 350ms, 12.3s, 4m10s, 26h0m0s.
-func formatAge(d time.Duration) string {
-	switch {
-	case d < time.Millisecond:
-		return d.Round(time.Microsecond).String()
-	case d < time.Second:
-		return d.Round(time.Millisecond).String()
-	case d < time.Minute:
-		return d.Round(100 * time.Millisecond).String()
-	}
-	return d.Round(time.Second).String()
-}
+func formatAge(d time.Duration) string { return display.Duration(d) }
 
 // The exit statuses; scripts rely on them.
 const (
@@ -169,12 +160,7 @@ func suggestion(c *cobra.Command, word string) string {
 }
 
 // plural formats a count with its noun, such as "1 file" or "2 files".
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
+func plural(n int, what string) string { return display.Plural(n, what) }
 
 // exitStatus is the exit status of an error.
 func exitStatus(err error) int {

@@ -146,7 +146,7 @@ var commandGroups = []struct {
 		fsCommand, mountCommand, umountCommand,
 	}},
 	{"Cluster", []func(*app) *cobra.Command{
-		upCommand, downCommand, initCommand, serveCommand, contextCommand,
+		upCommand, downCommand, initCommand, serveCommand, contextCommand, consoleCommand,
 		nodesCommand, usageCommand, nodeCommand, backendCommand, layoutCommand,
 		backupCommand, restoreCommand, scrubCommand, repairCommand, compactCommand, gcCommand,
 	}},

@@ -17,6 +17,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/cli/topology"
 )
@@ -88,7 +89,7 @@ func writeJSON(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.Write(append(escaped(text, jsonEscape), '\n'))
+	_, err = w.Write(append(display.Escape(text, jsonEscape), '\n'))
 	return err
 }
 
@@ -104,39 +105,12 @@ func printable(key string) string {
 // escapeText returns text with unprintable characters, and bytes that are not UTF-8, escaped
 // as \n, \x1b and \u202e.
 func escapeText(s string) string {
-	return string(escaped([]byte(s), textEscape))
+	return display.Text(s)
 }
 
 // unprintable reports whether r is anything other than a letter, mark, number, punctuation
 // character, symbol or ASCII space.
 func unprintable(r rune) bool { return !unicode.IsPrint(r) }
-
-// escaped returns text with its unprintable parts replaced.
-func escaped(text []byte, escape func(dst []byte, r rune, part []byte) []byte) []byte {
-	var out []byte
-	kept := 0 // text[:kept] has been copied to out.
-	for i := 0; i < len(text); {
-		r, n := utf8.DecodeRune(text[i:])
-		if r == utf8.RuneError && n == 1 || unprintable(r) {
-			out = append(out, text[kept:i]...)
-			out = escape(out, r, text[i:i+n])
-			kept = i + n
-		}
-		i += n
-	}
-	if kept == 0 {
-		return text
-	}
-	return append(out, text[kept:]...)
-}
-
-func textEscape(dst []byte, r rune, part []byte) []byte {
-	if r == utf8.RuneError {
-		return fmt.Appendf(dst, `\x%02x`, part[0])
-	}
-	quoted := strconv.AppendQuoteRuneToASCII(nil, r)
-	return append(dst, quoted[1:len(quoted)-1]...)
-}
 
 // jsonEscape appends the JSON escape of r. It need not handle invalid UTF-8, which encoding/json
 // never produces.

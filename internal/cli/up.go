@@ -19,12 +19,14 @@ import (
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/console"
 )
 
 func upCommand(a *app) *cobra.Command {
 	var l localcluster.Spec
 	insecure := false
 	respawn := false
+	var web localConsole
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Run a local cluster, one process per node, until Ctrl-C",
@@ -34,7 +36,8 @@ nodes, followed by the line "ready". With --json, it prints one object per line,
 {"event":"ready",…}.
 
 The first node also serves S3. The command prints the endpoint, a key pair, and the commands that
-configure aws, rclone and mc.
+configure aws, rclone and mc. It also serves a web console with administrator rights, and prints the
+link; see foci help console.
 
 The first run also creates a cluster key, so other users of this machine cannot join or access the
 cluster. Every run writes a new client.credential and admin.credential to --dir, and selects a
@@ -59,7 +62,10 @@ yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes dow
 			if err := l.Validate(); err != nil {
 				return usage(err)
 			}
-			return a.up(c.Context(), &l, respawn)
+			if web.listen != "" && console.CheckListen(web.listen, false) != nil {
+				return usagef("--console %.80q: want a loopback address with a port, such as %s; to serve other machines, run foci console with TLS", web.listen, defaultConsole)
+			}
+			return a.up(c.Context(), &l, respawn, &web)
 		},
 	}
 	f := c.Flags()
@@ -69,6 +75,7 @@ yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes dow
 	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
 	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
 	f.StringVar(&l.S3, "s3", "127.0.0.1:9000", "IP:port at which the first node serves S3, if the port is free; \"\" disables S3")
+	f.StringVar(&web.listen, "console", defaultConsole, "loopback IP:port of the web console; a free port is used if this one is taken, and \"\" disables the console")
 	f.BoolVar(&insecure, "insecure", false, "create the cluster without a key; any user of this machine can read, write and join it")
 	f.BoolVar(&respawn, "respawn", false, "restart a node when it dies")
 	return c
@@ -99,15 +106,28 @@ kept, and foci up starts the cluster again.
 // defaultDir is the directory of a local cluster.
 const defaultDir = "foci-data"
 
-func (a *app) up(ctx context.Context, l *localcluster.Spec, respawn bool) error {
+func (a *app) up(ctx context.Context, l *localcluster.Spec, respawn bool, web *localConsole) error {
 	a.setGrace(upGrace)
 	a.stderr = &lockedWriter{w: a.stderr}
 	r := localcluster.Runner{
 		Respawn: respawn, Command: func(n localcluster.Node) *exec.Cmd { return serveProcess(n, l.S3) }, Config: localConfig,
-		OnEvent: func(e localcluster.Event) error { return a.localEvent(l, e, respawn) },
-		OnLine:  a.childLine,
+		OnEvent: func(e localcluster.Event) error {
+			if e.Kind != localcluster.Ready {
+				return a.localEvent(e, respawn)
+			}
+			link, err := web.start(ctx, l, e)
+			if err != nil {
+				a.message("the cluster runs without a web console: %v", err)
+			}
+			return a.printReady(l, e, link)
+		},
+		OnLine: a.childLine,
 	}
-	return r.Run(ctx, l)
+	err := r.Run(ctx, l)
+	if closeErr := web.close(ctx); closeErr != nil {
+		a.message("the web console had stopped: %v", closeErr)
+	}
+	return err
 }
 
 // serveProcess returns the command that runs this binary as foci serve for n. The first node also
@@ -157,6 +177,7 @@ type readyEvent struct {
 	Nodes   []localcluster.Node `json:"nodes"`
 	Context string              `json:"context,omitempty"` // name of the context that was selected
 	S3      *s3Access           `json:"s3,omitempty"`      // nil if no node serves S3
+	Console string              `json:"console,omitempty"` // link to the web console; empty if there is none
 }
 
 // childEvent is the output of foci up --json when a node exits or restarts.
@@ -167,11 +188,8 @@ type childEvent struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// localEvent prints an event of a local cluster.
-func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bool) error {
-	if e.Kind == localcluster.Ready {
-		return a.printReady(l, e)
-	}
+// localEvent prints the failure, exit or restart of a node of a local cluster.
+func (a *app) localEvent(e localcluster.Event, respawns bool) error {
 	if e.Kind == localcluster.Failed {
 		a.message("%v", e.Err)
 		return nil
@@ -194,8 +212,8 @@ func (a *app) localEvent(l *localcluster.Spec, e localcluster.Event, respawns bo
 	})
 }
 
-// printReady prints the node table, the S3 settings and the final "ready" line.
-func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
+// printReady prints the node table, the S3 settings, the link to the console and the final "ready" line.
+func (a *app) printReady(l *localcluster.Spec, e localcluster.Event, link string) error {
 	switch {
 	case !l.Key:
 		a.message("this cluster has no key: every user of this machine can join it, and read and write all objects; to create a cluster with a key, use a new --dir without --insecure")
@@ -203,7 +221,7 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 		a.message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.ContextErr, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
 	}
 	access := s3Of(l, e.Nodes)
-	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access}, func() error {
+	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access, link}, func() error {
 		rows := make([][]string, len(e.Nodes))
 		for i, n := range e.Nodes {
 			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), strconv.Itoa(int(n.Group)), relativePath(n.Dir)}
@@ -213,6 +231,11 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event) error {
 		}
 		if err := a.printS3(access, l.S3); err != nil {
 			return err
+		}
+		if link != "" {
+			if err := a.line("Console: %s", link); err != nil {
+				return err
+			}
 		}
 		if e.ContextErr == nil {
 			err := errors.Join(a.line("Context %s is selected. In another terminal, try", e.Context), a.line("  echo hello | foci put docs/hello.txt"))

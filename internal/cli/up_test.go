@@ -57,7 +57,7 @@ func TestDeathOfANode(t *testing.T) {
 		true:  "foci: node n1 (pid 7) died: killed\n",
 	} {
 		var errs bytes.Buffer
-		if err := (&app{stderr: &errs}).localEvent(nil, died, respawns); err != nil || errs.String() != want {
+		if err := (&app{stderr: &errs}).localEvent(died, respawns); err != nil || errs.String() != want {
 			t.Errorf("%q, %v, want %q", errs.String(), err, want)
 		}
 	}

@@ -4,6 +4,8 @@
 package doctor
 
 import (
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 )
@@ -42,6 +44,23 @@ type Node struct {
 	Name   string
 	Tables []foci.Table // route tables in which the node has an address
 	Stores bool         // whether the node has a backend
+}
+
+// NodesOf returns the data nodes to examine, each with the route tables of its addresses.
+func NodesOf(routes []client.Route, l *client.LayoutStatus) []Node {
+	var all []Node
+	for i := range routes {
+		r := &routes[i]
+		if r.Role != foci.RoleData {
+			continue
+		}
+		n := Node{ID: r.ID, Name: r.Name, Stores: slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return b.Node == r.ID })}
+		for _, addr := range r.Addrs {
+			n.Tables = append(n.Tables, addr.Table)
+		}
+		all = append(all, n)
+	}
+	return all
 }
 
 // Report holds the path probes and class preferences of one process.

@@ -80,10 +80,12 @@ var layers = []layer{
 	{"internal/s3", 18},
 	{"internal/backup/archive", 12},
 	{"internal/backup", 19},
+	{"internal/console", 19},
 
 	{"internal/cli/credential", 14},
 	{"internal/cli/contexts", 16},
 	{"internal/cli/topology", 17},
+	{"internal/cli/doctor", 17},
 	{"internal/cli", 20},
 	{"cmd", 21},
 	{"examples", 21},

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// defaultConsole is the address of the console, if its port is free.
+const defaultConsole = "127.0.0.1:9001"
+
+func consoleCommand(a *app) *cobra.Command {
+	r := remoteFlags{timeoutPerOperation: true}
+	var cfg console.Config
+	var certFile, keyFile string
+	c := &cobra.Command{
+		Use:   "console",
+		Short: "Serve a web console for the cluster, until Ctrl-C",
+		Long: `Serve a web interface that shows the cluster's health, mesh and transactions, and manages its nodes,
+buckets, objects and users. The command prints a link, and runs until Ctrl-C. With --json, it prints
+{"event":"ready","url":…}.
+
+The console is a client of the cluster and has exactly the rights of its credential. The link
+contains an access token, which changes at every start. Anyone who has the link and can reach the
+address has those rights too.
+
+By default, the console listens on loopback, at port 9001 or at any free port if 9001 is taken. Any
+address other than loopback requires --tls-cert and --tls-key. Browsers must then use a name or
+address that the certificate lists.
+
+  # Serve the console for the selected context
+  foci console
+  # Serve a console that has only the rights of another credential
+  foci console --credential viewer.credential
+  # Serve the console to other machines
+  foci console --listen 0.0.0.0:9443 --tls-cert console.pem --tls-key console.key`,
+		Args: usageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if (certFile == "") != (keyFile == "") {
+				return usagef("--tls-cert and --tls-key must be given together")
+			}
+			if err := console.CheckListen(cfg.Listen, certFile != ""); err != nil {
+				return usage(err)
+			}
+			if certFile != "" {
+				cert, err := loadKeyPair(certFile, keyFile)
+				if err != nil {
+					return err
+				}
+				cfg.Certificate = &cert
+			}
+			return a.console(c.Context(), &r, cfg, !c.Flags().Changed("listen"))
+		},
+	}
+	r.add(a, c)
+	c.Flags().StringVar(&cfg.Listen, "listen", defaultConsole, "host:port at which to serve the console; port 0 selects a free port")
+	c.Flags().StringVar(&certFile, "tls-cert", "", "PEM file with the certificate chain for HTTPS")
+	c.Flags().StringVar(&keyFile, "tls-key", "", "PEM file with the private key for HTTPS")
+	return c
+}
+
+// consoleEvent is the output of foci console --json.
+type consoleEvent struct {
+	Event string `json:"event"`
+	URL   string `json:"url"`
+}
+
+func (a *app) console(ctx context.Context, r *remoteFlags, cfg console.Config, anyPort bool) error {
+	target, err := r.config()
+	if err != nil {
+		return err
+	}
+	if cfg.Client, err = r.dial(ctx); err != nil {
+		return err
+	}
+	defer func() { _ = closeClient(ctx, cfg.Client) }()
+	cfg.Context = r.usedContext.Name
+	s, err := startConsole(cfg, target.Credential, anyPort)
+	if err != nil {
+		return err
+	}
+	if err = a.print(consoleEvent{"ready", s.URL()}, func() error { return a.line("Console: %s", s.URL()) }); err == nil {
+		select {
+		case <-ctx.Done():
+		case <-s.Done():
+		}
+	}
+	return errors.Join(err, s.Close())
+}
+
+// startConsole starts a console for a client that uses the given credential file. With anyPort, it
+// uses a free port if it cannot listen at the configured port.
+func startConsole(cfg console.Config, credential string, anyPort bool) (*console.Server, error) {
+	cfg.Rights = rights.Full() // The cluster key has all rights, and so has any client of a cluster without a key.
+	if credential != "" {
+		c, err := auth.LoadCredential(files.OS(), credential, nil)
+		if err != nil {
+			return nil, err
+		}
+		if certs := c.Certificates(); certs != nil {
+			cfg.Principal, cfg.Rights = certs.Name().Client, certs.Name().Rights
+		}
+	}
+	s, err := console.Start(cfg)
+	if _, cannotListen := errors.AsType[*net.OpError](err); cannotListen && anyPort {
+		host, _, _ := net.SplitHostPort(cfg.Listen) // Start has validated the address.
+		cfg.Listen = net.JoinHostPort(host, "0")
+		return console.Start(cfg)
+	}
+	return s, err
+}
+
+// localConsole is the console of foci up.
+type localConsole struct {
+	listen string // listen is empty if the console is disabled.
+	client *client.Client
+	server *console.Server
+}
+
+// start starts the console of a local cluster that is ready, and returns its link. It returns "" if
+// the console is disabled.
+func (c *localConsole) start(ctx context.Context, l *localcluster.Spec, e localcluster.Event) (url string, err error) {
+	if c.listen == "" {
+		return "", nil
+	}
+	var target client.Config
+	if l.Key {
+		target.Credential = l.AdminCredential()
+	}
+	for _, n := range e.Nodes {
+		target.Remotes = append(target.Remotes, n.Addr.HostPort())
+	}
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+	if c.client, err = client.Dial(ctx, target); err != nil {
+		return "", err
+	}
+	if c.server, err = startConsole(console.Config{Client: c.client, Context: e.Context, Listen: c.listen}, target.Credential, true); err != nil {
+		return "", err
+	}
+	return c.server.URL(), nil
+}
+
+func (c *localConsole) close(ctx context.Context) (err error) {
+	if c.server != nil {
+		err = c.server.Close()
+	}
+	if c.client != nil {
+		_ = closeClient(ctx, c.client)
+	}
+	return err
+}

@@ -1,0 +1,154 @@
+package console
+
+import (
+	"cmp"
+	"crypto/subtle"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+)
+
+// guard holds the secrets of one run of the console.
+//
+// The printed link contains token. Opening the link sets a cookie that contains session, and redirects
+// to prefix, so the token leaves the address bar at once.
+//
+// Browsers do not isolate cookies by port. A cookie for the path / would be sent to every other server
+// on the same host, including a server of another user of the machine. The cookie is therefore limited
+// to the random path prefix, which other servers do not know. The prefix alone grants nothing. It also
+// keeps the cookies of two consoles apart.
+type guard struct {
+	token   string
+	session string
+	csrf    string
+	prefix  string // prefix starts with a slash and does not end with one.
+}
+
+const (
+	sessionCookie = "foci-console"
+	csrfField     = "csrf"
+	csrfHeader    = "X-CSRF-Token"
+)
+
+var errCSRF = errors.New("the request lacks this console's CSRF token; reload the page and try again")
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+func setSecurityHeaders(h http.Header) {
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Referrer-Policy", "same-origin") // With no-referrer, browsers would send forms with the origin "null".
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+}
+
+// serve checks every request before a page sees it.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	setSecurityHeaders(w.Header())
+	control, deadline := http.NewResponseController(w), time.Now().Add(actionTimeout+writeTimeout)
+	if errors.Join(control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)) != nil {
+		return // The connection is closed.
+	}
+	switch path := r.URL.Path; {
+	case !s.allowsHost(r.Host):
+		http.Error(w, "The console does not serve this host name. Use the link that foci console printed.", http.StatusMisdirectedRequest)
+	case !s.allowsOrigin(r):
+		http.Error(w, "The console refuses requests from other sites.", http.StatusForbidden)
+	case isSafe(r) && (strings.HasPrefix(path, "/static/") || path == "/favicon.ico"):
+		serveAsset(w, r)
+	case isSafe(r) && path == "/" && equal(r.URL.Query().Get("token"), s.guard.token):
+		http.SetCookie(w, s.cookie(sessionCookie, s.guard.session))
+		http.Redirect(w, r, s.guard.prefix+"/", http.StatusSeeOther)
+	case s.guard.hasSession(r):
+		http.StripPrefix(s.guard.prefix, s.mux).ServeHTTP(w, r)
+	default:
+		s.renderLocked(w)
+	}
+}
+
+func (s *Server) cookie(name, value string) *http.Cookie {
+	return &http.Cookie{Name: name, Value: value, Path: s.guard.prefix + "/", HttpOnly: true, Secure: s.cfg.Certificate != nil, SameSite: http.SameSiteLaxMode}
+}
+
+// hasSession reports whether the request is below the prefix and has the session cookie. Another
+// server on the host can set a cookie of the same name, so every such cookie is tried.
+func (g *guard) hasSession(r *http.Request) bool {
+	want := g.prefix + "/"
+	if len(r.URL.Path) < len(want) || !equal(r.URL.Path[:len(want)], want) {
+		return false
+	}
+	for _, c := range r.CookiesNamed(sessionCookie) {
+		if equal(c.Value, g.session) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasCSRFToken reports whether the request's header or the given form field has the CSRF token.
+func (g *guard) hasCSRFToken(r *http.Request, field string) bool {
+	return equal(cmp.Or(r.Header.Get(csrfHeader), field), g.csrf)
+}
+
+// allowsHost defends against DNS rebinding. It accepts loopback names and the names in the
+// certificate. It ignores the port, so that the console works through a forwarded port.
+func (s *Server) allowsHost(hostPort string) bool {
+	host, _, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		host = strings.TrimSuffix(strings.TrimPrefix(hostPort, "["), "]")
+	}
+	return isLoopback(host) || certifies(s.cfg.Certificate, host)
+}
+
+// allowsOrigin refuses requests that other sites start, except for following a link. A server on
+// another port of the same host counts as another site.
+func (s *Server) allowsOrigin(r *http.Request) bool {
+	if origin := r.Header.Get("Origin"); origin != "" && origin != s.scheme()+"://"+r.Host {
+		return false
+	}
+	switch r.Header.Get("Sec-Fetch-Site") {
+	case "", "none", "same-origin":
+		return true
+	}
+	return isSafe(r) && r.Header.Get("Sec-Fetch-Dest") == "document"
+}
+
+func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+
+func isLoopback(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
+}
+
+func certifies(cert *tls.Certificate, host string) bool {
+	return cert != nil && cert.Leaf != nil && cert.Leaf.VerifyHostname(host) == nil
+}
+
+// certifiedHost returns the host for the printed link: the host of the listen address if the
+// certificate is valid for it, or else a name in the certificate, or else the bound address.
+func certifiedHost(cert *tls.Certificate, given, bound string) string {
+	if certifies(cert, given) {
+		return given
+	}
+	if cert.Leaf == nil {
+		return bound
+	}
+	for _, name := range cert.Leaf.DNSNames {
+		if !strings.HasPrefix(name, "*") {
+			return name
+		}
+	}
+	if ips := cert.Leaf.IPAddresses; len(ips) > 0 {
+		return ips[0].String()
+	}
+	return bound
+}

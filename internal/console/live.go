@@ -1,0 +1,103 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+const (
+	liveInterval = time.Second // liveInterval is the longest time between two renderings of a fragment.
+	liveGap      = 200 * time.Millisecond
+	maxFragments = 16 // maxFragments limits the fragments of one stream.
+)
+
+// fragmentFunc returns the data of a live fragment. It gets the query of the page that shows the
+// fragment. It must read only the monitor's sources, because it runs every second for every tab.
+type fragmentFunc func(ctx context.Context, query url.Values) (any, error)
+
+// fragment registers a live fragment, which is rendered with the template of the same name. The
+// browser keeps the element whose data-live attribute has that name up to date.
+func (s *Server) fragment(name string, data fragmentFunc) { s.fragments[name] = data }
+
+func (s *Server) routeLive() {
+	s.stream("GET /live", s.serveLive)
+	for _, name := range []string{"health-badge", "health-banner"} {
+		s.fragment(name, func(ctx context.Context, _ url.Values) (any, error) {
+			s.monitor.nodes.get(ctx)
+			return s.monitor.health(), nil
+		})
+	}
+}
+
+// serveLive sends server-sent events. Each event is a JSON object with the HTML of the fragments that
+// have changed. An empty object tells the browser that the console is still running.
+func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) error {
+	names := r.URL.Query()["fragment"]
+	query, err := url.ParseQuery(r.URL.Query().Get("query"))
+	if err != nil || len(names) > maxFragments {
+		return invalidf("want a valid query and at most %d fragments", maxFragments)
+	}
+	for _, name := range names {
+		if s.fragments[name] == nil {
+			return invalidf("the console has no fragment named %.80q", name)
+		}
+	}
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.monitor.ctx, cancel)()
+	w.Header().Set("Content-Type", "text/event-stream")
+	sent := map[string]string{}
+	for ctx.Err() == nil && r.Method == http.MethodGet {
+		urgent := s.monitor.urgent.wait()
+		changed := map[string]string{}
+		for _, name := range names {
+			html := s.renderFragment(ctx, name, query)
+			if old, ok := sent[name]; !ok || html != old {
+				sent[name], changed[name] = html, html
+			}
+		}
+		if ctx.Err() != nil || sendEvent(w, changed) != nil || http.NewResponseController(w).Flush() != nil {
+			break // The browser has left, or the console is closing.
+		}
+		pause(ctx, liveGap, nil) // Many urgent changes in a row are sent together.
+		pause(ctx, liveInterval-liveGap, urgent)
+	}
+	return nil
+}
+
+func sendEvent(w io.Writer, fragments map[string]string) error {
+	text, err := json.Marshal(fragments)
+	if err == nil {
+		_, err = fmt.Fprintf(w, "data: %s\n\n", text)
+	}
+	return err
+}
+
+// renderFragment returns the HTML of a fragment, or of the error that prevents it.
+func (s *Server) renderFragment(ctx context.Context, name string, query url.Values) string {
+	html := ""
+	data, err := s.fragments[name](ctx, query)
+	if err == nil {
+		html, err = s.execute(name, data)
+	}
+	if err != nil {
+		html, _ = s.execute("component-problem", describe(err)) // This template accepts every problem.
+	}
+	return html
+}
+
+// pause waits until d has passed, ctx ends, or wake is ready.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+	case <-t.C:
+	case <-wake:
+	}
+}

@@ -1,0 +1,70 @@
+package console
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/doctor"
+)
+
+// monitor polls the cluster on behalf of all pages.
+type monitor struct {
+	client  *client.Client
+	ctx     context.Context // ctx ends when the console closes.
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	urgent  signal // urgent is notified when a node goes down or comes back.
+
+	nodes    *source[[]client.NodeStatus]
+	guests   *source[[]client.NodeStatus]
+	layout   *source[*client.LayoutStatus]
+	mesh     *source[[]client.ProcessStatus[client.MeshStatus]]
+	txns     *source[[]client.ProcessStatus[client.TxnStatus]]
+	events   *source[[]client.ProcessStatus[[]client.Event]]
+	findings *source[[]doctor.Finding]
+}
+
+func newMonitor(c *client.Client) *monitor {
+	m := &monitor{client: c}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.nodes = newSource(m, time.Second, partial(c.Nodes))
+	m.guests = newSource(m, 2*time.Second, partial(c.Guests))
+	m.layout = newSource(m, 2*time.Second, c.Layout)
+	m.mesh = newSource(m, time.Second, partial(c.Mesh))
+	m.txns = newSource(m, time.Second, partial(c.Txns))
+	m.events = newSource(m, 3*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.Event], error) {
+		return c.Events(ctx, nil)
+	}))
+	return m
+}
+
+// partial adapts a call that asks every node. If a node does not respond in time, such a call returns
+// the reports of the other nodes together with the context's error. The reports are kept.
+func partial[T any](fetch func(context.Context) ([]T, error)) func(context.Context) ([]T, error) {
+	return func(ctx context.Context) ([]T, error) {
+		all, err := fetch(ctx)
+		if len(all) > 0 {
+			return all, nil
+		}
+		return all, err
+	}
+}
+
+func (m *monitor) close() {
+	m.cancel()
+	m.running.Wait()
+}
+
+// health summarizes the state of the nodes.
+type health struct{ Up, Nodes int }
+
+func (m *monitor) health() (h health) {
+	for _, n := range m.nodes.peek().Value {
+		if h.Nodes++; n.Up {
+			h.Up++
+		}
+	}
+	return h
+}

@@ -1,0 +1,136 @@
+package console
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// demandSpan is how long a source is polled after a page last read it.
+	demandSpan = 5 * time.Second
+	// firstWait is how long a page waits for a source that was idle. After that, the page shows the
+	// previous reading or a loading state, and a live update completes the page.
+	firstWait = 400 * time.Millisecond
+	// pollTimeout is how long a node may take to respond to a poll.
+	pollTimeout = 3 * time.Second
+)
+
+// reading is the latest result of a source. Value is shared between requests and must not be modified.
+type reading[T any] struct {
+	Value T         // Value is the result of the last successful poll.
+	Err   error     // Err is the error of the last poll, or nil.
+	At    time.Time // At is when the last poll ended, or zero before the first poll has ended.
+}
+
+// Loading reports whether the first poll is still running.
+func (r reading[T]) Loading() bool { return r.At.IsZero() }
+
+// source is a value that the monitor polls while a page shows it.
+type source[T any] struct {
+	interval time.Duration
+	wake     chan struct{} // wake ends the idle wait of the polling goroutine.
+	updated  signal
+
+	mu     sync.Mutex
+	last   reading[T] // guarded by mu
+	wanted time.Time  // wanted is when get was last called; guarded by mu.
+	woken  time.Time  // woken is when get last ended an idle period; guarded by mu.
+}
+
+// newSource returns a source that calls fetch at most once per interval, and only while the source is
+// being read. The context of fetch ends after the longer of interval and pollTimeout.
+func newSource[T any](m *monitor, interval time.Duration, fetch func(context.Context) (T, error)) *source[T] {
+	s := &source[T]{interval: interval, wake: make(chan struct{}, 1)}
+	m.running.Go(func() {
+		for m.ctx.Err() == nil {
+			if !s.inDemand() {
+				pause(m.ctx, time.Hour, s.wake)
+				continue
+			}
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(m.ctx, max(interval, pollTimeout))
+			s.set(fetch(ctx))
+			cancel()
+			pause(m.ctx, interval-time.Since(began), nil)
+		}
+	})
+	return s
+}
+
+// get returns the latest reading, and keeps the source polling. If the source was idle, get waits
+// briefly for a new reading.
+func (s *source[T]) get(ctx context.Context) reading[T] {
+	updated := s.updated.wait()
+	if wait := s.demand(); wait > 0 {
+		pause(ctx, wait, updated)
+	}
+	return s.peek()
+}
+
+// demand keeps the source polling. It returns how long a reader should wait for a new reading.
+func (s *source[T]) demand() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if now.Sub(s.wanted) > demandSpan {
+		s.woken = now
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+	s.wanted = now
+	if s.woken.Sub(s.last.At) < s.interval {
+		return 0
+	}
+	return firstWait - now.Sub(s.woken)
+}
+
+// peek returns the latest reading, without waiting and without causing a poll.
+func (s *source[T]) peek() reading[T] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.last
+}
+
+func (s *source[T]) inDemand() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.wanted) <= demandSpan
+}
+
+func (s *source[T]) set(value T, err error) {
+	s.mu.Lock()
+	s.last.Err, s.last.At = err, time.Now()
+	if err == nil {
+		s.last.Value = value
+	}
+	s.mu.Unlock()
+	s.updated.notify()
+}
+
+// signal wakes any number of goroutines. The zero value is ready to use.
+type signal struct {
+	mu sync.Mutex
+	c  chan struct{} // guarded by mu
+}
+
+// wait returns a channel that the next call of notify closes.
+func (s *signal) wait() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.c == nil {
+		s.c = make(chan struct{})
+	}
+	return s.c
+}
+
+func (s *signal) notify() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.c != nil {
+		close(s.c)
+		s.c = nil
+	}
+}

@@ -1,0 +1,206 @@
+// The script of every page: live updates, the confirmation dialog and the theme switch.
+// It inserts only HTML that the server has rendered.
+
+/** @param {string} name */
+function meta(name) {
+  return document.querySelector(`meta[name="${name}"]`)?.getAttribute("content") ?? "";
+}
+
+/** The value of the X-CSRF-Token header, which every request that changes something needs. */
+export const csrfToken = meta("csrf-token");
+
+/**
+ * Returns the address of a path of the console, such as "/buckets".
+ * @param {string} path
+ */
+export function url(path) {
+  return meta("path-prefix") + path;
+}
+
+/** @param {string} html */
+function parse(html) {
+  const template = document.createElement("template");
+  template.innerHTML = html;
+  return template.content;
+}
+
+/**
+ * Changes the children of target to match those of source. Unchanged nodes stay in place, so they keep
+ * their focus, selection and scroll position. Elements with an id are matched by that id.
+ * @param {Element} target
+ * @param {ParentNode} source
+ */
+function morph(target, source) {
+  /** @param {Node} node */
+  const id = (node) => (node instanceof Element ? node.getAttribute("id") ?? "" : "");
+  const wanted = new Set([...source.children].map(id));
+  const byID = new Map([...target.children].map((child) => [id(child), child]));
+  let next = target.firstChild;
+  for (const fresh of [...source.childNodes]) {
+    while (next && id(next) && !wanted.has(id(next))) {
+      const gone = next;
+      next = next.nextSibling;
+      gone.remove();
+    }
+    const old = id(fresh) ? byID.get(id(fresh)) : next && !id(next) ? next : null;
+    byID.delete(id(fresh));
+    if (!old || old.nodeName !== fresh.nodeName) {
+      target.insertBefore(fresh, next);
+      continue;
+    }
+    if (old === next) next = next.nextSibling;
+    else target.insertBefore(old, next);
+    if (old instanceof Element && fresh instanceof Element) {
+      copyAttributes(old, fresh);
+      morph(old, fresh);
+    } else if (old.nodeValue !== fresh.nodeValue) {
+      old.nodeValue = fresh.nodeValue;
+    }
+  }
+  while (next) {
+    const gone = next;
+    next = next.nextSibling;
+    gone.remove();
+  }
+}
+
+/**
+ * Copies all attributes, except that a details element stays as the user left it.
+ * @param {Element} target
+ * @param {Element} source
+ */
+function copyAttributes(target, source) {
+  for (const name of new Set([...target.getAttributeNames(), ...source.getAttributeNames()])) {
+    const value = source.getAttribute(name);
+    if (name === "open" || value === target.getAttribute(name)) continue;
+    if (value === null) target.removeAttribute(name);
+    else target.setAttribute(name, value);
+  }
+}
+
+/** The server sends an event every second. After this many milliseconds of silence, the connection counts as lost. */
+const silenceLimit = 8000;
+const retryDelay = 1500;
+
+/** @type {EventSource | undefined} */
+let stream;
+let timer = 0;
+
+/** @param {boolean} lost */
+function showLost(lost) {
+  document.getElementById("connection-lost")?.toggleAttribute("hidden", !lost);
+  document.body.classList.toggle("stale", lost);
+}
+
+function disconnect() {
+  clearTimeout(timer);
+  stream?.close();
+}
+
+/** @param {boolean} lost */
+function retry(lost) {
+  disconnect();
+  showLost(lost);
+  timer = setTimeout(() => connect(true), retryDelay);
+}
+
+/**
+ * Opens the stream of live updates. A browser allows only six connections to a host, so a hidden tab
+ * holds no stream. If many tabs are visible, the server ends each stream after one event and the tabs take turns.
+ * @param {boolean} retrying
+ */
+function connect(retrying) {
+  disconnect();
+  if (document.hidden) return;
+  const regions = () => [...document.querySelectorAll("[data-live]")];
+  const query = new URLSearchParams({ query: location.search.slice(1) });
+  for (const region of regions()) query.append("fragment", region.getAttribute("data-live") ?? "");
+  stream = new EventSource(url(`/live?${query}`));
+  timer = setTimeout(() => retry(true), silenceLimit);
+  // Leaving the page also breaks the stream, so only a failed retry shows the banner.
+  stream.onerror = () => retry(retrying);
+  stream.addEventListener("yield", () => retry(false));
+  stream.onmessage = (event) => {
+    retrying = false;
+    clearTimeout(timer);
+    timer = setTimeout(() => retry(true), silenceLimit);
+    showLost(false);
+    /** @type {Record<string, string | undefined>} */
+    const fragments = JSON.parse(event.data);
+    for (const region of regions()) {
+      const html = fragments[region.getAttribute("data-live") ?? ""];
+      if (html === undefined) continue;
+      morph(region, parse(html));
+      region.dispatchEvent(new Event("live", { bubbles: true }));
+    }
+  };
+}
+
+/** Subscribes to the page's live regions again. Call it after changing the query of the page's address. */
+export function refresh() {
+  connect(false);
+}
+
+document.addEventListener("visibilitychange", refresh);
+addEventListener("pagehide", disconnect);
+addEventListener("pageshow", (event) => event.persisted && refresh());
+refresh();
+
+const dialog = /** @type {HTMLDialogElement} */ (document.getElementById("dialog"));
+
+/**
+ * Sends a form, and shows the server's request for confirmation in a dialog.
+ * @param {HTMLFormElement} form
+ * @param {HTMLElement | null} submitter
+ */
+async function confirmInDialog(form, submitter) {
+  const body = new URLSearchParams();
+  new FormData(form, submitter).forEach((value, name) => body.append(name, String(value)));
+  const action = submitter?.getAttribute("formaction") ?? form.getAttribute("action") ?? "";
+  const response = await fetch(action, { method: "POST", body });
+  const content = parse(await response.text()).querySelector("#confirm, #error");
+  if (content) {
+    dialog.replaceChildren(content);
+    dialog.showModal();
+  } else {
+    location.assign(response.redirected ? response.url : location.href);
+  }
+}
+
+document.addEventListener("submit", (event) => {
+  const form = event.target;
+  if (form instanceof HTMLFormElement && (form.hasAttribute("data-confirm") || event.submitter?.hasAttribute("data-confirm"))) {
+    event.preventDefault();
+    confirmInDialog(form, event.submitter).catch(() => showLost(true));
+  }
+});
+
+document.addEventListener("click", (event) => {
+  const control = event.target instanceof Element && event.target.closest("[data-cancel], [data-back]");
+  if (control && dialog.open) {
+    event.preventDefault();
+    dialog.close();
+  } else if (control && control.hasAttribute("data-back")) {
+    history.back();
+  }
+});
+
+const themes = ["system", "light", "dark"];
+const themeButton = document.getElementById("theme");
+
+/** @param {string} theme */
+function showTheme(theme) {
+  document.documentElement.dataset.theme = theme;
+  themeButton?.querySelector("span")?.replaceChildren(`Theme: ${theme}`);
+}
+
+showTheme(document.documentElement.dataset.theme ?? "system");
+themeButton?.addEventListener("click", () => {
+  const theme = themes[(themes.indexOf(document.documentElement.dataset.theme ?? "") + 1) % themes.length] ?? "system";
+  showTheme(theme);
+  try {
+    localStorage.setItem("theme", theme);
+  } catch {
+    // The browser blocks storage, so the choice lasts only for this page.
+  }
+});
