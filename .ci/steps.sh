@@ -33,6 +33,13 @@ formatted() {
   [ -z "$out" ] || { echo "gofumpt -w these:"; echo "$out"; return 1; } >&2
 }
 
+# module_checked DIR runs go vet and staticcheck on a separate module. It uses the version of
+# staticcheck that the main module pins.
+module_checked() {
+  local staticcheck
+  staticcheck=$(go tool -n staticcheck) && (cd "$1" && go vet ./... && "$staticcheck" ./...)
+}
+
 # generated fails when go generate changes a tracked file.
 generated() {
   go generate ./... && git diff --exit-code

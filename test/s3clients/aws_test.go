@@ -1,5 +1,7 @@
 package s3clients
 
+//lint:file-ignore SA1019 Many programs use the deprecated manager package, so Foci must work with it.
+
 import (
 	"bytes"
 	"errors"
