@@ -54,8 +54,9 @@ try {
   const errors = recordErrors(context, origin);
   const page = await context.newPage();
   await page.goto(link);
+  const base = page.url().replace(/\/$/, ""); // The link redirects to the console's random path.
   for (const path of paths) {
-    await page.goto(origin + path);
+    await page.goto(base + path);
     if (flags.wait) await page.locator(flags.wait).first().waitFor();
     for (const selector of flags.click) await page.locator(selector).first().click();
     await page.waitForTimeout(Number(flags.delay));
