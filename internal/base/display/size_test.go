@@ -1,4 +1,4 @@
-package settings
+package display
 
 import "testing"
 
