@@ -137,7 +137,7 @@ func (c *Client) probeSigners(ctx context.Context, q wire.SignLink) []*signer {
 		all = append(all, &signer{id: snap.Nodes[i].ID, name: snap.Nodes[i].Name})
 	}
 	for _, r := range c.peer.Known() {
-		if snap.Node(r.Node) == nil && r.Node != c.peer.Self().Node {
+		if snap.Node(r.Node) == nil && r.Node != c.peer.Self().Node && len(r.Addrs) > 0 {
 			all = append(all, &signer{id: r.Node, name: r.Node.Short(), guest: true})
 		}
 	}
@@ -177,7 +177,7 @@ func noSigner(nodes []*signer) error {
 	}
 	if old := signerNames(nodes, (*signer).outdated); old != "" {
 		return &foci.Error{
-			Kind: foci.Invalid, Msg: "no node can sign a link: an earlier release runs on " + old + ", and no other reachable node serves S3",
+			Kind: foci.Invalid, Msg: "no node can sign a link: an earlier release runs on " + old + ", and no other directly reachable node serves S3",
 			Fix: "upgrade a node that serves S3",
 		}
 	}

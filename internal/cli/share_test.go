@@ -78,13 +78,13 @@ func (c *sharingCluster) read(path string) string {
 	return string(text)
 }
 
-func (c *sharingCluster) start(name string) {
+func (c *sharingCluster) start(name string, flags ...string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, stdout := io.Pipe()
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		run(ctx, &app{stdin: strings.NewReader(""), stdout: stdout, stderr: c.t.Output()}, []string{"serve", "--config", name + "/foci.toml"})
+		run(ctx, &app{stdin: strings.NewReader(""), stdout: stdout, stderr: c.t.Output()}, append([]string{"serve", "--config", name + "/foci.toml"}, flags...))
 	})
 	c.stops[name] = func() { cancel(); running.Wait() }
 	c.t.Cleanup(c.stops[name])
@@ -277,7 +277,19 @@ func (c *sharingCluster) checkFailures() {
 	c.refused("no reachable node serves S3", "docs/a")
 }
 
-func TestShareWithoutS3(t *testing.T) {
-	startNodes(t, 1, nil)
-	(&sharingCluster{t: t}).refused("no node serves S3", "docs/a")
+// A transport client has no link to a member that stores no data, and must dial it.
+func TestShareThroughAGatewayWithoutData(t *testing.T) {
+	nodes := startNodes(t, 1, nil)
+	t.Chdir(t.TempDir())
+	c := &sharingCluster{t: t, s3: map[string]string{"g": testports.Addr(t)}, stops: map[string]func(){}}
+	c.put("docs/a", "hello")
+	c.refused("no node serves S3", "docs/a")
+
+	c.write("g/foci.toml", fmt.Sprintf("cluster = 'test'\ndir = '.'\nrole = 'client'\n[s3]\nlisten = %q\n", c.s3["g"]))
+	c.start("g", "--seed", nodes.Addrs[0], "--addr", testports.Addr(t)+":2-0")
+	c.await("the gateway joins", func() bool {
+		status, _, _ := fociCommand(t, "share", "docs/a")
+		return status == statusDone
+	})
+	c.wantContent("g", c.share("docs/a"), "hello")
 }

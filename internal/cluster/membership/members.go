@@ -93,6 +93,8 @@ type Members struct {
 	quota
 
 	refusedOld atomic.Uint64 // incarnation of the old node that serveLayout last logged
+
+	visits visits
 }
 
 // New returns the Members of a process. Call Start to begin discovery.
