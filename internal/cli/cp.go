@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/mediatype"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cli/transfer"
 )
@@ -25,6 +27,15 @@ output, and anything else is a local path. With -r, every file below SRC is copi
 relative path below DST. A copy inside one bucket shares the content of large objects, so it takes
 almost no time or space. A copy of an encrypted object is encrypted under the same master key, unless
 --encrypt or the default of the target bucket names another key.
+
+With several sources, DST is a folder or prefix, and each source keeps its name in it: with -r, the
+folders a and b become DST/a and DST/b, and patterns see paths that start with a/ and b/. Two sources
+with the same name are an error. A missing local DST is created if it ends with a slash, if there are
+several sources, or with -r.
+
+` + attributesHelp + `
+
+` + filterHelp + `
 
 With --at, the command copies the objects as they were at that time. DST may then equal SRC, which
 restores the objects in place and keeps the newer versions. Keys that were created later stay; foci
@@ -41,10 +52,14 @@ not a valid file name, is an error. The other files are still copied, and the ex
 
   # Upload one file
   foci cp report.pdf foci://docs/
+  # Upload several files
+  foci cp *.pdf notes.txt foci://docs/2026/
   # Upload a folder
   foci cp -r ~/pictures foci://pictures/2026
   # Download everything below a prefix
   foci cp -r foci://pictures/2026 /tmp/pictures
+  # Download only the JPEG files
+  foci cp -r foci://pictures/2026 /tmp/pictures --include '*.jpg'
   # Upload a folder and set metadata on every object
   foci cp -r site foci://www --meta release=7
   # Restore a prefix as it was two hours ago
@@ -52,63 +67,127 @@ not a valid file name, is an error. The other files are still copied, and the ex
   # Upload standard input
   tar c . | foci cp - foci://backup/monday.tar`
 
+const attributesHelp = `An upload sets the content type from the file's extension, and stores the modification time and the
+permission bits as the metadata mtime and mode, as rclone does. A download restores both, but never
+the setuid, setgid or sticky bit. A copy within the store keeps the content type and the metadata. An
+empty object whose key ends with a slash is downloaded as a folder, and --empty-folders uploads such
+an object for each empty folder.`
+
+// fileFlags holds the flags that cp and sync have in common.
+type fileFlags struct {
+	patterns                 filterFlags
+	noPreserve, emptyFolders bool
+}
+
+func (f *fileFlags) add(c *cobra.Command) {
+	f.patterns.add(c, "copy")
+	c.Flags().BoolVar(&f.noPreserve, "no-preserve", false, "neither store nor restore modification times and permissions")
+	c.Flags().BoolVar(&f.emptyFolders, "empty-folders", false, "keep empty folders, as empty objects whose keys end with a slash")
+}
+
+// apply adds the flags to the options of a copy, whose sources and target must be set.
+func (f *fileFlags) apply(o *transfer.Options) (err error) {
+	if f.noPreserve && o.To.Remote && o.From.Remote && !slices.ContainsFunc(o.More, isLocal) {
+		return usagef("--no-preserve applies to uploads and downloads; a copy within the store keeps all metadata")
+	}
+	o.NoPreserve, o.EmptyFolders = f.noPreserve, f.emptyFolders
+	o.Filter, err = f.patterns.parse()
+	return err
+}
+
+func isLocal(p transfer.Place) bool { return !p.Remote }
+
+// cpFlags holds the flags of foci cp.
+type cpFlags struct {
+	remote    remoteFlags
+	metadata  metadataFlags
+	files     fileFlags
+	recursive bool
+	parallel  int
+}
+
 func cpCommand(a *app) *cobra.Command {
-	r := remoteFlags{timeoutPerOperation: true}
-	var recursive bool
-	var parallel int
-	var d metadataFlags
+	f := cpFlags{remote: remoteFlags{timeoutPerOperation: true}}
 	c := &cobra.Command{
-		Use:               "cp [-r] SRC DST",
+		Use:               "cp [-r] SRC… DST",
 		Short:             "Copy files or folders to, from or within the store",
 		Long:              cpHelp,
-		Args:              usageArgs(cobra.ExactArgs(2)),
-		ValidArgsFunction: r.completePlaces,
-		RunE: func(c *cobra.Command, args []string) error {
-			if err := checkParallel(parallel); err != nil {
-				return err
-			}
-			from, to, err := transfer.ParseSides(args[0], args[1])
-			if err != nil {
-				return err
-			}
-			if err := r.checkEncrypt(to); err != nil {
-				return err
-			}
-			meta, err := d.encode()
-			if err != nil {
-				return err
-			}
-			source, err := parseSelection(c)
-			past := source != client.OpenOptions{}
-			switch {
-			case err != nil:
-				return err
-			case meta != nil && !to.Remote:
-				return usagef("--meta and --content-type: DST is a local path, and local files cannot store metadata")
-			case past && !from.Remote:
-				return usagef("--at and --version: SRC is a local path, and local files have no versions")
-			case recursive && c.Flags().Changed("version"):
-				return usagef("--version applies to a single object; with -r, use --at")
-			case args[0] == "-" || args[1] == "-":
-				return a.pipe(c, &r, args, meta, source)
-			}
-			return r.session(c.Context(), a, func(s *client.Session) error {
-				if err := checkWritable(c.Context(), s, to); err != nil {
-					return err
-				}
-				objects := transfer.WithSource(transfer.WithMeta(s, meta), source)
-				return a.copy(c.Context(), transfer.Options{Objects: objects, From: from, To: to, Recursive: recursive, Past: past, Parallel: parallel})
-			})
-		},
+		Args:              usageArgs(cobra.MinimumNArgs(2)),
+		ValidArgsFunction: f.remote.completePlaces,
+		RunE:              func(c *cobra.Command, args []string) error { return a.cp(c, &f, args) },
 	}
-	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy all files below SRC")
+	c.Flags().BoolVarP(&f.recursive, "recursive", "r", false, "copy all files below SRC")
 	addSelection(c, "copy")
-	addParallel(c, &parallel)
-	d.add(c)
-	r.add(a, c)
-	r.addLevels(c, true)
-	r.addEncrypt(c)
+	addParallel(c, &f.parallel)
+	f.files.add(c)
+	f.metadata.add(c)
+	f.remote.add(a, c)
+	f.remote.addLevels(c, true)
+	f.remote.addEncrypt(c)
 	return c
+}
+
+// options validates the arguments of foci cp and converts them to the options of a copy.
+func (f *cpFlags) options(args []string) (o transfer.Options, err error) {
+	if err := checkParallel(f.parallel); err != nil {
+		return o, err
+	}
+	if len(args) > 2 && slices.Contains(args, "-") {
+		return o, usagef("- cannot be combined with several sources; for a file with that name, write ./-")
+	}
+	sources := make([]transfer.Place, len(args)-1)
+	for i := range sources {
+		if sources[i], o.To, err = transfer.ParseSides(args[i], args[len(args)-1]); err != nil {
+			return o, err
+		}
+	}
+	o.From, o.More, o.Recursive, o.Parallel = sources[0], sources[1:], f.recursive, f.parallel
+	if f.files.emptyFolders && !f.recursive {
+		return o, usagef("--empty-folders applies to folders: add -r")
+	}
+	if err := f.files.apply(&o); err != nil {
+		return o, err
+	}
+	return o, f.remote.checkEncrypt(o.To)
+}
+
+func (a *app) cp(c *cobra.Command, f *cpFlags, args []string) error {
+	o, err := f.options(args)
+	if err != nil {
+		return err
+	}
+	if args[0] == "-" && f.metadata.contentType == "" {
+		f.metadata.contentType = mediatype.ForName(o.To.Key)
+	}
+	meta, err := f.metadata.encode()
+	if err != nil {
+		return err
+	}
+	source, err := parseSelection(c)
+	o.Past = source != client.OpenOptions{}
+	switch piped := slices.Contains(args, "-"); {
+	case err != nil:
+		return err
+	case meta != nil && !o.To.Remote:
+		return usagef("--meta and --content-type: DST is a local path, and local files cannot store metadata")
+	case o.Past && (isLocal(o.From) || slices.ContainsFunc(o.More, isLocal)):
+		return usagef("--at and --version: SRC is a local path, and local files have no versions")
+	case o.Recursive && c.Flags().Changed("version"):
+		return usagef("--version applies to a single object; with -r, use --at")
+	case len(o.More) > 0 && c.Flags().Changed("version"):
+		return usagef("--version applies to a single object; with several sources, use --at")
+	case piped && !o.Filter.IsZero():
+		return usagef("--include and --exclude do not apply to standard input or output")
+	case piped:
+		return a.pipe(c, &f.remote, args, meta, source)
+	}
+	return f.remote.session(c.Context(), a, func(s *client.Session) error {
+		if err := checkWritable(c.Context(), s, o.To); err != nil {
+			return err
+		}
+		o.Objects = transfer.WithSource(transfer.WithMeta(s, meta), source)
+		return a.copyWith(c.Context(), s, o)
+	})
 }
 
 // pipe copies between an object and standard input or output.
@@ -139,8 +218,14 @@ func checkWritable(ctx context.Context, s *client.Session, places ...transfer.Pl
 	return nil
 }
 
-// copy runs a cp, mv or sync and prints its summary.
-func (a *app) copy(ctx context.Context, o transfer.Options) error {
+// copyWith is like [app.copy], and uses the session to notice that the copy creates a bucket.
+func (a *app) copyWith(ctx context.Context, s *client.Session, o transfer.Options) error {
+	return a.copy(ctx, o, o.To.Remote && !o.DryRun && bucketIsMissing(ctx, s, o.To.Bucket))
+}
+
+// copy runs a cp, mv or sync and prints its summary. If newBucket is set, the target bucket does not
+// exist yet.
+func (a *app) copy(ctx context.Context, o transfer.Options, newBucket bool) error {
 	var p transfer.Progress
 	if a.onTerminal() {
 		o.Objects = transfer.WithProgress(o.Objects, &p)
@@ -149,7 +234,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 	if err != nil {
 		return err
 	}
-	many := o.Recursive || o.Sync
+	many := o.Recursive || o.Sync || len(o.More) > 0
 	onFile, finish := a.showCopy(&p, many)
 	if o.DryRun {
 		onFile = a.printingPlan(onFile)
@@ -160,12 +245,15 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 		}
 	})
 	finish()
+	if newBucket && sum.Files+sum.Folders > 0 {
+		a.reportNewBucket(o.To.Bucket)
+	}
 	if many && ctx.Err() != nil { // After cancellation, print one message instead of an error for each file.
 		a.message("%v: files in progress may or may not have been copied; run the command again to copy the rest", context.Cause(ctx))
 	}
 	err = a.print(sum, func() error {
 		if o.DryRun {
-			return a.line("nothing was changed: %s to copy, %d to remove, %d unchanged", plural(int(sum.Files), "file"), sum.Removed, sum.Same)
+			return a.line("nothing was changed: %s to copy, %d to remove, %d unchanged%s", plural(int(sum.Files), "file"), sum.Removed, sum.Same, formatRareCounts(sum))
 		}
 		return a.line("%s", formatCopySummary(sum))
 	})
@@ -174,7 +262,7 @@ func (a *app) copy(ctx context.Context, o transfer.Options) error {
 		return err
 	case sum.Errors == 0:
 		return nil
-	case o.Recursive, o.Sync:
+	case many:
 		return errReported
 	}
 	return errors.Join(errReported, first) // When only one file is copied, its error determines the exit status.
@@ -186,8 +274,20 @@ func formatCopySummary(s transfer.Summary) string {
 	if s.Same+s.Removed > 0 {
 		synced = fmt.Sprintf(", %d unchanged, %d removed", s.Same, s.Removed)
 	}
+	synced += formatRareCounts(s)
 	return fmt.Sprintf("%s, %v%s, %d skipped, %s in %.1f s (%v/s)",
 		plural(int(s.Files), "file"), settings.Size(s.Bytes), synced, s.Skipped, plural(int(s.Errors), "error"), s.Took.Seconds(), settings.Size(float64(s.Bytes)/max(s.Took.Seconds(), 1e-3)))
+}
+
+// formatRareCounts formats the counts that a summary shows only if they are not zero.
+func formatRareCounts(s transfer.Summary) (text string) {
+	if s.Updated > 0 {
+		text += fmt.Sprintf(", %d with a new time or mode", s.Updated)
+	}
+	if s.Folders > 0 {
+		text += ", " + plural(int(s.Folders), "folder")
+	}
+	return text
 }
 
 // showCopy returns a callback that reports skipped and failed files. On a terminal, it also
@@ -220,8 +320,11 @@ func (a *app) showCopy(progress *transfer.Progress, many bool) (onFile func(tran
 			writeMessage(messages, "%s", text)
 		case e.Skipped != "":
 			writeMessage(messages, "%s: skipped: %s", e.Path, e.Skipped)
-		default:
+		case !e.Same:
 			files.Add(1)
+		}
+		if e.Warning != nil {
+			writeMessage(messages, "%s: %v", e.Path, e.Warning)
 		}
 	}
 	return onFile, finish

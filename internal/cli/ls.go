@@ -34,6 +34,10 @@ back that far, the command reports the key, lists the others, and exits with sta
 
 ` + atHelp + `
 
+` + filterHelp + `
+
+Without -r, a folder is listed unless it is excluded, because it may hold included keys.
+
 A key that contains control characters, such as a newline, is quoted even when the output is a pipe,
 so each line is exactly one key. In scripts, use --json, which prints keys unchanged. The exit
 status is 3 if no key matches.
@@ -42,6 +46,8 @@ status is 3 if no key matches.
   foci ls docs
   # List every key below a prefix as JSON
   foci ls -r pictures/2026/ --json
+  # List the JPEG files in all folders
+  foci ls -r pictures --include '*.{jpg,jpeg}'
   # List all versions below a prefix
   foci ls -r --versions pictures/2026/
   # List a bucket as it was two hours ago
@@ -51,6 +57,7 @@ func lsCommand(a *app) *cobra.Command {
 	var r remoteFlags
 	var recursive, versions bool
 	var o client.ListOptions
+	var patterns filterFlags
 	c := &cobra.Command{
 		Use:   "ls [BUCKET[/PREFIX]]",
 		Short: "List the keys of a bucket, in order",
@@ -60,12 +67,18 @@ func lsCommand(a *app) *cobra.Command {
 			if o.At, err = parseAt(c); err != nil {
 				return err
 			}
+			filter, err := patterns.parse()
+			if err != nil {
+				return err
+			}
 			bucket, prefix, _ := strings.Cut(withoutScheme(append(args, "")[0]), "/")
 			switch buckets := bucket == "" && prefix == ""; {
 			case versions && !o.At.IsZero():
 				return usagef("--versions and --at cannot be combined: --at selects one version of each key")
 			case buckets && (versions || !o.At.IsZero()):
 				return usagef("--versions and --at apply to keys: name a BUCKET")
+			case buckets && !filter.IsZero():
+				return usagef("--include and --exclude apply to keys: name a BUCKET")
 			case buckets:
 				return r.session(c.Context(), a, func(s *client.Session) error { return a.buckets(c.Context(), s) })
 			}
@@ -78,11 +91,15 @@ func lsCommand(a *app) *cobra.Command {
 			if o.Prefix = prefix; !recursive {
 				o.Delimiter = "/"
 			}
+			selection := keyFilter{Filter: filter, prefix: prefix}
+			if !filter.IsZero() { // The limit counts the selected entries.
+				selection.limit, o.Limit = o.Limit, 0
+			}
 			list := a.list
 			if versions {
 				list = a.listVersions
 			}
-			return r.session(c.Context(), a, func(s *client.Session) error { return list(c.Context(), s, bucket, o) })
+			return r.session(c.Context(), a, func(s *client.Session) error { return list(c.Context(), s, bucket, o, selection) })
 		},
 	}
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "list every key instead of grouping keys into folders")
@@ -90,16 +107,17 @@ func lsCommand(a *app) *cobra.Command {
 	addAt(c, "list the keys as they were at this `TIME`")
 	c.Flags().StringVar(&o.After, "after", "", "begin after this key")
 	c.Flags().IntVar(&o.Limit, "limit", 0, "maximum number of entries to list; 0 means no limit")
+	patterns.add(c, "list")
 	r.add(a, c)
 	r.addLevels(c, false)
 	return c
 }
 
 // list prints keys. After an error that concerns a single key, it lists the other keys and then fails.
-func (a *app) list(ctx context.Context, s *client.Session, bucket string, o client.ListOptions) error {
+func (a *app) list(ctx context.Context, s *client.Session, bucket string, o client.ListOptions, filter keyFilter) error {
 	found, failed := false, false
 	versioned := isVersioned(s, bucket)
-	for item, err := range s.List(ctx, bucket, o) {
+	for item, err := range filter.items(s.List(ctx, bucket, o)) {
 		switch found = true; {
 		case err != nil && item.Key == "":
 			return err
@@ -120,13 +138,15 @@ func (a *app) list(ctx context.Context, s *client.Session, bucket string, o clie
 	case found:
 		return nil
 	}
-	return emptyListing(s, bucket, o)
+	return emptyListing(s, bucket, o, filter)
 }
 
 // emptyListing returns the error for a listing without results, which usually means a mistyped
 // name. It returns nil for an empty bucket that exists and for a listing with --after.
-func emptyListing(s *client.Session, bucket string, o client.ListOptions) error {
+func emptyListing(s *client.Session, bucket string, o client.ListOptions, filter keyFilter) error {
 	switch {
+	case o.After == "" && !filter.IsZero():
+		return filter.noneSelected(bucket)
 	case o.After != "" || o.Prefix == "" && s.Client().HasBucket(bucket):
 		return nil
 	case !o.At.IsZero():

@@ -18,10 +18,10 @@ func putCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "put KEY [FILE|-]",
 		Short: "Upload a file or standard input as an object",
-		Long: `Store a file or standard input as the object KEY (bucket/key), and print the new version. The bucket
-is created automatically. In a versioned bucket, the command prints the new version's ID, and the
-previous version is kept. In other buckets, the previous content stays in the object's history
-until its retention ends.
+		Long: `Store a file or standard input as the object KEY (bucket/key), and print the new version. A missing
+bucket is created, with a notice on standard error. In a versioned bucket, the command prints the new
+version's ID, and the previous version is kept. In other buckets, the previous content stays in the
+object's history until its retention ends.
 
 With --if-absent, the put succeeds only if the object does not exist. With --if-version, it succeeds
 only if the object still has that version, which foci stat prints. If several such puts race, one
@@ -129,11 +129,15 @@ func (a *app) write(c *cobra.Command, r *remoteFlags, args []string, do func(*cl
 	}
 	defer done()
 	return r.session(c.Context(), a, func(s *client.Session) error {
+		creates := bucketIsMissing(c.Context(), s, name.Bucket)
 		bar := a.bar(args[0], size)
 		res, err := do(s, name, bar.reader(in), size)
 		bar.done()
 		if err != nil {
 			return err
+		}
+		if creates {
+			a.reportNewBucket(name.Bucket)
 		}
 		return a.print(writeResult{name.String(), res.Version.String(), res.Size, res.Chunks, res.VersionID}, func() error {
 			if res.VersionID != "" && c.Name() != "append" { // An append keeps the version ID.

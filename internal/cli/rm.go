@@ -33,7 +33,8 @@ func (a *app) printRemoval(r removeResult) error {
 }
 
 const rmHelp = `Remove each object KEY (bucket/key), and print the version of each removal. Removing a missing object
-prints a warning but is not an error. Patterns such as *.css are not expanded.
+prints a warning but is not an error. Patterns such as *.css are not expanded in KEY; use -r with
+--include.
 
 In a versioned bucket, the command adds a delete marker and prints the marker's ID. The versions are
 kept, and foci undelete brings the object back. In other buckets, the content stays in the object's
@@ -50,6 +51,8 @@ With -r, each KEY is a bucket or bucket/prefix, and all objects below it are rem
 --versions, all versions and delete markers are deleted permanently. Both flags make the command
 count the objects first and ask for confirmation.
 
+` + filterHelp + `
+
 Object lock does not prevent a delete marker, but a version with a retention or a legal hold cannot
 be deleted. --versions leaves such a version and the newer versions of its object, continues with the
 other objects, and then fails. See foci retention.
@@ -58,6 +61,8 @@ other objects, and then fails. See foci retention.
   foci rm docs/hello.txt docs/old.txt
   # Remove everything below a prefix
   foci rm -r pictures/2026
+  # Remove only the temporary files below a prefix
+  foci rm -r pictures/2026 --include '*.tmp'
   # Delete one version, as listed by foci history
   foci rm docs/hello.txt --version 01k9...
   # Empty a versioned bucket, so that foci bucket rm can remove it
@@ -67,6 +72,7 @@ func rmCommand(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
 	var version string
 	var when conditionFlags
+	var patterns filterFlags
 	var recursive, versions, yes, bypass bool
 	c := &cobra.Command{
 		Use:   "rm KEY…",
@@ -75,10 +81,13 @@ func rmCommand(a *app) *cobra.Command {
 		Args:  usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			only, err := when.parse(c)
+			filter, badPattern := patterns.parse()
 			oneVersion := c.Flags().Changed("version")
 			switch many := recursive || versions || len(args) > 1; {
-			case err != nil:
-				return err
+			case err != nil || badPattern != nil:
+				return cmp.Or(err, badPattern)
+			case !filter.IsZero() && !recursive:
+				return usagef("--include and --exclude apply to the objects below a prefix: add -r")
 			case only != client.Condition{} && (many || oneVersion):
 				return usagef("--if-version and --fence apply to a single object: name one KEY, without -r and --version or --versions")
 			case oneVersion && many:
@@ -92,7 +101,7 @@ func rmCommand(a *app) *cobra.Command {
 			case err != nil:
 				return err
 			case recursive || versions:
-				return a.removeMany(c.Context(), &r, places, recursive, versions, yes)
+				return a.removeMany(c.Context(), &r, places, filter, recursive, versions, yes)
 			case oneVersion:
 				return a.removeVersion(c.Context(), &r, foci.Name{Bucket: places[0].Bucket, Key: places[0].Key}, version)
 			}
@@ -102,6 +111,7 @@ func rmCommand(a *app) *cobra.Command {
 	r.add(a, c)
 	r.addLevels(c, true)
 	when.add(c, "remove", false)
+	patterns.add(c, "remove")
 	c.Flags().StringVar(&version, "version", "", "permanently delete only the version with this `ID`")
 	c.Flags().BoolVar(&versions, "versions", false, "permanently delete all versions and delete markers")
 	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove all objects below each KEY")
@@ -184,7 +194,7 @@ func patternHint(key string) string {
 	if !strings.ContainsAny(key, "*?[") {
 		return ""
 	}
-	return "; foci does not expand patterns such as *"
+	return "; foci does not expand patterns such as * in a key"
 }
 
 // rejectFolder rejects a key that ends with a slash and is not an object. The user probably meant the
@@ -211,7 +221,7 @@ type prefixResult struct {
 }
 
 // removeMany removes all objects below prefixes, or all versions of objects, after a confirmation.
-func (a *app) removeMany(ctx context.Context, r *remoteFlags, places []transfer.Place, recursive, versions, yes bool) error {
+func (a *app) removeMany(ctx context.Context, r *remoteFlags, places []transfer.Place, filter transfer.Filter, recursive, versions, yes bool) error {
 	if !yes && !a.interactive() {
 		flag := "-r"
 		if versions {
@@ -224,10 +234,11 @@ func (a *app) removeMany(ctx context.Context, r *remoteFlags, places []transfer.
 			return err
 		}
 		for _, p := range places {
+			selection := keyFilter{Filter: filter, prefix: p.Prefix()}
 			if versions {
-				err = a.purge(ctx, s, p, recursive, yes)
+				err = a.purge(ctx, s, p, selection, recursive, yes)
 			} else {
-				err = a.removeAll(ctx, s, p, yes)
+				err = a.removeAll(ctx, s, p, selection, yes)
 			}
 			if err != nil {
 				return err
@@ -237,17 +248,17 @@ func (a *app) removeMany(ctx context.Context, r *remoteFlags, places []transfer.
 	})
 }
 
-func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place, yes bool) error {
+func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place, filter keyFilter, yes bool) error {
 	below := prefixResult{Prefix: p.Bucket + "/" + p.Prefix()}
 	o := client.ListOptions{Prefix: p.Prefix()}
-	for item, err := range s.List(ctx, p.Bucket, o) {
+	for item, err := range filter.items(s.List(ctx, p.Bucket, o)) {
 		if err != nil {
 			return err
 		}
 		below.Objects, below.Bytes = below.Objects+1, below.Bytes+item.Size
 	}
 	if below.Objects == 0 {
-		return noneBelow(below.Prefix)
+		return filter.noneSelected(p.Bucket)
 	}
 	if !yes {
 		if err := a.confirm(ctx, "This removes "+formatObjectTotals(below.Objects, below.Bytes)+" below "+printable(below.Prefix)); err != nil {
@@ -258,7 +269,7 @@ func (a *app) removeAll(ctx context.Context, s *client.Session, p transfer.Place
 	g, removing := errgroup.WithContext(ctx)
 	g.SetLimit(maxRemovals)
 	var listed error
-	for item, err := range s.List(removing, p.Bucket, o) {
+	for item, err := range filter.items(s.List(removing, p.Bucket, o)) {
 		if listed = err; err != nil {
 			break
 		}

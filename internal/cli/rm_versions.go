@@ -68,7 +68,7 @@ func (p *purgeResult) text() string {
 }
 
 // purge deletes all versions of one key or, if recursive is set, of all keys below a prefix.
-func (a *app) purge(ctx context.Context, s *client.Session, p transfer.Place, recursive, yes bool) error {
+func (a *app) purge(ctx context.Context, s *client.Session, p transfer.Place, filter keyFilter, recursive, yes bool) error {
 	name := foci.Name{Bucket: p.Bucket, Key: p.Key}
 	done := purgeResult{Key: name.String()}
 	versions := func(ctx context.Context) iter.Seq2[client.ObjectVersion, error] { return s.Versions(ctx, name) }
@@ -76,9 +76,9 @@ func (a *app) purge(ctx context.Context, s *client.Session, p transfer.Place, re
 	if recursive {
 		done = purgeResult{Prefix: p.Bucket + "/" + p.Prefix()}
 		versions = func(ctx context.Context) iter.Seq2[client.ObjectVersion, error] {
-			return s.ListVersions(ctx, p.Bucket, client.ListVersionsOptions{Prefix: p.Prefix()})
+			return filter.versions(s.ListVersions(ctx, p.Bucket, client.ListVersionsOptions{Prefix: p.Prefix()}))
 		}
-		none = noneBelow(done.Prefix)
+		none = filter.noneSelected(p.Bucket)
 	}
 	if !yes {
 		planned := done

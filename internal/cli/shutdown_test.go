@@ -17,6 +17,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -85,7 +86,7 @@ type interruptedStore struct {
 }
 
 // Put implements transfer.Objects.
-func (s interruptedStore) Put(ctx context.Context, _ foci.Name, _ *os.File, _ int64) (int64, error) {
+func (s interruptedStore) Put(ctx context.Context, _ foci.Name, _ *os.File, _ int64, _ objmeta.Attributes) (int64, error) {
 	s.signal()
 	return 0, ctx.Err()
 }
@@ -104,7 +105,7 @@ func TestInterruptedCopy(t *testing.T) {
 	store := interruptedStore{signal: func() { cancel(signalCause(syscall.SIGINT)) }}
 	var errs bytes.Buffer
 	a := &app{stdout: io.Discard, stderr: &errs}
-	err = a.copy(ctx, transfer.Options{Objects: store, From: from, To: to, Recursive: true, Parallel: 16})
+	err = a.copy(ctx, transfer.Options{Objects: store, From: from, To: to, Recursive: true, Parallel: 16}, false)
 	if text := errs.String(); !errors.Is(err, errReported) || strings.Count(text, "\n") != 1 || !strings.Contains(text, "interrupt signal received: files in progress") {
 		t.Errorf("%v, %q", err, text)
 	}

@@ -10,16 +10,23 @@ import (
 const syncHelp = `Copy the files below SRC that are missing or different in DST. One side is foci://bucket/prefix, and
 the other is a local folder or another prefix.
 
-Files are compared by size and hash. Files over 4 MiB and objects with appends are compared by size
-and time instead: they count as equal if the sizes match and DST is not older. In a versioned bucket,
-objects of up to 4 MiB are read and compared byte by byte.
+Files of up to 4 MiB are compared by content. A larger file counts as unchanged if its size and
+modification time equal those stored with the object. If only the time differs, the content is
+compared. With --checksum, the content is compared even if the times are equal, which reads both
+sides completely. Two objects are compared by content and metadata. If only a file's time or
+permissions have changed, they are updated and the content is not copied.
+
+` + attributesHelp + `
 
 With --encrypt, an object in DST also counts as different unless it is encrypted under that key.
 
 With --delete, files that exist only in DST are removed. Nothing is removed once a folder cannot be
-read or a listing fails. Links and devices are left untouched.
+read or a listing fails. Links, devices and files that --include and --exclude do not select are left
+untouched. Local folders are removed only with --empty-folders.
 
-With --at, SRC is read as it was at that time, and a newer DST does not count as equal. DST may then
+` + filterHelp + `
+
+With --at, SRC is read as it was at that time, and equal times do not count as proof. DST may then
 be the same prefix as SRC. A key whose retained history does not reach back that far is an error,
 and is neither copied nor removed.
 
@@ -29,12 +36,15 @@ and is neither copied nor removed.
   foci sync ~/pictures foci://pictures/2026 --dry-run
   # Make the prefix mirror the folder
   foci sync ~/pictures foci://pictures/2026 --delete
+  # Upload a project without its history and logs
+  foci sync ~/project foci://code/project --exclude .git --exclude '*.log'
   # Undo all changes to a bucket in the last two hours
   foci sync foci://www foci://www --at "2h ago" --delete`
 
 func syncCommand(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
 	o := transfer.Options{Sync: true}
+	var files fileFlags
 	c := &cobra.Command{
 		Use:               "sync SRC DST",
 		Short:             "Copy new and changed files to, from or within the store",
@@ -51,6 +61,9 @@ func syncCommand(a *app) *cobra.Command {
 			if err := r.checkEncrypt(o.To); err != nil {
 				return err
 			}
+			if err := files.apply(&o); err != nil {
+				return err
+			}
 			o.Encryption = r.encrypt.Encryption
 			at, err := parseAt(c)
 			if err != nil {
@@ -64,12 +77,14 @@ func syncCommand(a *app) *cobra.Command {
 					return err
 				}
 				o.Objects = transfer.WithSource(transfer.ForSession(s), client.OpenOptions{At: at})
-				return a.copy(c.Context(), o)
+				return a.copyWith(c.Context(), s, o)
 			})
 		},
 	}
 	c.Flags().BoolVar(&o.Delete, "delete", false, "remove files and objects that exist only in DST")
 	c.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "print what would be copied and removed, and change nothing")
+	c.Flags().BoolVar(&o.Checksum, "checksum", false, "compare the content of large files even if their sizes and times match")
+	files.add(c)
 	addAt(c, "read SRC as it was at this `TIME`")
 	addParallel(c, &o.Parallel)
 	r.add(a, c)
@@ -110,7 +125,7 @@ through this machine.
 					return err
 				}
 				o.Objects = transfer.ForSession(s)
-				return a.copy(c.Context(), o)
+				return a.copyWith(c.Context(), s, o)
 			})
 		},
 	}
@@ -142,19 +157,22 @@ func checkParallel(n int) error {
 // plannedChange is the output of foci sync --dry-run --json for one file.
 type plannedChange struct {
 	Path   string `json:"path"`
-	Action string `json:"action"` // copy or remove
+	Action string `json:"action"` // copy, update or remove
 }
 
 // printingPlan wraps onFile to print each action that a dry run would take.
 func (a *app) printingPlan(onFile func(transfer.Event)) func(transfer.Event) {
 	return func(e transfer.Event) {
 		onFile(e)
-		if e.Err != nil || e.Skipped != "" {
+		if e.Err != nil || e.Skipped != "" || e.Same && !e.Updated {
 			return
 		}
 		do := plannedChange{e.Path, "copy"}
-		if e.Removed {
+		switch {
+		case e.Removed:
 			do.Action = "remove"
+		case e.Updated:
+			do.Action = "update"
 		}
 		_ = a.print(do, func() error { return a.line("%-6s %s", do.Action, printable(do.Path)) }) // A write error recurs, and is reported, when the summary is printed.
 	}

@@ -59,9 +59,10 @@ type versionLine struct {
 }
 
 // listVersions prints the versions of keys. It treats an empty result as [app.list] does.
-func (a *app) listVersions(ctx context.Context, s *client.Session, bucket string, o client.ListOptions) error {
+func (a *app) listVersions(ctx context.Context, s *client.Session, bucket string, o client.ListOptions, filter keyFilter) error {
 	found := false
-	for v, err := range s.ListVersions(ctx, bucket, client.ListVersionsOptions{Prefix: o.Prefix, Delimiter: o.Delimiter, AfterKey: o.After, Limit: o.Limit}) {
+	all := s.ListVersions(ctx, bucket, client.ListVersionsOptions{Prefix: o.Prefix, Delimiter: o.Delimiter, AfterKey: o.After, Limit: o.Limit})
+	for v, err := range filter.versions(all) {
 		if err != nil {
 			return err
 		}
@@ -73,7 +74,7 @@ func (a *app) listVersions(ctx context.Context, s *client.Session, bucket string
 	if found {
 		return nil
 	}
-	return emptyListing(s, bucket, o)
+	return emptyListing(s, bucket, o, filter)
 }
 
 func (a *app) printVersion(v *client.ObjectVersion) error {

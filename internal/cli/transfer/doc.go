@@ -6,6 +6,10 @@
 // opened as an [os.Root], so that symbolic links cannot escape it. A file gets its final name
 // only when it is complete.
 //
+// An upload stores the content type, the modification time and the permission bits as metadata, and a
+// download restores the time and the permissions. An empty object whose key ends with a slash is a
+// folder marker. The file compare.go explains when a sync skips a file.
+//
 // Run starts Options.Parallel workers and waits for them. The only lock is Copy.mu, which is
 // held while onFile runs.
 package transfer

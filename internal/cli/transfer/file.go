@@ -13,24 +13,24 @@ import (
 
 // openRegular opens a file to be copied and refuses one that is not regular. It opens the
 // file without blocking, because a named pipe may have replaced the file since the copy was planned.
-func openRegular(path string) (f *os.File, size int64, err error) {
+func openRegular(path string) (f *os.File, info os.FileInfo, err error) {
 	flags := os.O_RDONLY | syscall.O_NONBLOCK | syscall.O_NOCTTY
 	f, err = os.OpenFile(path, flags, 0)
 	switch {
 	case errors.Is(err, syscall.ENXIO):
-		return nil, 0, notRegular(path, os.ModeSocket)
+		return nil, nil, notRegular(path, os.ModeSocket)
 	case err != nil:
-		return nil, 0, err
+		return nil, nil, err
 	}
-	info, err := f.Stat()
+	info, err = f.Stat()
 	if err == nil && !info.Mode().IsRegular() {
 		err = notRegular(path, info.Mode())
 	}
 	if err != nil {
 		f.Close()
-		return nil, 0, err
+		return nil, nil, err
 	}
-	return f, info.Size(), nil
+	return f, info, nil
 }
 
 // notRegular returns the error for a source that is not a regular file.
@@ -52,6 +52,12 @@ func notRegular(path string, mode os.FileMode) error {
 // or device is written in place. A new file gets the permissions that the umask allows, and a
 // replaced file keeps its permissions.
 func Create(path string) (f *os.File, commit func(error) error, err error) {
+	return create(path, attributes{}, new(error))
+}
+
+// create is like [Create], but commit also sets the attributes a on a regular file. If the file system
+// refuses them, commit keeps the file and stores the error in *refused.
+func create(path string, a attributes, refused *error) (f *os.File, commit func(error) error, err error) {
 	info, err := os.Stat(path)
 	there := err == nil
 	if there && !info.Mode().IsRegular() {
@@ -66,14 +72,15 @@ func Create(path string) (f *os.File, commit func(error) error, err error) {
 		mode = info.Mode().Perm()
 	}
 	part := filepath.Join(filepath.Dir(path), partName())
-	if f, err = os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode); err != nil {
+	if f, err = os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode(mode)); err != nil {
 		return nil, nil, foci.Errorf(foci.Invalid, "%s: cannot create a file in its folder: %w", path, vfs.Cause(err))
 	}
 	commit = func(err error) error {
-		if there {
+		if there && !a.hasMode {
 			err = errors.Join(err, f.Chmod(mode)) // restore the bits that the umask cleared
 		}
 		if err = errors.Join(err, f.Close()); err == nil {
+			*refused = a.apply(workingFolder{}, f.Name())
 			err = os.Rename(f.Name(), path)
 		}
 		if err != nil {

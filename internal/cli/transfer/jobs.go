@@ -4,7 +4,6 @@ import (
 	"context"
 	"io/fs"
 	"iter"
-	"path/filepath"
 	"strings"
 
 	"github.com/foci-store/foci"
@@ -24,48 +23,67 @@ type job struct {
 	file   fs.FileInfo // the local file, or nil
 	to     foci.Name   // destination of a copy within the store
 	extra  bool        // the file exists only in the target and is to be removed
+
+	inTarget bool   // inTarget reports that the target of a sync has an entry with this name.
+	folder   bool   // folder reports a local directory or a folder marker.
+	implied  bool   // implied reports a folder that a sync compares, but that is neither created nor removed.
+	do       action // do, unless it is nil, replaces Copy.do for this job.
 }
 
-// uploads yields a job for each file below root, in key order. Links, devices and sockets are
-// marked as skipped, because an object cannot represent them.
-func uploads(root string, to Place) iter.Seq[job] {
-	return func(yield func(job) bool) {
-		walk(root, func(f walkResult) bool {
-			j := job{path: f.path, size: -1, err: f.err}
-			if f.err == nil {
-				j.fill(root, to, f.entry)
-				if !f.entry.Type().IsRegular() {
-					j.skip, j.err = "not a regular file", nil
+// action performs a job and returns the number of bytes copied.
+type action func(context.Context, job) (bytes int64, err error)
+
+// localJobs yields a job for each selected file and folder below root, in key order. Links, devices
+// and sockets are marked as skipped, because an object cannot represent them.
+func (o *Options) localJobs(root string, to Place) iter.Seq[job] {
+	return o.selected(func(yield func(job) bool) {
+		walk(root, "", o.Filter, func(f walkResult) bool {
+			if f.err != nil {
+				return yield(job{path: f.path, size: -1, err: f.err})
+			}
+			j := job{name: foci.Name{Bucket: to.Bucket, Key: to.Prefix() + f.rel}, path: f.path, rel: f.rel, size: -1}
+			switch {
+			case f.entry == nil:
+				j.path, j.folder = strings.TrimSuffix(f.path, "/")+"/", true
+				if j.implied = !f.empty || !o.EmptyFolders || j.name.Key == ""; !j.implied {
+					j.err = j.name.Validate()
+				}
+			case !f.entry.Type().IsRegular():
+				j.skip = "not a regular file"
+			default:
+				j.err = j.name.Validate()
+				if info, err := f.entry.Info(); err == nil {
+					j.file, j.size = info, info.Size()
 				}
 			}
 			return yield(j)
 		})
+	})
+}
+
+// selected drops the jobs that the filter does not select. It keeps the error of a failed listing.
+func (o *Options) selected(jobs iter.Seq[job]) iter.Seq[job] {
+	return func(yield func(job) bool) {
+		for j := range jobs {
+			if (j.listingFailed() || o.Filter.Selects(j.rel)) && !yield(j) {
+				return
+			}
+		}
 	}
 }
 
-// fill completes the job for a file found below root, including the name of its object.
-func (j *job) fill(root string, to Place, d fs.DirEntry) {
-	rel, err := filepath.Rel(root, j.path)
-	if err != nil {
-		j.err = err
-		return
-	}
-	j.rel = filepath.ToSlash(rel)
-	j.name = foci.Name{Bucket: to.Bucket, Key: to.Prefix() + j.rel}
-	j.err = j.name.Validate()
-	if info, err := d.Info(); err == nil {
-		j.file, j.size = info, info.Size()
-	}
-}
+// listingFailed reports whether the job stands for an error that hides an unknown number of files.
+func (j *job) listingFailed() bool { return j.err != nil && j.rel == "" }
 
 // listed yields a job for each key below a prefix. If the listing fails, the last job carries
 // the error, and the earlier jobs are still copied. An error of a single key fails only its own job.
-func listed(ctx context.Context, o Objects, from Place) iter.Seq[job] {
+// If withMeta is set, the entries include metadata.
+func listed(ctx context.Context, o Objects, from Place, withMeta bool) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		prefix := from.Prefix()
-		for item, err := range o.List(ctx, from.Bucket, prefix) {
+		for item, err := range o.List(ctx, from.Bucket, prefix, withMeta) {
 			j := job{name: foci.Name{Bucket: from.Bucket, Key: item.Key}, rel: strings.TrimPrefix(item.Key, prefix), size: item.Size, item: &item, err: err}
-			j.path = quoted(j.name.String())
+			j.path, j.folder = quoted(j.name.String()), err == nil && item.isFolder()
 			ended := err != nil && item.Key == ""
 			if ended {
 				j.path = Scheme + from.Bucket + "/" + prefix
@@ -81,9 +99,14 @@ func listed(ctx context.Context, o Objects, from Place) iter.Seq[job] {
 func downloads(jobs iter.Seq[job]) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
-			if j.err == nil {
-				j.path = j.rel
-				if j.err = safeRelative(j.path); j.err != nil {
+			if j.folder && j.rel == "" { // The marker of the prefix itself stands for the target folder.
+				j.implied = true
+			} else if j.err == nil {
+				name := j.rel
+				if j.path = j.rel; j.folder {
+					name = strings.TrimSuffix(name, "/")
+				}
+				if j.err = safeRelative(name); j.err != nil {
 					j.path = Scheme + quoted(j.name.String()) // no local path
 				}
 			}
@@ -113,6 +136,12 @@ func requireNonEmpty(jobs iter.Seq[job], o *Options) (all iter.Seq[job], stop fu
 		for j, more := first, found; more && yield(j); j, more = next() {
 		}
 	}, stop, nil
+}
+
+// sourceJobs returns the selected jobs for the prefix o.From. It works like [requireNonEmpty].
+func (o *Options) sourceJobs(ctx context.Context) (jobs iter.Seq[job], stop func(), err error) {
+	jobs, stop, err = requireNonEmpty(listed(ctx, o.Objects, o.From, o.Sync), o)
+	return o.selected(jobs), stop, err
 }
 
 func single(j job) iter.Seq[job] {

@@ -1,48 +1,69 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"iter"
+	"maps"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // Objects is the interface through which a copy accesses the store.
 type Objects interface {
-	Put(ctx context.Context, name foci.Name, f *os.File, size int64) (int64, error)
-	Get(ctx context.Context, name foci.Name, w *os.File) (int64, error)
+	// Put stores a file, or an empty object if f is nil. Metadata from [WithMeta] overrides meta.
+	Put(ctx context.Context, name foci.Name, f *os.File, size int64, meta objmeta.Attributes) (int64, error)
+	Open(ctx context.Context, name foci.Name) (Content, error)
 	// List yields the keys below a prefix, in order. An error with a key concerns only that key. An
 	// error without a key ends the listing.
-	List(ctx context.Context, bucket, prefix string) iter.Seq2[Listed, error]
+	List(ctx context.Context, bucket, prefix string, withMeta bool) iter.Seq2[Listed, error]
 	// Copy stores the content and the metadata of an object under another name.
 	Copy(ctx context.Context, from, to foci.Name) (int64, error)
+	// Mirror is like Copy, and marks the copy of a large object with the version of its source.
+	Mirror(ctx context.Context, from, to foci.Name) (int64, error)
 	// Move is like Copy, and then removes the source unless it has changed meanwhile.
 	Move(ctx context.Context, from, to foci.Name) (int64, error)
 	Remove(ctx context.Context, name foci.Name) error
-	Meta(ctx context.Context, name foci.Name) ([]byte, error)
+	// Describe edits the metadata of the version that item describes, and of no later version.
+	Describe(ctx context.Context, name foci.Name, item *Listed, edit func(*objmeta.Attributes)) error
 	// Encryption returns how the current version of an object is encrypted at rest.
 	Encryption(ctx context.Context, name foci.Name) (client.Encryption, error)
-	// Read returns the metadata and up to foci.MaxPayload+1 bytes of content.
-	Read(ctx context.Context, name foci.Name) (content, meta []byte, err error)
 	// Current returns a view that reads the current versions, even if this view reads earlier ones.
 	Current() Objects
 }
 
-// Listed is one key of a listing.
+// Content is an open object. The caller either reads it or calls Save.
+type Content interface {
+	io.ReadCloser
+	// Listed describes the open version. The result has no Hash.
+	Listed() Listed
+	// Save writes the content to f and counts it as progress.
+	Save(f *os.File) (int64, error)
+}
+
+// Listed describes one key of a listing, or an open object.
 type Listed struct {
 	Key      string
 	Size     int64
 	Modified time.Time
-	Hash     [16]byte // hash of content and metadata; zero if unknown
-	// Versioned reports that the entry is from a versioned bucket or from an earlier time. Its Hash is
-	// then missing or specific to one version, so different hashes do not imply different content.
-	Versioned bool
+	Hash     [16]byte // Hash is as in [client.Item]: different hashes do not imply different content.
+	Meta     []byte
+	Appends  int
+
+	Version, Written foci.Version // Version and Written are as in [client.Info].
+	VersionID        client.VersionID
 }
+
+// isFolder reports whether the object is a folder marker: an empty object whose key ends with a slash.
+func (l *Listed) isFolder() bool { return l.Size == 0 && strings.HasSuffix(l.Key, "/") }
 
 // ForSession returns an Objects that uses the session s.
 func ForSession(s *client.Session) Objects { return session{s: s} }
@@ -74,58 +95,81 @@ func GetOptionsFor(o client.OpenOptions) client.GetOptions {
 
 type session struct {
 	s    *client.Session
-	meta []byte // metadata to store; if nil, uploads get none and copies keep the source's
+	meta []byte // metadata to store; if nil, copies keep the source's
 
-	source client.OpenOptions // the versions that Get, List and Copy read
+	source client.OpenOptions // the versions that Open, List and Copy read
 
 	progress *Progress // nil if progress is not tracked
 }
 
-func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64) (int64, error) {
-	if o.progress == nil {
-		res, err := o.s.Put(ctx, n, f, size, PutOptionsFor(o.meta))
-		return res.Size, err
+func (o session) Put(ctx context.Context, n foci.Name, f *os.File, size int64, meta objmeta.Attributes) (int64, error) {
+	given := objmeta.Decode(o.meta)
+	meta.ContentType = cmp.Or(given.ContentType, meta.ContentType)
+	if meta.Metadata == nil {
+		meta.Metadata = map[string]string{}
 	}
-	counted := o.progress.begin(f, size)
-	res, err := o.s.Put(ctx, n, counted.reader(), size, PutOptionsFor(o.meta))
-	counted.end(err)
+	maps.Copy(meta.Metadata, given.Metadata)
+	var options client.PutOptions
+	if meta.ContentType != "" || len(meta.Metadata) > 0 {
+		options.Meta = meta.Encode
+	}
+	var res client.Result
+	var err error
+	switch {
+	case f == nil:
+		res, err = o.s.Put(ctx, n, strings.NewReader(""), 0, options)
+	case o.progress == nil:
+		res, err = o.s.Put(ctx, n, f, size, options)
+	default:
+		counted := o.progress.begin(f, size)
+		res, err = o.s.Put(ctx, n, counted.reader(), size, options)
+		counted.end(err)
+	}
 	return res.Size, err
 }
 
-func (o session) Get(ctx context.Context, n foci.Name, w *os.File) (int64, error) {
-	obj, err := o.s.Get(ctx, n, GetOptionsFor(o.source))
+func (o session) Open(ctx context.Context, n foci.Name) (Content, error) {
+	r, err := o.s.Get(ctx, n, GetOptionsFor(o.source))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	defer obj.Close()
-	if o.progress == nil {
-		return obj.WriteTo(w)
+	return openObject{r, o.progress}, nil
+}
+
+type openObject struct {
+	*client.Reader
+	progress *Progress
+}
+
+func (r openObject) Listed() Listed {
+	return Listed{
+		Key: r.Name.Key, Size: r.Size, Modified: time.Unix(0, r.Written.Time), Meta: r.Meta, Appends: r.Appends,
+		Version: r.Version, Written: r.Written, VersionID: r.VersionID,
 	}
-	counted := o.progress.begin(w, obj.Size)
-	size, err := obj.WriteTo(counted)
+}
+
+func (r openObject) Save(f *os.File) (int64, error) {
+	if r.progress == nil {
+		return r.WriteTo(f)
+	}
+	counted := r.progress.begin(f, r.Size)
+	size, err := r.WriteTo(counted)
 	counted.end(err)
 	return size, err
 }
 
-func (o session) List(ctx context.Context, bucket, prefix string) iter.Seq2[Listed, error] {
+func (o session) List(ctx context.Context, bucket, prefix string, withMeta bool) iter.Seq2[Listed, error] {
 	return func(yield func(Listed, error) bool) {
-		versioned := !o.source.At.IsZero() || o.s.Client().Bucket(bucket).Versioning != client.VersioningOff
-		for item, err := range o.s.List(ctx, bucket, client.ListOptions{Prefix: prefix, At: o.source.At}) {
-			if !yield(Listed{item.Key, item.Size, item.Modified, item.Hash, versioned}, err) {
+		for i, err := range o.s.List(ctx, bucket, client.ListOptions{Prefix: prefix, At: o.source.At, Meta: withMeta}) {
+			item := Listed{
+				Key: i.Key, Size: i.Size, Modified: i.Modified, Hash: i.Hash, Meta: i.Meta, Appends: i.Appends,
+				Version: i.Version, Written: i.Written, VersionID: i.VersionID,
+			}
+			if !i.Removed && !yield(item, err) {
 				return
 			}
 		}
 	}
-}
-
-func (o session) Read(ctx context.Context, n foci.Name) (content, meta []byte, err error) {
-	obj, err := o.s.Get(ctx, n, GetOptionsFor(o.source))
-	if err != nil {
-		return nil, nil, err
-	}
-	defer obj.Close()
-	content, err = io.ReadAll(io.LimitReader(obj, foci.MaxPayload+1))
-	return content, obj.Meta, err
 }
 
 func (o session) Current() Objects {
@@ -134,6 +178,14 @@ func (o session) Current() Objects {
 }
 
 func (o session) Copy(ctx context.Context, from, to foci.Name) (int64, error) {
+	return o.copy(ctx, from, to, false)
+}
+
+func (o session) Mirror(ctx context.Context, from, to foci.Name) (int64, error) {
+	return o.copy(ctx, from, to, true)
+}
+
+func (o session) copy(ctx context.Context, from, to foci.Name, mark bool) (int64, error) {
 	obj, err := o.s.Open(ctx, from, o.source)
 	if err != nil {
 		return 0, err
@@ -146,6 +198,12 @@ func (o session) Copy(ctx context.Context, from, to foci.Name) (int64, error) {
 			return 0, errSame
 		case err != nil && foci.KindOf(err) != foci.NotFound:
 			return 0, err
+		}
+	}
+	if info := obj.Info(); mark && o.meta == nil && info.Size > foci.MaxPayload {
+		marked, err := editMeta(reserved.CopiedMeta(info.Meta), func(a *objmeta.Attributes) { a.CopyOf = info.Written.String() })
+		if err == nil { // Otherwise the copy has the source's metadata without the mark.
+			o.meta = marked
 		}
 	}
 	return o.copyTo(ctx, obj, to)
@@ -200,9 +258,20 @@ func (o session) Remove(ctx context.Context, n foci.Name) error {
 	return err
 }
 
-func (o session) Meta(ctx context.Context, n foci.Name) ([]byte, error) {
-	info, err := o.s.Stat(ctx, n)
-	return info.Meta, err
+func (o session) Describe(ctx context.Context, n foci.Name, item *Listed, edit func(*objmeta.Attributes)) error {
+	id := item.VersionID
+	if id == client.NullVersion { // Unlike the ID null, the version cannot select content that is written later.
+		id = client.VersionID(item.Version.String())
+	}
+	unversioned := o.s.Client().Bucket(n.Bucket).Versioning == client.VersioningOff
+	_, err := o.s.SetMeta(ctx, n, id, func(old []byte) ([]byte, error) {
+		return editMeta(old, func(a *objmeta.Attributes) {
+			if edit(a); unversioned { // The object is written again, which must not restart its lifecycle.
+				a.KeepAge(&client.Info{Name: n, Written: item.Written})
+			}
+		})
+	})
+	return err
 }
 
 func (o session) Encryption(ctx context.Context, n foci.Name) (client.Encryption, error) {

@@ -56,6 +56,30 @@ func ParsePlace(s string) (Place, error) {
 	return p, nil
 }
 
+// String formats the place for a message.
+func (p Place) String() string {
+	if p.Remote {
+		return Scheme + quoted(p.Bucket+"/"+p.Key)
+	}
+	return p.Path
+}
+
+// join treats p as a folder and returns the place of name in it. A folder's name ends with a slash.
+func (p Place) join(name string) Place {
+	switch {
+	case p.Remote:
+		p.Key = p.Prefix() + name
+	case p.endsWithSlash():
+		p.Path += name
+	default:
+		p.Path += "/" + name
+	}
+	return p
+}
+
+// endsWithSlash reports whether a local path is written as a folder.
+func (p Place) endsWithSlash() bool { return strings.HasSuffix(filepath.ToSlash(p.Path), "/") }
+
 // Prefix returns the place as a key prefix, which is empty or ends with a slash.
 func (p Place) Prefix() string {
 	if p.Key == "" || strings.HasSuffix(p.Key, "/") {
@@ -76,7 +100,7 @@ func (p Place) keyFor(localPath string) string {
 // or, if p is a folder, a file inside p.
 func (p Place) fileFor(key string) (string, error) {
 	info, err := os.Stat(p.Path)
-	folder := strings.HasSuffix(filepath.ToSlash(p.Path), "/") || err == nil && info.IsDir()
+	folder := p.endsWithSlash() || err == nil && info.IsDir()
 	if !folder {
 		return p.Path, nil
 	}
@@ -94,7 +118,7 @@ func safeRelative(rel string) error {
 		return foci.Errorf(foci.Invalid, "the key %s; download the object with foci get KEY -o FILE", why)
 	}
 	if rel == "" || strings.HasSuffix(rel, "/") {
-		return refuse("names a folder, not a file")
+		return refuse("names a folder, but the object has content")
 	}
 	if strings.IndexByte(rel, 0) >= 0 {
 		return refuse("contains a NUL byte")

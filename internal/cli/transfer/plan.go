@@ -3,6 +3,8 @@ package transfer
 import (
 	"context"
 	"os"
+	"path"
+	"path/filepath"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -21,6 +23,15 @@ type Options struct {
 	Parallel  int   // number of files copied concurrently
 	// Encryption, unless it is zero, makes Sync replace the objects in To that are encrypted differently.
 	Encryption client.Encryption
+
+	More     []Place // More lists further sources. With several sources, To is a folder.
+	Filter   Filter  // Filter selects the files to copy and, with Delete, the files to remove.
+	Checksum bool    // Checksum makes Sync compare the content of large files even if their times match.
+	// NoPreserve makes the copy neither store nor restore modification times and permissions.
+	NoPreserve bool
+	// EmptyFolders makes an upload store a marker for each empty folder. With Delete, it makes a
+	// download remove the folders that the source does not have.
+	EmptyFolders bool
 }
 
 // ArgumentError reports an invalid source or target.
@@ -39,6 +50,8 @@ func New(ctx context.Context, o Options) (*Copy, error) {
 	c := &Copy{parallel: o.Parallel}
 	var err error
 	switch {
+	case len(o.More) > 0:
+		err = c.planSources(ctx, &o)
 	case o.Sync && o.From.Remote && o.To.Remote:
 		err = c.planSyncWithin(ctx, &o)
 	case o.Sync:
@@ -57,24 +70,33 @@ func New(ctx context.Context, o Options) (*Copy, error) {
 	return c, err
 }
 
-func (c *Copy) planUpload(o *Options) error {
-	info, err := os.Stat(o.From.Path)
+// statSource describes a local source, and fails if the source cannot be copied.
+func (o *Options) statSource(path string) (os.FileInfo, error) {
+	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case info.IsDir() && !o.Recursive:
-		return badArgument("%s is a folder; use -r to copy folders", o.From.Path)
+		return nil, badArgument("%s is a folder; use -r to copy folders", path)
 	case !info.IsDir() && !info.Mode().IsRegular():
-		return notRegular(o.From.Path, info.Mode())
+		return nil, notRegular(path, info.Mode())
 	}
-	c.do = upload(o.Objects)
+	return info, nil
+}
+
+func (c *Copy) planUpload(o *Options) error {
+	info, err := o.statSource(o.From.Path)
+	if err != nil {
+		return err
+	}
+	c.do = o.upload
 	if info.IsDir() {
-		c.jobs = uploads(o.From.Path, o.To)
+		c.jobs = o.localJobs(o.From.Path, o.To)
 		return nil
 	}
-	j := job{name: foci.Name{Bucket: o.To.Bucket, Key: o.To.keyFor(o.From.Path)}, path: o.From.Path, size: info.Size()}
+	j := job{name: foci.Name{Bucket: o.To.Bucket, Key: o.To.keyFor(o.From.Path)}, path: o.From.Path, rel: filepath.Base(o.From.Path), size: info.Size()}
 	j.err = j.name.Validate()
-	c.jobs = single(j)
+	c.jobs = o.selected(single(j))
 	return nil
 }
 
@@ -87,14 +109,14 @@ func (c *Copy) planDownload(o *Options) error {
 	if err != nil {
 		return err
 	}
-	c.do = downloadTo(o.Objects)
-	c.jobs = single(job{name: name, path: file, size: -1})
+	c.do = o.downloadOne
+	c.jobs = o.selected(single(job{name: name, path: file, rel: path.Base(name.Key), size: -1}))
 	return nil
 }
 
 // planFolder plans the download of all keys below a prefix.
 func (c *Copy) planFolder(ctx context.Context, o *Options) error {
-	jobs, stop, err := requireNonEmpty(downloads(listed(ctx, o.Objects, o.From)), o)
+	jobs, stop, err := o.sourceJobs(ctx)
 	if err != nil {
 		return err
 	}
@@ -103,7 +125,7 @@ func (c *Copy) planFolder(ctx context.Context, o *Options) error {
 		stop()
 		return err
 	}
-	c.do, c.jobs, c.closeTarget = download(o.Objects, root), jobs, root.Close
+	c.do, c.jobs, c.closers = o.download(root), downloads(jobs), []func() error{root.Close}
 	return nil
 }
 
@@ -113,16 +135,4 @@ func openTarget(path string) (*os.Root, error) {
 		return nil, err
 	}
 	return os.OpenRoot(path)
-}
-
-// downloadTo returns a function that copies one object to the file that the user named.
-func downloadTo(o Objects) func(context.Context, job) (int64, error) {
-	return func(ctx context.Context, j job) (int64, error) {
-		f, commit, err := Create(j.path)
-		if err != nil {
-			return 0, err
-		}
-		n, err := o.Get(ctx, j.name, f)
-		return n, commit(err)
-	}
 }

@@ -3,14 +3,13 @@ package transfer
 import (
 	"context"
 	"errors"
-	"io/fs"
 	"iter"
-	"os"
-	"path"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // Summary holds the totals of a finished copy.
@@ -22,6 +21,9 @@ type Summary struct {
 	Skipped int64         `json:"skipped"`
 	Errors  int64         `json:"errors"`
 	Took    time.Duration `json:"took_ns"`
+
+	Updated int64 `json:"updated,omitempty"` // Updated counts the files among Same that got a new time or new permissions.
+	Folders int64 `json:"folders,omitempty"` // Folders counts the folder markers that were uploaded, or downloaded as folders.
 }
 
 // Event reports the outcome for one file: copied, removed, skipped or failed.
@@ -31,15 +33,34 @@ type Event struct {
 	Removed bool   // the file was removed because the source does not have it
 	Skipped string // reason for skipping the file, or ""
 	Err     error  // why the file was not copied
+
+	Same    bool  // Same reports that the content was up to date. The event then has Updated or Warning set.
+	Updated bool  // Updated reports that only the time or the permissions were copied.
+	Warning error // Warning is a problem that did not affect the content, or nil.
 }
+
+// An action returns one of these errors if it has succeeded without copying anything.
+var (
+	errSame     = errors.New("nothing to copy")
+	errUpdated  = errors.New("only the attributes were copied")
+	errNoChange = errors.New("the folder needs no change") // errNoChange is not counted in the summary.
+)
+
+// warning is the error of an action that has succeeded despite a problem.
+type warning struct {
+	outcome error // outcome is nil if the file was copied, and otherwise errSame.
+	problem error
+}
+
+func (w *warning) Error() string { return w.problem.Error() }
 
 // Copy copies the files of a plan, several at a time, and continues if a file fails.
 type Copy struct {
-	jobs        iter.Seq[job]
-	do          func(context.Context, job) (bytes int64, err error)
-	closeTarget func() error // nil if no folder is open
-	parallel    int
-	onFile      func(Event)
+	jobs     iter.Seq[job]
+	do       action
+	closers  []func() error // closers close the target folders.
+	parallel int
+	onFile   func(Event)
 
 	mu    sync.Mutex // guards the fields below, and is held while onFile runs
 	sum   Summary
@@ -60,17 +81,29 @@ func (c *Copy) Run(ctx context.Context, onFile func(Event)) (Summary, error) {
 			}
 		})
 	}
+	var extraFolders []job
 	for j := range c.jobs {
 		if ctx.Err() != nil {
 			c.finish(job{path: "interrupted"}, 0, context.Cause(ctx))
 			break
 		}
-		queue <- j
+		switch {
+		case j.implied:
+		case j.extra && j.folder && j.item == nil: // A local folder can be removed only after its files.
+			extraFolders = append(extraFolders, j)
+		default:
+			queue <- j
+		}
 	}
 	close(queue)
 	workers.Wait()
-	if c.closeTarget != nil {
-		_ = c.closeTarget() // write errors were already reported when each file was closed
+	for _, j := range slices.Backward(extraFolders) {
+		if ctx.Err() == nil {
+			c.runJob(ctx, j)
+		}
+	}
+	for _, closeTarget := range c.closers {
+		_ = closeTarget() // write errors were already reported when each file was closed
 	}
 	c.sum.Took = time.Since(began)
 	return c.sum, c.first
@@ -85,10 +118,13 @@ func (c *Copy) runJob(ctx context.Context, j job) {
 		c.finish(j, 0, j.err)
 		return
 	}
+	if j.do == nil {
+		j.do = c.do
+	}
 	var n int64
 	var err error
 	for range maxAttempts {
-		n, err = c.do(ctx, j)
+		n, err = j.do(ctx, j)
 		if err == nil || ctx.Err() != nil || !isTransient(err) {
 			break
 		}
@@ -107,12 +143,24 @@ func isTransient(err error) bool {
 func (c *Copy) finish(j job, n int64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := Event{Path: j.path, Err: err, Removed: j.extra}
+	e := Event{Path: j.path, Removed: j.extra}
+	if w, ok := errors.AsType[*warning](err); ok {
+		err, e.Warning = w.outcome, w.problem
+	}
 	switch {
+	case errors.Is(err, errNoChange):
+		return
+	case errors.Is(err, errUpdated):
+		c.sum.Same++
+		c.sum.Updated++
+		e.Same, e.Updated = true, true
 	case errors.Is(err, errSame):
 		c.sum.Same++
-		return
+		if e.Same = true; e.Warning == nil {
+			return
+		}
 	case err != nil:
+		e.Err = err
 		c.sum.Errors++
 		if c.first == nil {
 			c.first = err
@@ -122,6 +170,8 @@ func (c *Copy) finish(j job, n int64, err error) {
 		e.Skipped = j.skip
 	case j.extra:
 		c.sum.Removed++
+	case j.folder && j.to == foci.Name{}: // Within the store, a marker is copied like any object.
+		c.sum.Folders++
 	default:
 		c.sum.Files++
 		c.sum.Bytes += n
@@ -130,44 +180,19 @@ func (c *Copy) finish(j job, n int64, err error) {
 	c.onFile(e)
 }
 
-// upload returns a function that copies one local file into the store.
-func upload(o Objects) func(context.Context, job) (int64, error) {
-	return func(ctx context.Context, j job) (int64, error) {
-		f, size, err := openRegular(j.path)
-		if err != nil {
-			return 0, err
-		}
-		defer f.Close()
-		return o.Put(ctx, j.name, f, size)
+// upload copies one local file into the store, or stores the marker of an empty folder.
+func (o *Options) upload(ctx context.Context, j job) (int64, error) {
+	if j.folder {
+		return o.Objects.Put(ctx, j.name, nil, 0, objmeta.Attributes{})
 	}
-}
-
-// download returns a function that copies one object to a file below target. Because target is an
-// [os.Root], symbolic links cannot redirect the write outside it. The file gets its final name only
-// when it is complete.
-func download(o Objects, target *os.Root) func(context.Context, job) (int64, error) {
-	return func(ctx context.Context, j job) (n int64, err error) {
-		dir := path.Dir(j.path)
-		if err := target.MkdirAll(dir, 0o755); err != nil {
-			return 0, err
-		}
-		part := path.Join(dir, partName())
-		f, err := target.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
-		if err != nil {
-			return 0, err
-		}
-		defer func() {
-			if err != nil {
-				_ = target.Remove(part)
-			}
-		}()
-		n, err = o.Get(ctx, j.name, f)
-		if err = errors.Join(err, f.Close()); err != nil {
-			return n, err
-		}
-		if info, e := target.Lstat(j.path); e == nil && info.IsDir() {
-			return n, &fs.PathError{Op: "write", Path: j.path, Err: errors.New("is a folder: another key uses this name as a prefix")}
-		}
-		return n, target.Rename(part, j.path)
+	f, info, err := openRegular(j.path)
+	if err != nil {
+		return 0, err
 	}
+	defer f.Close()
+	meta := objmeta.Attributes{ContentType: contentType(j.path, j.name.Key)}
+	if !o.NoPreserve {
+		attributesOf(info).addTo(&meta, info.Size())
+	}
+	return o.Objects.Put(ctx, j.name, f, info.Size(), meta)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -45,7 +46,7 @@ func (m *memory) failure(n foci.Name) error {
 	return err
 }
 
-func (m *memory) Put(_ context.Context, n foci.Name, f *os.File, _ int64) (int64, error) {
+func (m *memory) Put(_ context.Context, n foci.Name, f *os.File, _ int64, _ objmeta.Attributes) (int64, error) {
 	b, err := io.ReadAll(f)
 	if err != nil {
 		return 0, err
@@ -59,14 +60,29 @@ func (m *memory) Put(_ context.Context, n foci.Name, f *os.File, _ int64) (int64
 	return int64(len(b)), nil
 }
 
-func (m *memory) Get(_ context.Context, n foci.Name, w *os.File) (int64, error) {
+func (m *memory) Open(_ context.Context, n foci.Name) (Content, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.failure(n); err != nil {
-		return 0, err
-	}
-	k, err := io.WriteString(w, m.content[n])
-	return int64(k), err
+	return memoryContent{strings.NewReader(m.content[n]), n.Key, m.failure(n)}, nil
+}
+
+// memoryContent is an open object whose Save fails with err after it has written the content.
+type memoryContent struct {
+	*strings.Reader
+	key string
+	err error
+}
+
+func (c memoryContent) Close() error   { return nil }
+func (c memoryContent) Listed() Listed { return Listed{Key: c.key, Size: c.Size()} }
+
+func (c memoryContent) Save(f *os.File) (int64, error) {
+	n, err := c.WriteTo(f)
+	return n, errors.Join(err, c.err)
+}
+
+func (m *memory) Mirror(ctx context.Context, from, to foci.Name) (int64, error) {
+	return m.Copy(ctx, from, to)
 }
 
 func (m *memory) Copy(_ context.Context, from, to foci.Name) (int64, error) {
@@ -84,12 +100,6 @@ func (m *memory) Move(ctx context.Context, from, to foci.Name) (int64, error) {
 	return n, m.Remove(ctx, from)
 }
 
-func (m *memory) Read(_ context.Context, n foci.Name) (content, meta []byte, err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return []byte(m.content[n]), nil, nil
-}
-
 func (m *memory) Current() Objects { return m }
 
 func (m *memory) Remove(_ context.Context, n foci.Name) error {
@@ -103,9 +113,11 @@ func (m *memory) Encryption(context.Context, foci.Name) (client.Encryption, erro
 	return client.Encryption{}, nil
 }
 
-func (m *memory) Meta(context.Context, foci.Name) ([]byte, error) { return nil, nil }
+func (m *memory) Describe(context.Context, foci.Name, *Listed, func(*objmeta.Attributes)) error {
+	return errors.ErrUnsupported
+}
 
-func (m *memory) List(_ context.Context, bucket, prefix string) iter.Seq2[Listed, error] {
+func (m *memory) List(_ context.Context, bucket, prefix string, _ bool) iter.Seq2[Listed, error] {
 	return func(yield func(Listed, error) bool) {
 		m.mu.Lock()
 		all := maps.Clone(m.content) // as of one moment
@@ -121,6 +133,20 @@ func (m *memory) List(_ context.Context, bucket, prefix string) iter.Seq2[Listed
 		}
 	}
 }
+
+// uploads yields a job for each file below root.
+func uploads(root string, to Place) iter.Seq[job] {
+	return func(yield func(job) bool) {
+		for j := range new(Options).localJobs(root, to) {
+			if !j.folder && !yield(j) {
+				return
+			}
+		}
+	}
+}
+
+func upload(o Objects) action                  { return (&Options{Objects: o}).upload }
+func download(o Objects, root *os.Root) action { return (&Options{Objects: o}).download(root) }
 
 // runCopy runs jobs and returns the summary and one line for each file that was
 // not copied.
@@ -167,7 +193,7 @@ func TestCopyThereAndBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	sum, said = runCopy(t.Context(), downloads(listed(t.Context(), store, Place{Remote: true, Bucket: "bkt", Key: "in/"})), download(store, root))
+	sum, said = runCopy(t.Context(), downloads(listed(t.Context(), store, Place{Remote: true, Bucket: "bkt", Key: "in/"}, false)), download(store, root))
 	if sum.Files != 4 || sum.Errors != 0 {
 		t.Fatalf("down: %v\n%s", sum, said)
 	}
@@ -236,7 +262,7 @@ func TestCopyStaysInTarget(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	sum, said := runCopy(t.Context(), downloads(listed(t.Context(), store, Place{Bucket: "bkt"})), download(store, root))
+	sum, said := runCopy(t.Context(), downloads(listed(t.Context(), store, Place{Bucket: "bkt"}, false)), download(store, root))
 	if sum.Files != 3 || sum.Errors != int64(len(bad)) {
 		t.Fatalf("%v\n%s", sum, said)
 	}
@@ -261,7 +287,7 @@ func TestCopyLeavesNoHalfFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer root.Close()
-	sum, said := runCopy(t.Context(), downloads(listed(t.Context(), store, Place{Bucket: "bkt"})), download(store, root))
+	sum, said := runCopy(t.Context(), downloads(listed(t.Context(), store, Place{Bucket: "bkt"}, false)), download(store, root))
 	if sum.Errors != 2 || sum.Files != 0 {
 		t.Fatalf("%v\n%s", sum, said)
 	}

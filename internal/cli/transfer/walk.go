@@ -8,29 +8,30 @@ import (
 	"strings"
 )
 
-// walkResult is one result of a walk: an entry that is not a directory, or the error from reading a
-// directory.
+// walkResult is one result of a walk: an entry, or the error from reading a directory.
 type walkResult struct {
 	path  string
-	entry fs.DirEntry // nil if err is set
+	rel   string      // rel is the relative path with slashes. For a directory, it ends with a slash.
+	entry fs.DirEntry // entry is nil for a directory and for an error.
+	empty bool        // empty reports that a directory has no entries.
 	err   error
 }
 
-// walk calls yield for each entry below folder until yield returns false. Entries come in key
-// order (a.txt before a/b), so that they can be merged with a listing. Only folder itself may be
-// a symbolic link; other links are not followed.
-func walk(folder string, yield func(walkResult) bool) (more bool) {
+// walk calls yield for folder and for each entry below it until yield returns false. Entries come in key
+// order (a.txt, a/, a/b), so that they can be merged with a listing. Only folder itself may be a symbolic
+// link; other links are not followed. Directories that the filter excludes are not read.
+func walk(folder, rel string, filter Filter, yield func(walkResult) bool) (more bool) {
 	entries, err := os.ReadDir(folder)
-	if err != nil && !yield(walkResult{path: folder, err: err}) {
+	if !yield(walkResult{path: folder, rel: rel, empty: len(entries) == 0, err: err}) {
 		return false
 	}
 	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(keyPart(a), keyPart(b)) })
 	for _, e := range entries {
-		path := filepath.Join(folder, e.Name())
+		path, rel := filepath.Join(folder, e.Name()), rel+keyPart(e)
 		if e.IsDir() {
-			more = walk(path, yield)
+			more = filter.Excludes(rel) || walk(path, rel, filter, yield)
 		} else {
-			more = yield(walkResult{path: path, entry: e})
+			more = yield(walkResult{path: path, rel: rel, entry: e})
 		}
 		if !more {
 			return false

@@ -1,36 +1,37 @@
 package transfer
 
 import (
-	"bytes"
 	"context"
 	"iter"
 	"path"
 	"strings"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // planWithin plans a copy or move within the store.
 func (c *Copy) planWithin(ctx context.Context, o *Options) error {
 	c.do = func(ctx context.Context, j job) (int64, error) {
-		if o.Move {
+		switch {
+		case j.extra:
+			return 0, o.Objects.Remove(ctx, j.name)
+		case o.Move:
 			return o.Objects.Move(ctx, j.name, j.to)
 		}
 		return o.Objects.Copy(ctx, j.name, j.to)
 	}
 	if !o.Recursive {
-		j := job{name: foci.Name{Bucket: o.From.Bucket, Key: o.From.Key}, to: foci.Name{Bucket: o.To.Bucket, Key: o.To.keyFor(path.Base(o.From.Key))}, size: -1}
+		j := job{name: foci.Name{Bucket: o.From.Bucket, Key: o.From.Key}, to: foci.Name{Bucket: o.To.Bucket, Key: o.To.keyFor(path.Base(o.From.Key))}, rel: path.Base(o.From.Key), size: -1}
 		if err := o.checkWithin(&j); err != nil {
 			return &ArgumentError{err}
 		}
-		c.jobs = single(j)
+		c.jobs = o.selected(single(j))
 		return nil
 	}
 	if o.From.contains(o.To) && !o.inPlace() {
 		return badArgument("DST is inside SRC, so the copy would never end: choose a DST outside SRC")
 	}
-	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o)
+	jobs, _, err := o.sourceJobs(ctx)
 	c.jobs = o.renamed(jobs)
 	return err
 }
@@ -40,8 +41,8 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 	if (o.From.contains(o.To) || o.To.contains(o.From)) && !o.inPlace() {
 		return badArgument("SRC and DST overlap: choose two separate prefixes, or restore one prefix in place with --at")
 	}
-	jobs, _, err := requireNonEmpty(listed(ctx, o.Objects, o.From), o)
-	c.jobs = merge(o.renamed(jobs), listed(ctx, o.Objects.Current(), o.To), o.Delete)
+	jobs, _, err := o.sourceJobs(ctx)
+	c.jobs = merge(o.renamed(jobs), o.targetObjects(ctx), o.Delete)
 	c.do = func(ctx context.Context, j job) (int64, error) {
 		same, err := o.sameObject(ctx, &j)
 		if err == nil && same {
@@ -51,39 +52,16 @@ func (c *Copy) planSyncWithin(ctx context.Context, o *Options) error {
 		case err != nil:
 			return 0, err
 		case same:
+			o.markCopy(ctx, &j)
 			return 0, errSame
 		case o.DryRun:
 			return j.size, nil
 		case j.extra:
 			return 0, o.Objects.Remove(ctx, j.name)
 		}
-		return o.Objects.Copy(ctx, j.name, j.to)
+		return o.Objects.Mirror(ctx, j.name, j.to)
 	}
 	return err
-}
-
-// sameObject reports whether a sync within the store may skip an object. It applies the rules of
-// [sameContent], and also compares the metadata of small objects.
-func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
-	source, target := j.item, j.target
-	hashed, large := source.Hash != [16]byte{}, source.Size > foci.MaxPayload
-	switch {
-	case target == nil || source.Size != target.Size:
-		return false, nil
-	case hashed && source.Hash == target.Hash, o.inPlace() && source.Modified.Equal(target.Modified):
-		return true, nil
-	case large:
-		return !o.Past && !target.Modified.Before(source.Modified), nil
-	}
-	want, wantMeta, err := o.Objects.Read(ctx, j.name)
-	if err != nil {
-		return false, err
-	}
-	got, gotMeta, err := o.Objects.Current().Read(ctx, j.to)
-	if foci.KindOf(err) == foci.NotFound {
-		return false, nil
-	}
-	return err == nil && bytes.Equal(got, want) && bytes.Equal(reserved.CopiedMeta(gotMeta), reserved.CopiedMeta(wantMeta)), err
 }
 
 // inPlace reports whether the copy restores a prefix onto itself.
@@ -98,7 +76,10 @@ func (p Place) contains(other Place) bool {
 func (o *Options) renamed(jobs iter.Seq[job]) iter.Seq[job] {
 	return func(yield func(job) bool) {
 		for j := range jobs {
-			if j.err == nil {
+			switch {
+			case j.folder && j.rel == "" && o.To.Key == "": // The top level of a bucket has no marker.
+				j.extra, j.implied = o.Move, !o.Move
+			case j.err == nil:
 				j.to = foci.Name{Bucket: o.To.Bucket, Key: o.To.Prefix() + j.rel}
 				j.err = o.checkWithin(&j)
 			}

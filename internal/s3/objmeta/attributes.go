@@ -47,6 +47,10 @@ type Attributes struct {
 	// WrittenFor is a checksum of the name of the object for which Written was set, or zero.
 	WrittenFor uint32 `json:"written_for,omitempty"`
 
+	// CopyOf is the Written version of an object that had the same content. Only foci sync sets and
+	// reads it, to avoid comparing large objects again.
+	CopyOf string `json:"copy_of,omitempty"`
+
 	// Only earlier releases set Version and Key; see package oldversions.
 	Version string `json:"version,omitempty"`  // the S3 version ID; empty for the null version
 	Key     []byte `json:"long_key,omitempty"` // the object's key, if it is too long for the name of its version record

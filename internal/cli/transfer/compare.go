@@ -1,0 +1,209 @@
+package transfer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/reserved"
+)
+
+// This file decides whether a sync may skip a file. Different sizes always mean different content. If
+// the sizes match, the sync looks for cheap evidence of equal content:
+//
+//  1. A small file has the hash that the listing reports for the object.
+//  2. A large file has the object's modification time.
+//  3. Two objects have the same hash, or one is large and is marked as a copy of the other.
+//
+// Missing evidence proves nothing, because encrypted, multipart, appended and versioned objects have no
+// comparable hash. So the sync then compares the bytes. If large content turns out to be equal, the sync
+// records the evidence in the target, so that the next sync does not read the content again.
+
+// isLarge reports whether an object is too large to compare its content in every sync.
+func (l *Listed) isLarge() bool { return l.Size > foci.MaxPayload }
+
+// sameContent reports whether the file at path and the object j.item have the same content. If it reads
+// the object, it updates j.item to describe the version that was read.
+func (o *Options) sameContent(ctx context.Context, j *job, path string) (bool, error) {
+	if j.file.Size() != j.item.Size {
+		return false, nil
+	}
+	// Versions from different times may record the same modification time, so --at does not trust it.
+	if a, _ := j.item.restored(); j.item.isLarge() && !o.Checksum && !o.Past && sameTime(j.file.ModTime(), a.mtime) {
+		return true, nil
+	}
+	f, _, err := openRegular(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	var local io.Reader = f
+	if !j.item.isLarge() && j.item.Hash != [16]byte{} {
+		content, err := io.ReadAll(io.LimitReader(f, foci.MaxPayload+1))
+		if err != nil || record.ContentHash(record.OpPut, false, j.item.Meta, content) == j.item.Hash {
+			return err == nil, err
+		}
+		local = bytes.NewReader(content)
+	}
+	return hasContent(ctx, o.Objects, j.name, j.item, local)
+}
+
+// sameObject reports whether the objects j.item and j.target have the same content and metadata. If it
+// reads the objects, it updates both entries to describe the versions that were read.
+func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
+	source, target := j.item, j.target
+	switch {
+	case target == nil || source.Size != target.Size:
+		return false, nil
+	case source.Hash != [16]byte{} && source.Hash == target.Hash, o.inPlace() && source.Modified.Equal(target.Modified):
+		return true, nil
+	case !bytes.Equal(comparableMeta(source.Meta), comparableMeta(target.Meta)):
+		return false, nil
+	case source.isLarge() && !o.Checksum && knownCopies(source, target):
+		return true, nil
+	}
+	content, err := o.Objects.Open(ctx, j.name)
+	if err != nil {
+		return false, err
+	}
+	defer content.Close()
+	*source = content.Listed()
+	return hasContent(ctx, o.Objects.Current(), j.to, target, content)
+}
+
+// knownCopies reports whether one of two objects of equal size is marked as a copy of the other.
+func knownCopies(a, b *Listed) bool {
+	return objmeta.Decode(a.Meta).CopyOf == b.Written.String() || objmeta.Decode(b.Meta).CopyOf == a.Written.String()
+}
+
+// comparableMeta returns metadata without the fields in which a copy differs from its source.
+func comparableMeta(meta []byte) []byte {
+	meta = reserved.CopiedMeta(meta)
+	if plain, err := editMeta(meta, func(a *objmeta.Attributes) { a.CopyOf = "" }); err == nil {
+		return plain
+	}
+	return meta
+}
+
+// hasContent reports whether an object exists and holds the bytes of want. It sets *item to the version
+// that it has read.
+func hasContent(ctx context.Context, o Objects, name foci.Name, item *Listed, want io.Reader) (bool, error) {
+	content, err := o.Open(ctx, name)
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer content.Close()
+	*item = content.Listed()
+	size := min(item.Size+1, 256<<10)
+	got, wanted := make([]byte, size), make([]byte, size)
+	for {
+		n, gotErr := fill(content, got)
+		m, wantErr := fill(want, wanted)
+		if err := errors.Join(gotErr, wantErr); err != nil || !bytes.Equal(got[:n], wanted[:m]) {
+			return false, err
+		}
+		if n < len(got) {
+			return true, nil
+		}
+	}
+}
+
+// fill reads until b is full or r ends. Unlike [io.ReadFull], it keeps the end of r apart from an
+// [io.ErrUnexpectedEOF] that r returns.
+func fill(r io.Reader, b []byte) (n int, err error) {
+	for n < len(b) && err == nil {
+		var more int
+		more, err = r.Read(b[n:])
+		n += more
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return n, err
+}
+
+// encryptedAsWanted reports whether an object in the target has the encryption that the options ask for.
+func (o *Options) encryptedAsWanted(ctx context.Context, target foci.Name) (bool, error) {
+	if o.Encryption.IsZero() {
+		return true, nil
+	}
+	has, err := o.Objects.Encryption(ctx, target)
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	return has == o.Encryption, err
+}
+
+// updateObject gives an object the attributes of a file with the same content. It returns the outcome of
+// the job. An object that records no attributes gets them only if they speed up the next sync.
+func (o *Options) updateObject(ctx context.Context, j *job) error {
+	recorded, _ := j.item.recorded()
+	effective, _ := j.item.restored()
+	changed := recorded.differsFrom(j.file)
+	switch {
+	case o.NoPreserve, j.item.Appends > 0: // New metadata would make the store copy the appends.
+		return errSame
+	case !changed && (o.DryRun || !j.item.isLarge() || !effective.differsFrom(j.file)):
+		return errSame
+	case o.DryRun:
+		return errUpdated
+	}
+	err := o.Objects.Describe(ctx, j.name, j.item, func(meta *objmeta.Attributes) { attributesOf(j.file).addTo(meta, j.item.Size) })
+	switch {
+	case !changed:
+		return errSame // After an error, the next sync compares the content again.
+	case errors.Is(err, foci.ErrLocked):
+		return &warning{errSame, errors.New("the content is unchanged, but object lock prevents storing the new time and permissions; use foci cp to upload a new version")}
+	case err != nil:
+		return err
+	}
+	return errUpdated
+}
+
+// updateFile is like [Options.updateObject] for a download. The folder is unused in a dry run.
+func (o *Options) updateFile(folder localFolder, j *job) error {
+	recorded, _ := j.item.recorded()
+	want, outcome := recorded, errUpdated
+	if j.item.isLarge() {
+		want, _ = j.item.restored()
+	}
+	if !recorded.differsFrom(j.file) {
+		outcome = errSame
+	}
+	switch {
+	case o.NoPreserve, !want.differsFrom(j.file):
+		return errSame
+	case o.DryRun:
+		return outcome
+	}
+	// Setting the time would hide a write that happened during the comparison.
+	if now, err := folder.Lstat(j.path); err != nil || !unchanged(j.file, now) {
+		return &warning{errSame, errors.New("the file changed during the comparison; run the command again")}
+	}
+	if err := want.apply(folder, j.path); err != nil && outcome == errUpdated {
+		return &warning{errSame, err}
+	}
+	return outcome
+}
+
+func unchanged(before, now fs.FileInfo) bool {
+	return now.Mode().IsRegular() && now.Size() == before.Size() && now.ModTime().Equal(before.ModTime())
+}
+
+// markCopy records that the large object j.target has the content of j.item. A failure is harmless,
+// because the next sync compares the content again.
+func (o *Options) markCopy(ctx context.Context, j *job) {
+	source, target := j.item, j.target
+	known := knownCopies(source, target) || source.Hash != [16]byte{} && source.Hash == target.Hash
+	if source.isLarge() && !known && !o.DryRun && !o.inPlace() && target.Appends == 0 {
+		_ = o.Objects.Describe(ctx, j.to, target, func(meta *objmeta.Attributes) { meta.CopyOf = source.Written.String() })
+	}
+}

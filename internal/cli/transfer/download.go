@@ -1,0 +1,140 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// localFolder is the part of [os.Root] that reads and sets the attributes of files.
+type localFolder interface {
+	Lstat(name string) (fs.FileInfo, error)
+	Chmod(name string, mode fs.FileMode) error
+	Chtimes(name string, atime, mtime time.Time) error
+}
+
+// workingFolder is a localFolder for paths that the user named, which may lead anywhere.
+type workingFolder struct{}
+
+func (workingFolder) Lstat(name string) (fs.FileInfo, error)    { return os.Lstat(name) }
+func (workingFolder) Chmod(name string, mode fs.FileMode) error { return os.Chmod(name, mode) }
+func (workingFolder) Chtimes(name string, atime, mtime time.Time) error {
+	return os.Chtimes(name, atime, mtime)
+}
+
+// apply sets the known attributes on a file.
+func (a attributes) apply(folder localFolder, name string) error {
+	var timeErr, modeErr error
+	if !a.mtime.IsZero() {
+		if err := folder.Chtimes(name, time.Time{}, a.mtime); err != nil {
+			timeErr = fmt.Errorf("cannot set the modification time: %w", vfs.Cause(err))
+		}
+	}
+	if a.hasMode {
+		if err := folder.Chmod(name, a.mode); err != nil {
+			modeErr = fmt.Errorf("cannot set the permissions: %w", vfs.Cause(err))
+		}
+	}
+	return errors.Join(timeErr, modeErr)
+}
+
+// attributesFor returns the attributes that a download restores.
+func (o *Options) attributesFor(content Content) (a attributes, invalid error) {
+	if o.NoPreserve {
+		return attributes{}, nil
+	}
+	item := content.Listed()
+	return item.restored()
+}
+
+// createMode returns the mode for a new file, which must not be more open than the final mode.
+func (a attributes) createMode(otherwise fs.FileMode) fs.FileMode {
+	if a.hasMode {
+		return a.mode | 0o600
+	}
+	return otherwise
+}
+
+// copiedDespite returns the outcome of a download whose content is complete. Problems with attributes
+// are only a warning.
+func copiedDespite(problems ...error) error {
+	if err := errors.Join(problems...); err != nil {
+		return &warning{nil, fmt.Errorf("the content was copied, but %s", strings.ReplaceAll(err.Error(), "\n", ", and "))}
+	}
+	return nil
+}
+
+// download returns a function that copies one object to a file below target, or creates the folder for a
+// folder marker. Because target is an [os.Root], symbolic links cannot redirect the write outside it. The
+// file gets its final name only when it is complete.
+func (o *Options) download(target *os.Root) action {
+	return func(ctx context.Context, j job) (int64, error) {
+		dir := path.Dir(j.path)
+		if err := target.MkdirAll(dir, 0o755); err != nil || j.folder {
+			return 0, err
+		}
+		content, err := o.Objects.Open(ctx, j.name)
+		if err != nil {
+			return 0, err
+		}
+		defer content.Close()
+		a, invalid := o.attributesFor(content)
+		part := path.Join(dir, partName())
+		f, err := target.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode(0o666))
+		if err != nil {
+			return 0, err
+		}
+		n, err := content.Save(f)
+		err = errors.Join(err, f.Close())
+		if info, e := target.Lstat(j.path); err == nil && e == nil && info.IsDir() {
+			err = &fs.PathError{Op: "write", Path: j.path, Err: errors.New("is a folder: another key uses this name as a prefix")}
+		}
+		var refused error
+		if err == nil {
+			refused = a.apply(target, part)
+			err = target.Rename(part, j.path)
+		}
+		if err != nil {
+			_ = target.Remove(part)
+			return n, err
+		}
+		return n, copiedDespite(invalid, refused)
+	}
+}
+
+// downloadOne copies one object to the file that the user named.
+func (o *Options) downloadOne(ctx context.Context, j job) (int64, error) {
+	content, err := o.Objects.Open(ctx, j.name)
+	if err != nil {
+		return 0, err
+	}
+	defer content.Close()
+	if item := content.Listed(); item.isFolder() {
+		return 0, badArgument("%s%s is a folder; use -r to copy folders", Scheme, quoted(j.name.String()))
+	}
+	if o.To.endsWithSlash() {
+		if err := os.MkdirAll(filepath.Dir(j.path), 0o755); err != nil {
+			return 0, foci.Errorf(foci.Invalid, "%s: cannot create the folder: %w", o.To.Path, vfs.Cause(err))
+		}
+	}
+	a, invalid := o.attributesFor(content)
+	var refused error
+	f, commit, err := create(j.path, a, &refused)
+	if err != nil {
+		return 0, err
+	}
+	n, err := content.Save(f)
+	if err := commit(err); err != nil {
+		return n, err
+	}
+	return n, copiedDespite(invalid, refused)
+}
