@@ -1,3 +1,69 @@
 package console
 
-func (s *Server) routeBuckets() {}
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/foci-store/foci/client"
+)
+
+// routeBuckets registers the list of buckets and the object browser. Keys travel only in the query of
+// a URL: browsers resolve ".." in a path, and rewrite the line breaks in a form field.
+func (s *Server) routeBuckets() {
+	s.page("/buckets", s.showBucketList)
+	s.page("/buckets/browse", s.showFolder)
+	s.action("/buckets/open", s.openFolder)
+	s.page("/buckets/object", s.showObject)
+	s.stream("GET /buckets/download", s.downloadObject)
+	s.stream("GET /buckets/image", s.serveImage)
+	s.page("/buckets/upload", s.checkUpload)
+	s.stream("POST /buckets/upload", s.uploadObject)
+	s.action("/buckets/delete", s.deleteObject)
+	s.action("/buckets/delete-version", s.deleteObjectVersion)
+	s.action("/buckets/restore", s.restoreVersion)
+	s.action("/buckets/undelete", s.undeleteObject)
+	s.action("/buckets/share", s.shareObject)
+}
+
+const (
+	bucketPageSize = 100
+	// usageTimeout keeps a node that hangs from delaying the list of buckets for long.
+	usageTimeout = 2 * time.Second
+)
+
+// bucketList is one page of the list of buckets.
+type bucketList struct {
+	Buckets     []listedBucket
+	After, Next string
+	UsageErr    error // UsageErr is the reason why the sizes are missing.
+}
+
+type listedBucket struct {
+	client.Bucket
+	Usage client.Usage
+}
+
+func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
+	page := bucketList{After: r.URL.Query().Get("after")}
+	for b, err := range s.session.Buckets(r.Context()) {
+		if err != nil {
+			return err
+		}
+		if len(page.Buckets) == bucketPageSize {
+			page.Next = page.Buckets[bucketPageSize-1].Name
+			break
+		}
+		if b.Name > page.After {
+			page.Buckets = append(page.Buckets, listedBucket{Bucket: b})
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
+	defer cancel()
+	var usages map[string]client.Usage
+	usages, page.UsageErr = s.session.Usages(ctx)
+	for i := range page.Buckets {
+		page.Buckets[i].Usage = usages[page.Buckets[i].Name]
+	}
+	return s.render(w, r, view{Title: "Buckets", Nav: "buckets", Template: "objects-buckets", Data: &page})
+}

@@ -1,0 +1,183 @@
+package console
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"io"
+	"mime"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// Stored content reaches the browser in three ways, and none of them uses the stored content type:
+//
+//  1. A download has the type application/octet-stream, so it is neither rendered nor accepted as a script.
+//  2. An image is served only if its first bytes are those of a raster format, and with that format's type.
+//  3. Text, including HTML and SVG, is escaped into the object's page.
+//
+// The first two responses also have storedContentPolicy, which gives them an origin of their own.
+const storedContentPolicy = "default-src 'none'; sandbox; frame-ancestors 'none'"
+
+const (
+	maxPreviewText  = 64 << 10
+	maxPreviewImage = 32 << 20
+)
+
+var rasterTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp"}
+
+// rasterType returns the type of the raster image that starts with head, or "" for other content.
+func rasterType(head []byte) string {
+	if t := http.DetectContentType(head); slices.Contains(rasterTypes, t) {
+		return t
+	}
+	if len(head) >= 12 && string(head[4:12]) == "ftypavif" {
+		return "image/avif"
+	}
+	return ""
+}
+
+// objectPreview is what the page shows of an object's content. At most one of Image, Text, Reason and Err is set.
+type objectPreview struct {
+	Image     bool
+	Text      string
+	Truncated bool   // Truncated reports that the object is longer than Text.
+	Reason    string // Reason says why there is no preview.
+	Err       error
+}
+
+func previewObject(obj *client.Object) objectPreview {
+	info := obj.Info()
+	if info.Encryption.Customer {
+		return objectPreview{Reason: "The object is encrypted with a customer's key (SSE-C). Only an S3 client that has the key can read it."}
+	}
+	head, err := readHead(obj, maxPreviewText)
+	if err != nil {
+		return objectPreview{Err: err}
+	}
+	return previewOf(head, info.Size)
+}
+
+// readHead returns the first n bytes of an object, or all bytes of a shorter object.
+func readHead(obj *client.Object, n int64) ([]byte, error) {
+	head := make([]byte, min(n, obj.Info().Size))
+	_, err := obj.ReadAt(head, 0)
+	return head, err
+}
+
+// previewOf returns the preview of content that starts with head and has the given size.
+func previewOf(head []byte, size int64) objectPreview {
+	switch image := rasterType(head) != ""; {
+	case size == 0:
+		return objectPreview{Reason: "The object is empty."}
+	case image && size > maxPreviewImage:
+		return objectPreview{Reason: "The image is larger than " + formatSize(maxPreviewImage) + ". Download it to see it."}
+	case image:
+		return objectPreview{Image: true}
+	}
+	truncated := int64(len(head)) < size
+	for cut := 1; truncated && cut < utf8.UTFMax && len(head) > 1 && !utf8.Valid(head); cut++ {
+		head = head[:len(head)-1] // The limit may have split a character.
+	}
+	if !utf8.Valid(head) || bytes.IndexByte(head, 0) >= 0 {
+		return objectPreview{Reason: "The console previews UTF-8 text and PNG, JPEG, GIF, WebP and AVIF images. Download the object to open it."}
+	}
+	return objectPreview{Text: string(head), Truncated: truncated}
+}
+
+// openContent opens the version that a request selects. It fails for an SSE-C object.
+func (s *Server) openContent(r *http.Request) (*client.Object, error) {
+	ref, err := parseObjectRef(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.session.Open(r.Context(), ref.Name, client.OpenOptions{VersionID: ref.Version})
+}
+
+func (s *Server) downloadObject(w http.ResponseWriter, r *http.Request) error {
+	obj, err := s.openContent(r)
+	if err != nil {
+		return err
+	}
+	defer obj.Close()
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": downloadName(obj.Info().Name.Key)}))
+	return sendContent(w, r, obj)
+}
+
+// downloadName returns the name under which the browser saves an object: the last part of the key, without
+// the characters that could select another folder or disguise the file's extension.
+func downloadName(key string) string {
+	_, name := splitKey(strings.TrimRight(key, "/"))
+	name = strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) || strings.ContainsRune(`\:"`, r) {
+			return '_'
+		}
+		return r
+	}, name)
+	return cmp.Or(strings.TrimRight(name, ". "), "download")
+}
+
+func (s *Server) serveImage(w http.ResponseWriter, r *http.Request) error {
+	obj, err := s.openContent(r)
+	if err != nil {
+		return err
+	}
+	defer obj.Close()
+	head, err := readHead(obj, 512)
+	if err != nil {
+		return err
+	}
+	t := rasterType(head)
+	if t == "" {
+		return invalidf("the object is not a PNG, JPEG, GIF, WebP or AVIF image")
+	}
+	w.Header().Set("Content-Type", t)
+	return sendContent(w, r, obj)
+}
+
+// sendContent sends an object, or the one range that the request asks for. If a read fails after the
+// first byte, the caller must abort the response.
+func sendContent(w http.ResponseWriter, r *http.Request, obj *client.Object) error {
+	h, info := w.Header(), obj.Info()
+	etag := objmeta.Quoted(info.Written.String())
+	h.Set("Content-Security-Policy", storedContentPolicy)
+	h.Set("Accept-Ranges", "bytes")
+	h.Set("ETag", etag)
+	from, length, status := int64(0), info.Size, http.StatusOK
+	// A resumed download must not continue with the bytes of other content.
+	if resumed := r.Header.Get("If-Range"); resumed == "" || resumed == etag {
+		wanted, err := objmeta.ParseRange(r.Header.Get("Range"))
+		if wanted != nil {
+			from, length, err = wanted.Resolve(h, &info, nil)
+		}
+		if err != nil {
+			w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
+			return nil
+		}
+		if h.Get("Content-Range") != "" {
+			status = http.StatusPartialContent
+		}
+	}
+	h.Set("Content-Length", strconv.FormatInt(length, 10))
+	if r.Method == http.MethodHead || length == 0 {
+		w.WriteHeader(status)
+		return nil
+	}
+	content := obj.Range(from, length)
+	defer content.Close()
+	buffered := bufio.NewReader(content)
+	if _, err := buffered.Peek(1); err != nil { // Until the header is sent, an error can still be explained.
+		return err
+	}
+	w.WriteHeader(status)
+	_, err := io.Copy(w, buffered)
+	return err
+}

@@ -1,0 +1,151 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// browsingQuery returns the parameters of a request to the object browser. Unlike [url.URL.Query], it
+// fails for a malformed parameter, because dropping that parameter would select another object.
+func browsingQuery(r *http.Request) (url.Values, error) {
+	q, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return nil, invalidf("the address is malformed: %v", err)
+	}
+	if rights.IsReserved(q.Get("bucket")) {
+		return nil, invalidf("bucket %.80q is reserved for the cluster's own records, which the console does not show", q.Get("bucket"))
+	}
+	return q, foci.ValidateBucket(q.Get("bucket"))
+}
+
+func parseFolderQuery(r *http.Request) (folderQuery, error) {
+	v, err := browsingQuery(r)
+	q := folderQuery{Bucket: v.Get("bucket"), After: v.Get("after"), Deleted: v.Has("deleted")}
+	q.Prefix, q.Filter = splitKey(v.Get("prefix"))
+	return q, err
+}
+
+// splitKey splits a key after its last slash. Unlike the functions of package path, it cleans nothing.
+func splitKey(key string) (folder, name string) {
+	i := strings.LastIndexByte(key, '/') + 1
+	return key[:i], key[i:]
+}
+
+// URL returns the address of the page that q selects.
+func (q folderQuery) URL() string { return q.urlOf("/buckets/browse") }
+
+func (q folderQuery) urlOf(path string) string {
+	deleted := ""
+	if q.Deleted {
+		deleted = "1"
+	}
+	return link(path, "bucket", q.Bucket, "prefix", q.Prefix+q.Filter, "after", q.After, "deleted", deleted)
+}
+
+// folderCrumb is a link to a bucket or folder on the way to an object.
+type folderCrumb struct{ Name, URL string }
+
+// folderCrumbs returns the links to a bucket and to each folder of a prefix that is empty or ends in a slash.
+func folderCrumbs(bucket, prefix string) []folderCrumb {
+	crumbs := []folderCrumb{{bucket, folderQuery{Bucket: bucket}.URL()}}
+	start := 0
+	for i := range len(prefix) {
+		if prefix[i] == '/' {
+			crumbs = append(crumbs, folderCrumb{cmp.Or(prefix[start:i], "(no name)"), folderQuery{Bucket: bucket, Prefix: prefix[:i+1]}.URL()})
+			start = i + 1
+		}
+	}
+	return crumbs
+}
+
+// folderPage is the data of the page of a folder.
+type folderPage struct {
+	folderQuery
+	Settings client.Bucket
+	Title    string
+	Crumbs   []folderCrumb
+	Entries  []folderEntry
+	Denied   error // Denied is set if the credential may not list the bucket. It may still be allowed to upload.
+	Missing  bool  // Missing reports that the bucket does not exist.
+	Writable bool
+
+	FirstURL, NextURL  string
+	OpenURL, ToggleURL string // ToggleURL shows or hides the deleted objects.
+}
+
+func (s *Server) showFolder(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseFolderQuery(r)
+	if err != nil {
+		return err
+	}
+	page := folderPage{folderQuery: q, Crumbs: folderCrumbs(q.Bucket, q.Prefix)}
+	var next string
+	switch page.Entries, next, err = q.list(r.Context(), s.session); {
+	case foci.KindOf(err) == foci.Denied:
+		page.Denied = err
+	case err != nil:
+		return err
+	case len(page.Entries) == 0:
+		exists, err := s.session.BucketExists(r.Context(), q.Bucket)
+		page.Missing = err == nil && !exists
+	}
+	page.Settings = s.client.Bucket(q.Bucket) // The listing has refreshed an outdated layout.
+	page.Writable = s.mayChangeObjects(q.Bucket)
+	last := len(page.Crumbs) - 1
+	page.Title, page.Crumbs = page.Crumbs[last].Name, page.Crumbs[:last]
+	page.addLinks(next)
+	if next == "" && q.After == "" {
+		page.Entries = foldersFirst(page.Entries)
+	}
+	return s.render(w, r, view{Title: q.Bucket + "/" + q.Prefix, Nav: "buckets", Template: "objects-folder", Data: &page})
+}
+
+// foldersFirst moves the folders before the objects. It suits only a listing that has one page, because
+// pages follow the order of the keys.
+func foldersFirst(entries []folderEntry) []folderEntry {
+	folders := slices.DeleteFunc(slices.Clone(entries), func(e folderEntry) bool { return !e.Folder })
+	return append(folders, slices.DeleteFunc(entries, func(e folderEntry) bool { return e.Folder })...)
+}
+
+func (p *folderPage) addLinks(next string) {
+	q := p.folderQuery
+	if q.After = next; next != "" {
+		p.NextURL = q.URL()
+	}
+	if q.After = ""; p.After != "" {
+		p.FirstURL = q.URL()
+	}
+	p.OpenURL = folderQuery{Bucket: q.Bucket, Prefix: q.Prefix, Deleted: q.Deleted}.urlOf("/buckets/open")
+	q.Deleted = !q.Deleted
+	p.ToggleURL = q.URL()
+}
+
+// mayChangeObjects reports whether to offer the controls that change the objects of a bucket.
+func (s *Server) mayChangeObjects(bucket string) bool {
+	return s.rights.Allows(rights.Write, bucket) && !s.client.Bucket(bucket).FileSystem
+}
+
+// openFolder goes to the path that the user typed. The path is relative to the folder in the query, or
+// starts with a bucket if the query has none. A form with the method GET could not carry that folder unchanged.
+func (s *Server) openFolder(w http.ResponseWriter, r *http.Request) error {
+	typed := r.PostForm.Get("path")
+	if r.URL.RawQuery == "" {
+		bucket, prefix, _ := strings.Cut(strings.TrimSpace(typed), "/")
+		return s.redirect(w, r, folderQuery{Bucket: bucket, Prefix: prefix}.URL(), "")
+	}
+	q, err := parseFolderQuery(r)
+	if err != nil {
+		return err
+	}
+	if q.Filter = typed; r.PostForm.Has("folder") {
+		q.Filter = strings.TrimSuffix(typed, "/") + "/"
+	}
+	return s.redirect(w, r, q.URL(), "")
+}

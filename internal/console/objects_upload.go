@@ -1,0 +1,123 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/mediatype"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// An upload takes two requests to the same address. A GET checks whether the upload can succeed, and a POST
+// sends the file as its body. Unless the user has agreed to replace an object, the put is conditional, so
+// an object that appears between the two requests is not overwritten.
+
+// uploadReply is the response to both requests. Its HTTP status is always 200, because the page shows the
+// outcome next to the file, and a browser would log any other status as an error of the page.
+type uploadReply struct {
+	Outcome string `json:"outcome"`
+	Message string `json:"message"`
+}
+
+// The outcomes in an uploadReply.
+const (
+	uploadReady  = "ready"  // The browser may send the file.
+	uploadExists = "exists" // The user must agree to replace the object.
+	uploadStored = "stored"
+	uploadFailed = "failed"
+)
+
+func (u uploadReply) send(w http.ResponseWriter) error {
+	w.Header().Set("Content-Type", "application/json")
+	return json.NewEncoder(w).Encode(u)
+}
+
+func failedUpload(err error) uploadReply {
+	if foci.KindOf(err) == foci.OutcomeUnknown {
+		return uploadReply{uploadFailed, "The file may or may not be stored: " + err.Error()}
+	}
+	return uploadReply{uploadFailed, "Not stored: " + err.Error()}
+}
+
+// parseUpload returns the object to write, and whether the user has agreed to replace it.
+func parseUpload(r *http.Request) (n foci.Name, replace bool, err error) {
+	q, err := browsingQuery(r)
+	if err != nil {
+		return n, false, err
+	}
+	if q.Get("name") == "" {
+		return n, false, invalidf("the file has no name")
+	}
+	n = foci.Name{Bucket: q.Get("bucket"), Key: q.Get("prefix") + q.Get("name")}
+	return n, q.Get("replace") == "1", n.Validate()
+}
+
+func (s *Server) checkUpload(w http.ResponseWriter, r *http.Request) error {
+	reply, err := s.previewUpload(r)
+	if err != nil {
+		reply = failedUpload(err)
+	}
+	return reply.send(w)
+}
+
+func (s *Server) previewUpload(r *http.Request) (uploadReply, error) {
+	ready := uploadReply{Outcome: uploadReady}
+	n, replace, err := parseUpload(r)
+	if err != nil {
+		return ready, err
+	}
+	if err := cmp.Or(s.checkWriteRight(n.Bucket), s.session.CheckWritable(r.Context(), n.Bucket)); err != nil || replace {
+		return ready, err
+	}
+	info, err := s.session.Stat(r.Context(), n)
+	switch kind := foci.KindOf(err); {
+	case kind == foci.NotFound:
+		return ready, nil
+	case kind == foci.Denied:
+		return uploadReply{uploadExists, "Your credential cannot check whether an object of this name exists. The upload would replace such an object."}, nil
+	case err != nil:
+		return ready, err
+	}
+	modified := objmeta.Of(&info).Modified(&info)
+	text := fmt.Sprintf("An object of this name exists (%s, modified %s).", formatSize(info.Size), formatAgo(modified))
+	if s.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
+		text += " The bucket keeps it as an earlier version."
+	}
+	return uploadReply{uploadExists, text}, nil
+}
+
+func (s *Server) uploadObject(w http.ResponseWriter, r *http.Request) error {
+	res, err := s.putUpload(r)
+	if err == nil {
+		return uploadReply{uploadStored, "Uploaded " + formatSize(res.Size)}.send(w)
+	}
+	// A browser reads the response only after it has sent the whole body. If that fails, the browser has left.
+	_, _ = io.Copy(io.Discard, r.Body)
+	if _, exists := errors.AsType[foci.Found](err); exists && foci.KindOf(err) == foci.PreconditionFailed {
+		return uploadReply{uploadExists, "An object of this name was created during the upload."}.send(w)
+	}
+	return failedUpload(err).send(w)
+}
+
+// putUpload streams the request's body into the cluster. Put holds a few chunks in memory, and stores
+// nothing unless it has read as many bytes as the request declares.
+func (s *Server) putUpload(r *http.Request) (client.Result, error) {
+	n, replace, err := parseUpload(r)
+	if err != nil {
+		return client.Result{}, err
+	}
+	if r.ContentLength < 0 {
+		return client.Result{}, invalidf("the request has no Content-Length")
+	}
+	o := client.PutOptions{IfAbsent: !replace}
+	if t := mediatype.ForName(n.Key); t != "" {
+		o.Meta = (&objmeta.Attributes{ContentType: t}).Encode
+	}
+	return s.session.Put(r.Context(), n, r.Body, r.ContentLength, o)
+}
