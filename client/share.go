@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/protocol/sharelink"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/sharelink"
+	"github.com/foci-store/foci/internal/base/sharelink"
 )
 
 func shareCommand(a *app) *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/sharelink"
+	"github.com/foci-store/foci/internal/base/sharelink"
 )
 
 // S3 is the [s3] section of the configuration file.

@@ -18,10 +18,10 @@ var layers = []layer{
 	{"internal/protocol/wire", 4},
 	{"internal/protocol/record", 3},
 	{"internal/protocol/fsformat", 3},
-	{"internal/protocol/sharelink", 3},
 	{"internal/protocol", 2},
 
 	{"internal/base/usage", 3},
+	{"internal/base/sharelink", 3},
 	{"internal/base/memory", 4},
 	{"internal/base/errno", 1},
 	{"internal/base", 2},
