@@ -21,5 +21,6 @@
 //
 // The monitor runs one goroutine for each source, and at most a few rounds of node requests. Close
 // waits for them. The HTTP server runs one goroutine for each connection. No lock is held while
-// another lock is taken or a request to the cluster runs.
+// a request to the cluster runs. The lock of nodeWatch is taken before the locks of its source; all other
+// locks are leaves.
 package console

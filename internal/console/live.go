@@ -14,6 +14,11 @@ const (
 	liveInterval = time.Second // liveInterval is the longest time between two renderings of a fragment.
 	liveGap      = 200 * time.Millisecond
 	maxFragments = 16 // maxFragments limits the fragments of one stream.
+
+	// maxStreams limits the streams that stay open. A browser opens at most six connections to a host,
+	// and pages and uploads need some of them. A further stream ends after its first event, and its
+	// tab asks again shortly.
+	maxStreams = 3
 )
 
 // fragmentFunc returns the data of a live fragment. It gets the query of the page that shows the
@@ -51,6 +56,8 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	defer context.AfterFunc(s.monitor.ctx, cancel)()
 	w.Header().Set("Content-Type", "text/event-stream")
+	defer s.streams.Add(-1)
+	crowded := s.streams.Add(1) > maxStreams
 	sent := map[string]string{}
 	for ctx.Err() == nil && r.Method == http.MethodGet {
 		urgent := s.monitor.urgent.wait()
@@ -63,6 +70,10 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) error {
 		}
 		if ctx.Err() != nil || sendEvent(w, changed) != nil || http.NewResponseController(w).Flush() != nil {
 			break // The browser has left, or the console is closing.
+		}
+		if crowded {
+			_, _ = io.WriteString(w, "event: yield\ndata: {}\n\n") // If the write fails, the browser reconnects too.
+			break
 		}
 		pause(ctx, liveGap, nil) // Many urgent changes in a row are sent together.
 		pause(ctx, liveInterval-liveGap, urgent)

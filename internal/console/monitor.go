@@ -6,30 +6,33 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/doctor"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 )
 
 // monitor polls the cluster on behalf of all pages.
 type monitor struct {
 	client  *client.Client
+	peer    *peer.Peer      // peer is the mesh peer of client. It holds the layout, which every credential may read.
 	ctx     context.Context // ctx ends when the console closes.
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	urgent  signal // urgent is notified when a node goes down or comes back.
 
-	nodes    *source[[]client.NodeStatus]
-	guests   *source[[]client.NodeStatus]
-	layout   *source[*client.LayoutStatus]
-	mesh     *source[[]client.ProcessStatus[client.MeshStatus]]
-	txns     *source[[]client.ProcessStatus[client.TxnStatus]]
-	events   *source[[]client.ProcessStatus[[]client.Event]]
-	findings *source[[]doctor.Finding]
+	nodes   *source[[]client.NodeStatus]
+	guests  *source[[]client.NodeStatus]
+	layout  *source[*client.LayoutStatus]
+	mesh    *source[[]client.ProcessStatus[client.MeshStatus]]
+	txns    *source[[]client.ProcessStatus[client.TxnStatus]]
+	events  *source[[]client.ProcessStatus[[]client.Event]]
+	network *source[*networkProbe]
+	history history
 }
 
 func newMonitor(c *client.Client) *monitor {
-	m := &monitor{client: c}
+	m := &monitor{client: c, peer: peerclient.Peer(c)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.nodes = newSource(m, time.Second, partial(c.Nodes))
+	m.nodes = &source[[]client.NodeStatus]{interval: 2 * watchInterval, wake: make(chan struct{}, 1)}
 	m.guests = newSource(m, 2*time.Second, partial(c.Guests))
 	m.layout = newSource(m, 2*time.Second, c.Layout)
 	m.mesh = newSource(m, time.Second, partial(c.Mesh))
@@ -37,6 +40,12 @@ func newMonitor(c *client.Client) *monitor {
 	m.events = newSource(m, 3*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.Event], error) {
 		return c.Events(ctx, nil)
 	}))
+	var probe *networkProbe // Only the source's goroutine uses probe.
+	m.network = newSource(m, probeCheck, func(context.Context) (_ *networkProbe, err error) {
+		probe, err = m.probeNetwork(probe)
+		return probe, err
+	})
+	m.running.Go(m.watchNodes)
 	return m
 }
 
@@ -60,8 +69,10 @@ func (m *monitor) close() {
 // health summarizes the state of the nodes.
 type health struct{ Up, Nodes int }
 
-func (m *monitor) health() (h health) {
-	for _, n := range m.nodes.peek().Value {
+func (m *monitor) health() health { return healthOf(m.nodes.peek().Value) }
+
+func healthOf(nodes []client.NodeStatus) (h health) {
+	for _, n := range nodes {
 		if h.Nodes++; n.Up {
 			h.Up++
 		}

@@ -1,3 +1,98 @@
 package console
 
-func (s *Server) routeOverview() {}
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// overview is the data of the overview page.
+type overview struct {
+	Loading bool
+	Cluster string
+	Epoch   foci.Epoch
+	Verdict verdict
+	Health  health
+	Groups  []groupState
+	Moves   int
+
+	Objects, Bytes int64 // Objects and Bytes describe the current objects, counted in the group that has the most.
+	Space          reading[client.Space]
+
+	Diagnosis diagnosis
+	Charts    []chart
+}
+
+func (s *Server) routeOverview() {
+	space := newSource(s.monitor, 5*time.Second, s.freeSpace)
+	s.fragment("overview-live", func(ctx context.Context, _ url.Values) (any, error) { return s.overview(ctx, space), nil })
+	s.page("/{$}", func(w http.ResponseWriter, r *http.Request) error {
+		return s.render(w, r, view{Title: "Overview", Nav: "overview", Template: "overview", Data: s.overview(r.Context(), space)})
+	})
+}
+
+func (s *Server) overview(ctx context.Context, space *source[client.Space]) *overview {
+	space.demand() // All sources start polling now, so that the waits for them overlap.
+	if s.rights.Allows(rights.Read, "") {
+		s.monitor.layout.demand()
+	}
+	nodes, l := s.monitor.nodes.get(ctx), s.monitor.peer.Layout()
+	o := &overview{Loading: nodes.Loading(), Cluster: l.Cluster, Epoch: l.Epoch, Moves: len(l.Moves)}
+	if o.Loading {
+		return o
+	}
+	o.Health, o.Groups = healthOf(nodes.Value), groupStates(l, nodes.Value)
+	o.Verdict = verdictOf(quorumStates(l, o.Groups))
+	o.Objects, o.Bytes = currentObjects(nodes.Value)
+	o.Space, o.Diagnosis, o.Charts = space.get(ctx), s.diagnose(ctx, nodes.Value), charts(s.monitor.history.all())
+	return o
+}
+
+// currentObjects returns the number and size of the current objects in the group that has the most.
+func currentObjects(nodes []client.NodeStatus) (objects, bytes int64) {
+	groupObjects, groupBytes := map[foci.Group]int64{}, map[foci.Group]int64{}
+	for i := range nodes {
+		if nodes[i].Node == nil {
+			continue
+		}
+		for j := range nodes[i].Node.Backends {
+			b := &nodes[i].Node.Backends[j]
+			groupObjects[b.Group] += b.CurrentObjects
+			groupBytes[b.Group] += b.ObjectBytes
+			objects, bytes = max(objects, groupObjects[b.Group]), max(bytes, groupBytes[b.Group])
+		}
+	}
+	return objects, bytes
+}
+
+// freeSpace returns the capacity of the default groups.
+func (s *Server) freeSpace(ctx context.Context) (client.Space, error) {
+	bucket, ok := bucketInDefaultGroups(s.monitor.peer.Layout(), s.rights)
+	if !ok {
+		return client.Space{}, foci.Errorf(foci.Denied, "the credential has no rights on a bucket in the default groups")
+	}
+	return s.session.FreeSpace(ctx, bucket)
+}
+
+// bucketInDefaultGroups returns the name of a bucket that uses the default groups and that r may read or
+// write. The bucket need not exist.
+func bucketInDefaultGroups(l *layout.Snapshot, r rights.Rights) (string, bool) {
+	for _, name := range append([]string{"console-free-space"}, r.Named()...) {
+		if slices.Equal(l.GroupsOf(name), l.DefaultGroups) && (r.Allows(rights.Read, name) || r.Allows(rights.Write, name)) {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// UsedFraction returns the part of the capacity that is not free.
+func (o *overview) UsedFraction() float64 {
+	return 1 - float64(o.Space.Value.Free)/float64(max(1, o.Space.Value.Total))
+}

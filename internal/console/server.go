@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -59,6 +60,7 @@ type Server struct {
 	templates *template.Template
 	mounter   *strings.Replacer // mounter adds the path prefix to the links in rendered HTML.
 	fragments map[string]fragmentFunc
+	streams   atomic.Int32 // streams counts the open streams of live updates.
 	notices   notices
 
 	listener net.Listener
@@ -226,6 +228,7 @@ func (s *Server) stream(pattern string, h handler) {
 			err = h(sw, r)
 		}
 		if err == nil {
+			sw.extend() // The end of the response has not been sent yet.
 			return
 		}
 		if sw.begun {

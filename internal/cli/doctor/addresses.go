@@ -14,9 +14,14 @@ import (
 func (e *examination) silent() {
 	for i := range e.reports {
 		if r := &e.reports[i]; !r.Self && e.isSilent(r.ID) {
-			e.add(Silent, r.Name, "the node does not respond at any of its addresses: "+r.Error, "start the node, or check its log")
+			e.found = append(e.found, SilentNode(r.Name, r.Error))
 		}
 	}
+}
+
+// SilentNode returns the finding for a node that does not respond for the given reason.
+func SilentNode(name, reason string) Finding {
+	return Finding{Silent, name, "the node does not respond at any of its addresses: " + reason, "start the node, or check its log"}
 }
 
 // isSilent reports whether a node sent no report and every attempt to reach it failed.

@@ -32,7 +32,7 @@ function parse(html) {
  */
 function morph(target, source) {
   /** @param {Node} node */
-  const id = (node) => (node instanceof Element ? node.getAttribute("id") ?? "" : "");
+  const id = (node) => (node instanceof Element ? (node.getAttribute("id") ?? "") : "");
   const wanted = new Set([...source.children].map(id));
   const byID = new Map([...target.children].map((child) => [id(child), child]));
   let next = target.firstChild;
@@ -155,7 +155,7 @@ const dialog = /** @type {HTMLDialogElement} */ (document.getElementById("dialog
  */
 async function confirmInDialog(form, submitter) {
   const body = new URLSearchParams();
-  new FormData(form, submitter).forEach((value, name) => body.append(name, String(value)));
+  for (const [name, value] of new FormData(form, submitter)) body.append(name, String(value));
   const action = submitter?.getAttribute("formaction") ?? form.getAttribute("action") ?? "";
   const response = await fetch(action, { method: "POST", body });
   const content = parse(await response.text()).querySelector("#confirm, #error");
@@ -169,18 +169,21 @@ async function confirmInDialog(form, submitter) {
 
 document.addEventListener("submit", (event) => {
   const form = event.target;
-  if (form instanceof HTMLFormElement && (form.hasAttribute("data-confirm") || event.submitter?.hasAttribute("data-confirm"))) {
+  if (
+    form instanceof HTMLFormElement &&
+    (form.hasAttribute("data-confirm") || event.submitter?.hasAttribute("data-confirm"))
+  ) {
     event.preventDefault();
     confirmInDialog(form, event.submitter).catch(() => showLost(true));
   }
 });
 
 document.addEventListener("click", (event) => {
-  const control = event.target instanceof Element && event.target.closest("[data-cancel], [data-back]");
+  const control = event.target instanceof Element ? event.target.closest("[data-cancel], [data-back]") : null;
   if (control && dialog.open) {
     event.preventDefault();
     dialog.close();
-  } else if (control && control.hasAttribute("data-back")) {
+  } else if (control?.hasAttribute("data-back")) {
     history.back();
   }
 });

@@ -1,0 +1,140 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+)
+
+// The size of a chart's SVG coordinate system. The browser stretches it to fit.
+const chartWidth, chartHeight = 1000, 100
+
+// chart is a line chart of the history.
+type chart struct {
+	Title, Hint string
+	Top, Middle string // Top and Middle label the vertical axis.
+	From, To    string // From and To label the horizontal axis.
+	Lines       []chartLine
+}
+
+// chartLine is one series of a chart.
+type chartLine struct {
+	Name, Latest, Peak string
+	Path               string // Path is the SVG path of the line.
+	Area               string // Area is the SVG path of the area below the line.
+}
+
+// series extracts one value from each sample. value returns false if the sample has none.
+type series struct {
+	name  string
+	value func(*sample) (float64, bool)
+}
+
+// scale describes the vertical axis.
+type scale struct {
+	least  float64 // least is the smallest maximum, which keeps noise from filling the chart.
+	binary bool    // binary selects powers of two for the maximum.
+	format func(float64) string
+}
+
+// top returns a round maximum for an axis that must include peak.
+func (s scale) top(peak float64) float64 {
+	peak = max(peak, s.least)
+	if s.binary {
+		return math.Exp2(math.Ceil(math.Log2(peak)))
+	}
+	power := math.Pow(10, math.Floor(math.Log10(peak)))
+	for _, step := range []float64{1, 2, 4, 6} {
+		if step*power >= peak {
+			return step * power
+		}
+	}
+	return 10 * power
+}
+
+// newChart draws the series. samples must not be empty.
+func newChart(title, hint string, samples []sample, axis scale, all ...series) chart {
+	from, to := samples[0].end.Add(-samples[0].span), samples[len(samples)-1].end
+	clock := time.TimeOnly
+	if to.Sub(from) > 12*time.Hour {
+		clock = "Jan 2 15:04"
+	}
+	c := chart{Title: title, Hint: hint, From: from.Format(clock), To: to.Format(clock)}
+	highest := 0.0
+	for _, s := range all {
+		line, peak := chartLine{Name: s.name, Latest: "–", Peak: "–"}, 0.0
+		for i := range samples {
+			line.Latest = "–"
+			if v, ok := s.value(&samples[i]); ok {
+				peak = max(peak, v)
+				line.Latest, line.Peak = axis.format(v), axis.format(peak)
+			}
+		}
+		c.Lines, highest = append(c.Lines, line), max(highest, peak)
+	}
+	top := axis.top(highest)
+	c.Top, c.Middle = axis.format(top), axis.format(top/2)
+	for i, s := range all {
+		c.Lines[i].Path, c.Lines[i].Area = plot(samples, s, from, to.Sub(from), top)
+	}
+	return c
+}
+
+// plot returns the SVG paths of a series. Each sample is drawn at the middle of its period, and the line
+// is interrupted where samples have no value.
+func plot(samples []sample, s series, from time.Time, span time.Duration, top float64) (path, area string) {
+	var line, fill, run strings.Builder
+	x := func(t time.Time) float64 { return chartWidth * float64(t.Sub(from)) / float64(span) }
+	y := 0.0
+	endRun := func(at time.Time) {
+		if run.Len() > 0 {
+			fmt.Fprintf(&line, "M%s %.1f,%.1f", &run, x(at), y)
+			start, _, _ := strings.Cut(run.String(), ",")
+			fmt.Fprintf(&fill, "M%s %.1f,%.1fV%dH%sZ", &run, x(at), y, chartHeight, start)
+			run.Reset()
+		}
+	}
+	for i := range samples {
+		began := samples[i].end.Add(-samples[i].span)
+		v, ok := s.value(&samples[i])
+		if !ok {
+			endRun(began)
+			continue
+		}
+		if y = chartHeight * (1 - v/top); run.Len() == 0 {
+			fmt.Fprintf(&run, "%.1f,%.1f", x(began), y)
+		}
+		fmt.Fprintf(&run, " %.1f,%.1f", x(began.Add(samples[i].span/2)), y)
+	}
+	endRun(from.Add(span))
+	return line.String(), fill.String()
+}
+
+// charts returns the charts of the overview, or nil if there are no samples yet.
+func charts(samples []sample) []chart {
+	if len(samples) == 0 {
+		return nil
+	}
+	rate := func(name string, count func(*sample) uint64) series {
+		return series{name, func(s *sample) (float64, bool) { return float64(count(s)) / s.span.Seconds(), true }}
+	}
+	quantile := func(name string, q float64) series {
+		return series{name, func(s *sample) (float64, bool) { return s.quantile(q) }}
+	}
+	size := func(v float64) string { return formatSize(int64(v)) }
+	return []chart{
+		newChart("Requests", "Replica requests served by all nodes", samples,
+			scale{least: 10, format: func(v float64) string { return formatNumber(v) + "/s" }},
+			rate("Regular", func(s *sample) uint64 { return s.regular }), rate("Bulk", func(s *sample) uint64 { return s.bulk })),
+		newChart("Latency", "Time to serve a replica request", samples,
+			scale{least: 0.001, format: func(v float64) string { return formatDuration(time.Duration(math.Round(v * 1e9))) }},
+			quantile("Median", 0.5), quantile("99th percentile", 0.99)),
+		newChart("Write throughput", "Bytes written to all replicas", samples,
+			scale{least: 1 << 16, binary: true, format: func(v float64) string { return size(v) + "/s" }},
+			rate("Written", func(s *sample) uint64 { return s.written })),
+		newChart("Disk usage", "All replicas, including history", samples,
+			scale{least: 1 << 20, binary: true, format: size},
+			series{"Used", func(s *sample) (float64, bool) { return float64(s.stored), true }}),
+	}
+}

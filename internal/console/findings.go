@@ -1,0 +1,93 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/doctor"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// A network probe makes every node dial every other node, so it runs rarely: once per probeInterval,
+// and again when a node has gone down or come back.
+const (
+	probeInterval = 2 * time.Minute
+	probeCheck    = 5 * time.Second // probeCheck is how often the need for a probe is checked.
+	probeTimeout  = 20 * time.Second
+)
+
+// networkProbe is the result of probing all network paths.
+type networkProbe struct {
+	found []doctor.Finding
+	at    time.Time
+	up    []foci.NodeID // up lists the nodes that were up when the probe began.
+}
+
+func upNodes(nodes []client.NodeStatus) (up []foci.NodeID) {
+	for i := range nodes {
+		if nodes[i].Up {
+			up = append(up, nodes[i].ID)
+		}
+	}
+	return up
+}
+
+// probeNetwork returns a new probe if one is due, and the last probe otherwise.
+func (m *monitor) probeNetwork(last *networkProbe) (*networkProbe, error) {
+	up := upNodes(m.nodes.peek().Value)
+	if last != nil && slices.Equal(last.up, up) && time.Since(last.at) < probeInterval {
+		return last, nil
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
+	defer cancel()
+	l, err := m.client.Layout(ctx)
+	if err != nil {
+		return nil, err
+	}
+	reports, err := m.client.ProbePaths(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := doctor.Examine(doctor.NodesOf(m.client.Routes(), l), reports)
+	found = slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.Kind == doctor.Silent }) // The polls find these nodes sooner.
+	return &networkProbe{found: found, at: time.Now(), up: up}, nil
+}
+
+// diagnosis holds the findings of foci doctor.
+type diagnosis struct {
+	Findings []doctor.Finding
+	Probed   time.Time // Probed is when the network was probed. It is zero if no current probe exists.
+	Skipped  string    // Skipped says why the network is not probed, or is empty.
+}
+
+// diagnose examines the latest reports of the nodes, and adds the findings of the network probe unless
+// they are outdated.
+func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d diagnosis) {
+	for i := range nodes {
+		if n := &nodes[i]; !n.Up {
+			d.Findings = append(d.Findings, doctor.SilentNode(n.Name, n.Error))
+		}
+	}
+	l := &client.LayoutStatus{}
+	up := upNodes(nodes)
+	switch {
+	case !s.rights.Allows(rights.Read, ""):
+		d.Skipped = "Checking the network and the keepers needs the right to read all buckets."
+	case len(up) == 0:
+		d.Skipped = "The network cannot be checked while no node responds."
+	default:
+		s.monitor.network.demand() // A probe takes too long to wait for.
+		l = cmp.Or(s.monitor.layout.get(ctx).Value, l)
+		if p := s.monitor.network.peek(); p.Value != nil && slices.Equal(p.Value.up, up) {
+			d.Findings, d.Probed = append(d.Findings, p.Value.found...), p.Value.at
+		} else if p.Err != nil {
+			d.Skipped = "The network check failed: " + p.Err.Error()
+		}
+	}
+	d.Findings = append(d.Findings, doctor.Health(nodes, l, time.Now())...)
+	return d
+}
