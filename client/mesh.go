@@ -22,6 +22,14 @@ type MeshStatus struct {
 	Forwarded RelayStatus     `json:"forwarded"`  // requests relayed for others
 	Shares    SharesStatus    `json:"shares"`     // each principal's usage of the process's limits
 	Served    []ServedStatus  `json:"served,omitempty"`
+	Relays    []RelayPath     `json:"relays,omitempty"` // the relay for each node that the process cannot reach directly
+}
+
+// RelayPath names the relay that a process would use for its next request to a node. The request
+// still fails if the relay cannot reach the node either.
+type RelayPath struct {
+	Node foci.NodeID `json:"node"`
+	Via  foci.NodeID `json:"via"`
 }
 
 // LinkStatus is the state of a link to one peer.

@@ -50,6 +50,9 @@ type ClassTable struct {
 	Class foci.Class `json:"class"`
 	Table foci.Table `json:"table"`
 	Why   string     `json:"why"`
+
+	// Failover reports that the class uses Table only because a preferred table is or was unhealthy.
+	Failover bool `json:"failover,omitempty"`
 }
 
 // Routes returns the route table of this client.

@@ -229,14 +229,7 @@ func (c *Client) Nodes(ctx context.Context) ([]NodeStatus, error) {
 // gateways, and nodes that are waiting to be added.
 func (c *Client) Guests(ctx context.Context) ([]NodeStatus, error) {
 	snap := c.layout.Load()
-	var nodes []layout.Node
-	var all []NodeStatus
-	for _, r := range c.peer.Known() {
-		if snap.Node(r.Node) == nil && r.Node != c.peer.Self().Node {
-			nodes = append(nodes, layout.Node{ID: r.Node, Name: r.Node.Short()})
-			all = append(all, NodeStatus{Role: r.Role, Addrs: r.Addrs})
-		}
-	}
+	nodes, all := c.guests(snap)
 	for i, p := range ask[NodeReport](ctx, c, snap, nodes, status.AskNode) {
 		s := nodeStatus(snap, &nodes[i], &p)
 		s.Role, s.Addrs = all[i].Role, all[i].Addrs

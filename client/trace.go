@@ -44,7 +44,11 @@ func (c *Client) Trace(ctx context.Context, id foci.TraceID) ([]TraceStep, error
 		return nil, err
 	}
 	nodes[0].Name = "client"
-	var all []TraceStep
+	return mergeSteps(nodes)
+}
+
+// mergeSteps sorts the steps of several processes by time. The error names a process without a report.
+func mergeSteps(nodes []ProcessStatus[[]TraceStep]) (all []TraceStep, err error) {
 	for _, t := range nodes {
 		if t.Is == nil {
 			err = foci.Errorf(foci.Unreachable, "cannot query node %s: %s", t.Name, t.Error)

@@ -47,8 +47,29 @@ func servedByClass(all []mesh.ServedStats) (sums []status.Served) {
 	return sums
 }
 
-// Mesh describes this process's links and channels.
-func (p *Peer) Mesh() mesh.Stats { return p.mesh.Stats() }
+// Mesh describes this process's links, channels and relays.
+func (p *Peer) Mesh() mesh.Stats {
+	s := p.mesh.Stats()
+	seen := map[foci.NodeID]bool{p.cfg.Mesh.Node: true}
+	add := func(node foci.NodeID) {
+		if seen[node] {
+			return
+		}
+		seen[node] = true
+		if via := p.paths.Relay(node); !via.IsZero() {
+			s.Relays = append(s.Relays, mesh.RelayPath{Node: node, Via: via})
+		}
+	}
+	if l := p.Layout(); l != nil {
+		for i := range l.Nodes {
+			add(l.Nodes[i].ID)
+		}
+	}
+	for _, r := range p.Known() {
+		add(r.Node)
+	}
+	return s
+}
 
 // Txns describes the pending replica requests of this process, oldest first.
 func (p *Peer) Txns() status.Txns {

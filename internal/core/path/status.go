@@ -51,6 +51,9 @@ type ClassStatus struct {
 	Class foci.Class `json:"class"`
 	Table foci.Table `json:"table"`
 	Why   string     `json:"why"`
+
+	// Failover reports that the class uses Table only because a preferred table is or was unhealthy.
+	Failover bool `json:"failover,omitempty"`
 }
 
 // Explain returns the reason why a class uses a route table.
@@ -74,12 +77,14 @@ func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duratio
 		switch other := a.classes[class].Rank(t.Table); {
 		case t.State != "healthy" && (other < rank || other == rank && first):
 			s.Why = fmt.Sprintf("table %d is not healthy: %s", t.Table, t.Why)
+			s.Failover = true
 			return s
 		case other < rank:
 			s.Why = fmt.Sprintf("moving to table %d", t.Table)
 			return s
 		case other == rank && first:
 			s.Why = fmt.Sprintf("table %d was not healthy when the channels of this class were opened", t.Table)
+			s.Failover = true
 			return s
 		case rank < len(a.classes[class]):
 			s.Why = "preferred table of the class"

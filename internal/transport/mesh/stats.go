@@ -28,7 +28,15 @@ type Stats struct {
 
 	Served []stream.ServedStats `json:"served,omitempty"` // requests of peers that were answered, since the start
 
+	Relays []RelayPath `json:"relays,omitempty"` // Relays is filled in by the layer that chooses paths.
+
 	Trips map[stream.Path]latency.Counts `json:"-"` // round trips of pings
+}
+
+// RelayPath names the relay for a node to which the process has no open channel.
+type RelayPath struct {
+	Node foci.NodeID `json:"node"`
+	Via  foci.NodeID `json:"via"`
 }
 
 // Served returns statistics of the peer requests answered since the start,
