@@ -1,3 +1,150 @@
 package console
 
-func (s *Server) routeTransactions() {}
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/console/txnview"
+)
+
+const (
+	// ownProcess is the name under which the page shows the console's own client.
+	ownProcess = "console"
+	// tracedReadLimit is the number of bytes after which a traced read stops.
+	tracedReadLimit = 16 << 20
+	// tracedReadTimeout limits a traced read, so that a cluster without a quorum still gives a trace soon.
+	tracedReadTimeout = 10 * time.Second
+	// exampleObject is the default object of a traced read. It need not exist.
+	exampleObject = "docs/hello.txt"
+)
+
+func (s *Server) routeTransactions() {
+	var last *txnview.Summary // Only the source's goroutine uses last.
+	summaries := newSource(s.monitor, time.Second, func(ctx context.Context) (*txnview.Summary, error) {
+		began := time.Now()
+		reports, _, err := pollMembers(ctx, s.monitor, s.client.Txns, s.client.GuestTxns)
+		if err != nil {
+			return nil, err
+		}
+		for i := range reports {
+			if reports[i].Self {
+				reports[i].Name = ownProcess
+			}
+		}
+		last = txnview.Summarize(last, reports, s.memberNames(), began)
+		return last, nil
+	})
+	data := func(ctx context.Context, _ url.Values) (any, error) {
+		if err := s.mayObserve("transactions"); err != nil {
+			return nil, err
+		}
+		return summaries.get(ctx), nil
+	}
+	s.fragment("transactions-pending", data)
+	s.fragment("transactions-processes", data)
+	s.page("/transactions", func(w http.ResponseWriter, r *http.Request) error {
+		summary, err := data(r.Context(), nil)
+		if err != nil {
+			return err
+		}
+		return s.render(w, r, view{Title: "Transactions", Nav: "transactions", Template: "transactions", Data: struct {
+			Summary any
+			Form    traceForm
+		}{summary, traceForm{Object: exampleObject}}})
+	})
+	s.page("/transactions/trace", s.showTrace)
+	s.action("/transactions/trace", s.traceRead)
+}
+
+// memberNames returns the names of the nodes and node clients that the monitor knows.
+func (s *Server) memberNames() txnview.Names {
+	names := txnview.Names{}
+	for _, members := range [][]client.NodeStatus{s.monitor.guests.peek().Value, s.monitor.nodes.peek().Value} {
+		for _, n := range members {
+			names[n.ID] = n.Name
+		}
+	}
+	return names
+}
+
+// traceForm holds the values of the forms that start or open a trace.
+type traceForm struct{ Object, ID string }
+
+// tracePage is the data of the page that shows one trace.
+type tracePage struct {
+	Form      traceForm
+	Waterfall *txnview.Waterfall // Waterfall is nil if no process has steps of the trace.
+	Missing   error              // Missing names a process that did not report its steps.
+}
+
+func (s *Server) showTrace(w http.ResponseWriter, r *http.Request) error {
+	if err := s.mayObserve("a trace"); err != nil {
+		return err
+	}
+	id, err := foci.ParseTraceID(strings.TrimSpace(r.URL.Query().Get("id")))
+	if err != nil {
+		return err
+	}
+	ctx := r.Context()
+	var guestSteps []client.TraceStep
+	var guestErr error
+	var asked sync.WaitGroup
+	asked.Go(func() { guestSteps, guestErr = s.client.GuestTrace(ctx, id) })
+	asked.Go(func() { s.monitor.guests.get(ctx) })
+	asked.Go(func() { s.monitor.nodes.get(ctx) })
+	steps, err := s.client.Trace(ctx, id)
+	asked.Wait()
+	steps = append(steps, guestSteps...)
+	names := s.memberNames()
+	for i := range steps {
+		if step := &steps[i]; step.Node.IsZero() {
+			step.Name = ownProcess
+		} else if name := names[step.Node]; name != "" {
+			step.Name = name
+		}
+	}
+	page := tracePage{Form: traceForm{Object: r.URL.Query().Get("object"), ID: id.String()}, Waterfall: txnview.Draw(steps, names), Missing: errors.Join(err, guestErr)}
+	if page.Form.Object == "" {
+		page.Form.Object = exampleObject
+	}
+	return s.render(w, r, view{Title: "Trace " + id.String(), Nav: "transactions", Template: "trace", Data: page})
+}
+
+// traceRead reads an object with every step recorded, and opens the trace. A read that fails in the
+// cluster also has a trace, which shows why.
+func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
+	if err := s.mayObserve("a trace"); err != nil {
+		return err
+	}
+	object := r.PostForm.Get("object")
+	bucket, key, _ := strings.Cut(object, "/")
+	name := foci.Name{Bucket: bucket, Key: key}
+	if err := name.Validate(); err != nil {
+		return invalidf("want an object as BUCKET/KEY: %v", err)
+	}
+	id := foci.TraceID(rand.Uint64()).Note()
+	ctx, cancel := context.WithTimeout(client.WithTrace(r.Context(), id), tracedReadTimeout)
+	defer cancel()
+	content, err := s.session.Get(ctx, name, client.GetOptions{})
+	if err == nil {
+		_, err = io.Copy(io.Discard, io.LimitReader(content, tracedReadLimit))
+		err = errors.Join(err, content.Close())
+	}
+	notice := ""
+	switch {
+	case foci.KindOf(err) == foci.NotFound:
+		notice = "The object does not exist. The trace shows how a quorum of replicas confirmed that."
+	case err != nil:
+		notice = "The trace shows a read that failed: " + err.Error()
+	}
+	return s.redirect(w, r, link("/transactions/trace", "id", id, "object", object), notice)
+}

@@ -1,0 +1,152 @@
+package meshview
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+const (
+	maxChanges  = 50 // changes that a graph remembers
+	maxSubjects = 4  // nodes or links that a change names
+)
+
+// conditionKind is a fact about a node or link whose start and end are listed as changes.
+type conditionKind int
+
+const (
+	nodeDown conditionKind = iota
+	tableFailed
+	failedOver
+	usesRelay
+	clientPresent
+)
+
+// condition is a fact about one node (between[1] is zero) or about the link between two nodes.
+type condition struct {
+	kind    conditionKind
+	table   foci.Table
+	between pair
+}
+
+// Change is a condition that started or ended on one or more nodes or links.
+type Change struct {
+	At       time.Time
+	Level    string // Level is ok, warn, bad or info.
+	Title    string
+	Subjects string // Subjects names the nodes or links.
+}
+
+// describe returns the level and title for the start or the end of a condition.
+func (c condition) describe(started bool) (level, title string) {
+	var start, end string
+	switch c.kind {
+	case nodeDown:
+		level, start, end = "bad", "Node is down", "Node is back"
+	case tableFailed:
+		level, start, end = "bad", fmt.Sprintf("Table %d failed", c.table), fmt.Sprintf("Table %d responds again", c.table)
+	case failedOver:
+		level, start, end = "warn", fmt.Sprintf("Failover to table %d", c.table), fmt.Sprintf("Failover to table %d ended", c.table)
+	case usesRelay:
+		level, start, end = "warn", "Requests use a relay", "Relay is no longer used"
+	case clientPresent:
+		if started {
+			return "info", "Node client joined"
+		}
+		return "info", "Node client left"
+	}
+	if started {
+		return level, start
+	}
+	return "ok", end
+}
+
+// findConditions collects the graph's conditions, and lists the differences from the previous graph.
+func (g *Graph) findConditions(previous *Graph) {
+	g.conditions = map[condition]string{}
+	for i, a := range g.Nodes {
+		if a.Down {
+			g.conditions[condition{kind: nodeDown, between: pair{a.ID}}] = a.Name
+		}
+		if a.IsClient() {
+			g.conditions[condition{kind: clientPresent, between: pair{a.ID}}] = a.Name
+		}
+		for _, b := range g.Nodes[i+1:] {
+			if !a.Down && !b.Down { // A node that is down explains all of its links.
+				g.findLinkConditions(a, b)
+			}
+		}
+	}
+	if previous.conditions == nil {
+		g.Changes = previous.Changes // There is nothing to compare with.
+		return
+	}
+	started, ended := maps.Clone(g.conditions), maps.Clone(previous.conditions)
+	maps.DeleteFunc(started, func(c condition, _ string) bool { return previous.conditions[c] != "" })
+	maps.DeleteFunc(ended, func(c condition, _ string) bool { return g.conditions[c] != "" || !g.observes(c) })
+	g.Changes = slices.Concat(g.summarize(started, true), g.summarize(ended, false), previous.Changes)
+	g.Changes = g.Changes[:min(len(g.Changes), maxChanges)]
+}
+
+// observes reports whether the graph can tell that a condition has ended. A failed path has not
+// recovered just because one of its nodes stopped reporting.
+func (g *Graph) observes(c condition) bool {
+	if c.kind == clientPresent {
+		return true
+	}
+	a, b := g.byID[c.between[0]], g.byID[c.between[1]]
+	if c.kind == nodeDown {
+		return a != nil
+	}
+	return a != nil && b != nil && a.Report != nil && b.Report != nil
+}
+
+func (g *Graph) findLinkConditions(a, b *Node) {
+	there, back := g.Link(a, b), g.Link(b, a)
+	between, name := pair{a.ID, b.ID}, a.Name+"\u00a0–\u00a0"+b.Name
+	for _, s := range strandsOf(Filter{}, there, back) {
+		switch s.State {
+		case Failed:
+			g.conditions[condition{tableFailed, s.Table, between}] = name
+		case Failover:
+			g.conditions[condition{failedOver, s.Table, between}] = name
+		default:
+		}
+	}
+	if relay := cmp.Or(there.Relay, back.Relay); relay != nil {
+		g.conditions[condition{kind: usesRelay, between: between}] = name + " via " + relay.Name
+	}
+}
+
+// summarize merges the conditions of the same kind and table into one change each.
+func (g *Graph) summarize(conditions map[condition]string, started bool) []Change {
+	subjects := map[condition][]string{}
+	for c, subject := range conditions {
+		c.between = pair{}
+		subjects[c] = append(subjects[c], subject)
+	}
+	order := func(a, b condition) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.table, b.table)) }
+	var all []Change
+	for _, c := range slices.SortedFunc(maps.Keys(subjects), order) {
+		names := slices.Sorted(slices.Values(subjects[c]))
+		change := Change{At: g.At, Subjects: strings.Join(names[:min(len(names), maxSubjects)], ", ")}
+		if len(names) > maxSubjects {
+			change.Subjects += fmt.Sprintf(" and %d more", len(names)-maxSubjects)
+		}
+		change.Level, change.Title = c.describe(started)
+		all = append(all, change)
+	}
+	return all
+}
+
+// Problems summarizes the current failures, failovers and relays, the most serious first.
+func (g *Graph) Problems() []Change {
+	problems := maps.Clone(g.conditions)
+	maps.DeleteFunc(problems, func(c condition, _ string) bool { return c.kind == clientPresent })
+	return g.summarize(problems, true)
+}
