@@ -271,11 +271,12 @@ func (s *Server) takeNotice(r *http.Request) (text string) {
 
 // confirmation describes a destructive action.
 type confirmation struct {
-	Title  string // Title is a question, such as "Delete this object?".
-	Text   string // Text states the consequences.
-	Button string // Button is the label of the button that confirms.
-	Cancel string // Cancel is the path to which the user returns without confirming.
-	Type   string // Type is a word that the user must type, or empty.
+	Title  string   // Title is a question, such as "Delete this object?".
+	Text   string   // Text states the consequences.
+	Items  []string // Items lists further consequences.
+	Button string   // Button is the label of the button that confirms.
+	Cancel string   // Cancel is the path to which the user returns without confirming.
+	Type   string   // Type is a word that the user must type, or empty.
 }
 
 // confirmed reports whether the user has confirmed the action of a form. If not, it renders a page

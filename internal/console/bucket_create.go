@@ -1,0 +1,135 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+)
+
+// createTimeout limits the wait for a new bucket. The creation continues afterwards.
+const createTimeout = time.Minute
+
+// groupChoice is the checkbox of a group.
+type groupChoice struct {
+	Group   foci.Group
+	Nodes   int
+	Checked bool
+}
+
+func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
+	v := r.URL.Query()
+	if !v.Has("bucket") {
+		v = url.Values{}
+		for _, g := range peerclient.Peer(s.client).Layout().DefaultGroups {
+			v.Add("group", strconv.Itoa(int(g)))
+		}
+	}
+	return s.renderNewBucket(w, r, newBucketForm(v))
+}
+
+func (s *Server) renderNewBucket(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
+	nodes := map[foci.Group]map[foci.NodeID]bool{}
+	backends := peerclient.Peer(s.client).Layout().Backends
+	for i := range backends {
+		b := &backends[i]
+		if nodes[b.Group] == nil {
+			nodes[b.Group] = map[foci.NodeID]bool{}
+		}
+		nodes[b.Group][b.Node] = true
+	}
+	var groups []groupChoice
+	for g, members := range nodes {
+		groups = append(groups, groupChoice{g, len(members), slices.Contains(f.Values["group"], strconv.Itoa(int(g)))})
+	}
+	slices.SortFunc(groups, func(a, b groupChoice) int { return cmp.Compare(a.Group, b.Group) })
+	return s.render(w, r, view{Title: "New bucket", Nav: "buckets", Template: "bucket-new", Data: struct {
+		settingsForm
+		Groups []groupChoice
+	}{s.settingsForm(r.Context(), &client.Bucket{}, f), groups}})
+}
+
+// placement returns the groups and the history retention of a new bucket. It records invalid fields in f.Errors.
+func (f *bucketForm) placement() (o client.BucketOptions) {
+	var numbers []uint
+	for _, text := range f.Values["group"] {
+		n, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			f.refuse("group", invalidf("%.40q is not the number of a group", text))
+		}
+		numbers = append(numbers, uint(n))
+	}
+	var err error
+	if o.Groups, err = bucketadmin.Groups(numbers); len(numbers) == 0 {
+		err = invalidf("choose at least one group")
+	}
+	f.refuse("group", err)
+	age := strings.TrimSpace(f.Get("age"))
+	if age == "" && strings.TrimSpace(f.Get("versions")) == "" {
+		return o
+	}
+	o.Retention = &client.Retention{Versions: int(f.number("versions", 32)), Age: bucketadmin.DefaultAge}
+	if age != "" {
+		if o.Retention.Age, err = time.ParseDuration(age); err != nil {
+			f.refuse("age", invalidf("%.40q: want a duration in s, m or h, such as 90m or 720h", age))
+			return o
+		}
+	}
+	f.refuse("versions", bucketadmin.CheckRetention(*o.Retention))
+	return o
+}
+
+func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), createTimeout)
+	defer cancel()
+	f := newBucketForm(r.PostForm)
+	b := &client.Bucket{Name: strings.TrimSpace(f.Get("bucket"))}
+	if b.Name == "" {
+		f.refuse("bucket", invalidf("enter a name for the bucket"))
+	}
+	f.refuse("bucket", foci.ValidateBucket(b.Name))
+	change := f.change(b)
+	if change.Quota != nil || f.Get("versioning") != "" {
+		f.refuse("", invalidf("set the versioning state and the quota after the bucket has been created"))
+	}
+	o := &bucketadmin.Creation{BucketOptions: f.placement(), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
+	o.DryRun, o.Why = true, "foci console: create bucket "+b.Name
+	if len(f.Errors) == 0 {
+		f.refuse("", bucketadmin.Create(ctx, s.client, b.Name, o))
+	}
+	if len(f.Errors) > 0 {
+		return s.renderNewBucket(w, r, f)
+	}
+	c := confirmation{Title: "Create bucket " + b.Name + "?", Button: "Create bucket", Cancel: cancelLink("/buckets/new", r.PostForm)}
+	if n := len(o.Groups); n < 3 && n < len(peerclient.Peer(s.client).Layout().DefaultGroups) {
+		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. The groups cannot change while the bucket contains anything.")
+	}
+	if keep := o.Retention; keep != nil {
+		c.Items = append(c.Items, fmt.Sprintf("Without versioning, replaced content is deleted permanently once it was replaced %v ago, except for %s of each object. "+
+			"This cannot change while the bucket contains anything.", keep.Age, display.Plural(keep.Versions, "earlier version")))
+	}
+	if ok, err := s.confirmBucketChange(w, r, b, &change, c); !ok {
+		return err
+	}
+	o.DryRun = false
+	if err := bucketadmin.Create(ctx, s.client, b.Name, o); err != nil {
+		f.refuse("", err)
+		return s.renderNewBucket(w, r, f)
+	}
+	notice := "Bucket " + b.Name + " was created."
+	if n := len(o.Groups); n%2 == 0 {
+		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d.", n, n-1)
+	}
+	return s.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)
+}
