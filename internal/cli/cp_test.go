@@ -217,6 +217,10 @@ func testFolderMarkers(t *testing.T) {
 	wantRefused(t, "cp foci://markers/p/d/ one", statusUsage, "use -r")
 
 	runLine(t, "sync foci://markers/p foci://markers2")
+	runLine(t, "put markers/unmarked/d/f")
+	runLine(t, "sync foci://markers/p foci://markers/marked")
+	runLine(t, "sync foci://markers/unmarked foci://markers/marked --delete")
+	wantKeys(t, "-r markers/marked/", "marked/ marked/d/ marked/d/f")
 	runLine(t, "mv -r markers/p markers3")
 	wantKeys(t, "-r markers2", "d/ d/f empty/")
 	wantKeys(t, "-r markers3", "d/ d/f empty/")

@@ -25,6 +25,9 @@ func TestCommandIsInTheCallersTrace(t *testing.T) {
 	}))
 	defer collector.Close()
 	c := startCluster(t)
+	if _, errs, status := c.run(nil, "put", "docs/first"); status != 0 { // The first put reports the new bucket.
+		t.Fatalf("status %d, %s", status, errs)
+	}
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
 	const first, second = "4bf92f3577b34da6a3ce929d0e0e4736", "4bf92f3577b34da6a3ce929d0e0e4738"
 	t.Setenv("TRACEPARENT", "00-"+first+"-00f067aa0ba902b7-01")
