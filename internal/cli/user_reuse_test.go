@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Removing a user and adding the name again is the only way to change the user's rights.
+// A user that is added again inherits the grants of the removed user with the same name.
 func TestUserIsAddedAgainWithAWarning(t *testing.T) {
 	startNodes(t, 1, nil)
 	policy := filepath.Join(t.TempDir(), "policy.json")

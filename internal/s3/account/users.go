@@ -20,13 +20,20 @@ import (
 )
 
 // Users gives access to the user records. Only administrators may read and write them.
-type Users struct{ *client.Session }
+type Users struct {
+	*client.Session
+	// IfVersion, if not zero, makes a request for an existing user fail with PreconditionFailed unless
+	// the user's record has this version.
+	IfVersion foci.Version
+}
 
 // User is the record of one user.
 type User struct {
 	Name    string   `json:"name"`
 	Rights  string   `json:"rights"`
 	Secrets []Secret `json:"secrets"` // Secrets lists up to maxSecrets secrets, newest first. It is empty if the user was removed.
+
+	Version foci.Version `json:"-"` // Version is the version of the record that was read.
 }
 
 // Secret is the encrypted secret of a key pair. Only servers can decrypt it.
@@ -136,9 +143,12 @@ func (u Users) Remove(ctx context.Context, name string) error {
 }
 
 // All yields the users in the order of their names.
-func (u Users) All(ctx context.Context) iter.Seq2[*User, error] {
+func (u Users) All(ctx context.Context) iter.Seq2[*User, error] { return u.After(ctx, "") }
+
+// After yields the users whose names sort after name, in order.
+func (u Users) After(ctx context.Context, name string) iter.Seq2[*User, error] {
 	return func(yield func(*User, error) bool) {
-		for item, err := range u.List(ctx, upload.Reserved, client.ListOptions{Prefix: userPrefix}) {
+		for item, err := range u.List(ctx, upload.Reserved, client.ListOptions{Prefix: userPrefix, After: userPrefix + name}) {
 			var user *User
 			if err == nil {
 				user, _, err = u.read(ctx, strings.TrimPrefix(item.Key, userPrefix))
@@ -163,6 +173,9 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 	if err == nil && (user == nil || len(user.Secrets) == 0) {
 		err = &foci.Error{Kind: foci.NotFound, Where: "user " + name, Msg: "there is no such user", Fix: "list the users with foci user ls"}
 	}
+	if err == nil && !u.IfVersion.IsZero() && u.IfVersion != version {
+		err = &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "the user was changed by another request, so this request changed nothing", Fix: "reload the user, and try again"}
+	}
 	return user, version, err
 }
 
@@ -173,6 +186,7 @@ func (u Users) read(ctx context.Context, name string) (*User, foci.Version, erro
 	if version.IsZero() {
 		return nil, version, err
 	}
+	user.Version = version
 	return user, version, err
 }
 
