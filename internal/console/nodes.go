@@ -1,3 +1,269 @@
 package console
 
-func (s *Server) routeNodes() {}
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/topology"
+)
+
+// nodePages serves the pages about nodes, disks and the layout.
+type nodePages struct {
+	*Server
+	comparisons *source[[]client.ProcessStatus[[]client.ComparisonReport]]
+}
+
+func (s *Server) routeNodes() {
+	p := &nodePages{Server: s}
+	p.comparisons = newSource(s.monitor, 2*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.ComparisonReport], error) {
+		return s.client.Comparisons(ctx, false)
+	}))
+	p.livePage("/nodes", "Nodes and layout", "nodes", func(ctx context.Context, _ url.Values) (any, error) { return p.cluster(ctx), nil })
+	p.livePage("/nodes/node", "Node", "node", p.node)
+	p.livePage("/nodes/repair", "Rebalancing and repair", "nodes-repair", p.repair)
+	p.livePage("/nodes/events", "Events", "nodes-events", p.events)
+	s.page("/nodes/change", s.adminOnly("Changing the layout", p.preview))
+	s.action("/nodes/change", s.adminOnly("Changing the layout", p.apply))
+	s.action("/nodes/repair", s.adminOnly("Starting a repair", p.startRepair))
+}
+
+// livePage registers a page whose template includes the live fragment name+"-live", with the same data.
+func (p *nodePages) livePage(path, title, name string, data fragmentFunc) {
+	p.fragment(name+"-live", data)
+	p.page(path, func(w http.ResponseWriter, r *http.Request) error {
+		d, err := data(r.Context(), r.URL.Query())
+		if err != nil {
+			return err
+		}
+		return p.render(w, r, view{Title: title, Nav: "nodes", Template: name, Data: d})
+	})
+}
+
+// healthState is the state of a node, a disk or a keeper, in the words of the commands.
+type healthState string
+
+// Label returns the state for display.
+func (s healthState) Label() string { return strings.ToUpper(string(s[:1])) + string(s[1:]) }
+
+// Tone returns the kind of the state's badge.
+func (s healthState) Tone() string {
+	switch s {
+	case "up":
+		return "ok"
+	case "filling", "copying", "merging":
+		return "info"
+	case "read only", "not voting", "not ready":
+		return "warn"
+	}
+	return "bad"
+}
+
+// nodeRow describes a node of the layout.
+type nodeRow struct {
+	client.NodeStatus
+	State    healthState
+	Keeper   string // Keeper is the state of the node's keeper, or empty if the node is not a keeper.
+	Leaving  bool
+	Disks    []diskRow
+	Problems []string
+}
+
+// diskRow describes a backend.
+type diskRow struct {
+	client.LayoutBackend
+	State  healthState
+	Report *client.BackendReport // Report is nil if the node does not report on the backend.
+}
+
+// Path returns the directory of the backend, or "" if it is unknown.
+func (d diskRow) Path() string {
+	if d.Report != nil {
+		return d.Report.Dir
+	}
+	return d.Dir
+}
+
+// Fullness returns the size of the backend's log as a fraction of that size plus the free space.
+func (d diskRow) Fullness() float64 {
+	return float64(d.Report.LogBytes) / float64(max(1, d.Report.LogBytes+d.Report.Free))
+}
+
+func newNodeRow(n *client.NodeStatus, l *client.LayoutStatus) nodeRow {
+	row := nodeRow{NodeStatus: *n, State: healthState(topology.NodeState(n))}
+	row.Leaving = slices.ContainsFunc(l.Nodes, func(m client.LayoutNode) bool { return m.ID == n.ID && m.Leaving })
+	if i := slices.IndexFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.ID == n.ID }); i >= 0 {
+		row.Keeper = topology.KeeperState(&l.Keepers[i])
+	}
+	for i := range l.Backends {
+		if b := &l.Backends[i]; b.Node == n.ID {
+			s := topology.BackendStatusOf(b, l, []client.NodeStatus{*n})
+			row.Disks = append(row.Disks, diskRow{*b, healthState(s.State), s.Report})
+		}
+	}
+	if n.Node == nil {
+		row.Problems = []string{n.Error}
+		return row
+	}
+	row.Problems = slices.DeleteFunc([]string{n.Node.NotVoting, n.Node.DirHung, n.Node.KeyError}, func(why string) bool { return why == "" })
+	for i := range n.Node.Backends {
+		b := &n.Node.Backends[i]
+		for _, why := range topology.BackendProblems(b) {
+			row.Problems = append(row.Problems, "disk "+b.ID.Short()+": "+why)
+		}
+	}
+	return row
+}
+
+// clusterView is the data of the list of nodes.
+type clusterView struct {
+	Loading bool
+	Layout  *client.LayoutStatus // Layout is empty until a node has sent the layout.
+	// Frozen says why the layout cannot change, or is nil.
+	Frozen error
+	Nodes  []nodeRow
+	Guests []client.NodeStatus
+	Moves  []moveRow
+
+	NodesUp, DisksUp, KeepersUp, Groups int
+	Stored                              uint64
+}
+
+// cluster describes the cluster from the monitor's readings.
+func (p *nodePages) cluster(ctx context.Context) *clusterView {
+	p.monitor.layout.demand() // Start the polls together, so that their waits overlap.
+	p.monitor.guests.demand()
+	nodes, layout := p.monitor.nodes.get(ctx), p.monitor.layout.get(ctx)
+	v := &clusterView{Loading: nodes.Loading(), Layout: layout.Value, Frozen: layout.Err, Guests: p.monitor.guests.get(ctx).Value}
+	if v.Layout == nil {
+		v.Layout = new(client.LayoutStatus)
+	} else if v.Frozen == nil {
+		v.Frozen = topology.CheckKeepers(v.Layout)
+	}
+	for i := range nodes.Value {
+		row := newNodeRow(&nodes.Value[i], v.Layout)
+		v.Nodes = append(v.Nodes, row)
+		if row.Up {
+			v.NodesUp++
+		}
+		for _, d := range row.Disks {
+			if d.Report != nil {
+				v.Stored += d.Report.LogBytes
+			}
+			if d.Report != nil && d.Report.NotReady == "" {
+				v.DisksUp++
+			}
+		}
+	}
+	for _, k := range v.Layout.Keepers {
+		if k.Up {
+			v.KeepersUp++
+		}
+	}
+	v.Groups, v.Moves = len(layoutGroups(v.Layout)), moveRows(v.Layout, v.Nodes)
+	return v
+}
+
+// layoutGroups returns the groups that have a backend, in order.
+func layoutGroups(l *client.LayoutStatus) []foci.Group {
+	groups := map[foci.Group]bool{}
+	for _, b := range l.Backends {
+		groups[b.Group] = true
+	}
+	return slices.Sorted(maps.Keys(groups))
+}
+
+// nodeView is the data of the page of one node.
+type nodeView struct {
+	Loading bool
+	Row     *nodeRow // Row is nil if the node is not in the layout.
+	Moves   []moveRow
+	Events  []eventRow
+}
+
+const eventsPerNodePage = 15
+
+func (p *nodePages) node(ctx context.Context, query url.Values) (any, error) {
+	p.monitor.events.demand()
+	c := p.cluster(ctx)
+	v := &nodeView{Loading: c.Loading}
+	i := slices.IndexFunc(c.Nodes, func(n nodeRow) bool { return n.ID.String() == query.Get("id") })
+	if i < 0 {
+		return v, nil
+	}
+	v.Row = &c.Nodes[i]
+	v.Moves = slices.DeleteFunc(c.Moves, func(m moveRow) bool { return m.Node != v.Row.Name })
+	v.Events = latestEvents(p.monitor.events.get(ctx).Value, eventsPerNodePage, func(node string, e *client.Event) bool {
+		return node == v.Row.Name || e.About["peer"] == v.Row.Name
+	})
+	return v, nil
+}
+
+// eventRow is an event with the name of the node that logged it.
+type eventRow struct {
+	client.Event
+	Node string
+}
+
+// latestEvents returns the newest events that match, newest first.
+func latestEvents(all []client.ProcessStatus[[]client.Event], limit int, match func(node string, e *client.Event) bool) (rows []eventRow) {
+	for _, p := range all {
+		if p.Is == nil {
+			continue
+		}
+		taken := 0
+		for _, e := range slices.Backward(*p.Is) {
+			if taken < limit && match(p.Name, &e) {
+				rows, taken = append(rows, eventRow{e, p.Name}), taken+1
+			}
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b eventRow) int { return b.At.Compare(a.At) })
+	return rows[:min(len(rows), limit)]
+}
+
+// eventsView is the data of the events page.
+type eventsView struct {
+	Loading  bool
+	Problems bool // Problems reports whether only warnings and errors are shown.
+	Events   []eventRow
+	Cut      bool // Cut reports whether older events are omitted.
+	Silent   []silentNode
+	History  []client.LayoutEvent // History lists the layout changes, newest first.
+}
+
+// silentNode is a node that did not send a report.
+type silentNode struct{ Name, Error string }
+
+func silentNodes[T any](all []client.ProcessStatus[T]) (silent []silentNode) {
+	for _, p := range all {
+		if p.Is == nil {
+			silent = append(silent, silentNode{p.Name, cmp.Or(p.Error, "no response")})
+		}
+	}
+	return silent
+}
+
+const eventsPerPage = 100
+
+func (p *nodePages) events(ctx context.Context, query url.Values) (any, error) {
+	p.monitor.layout.demand()
+	events := p.monitor.events.get(ctx)
+	v := &eventsView{Loading: events.Loading(), Problems: query.Get("show") == "problems", Silent: silentNodes(events.Value)}
+	v.Events = latestEvents(events.Value, eventsPerPage+1, func(_ string, e *client.Event) bool { return !v.Problems || e.Level != "INFO" })
+	if v.Cut = len(v.Events) > eventsPerPage; v.Cut {
+		v.Events = v.Events[:eventsPerPage]
+	}
+	if l := p.monitor.layout.get(ctx).Value; l != nil {
+		v.History = slices.Clone(l.History)
+		slices.Reverse(v.History)
+	}
+	return v, nil
+}

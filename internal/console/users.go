@@ -1,3 +1,256 @@
 package console
 
-func (s *Server) routeUsers() {}
+import (
+	"crypto/rand"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+const usersPerPage = 100
+
+// userPages serves the pages that manage S3 users.
+type userPages struct {
+	*Server
+	keys newKeys
+}
+
+func (s *Server) routeUsers() {
+	p := &userPages{Server: s}
+	s.page("/users", s.adminOnly("Managing users", p.list))
+	s.page("/users/new", s.adminOnly("Adding a user", p.showNew))
+	s.page("/users/user", s.adminOnly("Managing users", p.showUser))
+	s.page("/users/key", s.adminOnly("Managing users", p.showKey))
+	s.action("/users/new", s.adminOnly("Adding a user", p.add))
+	s.action("/users/rights", s.adminOnly("Changing rights", p.setRights))
+	s.action("/users/rotate", s.adminOnly("Rotating a key", p.rotate))
+	s.action("/users/remove", s.adminOnly("Removing a user", p.remove))
+}
+
+// adminOnly explains the missing right instead of calling h, if the credential is not an
+// administrator's. The nodes enforce the right in any case.
+func (s *Server) adminOnly(activity string, h handler) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if s.rights.Allows(rights.Admin, "") {
+			return h(w, r)
+		}
+		v := view{Title: "Administrator rights required", Nav: sectionOf(r), Template: "admin-only", Data: activity}
+		if !isSafe(r) {
+			v.Status = http.StatusForbidden
+		}
+		return s.render(w, r, v)
+	}
+}
+
+func (p *userPages) users() account.Users { return account.Users{Session: p.session} }
+
+// userRow describes a user, without the secrets.
+type userRow struct {
+	Name    string
+	Version foci.Version
+	Rights  rightsForm
+	Keys    []time.Time // Keys holds the creation times of the valid secrets, newest first.
+}
+
+func newUserRow(u *account.User) (userRow, error) {
+	allowed, err := rights.Parse(u.Rights)
+	row := userRow{Name: u.Name, Version: u.Version, Rights: rightsFormOf(allowed)}
+	for _, secret := range u.Secrets {
+		row.Keys = append(row.Keys, secret.Made)
+	}
+	return row, err
+}
+
+func (p *userPages) list(w http.ResponseWriter, r *http.Request) error {
+	page := struct {
+		Users       []userRow
+		After, Next string
+	}{After: r.URL.Query().Get("after")}
+	for u, err := range p.users().After(r.Context(), page.After) {
+		if err != nil {
+			return err
+		}
+		if len(page.Users) == usersPerPage {
+			page.Next = page.Users[usersPerPage-1].Name
+			break
+		}
+		row, err := newUserRow(u)
+		if err != nil {
+			return err
+		}
+		page.Users = append(page.Users, row)
+	}
+	return p.render(w, r, view{Title: "Users", Nav: "users", Template: "users", Data: page})
+}
+
+// userForm is the data of the pages that add and edit a user.
+type userForm struct {
+	userRow
+	Err error // Err is the reason why the submitted form was refused, or nil.
+}
+
+func (p *userPages) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) error {
+	v := view{Title: title, Nav: "users", Template: template, Data: f}
+	if f.Err != nil {
+		v.Status = describe(f.Err).Status
+	}
+	return p.render(w, r, v)
+}
+
+func (p *userPages) showNew(w http.ResponseWriter, r *http.Request) error {
+	return p.renderForm(w, r, "Add a user", "user-new", userForm{userRow: userRow{Rights: rightsFormOf(rights.Data())}})
+}
+
+func (p *userPages) add(w http.ResponseWriter, r *http.Request) error {
+	f := userForm{userRow: userRow{Name: r.PostForm.Get("name"), Rights: readRightsForm(r.PostForm)}}
+	key := newKey{Pair: account.Pair{AccessKey: f.Name, SecretKey: account.NewSecret()}, Added: true}
+	allowed, err := f.Rights.parse()
+	if err == nil {
+		err = auth.CheckName(f.Name)
+	}
+	if err == nil {
+		key.Inherited, err = p.users().LeftoverGrants(r.Context(), f.Name)
+	}
+	if err == nil {
+		err = p.users().Add(r.Context(), f.Name, allowed, key.SecretKey)
+	}
+	if f.Err = err; err != nil {
+		return p.renderForm(w, r, "Add a user", "user-new", f)
+	}
+	return p.redirect(w, r, link("/users/key", "name", f.Name, "once", p.keys.put(key)), "")
+}
+
+// find reads the user that the request names.
+func (p *userPages) find(r *http.Request, users account.Users) (userRow, error) {
+	u, err := users.Find(r.Context(), r.FormValue("name"))
+	if err != nil {
+		return userRow{}, err
+	}
+	return newUserRow(u)
+}
+
+// findUnchanged reads the user that a form names. It fails if the user has changed since the form was
+// shown, and so do the changes that are made through the returned Users. A form that is sent twice
+// therefore takes effect once.
+func (p *userPages) findUnchanged(r *http.Request) (account.Users, userRow, error) {
+	users := p.users()
+	version, err := foci.ParseVersion(r.PostForm.Get("version"))
+	if err != nil || version.IsZero() {
+		return users, userRow{}, invalidf("the form lacks the version of the user; reload the page and try again")
+	}
+	users.IfVersion = version
+	row, err := p.find(r, users)
+	return users, row, err
+}
+
+func (p *userPages) showUser(w http.ResponseWriter, r *http.Request) error {
+	row, err := p.find(r, p.users())
+	if err != nil {
+		return err
+	}
+	return p.renderForm(w, r, "User "+row.Name, "user", userForm{userRow: row})
+}
+
+func (p *userPages) setRights(w http.ResponseWriter, r *http.Request) error {
+	users, row, err := p.findUnchanged(r)
+	if err != nil {
+		return err
+	}
+	row.Rights = readRightsForm(r.PostForm)
+	allowed, err := row.Rights.parse()
+	if err != nil {
+		return p.renderForm(w, r, "User "+row.Name, "user", userForm{row, err})
+	}
+	if err := users.SetRights(r.Context(), row.Name, allowed); err != nil {
+		return err
+	}
+	return p.redirect(w, r, link("/users/user", "name", row.Name), "Saved the rights of "+row.Name+". They apply within a second.")
+}
+
+func (p *userPages) rotate(w http.ResponseWriter, r *http.Request) error {
+	users, row, err := p.findUnchanged(r)
+	if err != nil {
+		return err
+	}
+	key := newKey{Pair: account.Pair{AccessKey: row.Name, SecretKey: account.NewSecret()}, Revoked: r.PostForm.Has("revoke")}
+	c := confirmation{
+		Title: "Rotate the key of " + row.Name + "?", Button: "Rotate key", Cancel: link("/users/user", "name", row.Name),
+		Text: "The current key stays valid until the next rotation, so you can update your programs one at a time.",
+	}
+	switch {
+	case key.Revoked:
+		c.Text = "All existing keys stop working within a second. Programs that use them fail until you give them the new key."
+	case len(row.Keys) > 1:
+		c.Text += " The previous key stops working within a second."
+	}
+	if ok, err := p.confirmed(w, r, c); !ok {
+		return err
+	}
+	if err := users.Renew(r.Context(), row.Name, key.SecretKey, key.Revoked); err != nil {
+		return err
+	}
+	return p.redirect(w, r, link("/users/key", "name", row.Name, "once", p.keys.put(key)), "")
+}
+
+func (p *userPages) remove(w http.ResponseWriter, r *http.Request) error {
+	users, row, err := p.findUnchanged(r)
+	if err != nil {
+		return err
+	}
+	if ok, err := p.confirmed(w, r, confirmation{
+		Title: "Remove the user " + row.Name + "?", Button: "Remove user", Cancel: link("/users/user", "name", row.Name),
+		Text: "The user's keys stop working within a second, and cannot be restored. Objects that the user stored are kept.",
+	}); !ok {
+		return err
+	}
+	if err := users.Remove(r.Context(), row.Name); err != nil {
+		return err
+	}
+	return p.redirect(w, r, "/users", "Removed the user "+row.Name+".")
+}
+
+// showKey shows a new secret key on the first request, and an explanation on later requests.
+func (p *userPages) showKey(w http.ResponseWriter, r *http.Request) error {
+	var key newKey
+	if r.Method == http.MethodGet { // A response to HEAD has no body in which to show the key.
+		key = p.keys.take(r.URL.Query().Get("once"))
+	}
+	if key.SecretKey == "" {
+		key.AccessKey = r.URL.Query().Get("name")
+	}
+	return p.render(w, r, view{Title: "Secret key", Nav: "users", Template: "user-key", Data: key})
+}
+
+// newKey is a key pair that was just created.
+type newKey struct {
+	account.Pair
+	Added     bool     // Added reports whether the user is new.
+	Revoked   bool     // Revoked reports whether the user's other keys were revoked.
+	Inherited []string // Inherited lists the grants that a new user inherits from a removed user.
+}
+
+// newKeyLifetime is how long a new key waits for the browser to follow the redirect.
+const newKeyLifetime = time.Minute
+
+// newKeys holds each new key in memory, between the form that creates it and the page that shows it.
+// The key is not in the response to the form, because reloading that response would send the form again.
+type newKeys struct{ byID sync.Map }
+
+func (k *newKeys) put(key newKey) (id string) {
+	id = rand.Text()
+	k.byID.Store(id, key)
+	time.AfterFunc(newKeyLifetime, func() { k.byID.Delete(id) })
+	return id
+}
+
+// take returns a key and forgets it. It returns the zero value for an unknown ID.
+func (k *newKeys) take(id string) newKey {
+	stored, _ := k.byID.LoadAndDelete(id)
+	key, _ := stored.(newKey)
+	return key
+}

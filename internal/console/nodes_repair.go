@@ -1,0 +1,125 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/topology"
+)
+
+// moveRow describes a running range transfer.
+type moveRow struct {
+	client.MoveReport
+	State healthState
+	Total int64 // Total estimates the number of objects to transfer. It is 0 if there is no estimate.
+}
+
+// maxMoveProgress limits the displayed progress, because the total is only an estimate.
+const maxMoveProgress = 0.99
+
+// Progress returns the estimated fraction of the transfer that is done. Total must not be 0.
+func (m moveRow) Progress() float64 { return min(float64(m.Objects)/float64(m.Total), maxMoveProgress) }
+
+// moveRows estimates the size of each transfer from the backends that receive nothing, preferring those
+// of the same group. The other groups are the only source if the group's disk is down or lost.
+func moveRows(l *client.LayoutStatus, nodes []nodeRow) (rows []moveRow) {
+	const anyGroup = 0
+	objects, shares := map[foci.Group]float64{}, map[foci.Group]float64{}
+	for i := range nodes {
+		for _, d := range nodes[i].Disks {
+			if d.State != "up" {
+				continue
+			}
+			for _, g := range []foci.Group{d.Group, anyGroup} {
+				objects[g] += float64(d.Report.Objects)
+				shares[g] += d.Share
+			}
+		}
+	}
+	for _, m := range l.Moves {
+		row, g := moveRow{MoveReport: m, State: healthState(topology.MoveState(&m))}, m.Group
+		if shares[g] == 0 {
+			g = anyGroup
+		}
+		if shares[g] > 0 {
+			row.Total = int64(objects[g] / shares[g] * m.Share)
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// comparisonRow is the latest comparison of a pair of backends.
+type comparisonRow struct {
+	client.ComparisonReport
+	Node string
+}
+
+// InSync reports whether the latest comparison found no difference.
+func (c comparisonRow) InSync() bool {
+	return c.Error == "" && !c.Ended.IsZero() && c.Differ == 0 && !c.Equal.IsZero()
+}
+
+// repairView is the data of the page about rebalancing and repair.
+type repairView struct {
+	*clusterView
+	Comparing bool // Comparing reports whether the first reading of the comparisons is still missing.
+	Pairs     []comparisonRow
+	Omitted   int // Omitted is the number of pairs that are not listed.
+	Silent    []silentNode
+
+	Total, InSync, Hints int
+	Repaired             uint64
+}
+
+// maxPairs limits the listed pairs, whose number grows with the square of the number of disks.
+const maxPairs = 60
+
+func (p *nodePages) repair(ctx context.Context, _ url.Values) (any, error) {
+	p.comparisons.demand()
+	v := &repairView{clusterView: p.cluster(ctx)}
+	reports := p.comparisons.get(ctx)
+	v.Comparing, v.Silent = reports.Loading(), silentNodes(reports.Value)
+	var behind, inSync []comparisonRow
+	for _, node := range reports.Value {
+		if node.Is == nil {
+			continue
+		}
+		for _, report := range *node.Is {
+			v.Repaired += report.Repaired
+			if row := (comparisonRow{report, node.Name}); row.InSync() {
+				inSync = append(inSync, row)
+			} else {
+				behind = append(behind, row)
+			}
+		}
+	}
+	v.Total, v.InSync, v.Pairs = len(behind)+len(inSync), len(inSync), slices.Concat(behind, inSync)
+	if v.Total > maxPairs {
+		v.Pairs, v.Omitted = v.Pairs[:maxPairs], v.Total-maxPairs
+	}
+	for i := range v.Nodes {
+		for _, d := range v.Nodes[i].Disks {
+			if d.Report != nil {
+				v.Hints += d.Report.Hints
+			}
+		}
+	}
+	return v, nil
+}
+
+func (p *nodePages) startRepair(w http.ResponseWriter, r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), pollTimeout) // A hung node must not hold up the page.
+	defer cancel()
+	all, _ := p.client.Comparisons(ctx, true) // A timeout is also reported for each node that it affects.
+	silent := silentNodes(all)
+	if len(silent) > 0 && len(silent) == len(all) {
+		return foci.Errorf(foci.Unreachable, "no node confirmed the start of the repair: node %s: %s", silent[0].Name, silent[0].Error)
+	}
+	return p.redirect(w, r, "/nodes/repair", fmt.Sprintf("Started a repair on %d of %d nodes.", len(all)-len(silent), len(all)))
+}
