@@ -29,8 +29,9 @@ var composed = map[string][]string{
 	"internal/core/operation":     {"internal/core/quorum", "internal/core/txn"},
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
 	"internal/core/versioning":    {"internal/core/paxos", "internal/core/quorum"},
-	"internal/core/claims":        {"internal/core/paxos", "internal/core/quorum"},
-	"internal/core/objectlock":    {"internal/core/claims", "internal/core/paxos", "internal/core/quorum", "internal/core/versioning"},
+	"internal/core/casrecord":     {"internal/core/paxos", "internal/core/quorum"},
+	"internal/core/claims":        {"internal/core/casrecord", "internal/core/quorum"},
+	"internal/core/objectlock":    {"internal/core/casrecord", "internal/core/claims", "internal/core/paxos", "internal/core/quorum", "internal/core/versioning"},
 	"internal/core/paxos/promise": {"internal/core/share"},                       // its table is shared fairly among principals
 	"internal/core/quorum":        {"internal/core/object"},                      // interprets an object's history
 	"internal/core/digest":        {"internal/core/ring"},                        // finds the token ranges that two backends share
