@@ -216,7 +216,7 @@ func consequences(b *client.Bucket, s *client.BucketSettings, usage *client.Usag
 		}
 		add(b.ObjectLock == nil, "Object lock is enabled permanently. Versioning is enabled too, and can never be suspended.")
 		add(l.Mode == client.Compliance, "Nobody, not even an administrator, can delete a new version for %s. The bucket cannot be removed until then.", period)
-		add(l.Mode == client.Governance, "For %s, a new version can be deleted only by a user who may bypass governance retention.", period)
+		add(l.Mode == client.Governance, "For %s, a new version can be deleted only by an administrator who bypasses the retention.", period)
 		add(l.Mode == "" && b.ObjectLock != nil, "New versions get no retention, so they can be deleted at any time.")
 		if old := b.ObjectLock; old != nil && old.Mode != "" {
 			add(true, "This replaces the default retention %s. Existing versions keep their retention.", bucketadmin.RetentionText(old))

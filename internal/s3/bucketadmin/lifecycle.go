@@ -83,7 +83,7 @@ func (r *Rule) marshal() ([]byte, error) {
 		AbortIncompleteMultipartUpload *abort
 	}{ID: r.ID, Status: s3xml.Enabled, Prefix: r.Prefix}
 	if out.ID == "" {
-		out.ID = rand.Text()
+		out.ID = "rule-" + strings.ToLower(rand.Text()[:8]) // Add refuses a duplicate.
 	}
 	if e := (expiration{r.ExpireDays, r.ExpireMarkers}); e != (expiration{}) {
 		out.Expiration = &e
