@@ -11,7 +11,7 @@ import (
 )
 
 // pathFlags are the flags whose value is the path of a file or directory.
-var pathFlags = []string{"ca", "ca-key", "config", "credential", "dir", "key", "log", "master-key-file", "metrics-token", "nodes", "out", "secret"}
+var pathFlags = []string{"ca", "ca-key", "config", "credential", "dir", "key", "log", "master-key-file", "metrics-token", "nodes", "out", "secret", "tls-cert", "tls-key"}
 
 // checkPathFlags refuses a URL in a flag that takes a path. It runs before every command.
 func checkPathFlags(c *cobra.Command, _ []string) (err error) {

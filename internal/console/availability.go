@@ -153,7 +153,7 @@ func verdictOf(sets []quorumState) verdict {
 		v.Text += " A write fails if too many of the key's replicas are on the failed disks."
 	case worst.Spare() == 0:
 		v.Tone = "warn"
-		v.Text += " One more failure would stop some writes."
+		v.Text += " One more failure could stop some writes."
 	case slices.ContainsFunc(sets, func(q quorumState) bool { return q.Healthy < len(q.Groups) }):
 		v.Tone = "warn"
 	}

@@ -31,7 +31,7 @@ type overview struct {
 }
 
 func (s *Server) routeOverview() {
-	space := newSource(s.monitor, 5*time.Second, s.freeSpace)
+	space := newSource(s.monitor, 15*time.Second, s.freeSpace)
 	s.fragment("overview-live", func(ctx context.Context, _ url.Values) (any, error) { return s.overview(ctx, space), nil })
 	s.page("/{$}", func(w http.ResponseWriter, r *http.Request) error {
 		return s.render(w, r, view{Title: "Overview", Nav: "overview", Template: "overview", Data: s.overview(r.Context(), space)})

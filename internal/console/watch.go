@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,6 +55,8 @@ func (w *nodeWatch) poll(round int) {
 		} else if ctx.Err() != nil {
 			n.Error = "the node did not respond within " + formatDuration(pollTimeout)
 		}
+		// The same failure arrives with and without this prefix, which would make the text flicker.
+		n.Error = strings.TrimPrefix(n.Error, "node "+n.Name+": no channel: ")
 		if w.record(round, n) {
 			w.publish()
 			w.urgent.notify()

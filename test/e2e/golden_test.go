@@ -21,6 +21,7 @@ var varying = []struct {
 	word string
 }{
 	{regexp.MustCompile(`127\.0\.0\.1:\d+`), "ADDR"},
+	{regexp.MustCompile(`token=\w+`), "token=TOKEN"},
 	{regexp.MustCompile(`foci-\d+`), "CONTEXT"},
 	{regexp.MustCompile(`\b[0-9a-f]{40}\b`), "SECRET"},
 	{regexp.MustCompile(`\b[0-9a-f]{8}\b`), "ID"},

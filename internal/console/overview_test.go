@@ -1,0 +1,175 @@
+package console
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+func TestOverviewFollowsFailures(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4) // Group 1 has the nodes n1 and n4.
+	f := c.console(t, "*=rw")
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	tab := f.subscribe(t, "overview-live")
+	tab.until(t, "The cluster accepts writes", "<strong>1</strong> more group may fail", "4 of 4")
+
+	_, err := f.session.Put(t.Context(), foci.Name{Bucket: "docs", Key: "a"}, strings.NewReader(strings.Repeat("x", 3<<10)), 3<<10, client.PutOptions{})
+	check(err)
+	tab.until(t, `<span class="value">3 KiB</span>`, "Write throughput", "<meter")
+
+	check(c.Stop(3))
+	tab.until(t, "The cluster accepts writes", "<strong>0</strong> more groups may fail", "1 of 2 disks", "silent node", "start the node")
+	c.console(t, "docs=r").await(t, "/", "3 of 4", "The cluster accepts writes", "<meter", "needs the right to read all buckets")
+
+	check(c.Stop(1))
+	tab.until(t, "Some writes may fail")
+	check(c.Stop(0))
+	tab.until(t, "The cluster cannot accept writes")
+	check(c.Stop(2))
+	tab.until(t, "0 of 4")
+	f.await(t, "/", "cannot reach any node")
+
+	for i := range c.Nodes {
+		check(c.Start(i))
+	}
+	tab.until(t, "4 of 4", "<strong>1</strong> more group may fail")
+}
+
+// Another client creates the bucket, so the console must fetch the new layout on its own.
+func TestOverviewJudgesBucketsWithTheirOwnGroups(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	f, admin := c.console(t, "docs=r"), c.config(t, "*=rw,admin").Client
+	if err := admin.CreateBucket(t.Context(), "single", client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
+		t.Fatal(err)
+	}
+	f.await(t, "/", "bucket single: 1 of 1", "<strong>0</strong> more groups may fail")
+	if err := c.Stop(2); err != nil {
+		t.Fatal(err)
+	}
+	f.await(t, "/", "Some buckets cannot accept writes")
+}
+
+func TestDisksThatRefuseWritesDoNotCount(t *testing.T) {
+	t.Parallel()
+	id := foci.BackendID{1}
+	for name, report := range map[string]client.NodeReport{
+		"healthy":       {Backends: []client.BackendReport{{ID: id}}},
+		"full":          {Backends: []client.BackendReport{{ID: id, ReadOnly: "full"}}},
+		"not ready":     {Backends: []client.BackendReport{{ID: id, NotReady: "hung"}}},
+		"missing":       {Backends: []client.BackendReport{{ID: foci.BackendID{2}}}},
+		"out of quorum": {Backends: []client.BackendReport{{ID: id}}, NotVoting: "clock"},
+		"merging":       {Backends: []client.BackendReport{{ID: id}}, Moves: []client.MoveReport{{Backend: id, Merging: true}}},
+	} {
+		var g groupState
+		if g.add(&client.NodeStatus{Up: true, Node: &report}, id, true); g.Backends != 1 || (g.Writable == 1) != (name == "healthy") {
+			t.Errorf("%s: %d of %d backends are writable", name, g.Writable, g.Backends)
+		}
+	}
+}
+
+func TestLateTimeoutDoesNotReplaceANewerReport(t *testing.T) {
+	t.Parallel()
+	w := nodeWatch{known: map[foci.NodeID]watched{}}
+	w.record(3, client.NodeStatus{Up: true})
+	if w.record(1, client.NodeStatus{}) || !w.known[foci.NodeID{}].status.Up {
+		t.Error("the timeout of an earlier round marked the node as down")
+	}
+	if !w.record(4, client.NodeStatus{}) || w.known[foci.NodeID{}].status.Lost.IsZero() {
+		t.Error("the node was not marked as lost")
+	}
+}
+
+func nodeThatServed(requests uint64, incarnation foci.Incarnation) []client.NodeStatus {
+	return []client.NodeStatus{{Up: true, Node: &client.NodeReport{
+		Incarnation: incarnation,
+		Served:      []client.ServedClass{{Class: foci.Reg, Done: requests}, {Class: foci.State, Done: requests}},
+		Backends:    []client.BackendReport{{LogBytes: 100 * requests}},
+	}}}
+}
+
+func TestHistoryIsBoundedAndKeepsItsTotals(t *testing.T) {
+	t.Parallel()
+	const seconds = 20_000
+	var h history
+	start := time.Unix(1e9, 0)
+	for i := range uint64(seconds + 1) {
+		h.add(start.Add(time.Duration(i)*time.Second), nodeThatServed(500+10*i, 1))
+	}
+	all := h.all()
+	var total sample
+	for i := range all {
+		total.merge(&all[i])
+	}
+	if len(all) < maxSamples/3 || len(all) > maxSamples || total.span != seconds*time.Second || total.regular != 10*seconds || total.written != 1000*seconds {
+		t.Errorf("%d samples with the totals %+v", len(all), total)
+	}
+	if line := charts(all)[0].Lines[0]; line.Latest != "10/s" || line.Peak != "10/s" || !strings.HasPrefix(line.Path, "M0.0,0.0 ") || !strings.HasSuffix(line.Path, " 1000.0,0.0") {
+		t.Errorf("the line of a constant rate: %+v", line)
+	}
+}
+
+func TestRestartsCauseNoSpikes(t *testing.T) {
+	t.Parallel()
+	var h history
+	for i, nodes := range [][]client.NodeStatus{nodeThatServed(10, 1), nodeThatServed(900, 2), {{}}, nodeThatServed(2000, 2)} {
+		h.add(time.Unix(int64(1e9+10*i), 0), nodes)
+	}
+	for _, s := range h.all() {
+		if s.activity != (activity{}) || s.stored == 0 {
+			t.Errorf("sample %+v", s)
+		}
+	}
+	if line := charts(h.all())[1].Lines[0]; line.Path != "" {
+		t.Errorf("latencies without requests: %+v", line)
+	}
+}
+
+func TestLatencyQuantile(t *testing.T) {
+	t.Parallel()
+	var a activity
+	a.took[2] = 10 // between 300 µs and 1 ms
+	if got, ok := a.quantile(0.5); !ok || got < 0.00064 || got > 0.00066 {
+		t.Errorf("the median is %v s", got)
+	}
+}
+
+// BenchmarkOverview measures how long the complete overview of 30 nodes takes to load, with its static
+// files. The case "first" includes starting the console and its first polls.
+func BenchmarkOverview(b *testing.B) {
+	c := newCluster(b, 30)
+	cfg := c.config(b, "*=rw,admin")
+	load := func(b *testing.B, f *fixture) {
+		f.await(b, "/", "30 of 30", "<meter")
+		for _, name := range []string{"console.css", "overview.css", "theme.js", "console.js", "icons.svg", "icon.svg"} {
+			f.send(b, "GET", f.origin+"/static/"+name, nil).want(b, http.StatusOK)
+		}
+	}
+	b.Run("first", func(b *testing.B) {
+		for b.Loop() {
+			f := open(b, cfg, &http.Transport{})
+			load(b, f)
+			b.StopTimer()
+			_ = f.server.Close()    // The cleanup reports the error.
+			time.Sleep(time.Second) // The nodes finish the network probe that this console started.
+			b.StartTimer()
+		}
+	})
+	b.Run("again", func(b *testing.B) {
+		f := open(b, cfg, &http.Transport{})
+		load(b, f)
+		for b.Loop() {
+			load(b, f)
+		}
+	})
+}
