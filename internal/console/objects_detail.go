@@ -95,7 +95,7 @@ func (s *Server) renderObject(w http.ResponseWriter, r *http.Request, page *obje
 }
 
 // loadObjectPage fails only if the version cannot be found. The preview, the lock and the list of versions
-// show their own errors, so that an unreadable object can still be deleted or replaced by an earlier version.
+// show their own errors, so that the user can still restore an earlier version of an unreadable object.
 func (s *Server) loadObjectPage(r *http.Request) (*objectPage, error) {
 	ctx := r.Context()
 	ref, err := parseObjectRef(r)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"html"
@@ -12,11 +13,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/sharelink"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func TestObjectBrowser(t *testing.T) {
@@ -32,6 +37,7 @@ func TestObjectBrowser(t *testing.T) {
 		{"versions", testObjectVersions},
 		{"many versions", testManyObjectVersions},
 		{"delete", testDeleteObject},
+		{"share", testShareObject},
 		{"object lock", testLockedObject},
 		{"limited rights", testLimitedObjectRights},
 		{"upload", testUpload},
@@ -281,6 +287,28 @@ func testDeleteObject(t *testing.T, _ *testCluster, f *fixture) {
 	f.putObject(t, o, "unseen")
 	f.confirm(t, remove, nil).want(t, http.StatusConflict, "has changed")
 	f.wantObject(t, o, "unseen")
+}
+
+// echoSigner signs a link that repeats the request.
+type echoSigner struct{}
+
+func (echoSigner) SignLink(_ context.Context, q *wire.SignLink, _ auth.Reference, _ time.Time) (sharelink.Reply, error) {
+	return sharelink.Reply{Serves: true, URL: fmt.Sprintf("%x,%s,%d", q.Name.Key, q.VersionID, q.Seconds), Warnings: []string{"a warning"}}, nil
+}
+
+func testShareObject(t *testing.T, c *testCluster, f *fixture) {
+	f.setUpBucket(t, "share", client.BucketSettings{Versioning: client.VersioningEnabled})
+	o := refOf("share", "a\n")
+	old := objectRef{o.Name, f.putObject(t, o, "old").VersionID}
+	f.putObject(t, o, "new")
+	form := url.Values{"expires": {"15m"}}
+	unserved := f.post(t, o.URL("share"), form)
+	unserved.want(t, http.StatusOK, `class="notice bad"`, "S3")
+	unserved.wantNot(t, "share-url")
+	c.Nodes[0].SignLinksWith(echoSigner{})
+	f.post(t, o.URL("share"), form).want(t, http.StatusOK, `value="610a,,900"`, "a warning")
+	f.post(t, old.URL("share"), form).want(t, http.StatusOK, `value="610a,`+string(old.Version)+`,900"`)
+	f.post(t, o.URL("share"), url.Values{"expires": {"0s"}}).want(t, http.StatusBadRequest)
 }
 
 func testLockedObject(t *testing.T, _ *testCluster, f *fixture) {

@@ -31,6 +31,8 @@ const rowTemplate = find(document, "#upload-row", HTMLTemplateElement);
 const uploads = new Set();
 /** @type {Set<Upload>} */
 const queue = new Set();
+/** @type {Set<Upload>} */
+const active = new Set();
 /** @type {Record<State, number>} */
 const counts = { waiting: 0, asking: 0, sending: 0, done: 0, skipped: 0, canceled: 0, failed: 0 };
 let listingIsStale = false;
@@ -51,7 +53,10 @@ class Upload {
     this.status = find(this.row, ".upload-status", HTMLElement);
     find(this.row, ".upload-name", HTMLElement).textContent = path;
     this.progress.setAttribute("aria-label", `Upload of ${path}`);
-    this.row.addEventListener("click", (event) => this.act(actionOf(event)));
+    this.row.addEventListener("click", (event) => {
+      this.act(actionOf(event));
+      advance();
+    });
     find(panel, "ul", HTMLUListElement).append(this.row);
     counts.waiting++;
     this.show("waiting", "Waiting");
@@ -65,8 +70,10 @@ class Upload {
     this.state = state;
     this.row.dataset.state = state;
     this.status.textContent = text;
+    queue.delete(this);
+    active.delete(this);
     if (state === "waiting") queue.add(this);
-    else queue.delete(this);
+    if (state === "sending") active.add(this);
     if (hadFocus) this.row.focus(); // The button that had the focus is hidden in the new state.
   }
 
@@ -83,9 +90,8 @@ class Upload {
     } else if (action === "cancel" && this.state === "sending") {
       this.request?.abort();
     } else if (action === "cancel" && (this.state === "waiting" || this.state === "asking")) {
-      this.show("canceled", "Canceled. Nothing was stored.");
+      this.show("canceled", "Canceled");
     }
-    advance();
   }
 
   async run() {
@@ -93,13 +99,13 @@ class Upload {
     this.show("sending", "Starting");
     // The check saves sending a large file that the cluster would refuse.
     let reply = await this.send("GET", null);
-    if (reply?.outcome === "ready") {
+    const sent = reply?.outcome === "ready";
+    if (sent) {
       reply = await this.send("POST", this.file);
       listingIsStale = true;
     }
     if (!reply) {
-      const late = this.progress.value === 1;
-      this.show("canceled", late ? "Canceled. The file may already be stored." : "Canceled. Nothing was stored.");
+      this.show("canceled", sent ? "Canceled. The file is stored only if it had arrived completely." : "Canceled");
     } else if (reply.outcome === "stored") {
       this.show("done", reply.message);
     } else {
@@ -126,6 +132,7 @@ class Upload {
     request.upload.onprogress = ({ loaded, total }) => {
       this.progress.value = total ? loaded / total : 1;
       this.status.textContent = loaded < total ? `${Math.floor((100 * loaded) / total)}%` : "Storing";
+      showTotal();
     };
     return new Promise((resolve) => {
       /** @param {string} message */
@@ -146,6 +153,15 @@ function actionOf({ target }) {
   return target instanceof Element ? target.closest("button")?.dataset.action : undefined;
 }
 
+/** Shows the progress of all uploads together, because the active ones may be scrolled out of view. */
+function showTotal() {
+  const bar = find(panel, "#upload-total", HTMLProgressElement);
+  let finished = uploads.size - counts.waiting - counts.sending;
+  for (const upload of active) finished += upload.progress.value;
+  bar.value = finished / Math.max(uploads.size, 1);
+  bar.hidden = counts.sending === 0;
+}
+
 /** Starts waiting uploads, and updates everything that depends on the states of all uploads. */
 function advance() {
   for (const upload of queue) {
@@ -157,6 +173,7 @@ function advance() {
   if (counts.failed) parts.push(`${counts.failed} failed`);
   find(panel, "#upload-summary", HTMLElement).textContent = parts.join(", ");
   panel.hidden = uploads.size === 0;
+  showTotal();
   const busy = counts.waiting + counts.sending + counts.asking > 0;
   const visible = { replace: counts.asking > 1, skip: counts.asking > 1, cancel: busy, clear: !busy };
   for (const [action, shown] of Object.entries(visible)) {
@@ -260,6 +277,7 @@ panel.addEventListener("click", (event) => {
     advance();
   } else if (action?.endsWith("-all")) {
     for (const upload of uploads) upload.act(action.slice(0, -"-all".length));
+    advance();
   }
 });
 
