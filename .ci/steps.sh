@@ -187,6 +187,20 @@ on_mounts() {
 # the tests listed in test/s3clients/testdata/passing.txt must pass.
 s3_clients() { go -C test/s3clients test -count=1 -timeout 15m ./...; }
 
+# in_browser checks the types, lint rules and format of the console's scripts, and then tests the
+# console in headless Chromium. It also fails if a test is skipped.
+in_browser() {
+  need npm=npm || return 1
+  [ -n "${CHROMIUM:-}" ] || command -v google-chrome >/dev/null || need chromium-headless-shell=chromium-headless-shell || return 1
+  npm --prefix test/console ci --prefer-offline && npm --prefix test/console run check || return 1
+  local out status=0
+  out=$(mktemp)
+  npm --prefix test/console test | tee "$out" || status=1
+  grep -q ' skipped 0$' "$out" || { echo "a browser test was skipped" >&2; status=1; }
+  rm -f "$out"
+  return $status
+}
+
 # mutated runs the mutation tests. The test of each rule must pass with the rule enabled and fail
 # with the rule disabled.
 mutated() { FOCI_MUTANTS=run go test -count=1 -parallel 4 -timeout 15m ./test/mutants; }

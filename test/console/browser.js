@@ -4,10 +4,13 @@ import { existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { chromium } from "playwright-core";
 
-/** The path of Chromium: $CHROMIUM, or the first match in PATH. It is undefined if there is none. */
+/**
+ * The path of Chromium: $CHROMIUM, or the first match in PATH. It is undefined if there is none. The
+ * headless shell comes first because it opens pages faster than the full browser.
+ */
 export const chromiumPath =
   process.env.CHROMIUM ||
-  ["chromium", "google-chrome", "chromium-browser"]
+  ["chromium-headless-shell", "chromium", "google-chrome", "chromium-browser"]
     .flatMap((name) => (process.env.PATH ?? "").split(delimiter).map((dir) => join(dir, name)))
     .find(existsSync);
 

@@ -1,0 +1,158 @@
+// Runs a real cluster with "foci up", and other foci commands against that cluster.
+
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm } from "node:fs/promises";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+
+/** @typedef {import("node:child_process").ChildProcess} ChildProcess */
+/** @typedef {{name: string, pid: number, dir: string}} Node */
+
+const exec = promisify(execFile);
+
+/** The first port to try. It is below the range from which the kernel assigns ports. */
+const firstPort = 24500;
+
+export class Cluster {
+  /** The temporary directory for the binary, the nodes and the contexts. */
+  dir = "";
+  /** The link to the console that "foci up" started. */
+  link = "";
+  /** @type {Node[]} */
+  nodes = [];
+  #binary = "";
+  /** @type {ChildProcess[]} */
+  #children = [];
+
+  /** Builds foci, unless $FOCI_BINARY names a binary, and starts three nodes. */
+  async start() {
+    this.dir = await mkdtemp(join(tmpdir(), "foci-console-"));
+    this.#binary = process.env.FOCI_BINARY || join(this.dir, "foci");
+    if (!process.env.FOCI_BINARY) {
+      const root = fileURLToPath(new URL("../..", import.meta.url));
+      await exec("go", ["build", "-o", this.#binary, "./cmd/foci"], { cwd: root });
+    }
+    const port = await freePorts(4);
+    const up = this.#spawn(
+      ["up", "--json", "--dir", "data", "--port", `${port}`],
+      ["--s3", `127.0.0.1:${port + 3}`, "--console", "127.0.0.1:0"],
+    );
+    const ready = JSON.parse(await firstLine(up, /"event":"ready"/));
+    this.nodes = ready.nodes;
+    this.link = ready.console;
+  }
+
+  /** Stops all processes and removes the data. */
+  async stop() {
+    await Promise.all(this.#children.map((child) => end(child)));
+    if (this.dir) await rm(this.dir, { recursive: true, force: true });
+  }
+
+  /**
+   * Runs a foci command as the administrator, and returns its standard output.
+   *
+   * @param {string[]} args
+   * @param {string | Buffer} [input]
+   */
+  async run(args, input) {
+    const running = exec(this.#binary, args, { ...this.#options(), encoding: "buffer", maxBuffer: 1 << 28 });
+    running.child.stdin?.end(input);
+    return (await running).stdout;
+  }
+
+  /**
+   * Starts "foci console" on a free port.
+   *
+   * @param {string[]} args Further flags.
+   */
+  async console(...args) {
+    const child = this.#spawn(["console", "--json", "--listen", "127.0.0.1:0"], args);
+    /** @type {string} */
+    const link = JSON.parse(await firstLine(child, /"event":"ready"/)).url;
+    return { link, child };
+  }
+
+  /**
+   * Starts a node that was killed.
+   *
+   * @param {Node} node
+   */
+  restart(node) {
+    const child = this.#spawn(["serve", "--stop-at-eof", "--config", join(node.dir, "foci.toml")]);
+    child.stdout.resume();
+    child.stderr.resume();
+    node.pid = Number(child.pid);
+  }
+
+  /** @param {string[][]} args */
+  #spawn(...args) {
+    const child = spawn(this.#binary, args.flat(), this.#options());
+    this.#children.push(child);
+    process.once("exit", () => child.kill());
+    return child;
+  }
+
+  /** Returns process options that hide the user's own contexts and FOCI_ variables. */
+  #options() {
+    return { cwd: this.dir, env: { PATH: process.env.PATH, HOME: this.dir } };
+  }
+}
+
+/**
+ * Returns the first line of a process's standard output that matches a pattern.
+ *
+ * @param {import("node:child_process").ChildProcessWithoutNullStreams} child
+ * @param {RegExp} pattern
+ * @returns {Promise<string>}
+ */
+function firstLine(child, pattern) {
+  return new Promise((resolve, reject) => {
+    let stderr = "";
+    child.stderr.on("data", (data) => {
+      stderr += data;
+    });
+    createInterface(child.stdout).on("line", (line) => pattern.test(line) && resolve(line));
+    child.on("error", reject);
+    child.on("close", (status) => reject(new Error(`${child.spawnargs.join(" ")}: status ${status}\n${stderr}`)));
+  });
+}
+
+/**
+ * Stops a process, and waits until the process has exited.
+ *
+ * @param {ChildProcess} child
+ */
+async function end(child) {
+  child.kill("SIGCONT"); // A test may have suspended the process.
+  if (child.kill()) await once(child, "exit");
+}
+
+/**
+ * Returns the first of n consecutive free ports.
+ *
+ * @param {number} n
+ */
+async function freePorts(n) {
+  let free = 0;
+  for (let port = firstPort; port < firstPort + 100; port++) {
+    free = (await isFree(port)) ? free + 1 : 0;
+    if (free === n) return port - n + 1;
+  }
+  throw new Error(`no ${n} consecutive ports are free from ${firstPort} to ${firstPort + 99}`);
+}
+
+/**
+ * @param {number} port
+ * @returns {Promise<boolean>}
+ */
+function isFree(port) {
+  return new Promise((resolve) => {
+    const server = createServer().on("error", () => resolve(false));
+    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
+  });
+}

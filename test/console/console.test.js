@@ -1,0 +1,8 @@
+// Runs all browser tests in one process, so that they share one cluster and one browser.
+
+import "./tests/objects.js";
+import "./tests/untrusted.js";
+import "./tests/rights.js";
+import "./tests/users.js";
+import "./tests/pages.js";
+import "./tests/live.js";

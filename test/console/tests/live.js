@@ -1,0 +1,104 @@
+// Pages that change without a reload.
+
+import assert from "node:assert/strict";
+import { browserTest, cluster } from "../fixture.js";
+
+/** The time in milliseconds within which the console must mark a killed node. */
+const markedWithin = 5000;
+
+/**
+ * Returns the summary of the nodes, which every page has.
+ *
+ * @param {import("playwright-core").Page} page
+ * @param {string} text
+ */
+function health(page, text) {
+  return page.locator("[data-live=health-badge]").getByText(text, { exact: true });
+}
+
+browserTest("ten open tabs all load pages and receive updates", async (open) => {
+  const visit = await open();
+  const tabs = [visit.page];
+  // Chromium allows six connections to a host, and in this test all tabs count as visible.
+  while (tabs.length < 10) {
+    const tab = await visit.page.context().newPage();
+    await tab.goto(visit.url(tabs.length % 2 ? "/buckets" : "/nodes"));
+    tabs.push(tab);
+  }
+  const node = cluster.nodes[1];
+  process.kill(node.pid, "SIGKILL");
+  try {
+    for (const tab of tabs) await health(tab, "2 of 3 nodes up").waitFor();
+  } finally {
+    cluster.restart(node);
+  }
+  for (const tab of tabs) {
+    await health(tab, "3 nodes up").waitFor();
+    assert.ok(await tab.locator("#connection-lost").isHidden());
+  }
+});
+
+browserTest("a killed node is marked within 5 s, and then returns", async (open) => {
+  const visit = await open();
+  const { page } = visit;
+  await visit.goto("/nodes");
+  const node = cluster.nodes[0]; // The context lists this node first.
+  const row = page.locator(`[data-node=${node.name}]`).first();
+  await row.getByText(/^up$/i).first().waitFor();
+  const link = row.getByRole("link").first();
+  await link.focus();
+
+  process.kill(node.pid, "SIGKILL");
+  try {
+    await row.getByText(/^down/i).first().waitFor({ timeout: markedWithin });
+    await health(page, "2 of 3 nodes up").waitFor();
+    await cluster.run(["put", "degraded/a.txt"], "two replicas");
+    const second = await open();
+    await second.goto("/buckets/object", { bucket: "degraded", key: "a.txt" });
+    assert.equal(await second.page.locator("#preview-text").textContent(), "two replicas");
+  } finally {
+    cluster.restart(node);
+  }
+  await row.getByText(/^up$/i).first().waitFor();
+  await health(page, "3 nodes up").waitFor();
+  assert.ok(await link.evaluate((a) => a === document.activeElement), "an update or a reload has moved the focus");
+});
+
+browserTest("the mesh marks a killed node, and keeps the selected link", async (open) => {
+  const visit = await open();
+  const { page } = visit;
+  await visit.goto("/mesh");
+  await page.locator("[data-mesh=healthy]").waitFor();
+  await page.locator("a.edge").first().press("Enter");
+  const selection = page.getByRole("heading", { name: /^Link between/ });
+  const selected = await selection.innerText();
+
+  const node = cluster.nodes[2];
+  process.kill(node.pid, "SIGKILL");
+  try {
+    await page.locator(`[data-mesh=degraded] .down[data-node=${node.name}]`).waitFor();
+  } finally {
+    cluster.restart(node);
+  }
+  await page.locator(`[data-node=${node.name}]:not(.down)`).waitFor();
+  assert.equal(await selection.innerText(), selected);
+});
+
+browserTest("a banner appears while the console does not respond", async (open) => {
+  const { link, child } = await cluster.console();
+  const visit = await open(link);
+  const banner = visit.page.getByRole("alert").getByText("Connection lost");
+  await health(visit.page, "3 nodes up").waitFor();
+  assert.ok(await banner.isHidden());
+
+  child.kill("SIGSTOP");
+  await banner.waitFor();
+  child.kill("SIGCONT");
+  await banner.waitFor({ state: "hidden" });
+  assert.deepEqual(visit.errors, []);
+
+  child.kill("SIGKILL");
+  await banner.waitFor();
+  await visit.page.close();
+  visit.excuse(/net::ERR_.*\/live\?/);
+});

@@ -1,0 +1,77 @@
+// Keys, metadata and content that contain HTML and scripts. A script that runs opens a dialog, which
+// fails the test.
+
+import assert from "node:assert/strict";
+import { browserTest, cluster, download, stored } from "../fixture.js";
+
+const markup = `"'><img class=injected src=x onerror=alert(1)>&amp;`;
+const html = `</pre></textarea>${markup}<script>alert(2)</script>`;
+const svg = `<svg xmlns="http://www.w3.org/2000/svg" class="injected" width="40" height="40" onload="alert(3)">
+<script>alert(4)</script><rect width="40" height="40"/></svg>`;
+
+/** @param {import("playwright-core").Page} page */
+async function assertNoInjection(page) {
+  assert.equal(await page.locator(".injected").count(), 0, `${page.url()} treats stored text as HTML`);
+}
+
+browserTest("HTML in keys, metadata and content is shown as text", async (open) => {
+  const name = `markup/${markup}/${markup}.html`;
+  await cluster.run(["put", name, "--content-type", "text/html", "--meta", `note=${html}`], html);
+  const visit = await open();
+  const { page } = visit;
+  await visit.goto("/buckets/browse", { bucket: "markup" });
+  for (const entry of [markup, `${markup}.html`]) {
+    await assertNoInjection(page);
+    await page.locator("#objects").getByRole("link", { name: entry }).click();
+    await page.getByRole("heading", { level: 1, name: entry }).waitFor();
+  }
+  assert.equal(await page.locator("#preview-text").textContent(), html);
+  await page.getByRole("region", { name: "Details" }).getByText(html).waitFor();
+  assert.equal(String((await download(page.locator("#download"))).content), html);
+
+  await page.getByRole("button", { name: "Delete" }).click();
+  await page.getByRole("dialog").getByText(markup).waitFor();
+  await assertNoInjection(page);
+  await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+  await page.getByRole("status").getByText(markup).waitFor();
+  await assertNoInjection(page);
+  await assert.rejects(stored(name), { code: 3 });
+});
+
+browserTest("HTML in the name of an uploaded file is shown as text", async (open) => {
+  const visit = await open();
+  const { page } = visit;
+  await visit.goto("/buckets/browse", { bucket: "markup-upload" });
+  await page.locator("#upload-files").setInputFiles({ name: markup, mimeType: "text/html", buffer: Buffer.from(html) });
+  await page.locator("li.upload[data-state=done]").getByText(markup).waitFor();
+  await page.locator("#objects").getByText(markup).waitFor();
+  await assertNoInjection(page);
+  assert.equal(await stored(`markup-upload/${markup}`), html);
+});
+
+browserTest("stored HTML and SVG do not run, previewed or opened directly", async (open) => {
+  const objects = [
+    { key: "page.html", type: "text/html", content: html },
+    { key: "drawing.svg", type: "image/svg+xml", content: svg },
+    { key: "disguised.png", type: "image/png", content: html },
+  ];
+  const visit = await open();
+  const { page } = visit;
+  for (const { key, type, content } of objects) {
+    await cluster.run(["put", `active/${key}`, "--content-type", type], content);
+    const query = { bucket: "active", key };
+    await visit.goto("/buckets/object", query);
+    await assertNoInjection(page);
+    const [file] = await Promise.all([
+      page.waitForEvent("download"),
+      assert.rejects(visit.goto("/buckets/download", query), /Download is starting/),
+    ]);
+    assert.equal(file.suggestedFilename(), key);
+    assert.deepEqual(visit.errors, []);
+
+    // The address of a preview may refuse the object, download it, or show it in a sandbox.
+    await visit.goto("/buckets/image", query).catch((error) => assert.match(error.message, /Download is starting/));
+    if ((await page.evaluate(() => window.origin)) !== "null") await assertNoInjection(page);
+    visit.excuse(/^console error: (Blocked script execution|.*Content Security Policy|.*status of 4\d\d)/);
+  }
+});
