@@ -22,8 +22,6 @@ type monitor struct {
 	nodes   *source[[]client.NodeStatus]
 	guests  *source[[]client.NodeStatus]
 	layout  *source[*client.LayoutStatus]
-	mesh    *source[[]client.ProcessStatus[client.MeshStatus]]
-	txns    *source[[]client.ProcessStatus[client.TxnStatus]]
 	events  *source[[]client.ProcessStatus[[]client.Event]]
 	network *source[*networkProbe]
 	history history
@@ -35,8 +33,6 @@ func newMonitor(c *client.Client) *monitor {
 	m.nodes = &source[[]client.NodeStatus]{interval: 2 * watchInterval, wake: make(chan struct{}, 1)}
 	m.guests = newSource(m, 2*time.Second, partial(c.Guests))
 	m.layout = newSource(m, 2*time.Second, c.Layout)
-	m.mesh = newSource(m, time.Second, partial(c.Mesh))
-	m.txns = newSource(m, time.Second, partial(c.Txns))
 	m.events = newSource(m, 3*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.Event], error) {
 		return c.Events(ctx, nil)
 	}))

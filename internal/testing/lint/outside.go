@@ -50,6 +50,7 @@ var openers = []opener{
 			"internal/cli/mounting",              // the local socket on which foci umount waits for a mount
 			"internal/node/metrics",              // accepts scrapers' connections and never dials
 			"internal/s3",                        // accepts S3 clients' connections and never dials
+			"internal/console/server.go",         // accepts browsers' connections and never dials
 			"internal/testing/testports",         // holds ports for tests
 			"examples",                           // the examples run their own servers
 			"test",                               // finds free ports, and runs proxies that delay or cut connections
@@ -58,11 +59,13 @@ var openers = []opener{
 	{
 		path: "net/http", what: "sockets", home: "internal/node/metrics", opens: httpFunction,
 		exceptions: []string{
-			"examples",                 // the examples run their own servers
-			"test",                     // scrapes metrics
-			"internal/s3",              // accepts S3 clients' connections and never dials
-			"client/otlp",              // sends traces to a collector
-			"internal/cli/bench/s3.go", // the benchmark's S3 client
+			"internal/console/server.go", // serves the web console
+			"examples",                   // the examples run their own servers
+			"test",                       // scrapes metrics
+			"internal/s3",                // accepts S3 clients' connections and never dials
+			"internal/console/server.go", // accepts browsers' connections and never dials
+			"client/otlp",                // sends traces to a collector
+			"internal/cli/bench/s3.go",   // the benchmark's S3 client
 		},
 	},
 }
