@@ -65,9 +65,18 @@ browserTest("dropped files and folders can be browsed", async (open) => {
   for (const name of [/^dropped$/, /^2026/, /^trip/, /^day 1/, /^notes.txt$/]) {
     await page.getByRole("table").getByRole("link", { name }).click();
   }
-  assert.equal(await page.locator("#preview-text").textContent(), "it rained");
+  await page.locator("#preview-text", { hasText: /^it rained$/ }).waitFor();
   await page.getByRole("navigation", { name: "Breadcrumb" }).getByRole("link", { name: "trip" }).click();
   await page.getByRole("link", { name: "plan.txt" }).waitFor();
+});
+
+browserTest("an image has a preview", async (open) => {
+  const visit = await open();
+  const png = await visit.page.screenshot({ clip: { x: 0, y: 0, width: 48, height: 32 }, caret: "initial" });
+  await cluster.run(["put", "images/corner.png"], png);
+  await visit.goto("/buckets/object", { bucket: "images", key: "corner.png" });
+  const image = visit.page.getByRole("img", { name: "Preview of corner.png" });
+  assert.equal(await image.evaluate((/** @type {HTMLImageElement} */ img) => img.naturalWidth), 48);
 });
 
 browserTest("an upload asks before it replaces an object", async (open) => {

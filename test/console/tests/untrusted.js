@@ -24,6 +24,7 @@ browserTest("HTML in keys, metadata and content is shown as text", async (open) 
     await assertNoInjection(page);
     await page.locator("#objects").getByRole("link", { name: entry }).click();
     await page.getByRole("heading", { level: 1, name: entry }).waitFor();
+    await page.waitForLoadState();
   }
   assert.equal(await page.locator("#preview-text").textContent(), html);
   await page.getByRole("region", { name: "Details" }).getByText(html).waitFor();
@@ -69,9 +70,9 @@ browserTest("stored HTML and SVG do not run, previewed or opened directly", asyn
     assert.equal(file.suggestedFilename(), key);
     assert.deepEqual(visit.errors, []);
 
-    // The address of a preview may refuse the object, download it, or show it in a sandbox.
-    await visit.goto("/buckets/image", query).catch((error) => assert.match(error.message, /Download is starting/));
-    if ((await page.evaluate(() => window.origin)) !== "null") await assertNoInjection(page);
-    visit.excuse(/^console error: (Blocked script execution|.*Content Security Policy|.*status of 4\d\d)/);
+    const preview = await visit.goto("/buckets/image", query);
+    assert.equal(preview?.status(), 400, `${key} is served as an image`);
+    await assertNoInjection(page);
+    visit.excuse(/status of 400/);
   }
 });

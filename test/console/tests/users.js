@@ -9,6 +9,7 @@ browserTest("a user can be added, given a new key and removed", async (open) => 
   const { page } = visit;
   await visit.goto("/users");
   await page.getByRole("link", { name: "Add user" }).click();
+  await page.waitForURL(/\/users\/new$/);
   await page.getByLabel("Name", { exact: true }).fill("grace");
   await page.getByLabel("Bucket", { exact: true }).first().fill("photos");
   await page.getByRole("button", { name: "Add user" }).click();
