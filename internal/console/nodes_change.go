@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,11 +42,11 @@ var changeOps = map[string]changeTexts{
 	},
 	opRemoveNode: {
 		"Remove %s", "Remove node", "The node's objects move to other disks, and then the node leaves the layout. If the node is down, the objects are copied from the other groups.",
-		"Started to remove %s. Keep the node running until this page stops listing it.",
+		"Started to remove %s. You can stop the node once this page stops listing it.",
 	},
 	opRemoveDisk: {
 		"Remove %s", "Remove disk", "The disk's objects move to the other disks of its group. If the disk has failed, the objects are copied from the other groups.",
-		"Started to remove %s. Keep its directory until this page stops listing the disk.",
+		"Started to remove %s. You can delete its directory once this page stops listing the disk.",
 	},
 }
 
@@ -141,6 +142,18 @@ type changeView struct {
 	Stale   bool                // Stale reports whether an attempt to apply an earlier preview was refused.
 	Refusal error               // Refusal says why the change is not possible, or is nil.
 	Plan    *planView           // Plan is nil until the form is complete and the change is possible.
+}
+
+// responder matches the start of an error that names the node that responded.
+var responder = regexp.MustCompile(`^node \S+ \([0-9a-f]+\): `)
+
+// Reason returns the text of Refusal. If the change itself is at fault, Reason omits the node that
+// checked the change, because readers would take that node for the subject.
+func (v *changeView) Reason() string {
+	if kind := foci.KindOf(v.Refusal); kind == foci.Invalid || kind == foci.Busy {
+		return responder.ReplaceAllString(v.Refusal.Error(), "")
+	}
+	return v.Refusal.Error()
 }
 
 // planView describes the effects of a layout change.

@@ -85,7 +85,7 @@ func TestLayoutChangesOfDisks(t *testing.T) {
 	f := newCluster(t, 1).console(t, "*=rw,admin")
 	l := settledLayout(t, f, 1, 1)
 	for form, why := range map[changeForm]string{
-		{Op: opRemoveDisk, Target: l.Backends[0].ID.String()}:        "the group would lose its last backend",
+		{Op: opRemoveDisk, Target: l.Backends[0].ID.String()}:        `"sentence">group 1: the group would lose its last backend`,
 		{Op: opDrainNode, Target: "n1"}:                              "the group would lose its last backend",
 		{Op: opRemoveNode, Target: "<script>alert(1)</script>"}:      "is not in the layout",
 		{Op: opAddDisk, Target: "n1"}:                                "the group is missing",
@@ -166,14 +166,14 @@ func TestLayoutChangesOfNodes(t *testing.T) {
 
 func TestNodePages(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 4) // The nodes n1 and n4 share group 1.
 	admin, reader := c.console(t, "*=rw,admin"), c.console(t, "*=r")
-	third := "/nodes/node?id=" + c.Layout.Nodes[2].ID.String()
-	admin.await(t, third, "op=drain-node", "op=remove-node", "op=add-disk", "op=remove-disk", " free")
+	fourth := "/nodes/node?id=" + c.Layout.Nodes[3].ID.String()
+	admin.await(t, fourth, "op=drain-node", "op=remove-node", "op=add-disk", "op=remove-disk", " free")
 	admin.post(t, "/nodes/repair", nil).want(t, http.StatusSeeOther)
-	admin.await(t, "/nodes/repair", "3 of 3 pairs in sync", "Balanced", "Repair now")
+	admin.await(t, "/nodes/repair", "5 of 5 pairs in sync", "Balanced", "Repair now")
 
-	for path, text := range map[string]string{"/nodes": "3 of 3", third: "weight 100", "/nodes/repair": "pairs in sync"} {
+	for path, text := range map[string]string{"/nodes": "4 of 4", fourth: "weight 100", "/nodes/repair": "pairs in sync"} {
 		reader.await(t, path, text, "need the right <code>admin</code>").wantNot(t, "/nodes/change", "<form")
 	}
 	change := changeForm{Op: opAddDisk, Target: "n1", Group: "1"}
@@ -181,16 +181,16 @@ func TestNodePages(t *testing.T) {
 	reader.confirm(t, change.URL(), url.Values{"epoch": {"1"}}).want(t, http.StatusForbidden)
 	reader.post(t, "/nodes/repair", nil).want(t, http.StatusForbidden)
 
-	if err := c.Stop(2); err != nil {
+	if err := c.Stop(3); err != nil {
 		t.Fatal(err)
 	}
-	reader.await(t, "/nodes", "2 of 3</span>", "Down")
-	reader.await(t, third, "The node does not respond")
-	reader.await(t, "/nodes/events", "1 node did not report", `peer <b><bdi class="name">n3`)
+	reader.await(t, "/nodes", "3 of 4</span>", "Down")
+	reader.await(t, fourth, "The node does not respond")
+	reader.await(t, "/nodes/events", "1 node did not report", `peer <b><bdi class="name">n4`)
 
-	// The previous owner of group 3 is down, so the move cannot finish and stays visible.
-	applyChange(t, admin, changeForm{Op: opAddDisk, Target: "n1", Group: "3"})
-	reader.await(t, "/nodes/repair", "takes over 50% of group 3", "<progress")
+	// The objects of n1 can only move to the stopped node, so the move stays visible.
+	applyChange(t, admin, changeForm{Op: opDrainNode, Target: "n1"})
+	reader.await(t, "/nodes/repair", "takes over 50% of group 1", "Blocked", "node does not respond")
 }
 
 func TestMoveProgress(t *testing.T) {
