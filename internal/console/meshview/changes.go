@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -13,7 +12,7 @@ import (
 
 const (
 	maxChanges  = 50 // changes that a graph remembers
-	maxSubjects = 4  // nodes or links that a change names
+	maxSubjects = 6  // nodes or links that a change names
 )
 
 // conditionKind is a fact about a node or link whose start and end are listed as changes.
@@ -39,7 +38,8 @@ type Change struct {
 	At       time.Time
 	Level    string // Level is ok, warn, bad or info.
 	Title    string
-	Subjects string // Subjects names the nodes or links.
+	Subjects []string // Subjects names the first nodes or links.
+	More     int      // More counts the other nodes or links.
 }
 
 // describe returns the level and title for the start or the end of a condition.
@@ -68,7 +68,7 @@ func (c condition) describe(started bool) (level, title string) {
 
 // findConditions collects the graph's conditions, and lists the differences from the previous graph.
 func (g *Graph) findConditions(previous *Graph) {
-	g.conditions = map[condition]string{}
+	g.conditions, g.unobserved = map[condition]string{}, map[condition]string{}
 	for i, a := range g.Nodes {
 		if a.Down {
 			g.conditions[condition{kind: nodeDown, between: pair{a.ID}}] = a.Name
@@ -86,29 +86,30 @@ func (g *Graph) findConditions(previous *Graph) {
 		g.Changes = previous.Changes // There is nothing to compare with.
 		return
 	}
-	started, ended := maps.Clone(g.conditions), maps.Clone(previous.conditions)
-	maps.DeleteFunc(started, func(c condition, _ string) bool { return previous.conditions[c] != "" })
-	maps.DeleteFunc(ended, func(c condition, _ string) bool { return g.conditions[c] != "" || !g.observes(c) })
+	started, ended := maps.Clone(g.conditions), map[condition]string{}
+	for _, before := range []map[condition]string{previous.conditions, previous.unobserved} {
+		for c, subject := range before {
+			delete(started, c)
+			a, b := g.byID[c.between[0]], g.byID[c.between[1]]
+			switch {
+			case g.conditions[c] != "":
+			case c.kind == clientPresent, c.kind == nodeDown && a != nil:
+				ended[c] = subject
+			case a == nil || b == nil: // A node has left the mesh.
+			case a.Report == nil || b.Report == nil:
+				g.unobserved[c] = subject // A path has not recovered just because a node stopped reporting.
+			default:
+				ended[c] = subject
+			}
+		}
+	}
 	g.Changes = slices.Concat(g.summarize(started, true), g.summarize(ended, false), previous.Changes)
 	g.Changes = g.Changes[:min(len(g.Changes), maxChanges)]
 }
 
-// observes reports whether the graph can tell that a condition has ended. A failed path has not
-// recovered just because one of its nodes stopped reporting.
-func (g *Graph) observes(c condition) bool {
-	if c.kind == clientPresent {
-		return true
-	}
-	a, b := g.byID[c.between[0]], g.byID[c.between[1]]
-	if c.kind == nodeDown {
-		return a != nil
-	}
-	return a != nil && b != nil && a.Report != nil && b.Report != nil
-}
-
 func (g *Graph) findLinkConditions(a, b *Node) {
 	there, back := g.Link(a, b), g.Link(b, a)
-	between, name := pair{a.ID, b.ID}, a.Name+"\u00a0–\u00a0"+b.Name
+	between, name := pair{a.ID, b.ID}, a.Name+"–"+b.Name
 	for _, s := range strandsOf(Filter{}, there, back) {
 		switch s.State {
 		case Failed:
@@ -134,10 +135,7 @@ func (g *Graph) summarize(conditions map[condition]string, started bool) []Chang
 	var all []Change
 	for _, c := range slices.SortedFunc(maps.Keys(subjects), order) {
 		names := slices.Sorted(slices.Values(subjects[c]))
-		change := Change{At: g.At, Subjects: strings.Join(names[:min(len(names), maxSubjects)], ", ")}
-		if len(names) > maxSubjects {
-			change.Subjects += fmt.Sprintf(" and %d more", len(names)-maxSubjects)
-		}
+		change := Change{At: g.At, Subjects: slices.Clone(names[:min(len(names), maxSubjects)]), More: max(len(names)-maxSubjects, 0)}
 		change.Level, change.Title = c.describe(started)
 		all = append(all, change)
 	}

@@ -63,6 +63,17 @@ type Channel struct {
 	Out, In float64 // Out and In are bytes per second.
 }
 
+// PathRTT returns the round-trip time of the route table that a channel of the link uses. Only the
+// ping channels measure their own round-trip time.
+func (l *Link) PathRTT(c Channel) time.Duration {
+	for _, t := range l.Status.Tables {
+		if t.Table == c.Peer.Table {
+			return t.RTT
+		}
+	}
+	return 0
+}
+
 // Connected reports whether the channel has a connection, and thus a route table.
 func (c Channel) Connected() bool { return c.Local != "" }
 
@@ -81,7 +92,8 @@ type Graph struct {
 
 	byID       map[foci.NodeID]*Node
 	links      map[pair]*Link
-	conditions map[condition]string // The value is the condition's subject, such as "n1 – n2".
+	conditions map[condition]string // The value is the condition's subject, such as "n1–n2".
+	unobserved map[condition]string // unobserved holds earlier conditions of links whose nodes did not report.
 }
 
 // Build returns the graph of the members' reports at the given time. The previous graph may be nil.

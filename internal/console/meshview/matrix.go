@@ -15,9 +15,9 @@ const (
 
 // Matrix has one cell for each direction of each link. A row holds the links that one member dials.
 type Matrix struct {
-	Left, Top, Width, Height int
-	Sections                 []Section
-	Rows                     []Row
+	Box
+	Sections []Section
+	Rows     []Row
 }
 
 // Section marks the rows and columns of a group. From and To are distances from the first cell.
@@ -38,10 +38,11 @@ type Row struct {
 type Cell struct {
 	To       *Node
 	Offset   int
-	Strand        // Strand is the path that describes the link best.
-	Color    int  // Color is the color of Strand.Table.
-	Empty    bool // Empty reports that there is no link, or that the filter hides it.
-	Impaired bool // Impaired reports that the link works although one of its tables has failed.
+	Strand         // Strand is the path that describes the link best.
+	Color    int   // Color is the color of Strand.Table.
+	Empty    bool  // Empty reports that there is no link, or that the filter hides it.
+	Impaired bool  // Impaired reports that the link works although one of its tables has failed.
+	Others   []int // Others lists the colors of further tables that are in use.
 	Summary  string
 }
 
@@ -102,6 +103,11 @@ func (g *Graph) cell(f Filter, l *Link, offset int) Cell {
 	default:
 		c.Strand = slices.MinFunc(strands, func(a, b Strand) int { return slices.Index(cellOrder, a.State) - slices.Index(cellOrder, b.State) })
 		c.Color = g.Color(c.Table)
+		for _, s := range strands {
+			if s.Table != c.Table && s.State == Active {
+				c.Others = append(c.Others, g.Color(s.Table))
+			}
+		}
 		c.Impaired = c.State != Failed && slices.ContainsFunc(strands, func(s Strand) bool { return s.State == Failed })
 	}
 	c.Summary = fmt.Sprintf("%s to %s: %s", l.From.Name, l.To.Name, strings.Join(words, ", "))

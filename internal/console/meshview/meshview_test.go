@@ -46,7 +46,7 @@ func summaries(p *Picture) (all []string) {
 
 func titles(changes []Change) (all []string) {
 	for _, c := range changes {
-		all = append(all, c.Title+": "+strings.ReplaceAll(c.Subjects, "\u00a0", ""))
+		all = append(all, c.Title+": "+strings.Join(c.Subjects, ", "))
 	}
 	return all
 }
@@ -76,7 +76,11 @@ func TestFailoverAndFilters(t *testing.T) {
 		t.Errorf("the matrix does not tell the two directions apart: %+v", m.Rows)
 	}
 
-	g = Build(g, healthy(2, 2), start.Add(2*time.Second))
+	members[1].Report = nil // A missing report neither ends the failover nor hides its end.
+	g = Build(g, members, start.Add(2*time.Second))
+	expect(t, titles(g.Changes), "Table 1 failed: n1–n2", "Failover to table 0: n1–n2")
+
+	g = Build(g, healthy(2, 2), start.Add(3*time.Second))
 	expect(t, titles(g.Changes[:2]), "Table 1 responds again: n1–n2", "Failover to table 0 ended: n1–n2")
 	expect(t, titles(g.Problems()))
 }
@@ -121,13 +125,8 @@ func TestNodesDoNotOverlap(t *testing.T) {
 				for i := range members {
 					members[i].Name = fmt.Sprint(name, i)
 				}
-				p := Build(nil, members, start).Picture(Filter{})
-				for i, a := range p.Nodes {
-					for _, b := range p.Nodes[:i] {
-						if max(a.X-b.X, b.X-a.X) < a.Width && max(a.Y-b.Y, b.Y-a.Y) < a.Height {
-							t.Fatalf("%d nodes in %d groups: %s overlaps %s", n, groups, a.Name, b.Name)
-						}
-					}
+				if Build(nil, members, start).Picture(Filter{}).crowded() {
+					t.Errorf("%d nodes in %d groups are crowded", n, groups)
 				}
 			}
 		}

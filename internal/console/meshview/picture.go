@@ -14,10 +14,11 @@ const MaxPictureNodes = 20
 
 // These lengths are in the units of the drawing, which are pixels at its natural size.
 const (
-	nodeHeight = 40
-	charWidth  = 9   // generous width of one character of a node's name
-	strandGap  = 9   // distance between the lines of a link
-	groupGap   = 0.6 // additional distance between groups, as a fraction of the distance between nodes
+	nodeHeight = 44
+	charWidth  = 9    // generous width of one character of a node's name
+	strandGap  = 9    // distance between the lines of a link
+	groupGap   = 0.6  // additional distance between groups, as a fraction of the distance between nodes
+	flatness   = 0.68 // height of the ellipse as a fraction of its width
 )
 
 // Point is a position in a drawing.
@@ -25,31 +26,47 @@ type Point struct{ X, Y int }
 
 func pointAt(x, y float64) Point { return Point{int(math.Round(x)), int(math.Round(y))} }
 
-// Picture places the members on an ellipse, with the members of a group next to each other. It holds
-// no measurements, so it changes only when the state of the mesh or a line's weight changes.
-type Picture struct {
-	Left, Top, Width, Height int
-	Bands                    []Band
-	Nodes                    []PlacedNode
-	Edges                    []Edge
+// Box is a rectangle in a drawing.
+type Box struct{ Left, Top, Width, Height int }
+
+func (b Box) union(o Box) Box {
+	left, top := min(b.Left, o.Left), min(b.Top, o.Top)
+	return Box{left, top, max(b.Left+b.Width, o.Left+o.Width) - left, max(b.Top+b.Height, o.Top+o.Height) - top}
 }
 
-// Band is the background and the label of a group, or of the node clients.
-type Band struct {
+func (b Box) grow(by int) Box { return Box{b.Left - by, b.Top - by, b.Width + 2*by, b.Height + 2*by} }
+
+func (b Box) overlaps(o Box) bool {
+	u := b.union(o)
+	return u.Width < b.Width+o.Width && u.Height < b.Height+o.Height
+}
+
+// Picture places the members on an ellipse, with the members of a group next to each other.
+type Picture struct {
+	Box
+	Frames []Frame
+	Nodes  []PlacedNode
+	Edges  []Edge
+}
+
+// Frame is the background and the label of a group, or of the node clients.
+type Frame struct {
+	Box
 	Label   string
 	Clients bool
-	Path    string
-	Width   int
 	LabelAt Point
 }
 
-// PlacedNode is a node's box. Point is the center of the box.
+// PlacedNode is a node's box. Point is the center of the box, and Box is relative to that center.
 type PlacedNode struct {
 	*Node
 	Point
-	Label                    string // Label is the node's name, shortened to fit.
-	Left, Top, Width, Height int    // These fields give the box relative to its center.
+	Box
+	Label string // Label is the node's name, shortened to fit.
 }
+
+// bounds returns the node's box in the coordinates of the picture.
+func (n PlacedNode) bounds() Box { return Box{n.X + n.Left, n.Y + n.Top, n.Width, n.Height} }
 
 // Edge holds the lines between two members.
 type Edge struct {
@@ -94,49 +111,17 @@ func (g *Graph) sections() (all [][]*Node) {
 	return all
 }
 
-// ellipse holds the two radii of the ellipse, whose center is the origin.
-type ellipse struct{ rx, ry float64 }
-
-// at returns the point at an angle, clockwise from the top, moved outward by the given distance.
-func (e ellipse) at(angle, outward float64) Point {
-	return pointAt((e.rx+outward)*math.Sin(angle), -(e.ry+outward)*math.Cos(angle))
-}
-
 // Picture lays out the members and the lines that the filter selects.
 func (g *Graph) Picture(f Filter) *Picture {
-	sections := g.sections()
-	boxWidth := 64
-	for _, n := range g.Nodes {
-		boxWidth = max(boxWidth, 28+charWidth*utf8.RuneCountInString(shorten(n.Name)))
+	const minRadius, maxRadius = 300, 1200
+	p := g.place(minRadius)
+	for radius := minRadius; radius < maxRadius && p.crowded(); radius += 20 {
+		p = g.place(float64(radius))
 	}
-	band := boxWidth + 24
-	slots := float64(len(g.Nodes)) + groupGap*float64(len(sections))
-	step := 2 * math.Pi / max(slots, 1)
-	e := ellipse{rx: max(270, float64(boxWidth+20)/step)}
-	e.ry = max(0.76*e.rx, float64(band+8)/(step*(1+groupGap)))
-	e.rx = max(e.rx, e.ry)
-
-	p := new(Picture)
 	position := map[*Node]Point{}
-	var angle float64
-	for i, section := range sections {
-		span := step * float64(len(section)-1)
-		if i == 0 {
-			angle = -span / 2 // The first group is centered at the top.
-		}
-		p.Bands = append(p.Bands, e.band(section[0], angle, span, band))
-		for _, n := range section {
-			position[n] = e.at(angle, 0)
-			p.Nodes = append(p.Nodes, PlacedNode{
-				Node: n, Point: position[n], Label: shorten(n.Name),
-				Left: -boxWidth / 2, Top: -nodeHeight / 2, Width: boxWidth, Height: nodeHeight,
-			})
-			angle += step
-		}
-		angle += step * groupGap
+	for _, n := range p.Nodes {
+		position[n.Node] = n.Point
 	}
-	p.Left, p.Top = -int(e.rx)-band/2-48, -int(e.ry)-band/2-34
-	p.Width, p.Height = -2*p.Left, -2*p.Top
 	for i, a := range g.Nodes {
 		for _, b := range g.Nodes[i+1:] {
 			if edge := g.edge(f, a, b, position); len(edge.Lines) > 0 {
@@ -147,23 +132,73 @@ func (g *Graph) Picture(f Filter) *Picture {
 	return p
 }
 
-// band returns the band of the nodes that start at the angle from and cover the angle span.
-func (e ellipse) band(first *Node, from, span float64, width int) Band {
-	const overhang = 0.04 // angle by which the band extends beyond the outer nodes
-	a, b := e.at(from-overhang, 0), e.at(from+span+overhang, 0)
-	large := 0
-	if span+2*overhang > math.Pi {
-		large = 1
+// place puts the nodes clockwise on an ellipse with the given horizontal radius. Node clients are
+// centered at the bottom. If there are none, the first group is centered at the top.
+func (g *Graph) place(radius float64) *Picture {
+	p, sections := new(Picture), g.sections()
+	if len(sections) == 0 {
+		return p
 	}
-	band := Band{
-		Label: first.GroupLabel(), Clients: first.IsClient(), Width: width,
-		Path: fmt.Sprintf("M%d %dA%.0f %.0f 0 %d 1 %d %d", a.X, a.Y, e.rx, e.ry, large, b.X, b.Y),
+	width := 72
+	for _, n := range g.Nodes {
+		width = max(width, 24+charWidth*utf8.RuneCountInString(shorten(n.Name)))
 	}
-	// The label is centered outside the band, so a label at the side needs more distance.
-	middle := from + span/2
-	halfLabel := 4.6 * float64(len(band.Label))
-	band.LabelAt = e.at(middle, float64(width)/2+16+halfLabel*math.Abs(math.Sin(middle))*0.8)
-	return band
+	step := 2 * math.Pi / (float64(len(g.Nodes)) + groupGap*float64(len(sections)))
+	angle := -step * float64(len(sections[0])-1) / 2
+	if last := sections[len(sections)-1]; last[0].IsClient() {
+		angle = math.Pi + step*(float64(len(last)+1)/2+groupGap)
+	}
+	for _, section := range sections {
+		for _, n := range section {
+			p.Nodes = append(p.Nodes, PlacedNode{
+				Node: n, Label: shorten(n.Name), Box: Box{-width / 2, -nodeHeight / 2, width, nodeHeight},
+				Point: pointAt(radius*math.Sin(angle), -flatness*radius*math.Cos(angle)),
+			})
+			angle += step
+		}
+		angle += step * groupGap
+		frame := frameOf(p.Nodes[len(p.Nodes)-len(section):])
+		p.Frames, p.Box = append(p.Frames, frame), p.union(frame.grow(4))
+	}
+	return p
+}
+
+// frameOf returns the frame around the nodes of a group. The label is on the side that faces away
+// from the center, where no lines cross it.
+func frameOf(nodes []PlacedNode) Frame {
+	const padding, labelHeight = 14, 22
+	f := Frame{Box: nodes[0].bounds(), Label: nodes[0].GroupLabel(), Clients: nodes[0].IsClient()}
+	for _, n := range nodes {
+		f.Box = f.union(n.bounds())
+	}
+	f.Box = f.grow(padding)
+	f.LabelAt = Point{f.Left + f.Width/2, f.Top - 3}
+	if f.Top > 0 {
+		f.LabelAt.Y = f.Top + f.Height + 3
+	}
+	labelWidth := 24 + charWidth*len(f.Label)
+	if spare := (f.Width - labelWidth) / 2; spare > 0 && f.Left > 0 {
+		f.LabelAt.X += spare
+	} else if spare > 0 && f.Left+f.Width < 0 {
+		f.LabelAt.X -= spare
+	}
+	f.Box = f.union(Box{f.LabelAt.X - labelWidth/2, f.LabelAt.Y - labelHeight + 4, labelWidth, 2*labelHeight - 8})
+	return f
+}
+
+// crowded reports whether two nodes or two frames are too close to each other.
+func (p *Picture) crowded() bool {
+	for i, a := range p.Nodes {
+		if slices.ContainsFunc(p.Nodes[:i], func(b PlacedNode) bool { return a.bounds().grow(8).overlaps(b.bounds()) }) {
+			return true
+		}
+	}
+	for i, a := range p.Frames {
+		if slices.ContainsFunc(p.Frames[:i], func(b Frame) bool { return a.grow(6).overlaps(b.Box) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // shorten keeps the start and the end of a long name, because names often differ only at the end.
@@ -180,7 +215,7 @@ func (g *Graph) edge(f Filter, a, b *Node, position map[*Node]Point) Edge {
 	pa, pb := position[a], position[b]
 	e := Edge{A: a, B: b, Faint: a.Down || b.Down, Path: fmt.Sprintf("M%d %dL%d %d", pa.X, pa.Y, pb.X, pb.Y)}
 	dx, dy := float64(pb.X-pa.X), float64(pb.Y-pa.Y)
-	length := math.Hypot(dx, dy)
+	length := max(math.Hypot(dx, dy), 1)
 	strands := strandsOf(f, there, back)
 	var words []string
 	for i, s := range strands {
@@ -216,7 +251,7 @@ func relayLine(from, via, to Point) Line {
 	bend := func(a, b Point) Point {
 		dx, dy := float64(b.X-a.X), float64(b.Y-a.Y)
 		x, y := float64(a.X+b.X)/2, float64(a.Y+b.Y)/2
-		k := 64 / math.Hypot(dx, dy)
+		k := 64 / max(math.Hypot(dx, dy), 1)
 		if -dy*x+dx*y > 0 {
 			k = -k // Bend toward the center of the picture.
 		}
@@ -235,7 +270,7 @@ func weight(traffic float64) int {
 	switch {
 	case traffic >= 10<<20:
 		return 2
-	case traffic >= 64<<10:
+	case traffic >= 256<<10:
 		return 1
 	}
 	return 0

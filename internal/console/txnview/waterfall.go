@@ -35,6 +35,7 @@ type Kind string
 const (
 	Answered Kind = "answered" // an attempt and its response
 	Failed   Kind = "failed"   // an attempt or a write to disk that failed
+	Canceled Kind = "canceled" // an attempt whose response was no longer needed
 	Open     Kind = "open"     // an attempt without a recorded outcome
 	Stored   Kind = "stored"   // a write to disk
 	Event    Kind = "event"    // a step without a duration
@@ -121,6 +122,8 @@ func pairSteps(steps []client.TraceStep, named *strings.Replacer) []Row {
 				r.Kind, r.Outcome, r.ended, open[a] = Failed, named.Replace(m[3]), s.At, open[a][1:]
 				if m[3] == "answered" {
 					r.Kind = Answered
+				} else if strings.Contains(m[3], "canceled") {
+					r.Kind = Canceled
 				}
 				continue
 			}

@@ -77,7 +77,7 @@ func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duratio
 		switch other := a.classes[class].Rank(t.Table); {
 		case t.State != "healthy" && (other < rank || other == rank && first):
 			s.Why = fmt.Sprintf("table %d is not healthy: %s", t.Table, t.Why)
-			s.Failover = true
+			s.Failover = t.State != "unknown" // A table that has not been probed yet has not failed.
 			return s
 		case other < rank:
 			s.Why = fmt.Sprintf("moving to table %d", t.Table)
