@@ -45,7 +45,8 @@ type ShareLink struct {
 //
 // Share fails with Denied unless the client may read the bucket, and with NotFound if the object or version
 // does not exist. It fails with Invalid if no node serves S3, if the object is encrypted with a customer's key, or
-// if the link would outlive the client's credential.
+// if the link would outlive the client's credential. It fails with Unreachable if only nodes that are down or behind a
+// relay could sign the link.
 func (s *Session) Share(ctx context.Context, n foci.Name, o ShareOptions) (ShareLink, error) {
 	q, err := o.request(n)
 	if err != nil {
@@ -125,6 +126,12 @@ func (p *signer) refused() bool {
 	return peer.Answered(p.err) && (kind == foci.Denied || kind == foci.Invalid || kind == foci.NotFound)
 }
 
+// failed reports whether the member might serve S3, but its request ended with an error.
+func (p *signer) failed() bool {
+	isNodeClient := p.guest && peer.Answered(p.err) && foci.KindOf(p.err) == foci.NotReady
+	return p.err != nil && !p.outdated() && !isNodeClient
+}
+
 // probeGrace is how long probeSigners waits for other nodes after one node has offered to sign.
 const probeGrace = 500 * time.Millisecond
 
@@ -165,15 +172,8 @@ func (c *Client) probeSigners(ctx context.Context, q wire.SignLink) []*signer {
 
 // noSigner explains why none of the nodes has signed a link.
 func noSigner(nodes []*signer) error {
-	var failed *signer
-	for _, p := range nodes {
-		switch {
-		case p.refused():
-			return p.err
-		case p.guest && peer.Answered(p.err) && foci.KindOf(p.err) == foci.NotReady: // A node client that is not a server.
-		case p.err != nil && !p.outdated():
-			failed = cmp.Or(failed, p)
-		}
+	if i := slices.IndexFunc(nodes, (*signer).refused); i >= 0 {
+		return nodes[i].err
 	}
 	if old := signerNames(nodes, (*signer).outdated); old != "" {
 		return &foci.Error{
@@ -181,10 +181,12 @@ func noSigner(nodes []*signer) error {
 			Fix: "upgrade a node that serves S3",
 		}
 	}
-	if failed != nil {
+	if i := slices.IndexFunc(nodes, (*signer).failed); i >= 0 {
 		return &foci.Error{
-			Kind: foci.Unreachable, Msg: "no reachable node serves S3, and the request to node " + failed.name + " failed", Err: failed.err,
-			Fix: "check with foci nodes that a node with an S3 gateway is up and directly reachable",
+			Kind: foci.Unreachable, Err: nodes[i].err,
+			Msg: "cannot sign a link: no directly reachable node serves S3, and the request to " + signerNames(nodes, (*signer).failed) + " failed",
+			Fix: "start a node that serves S3, which is n1 in a cluster of foci up; if that node is up, " +
+				"run the command where the node is directly reachable, because a relay cannot pass on this request",
 		}
 	}
 	return &foci.Error{
