@@ -199,11 +199,15 @@ func (c *sharingCluster) checkLinks() {
 	c.wantContent("b", link, "hello")
 	var log string
 	c.await("the audit log has the link", func() bool {
-		log = c.read("b/audit/changes.log")
+		text, _ := os.ReadFile("b/audit/shares.log") // The first line creates the file.
+		log = string(text)
 		return regexp.MustCompile(`"object.share","principal":"client/admin".*"bucket":"docs","key":"a".*"endpoint":"http://files.test","expires":"20`).MatchString(log)
 	})
 	if _, signature, _ := strings.Cut(link.URL, "X-Amz-Signature="); strings.Contains(log, signature) {
 		t.Errorf("the audit log has the signature: %s", log)
+	}
+	if changes, _ := os.ReadFile("b/audit/changes.log"); strings.Contains(string(changes), "object.share") {
+		t.Errorf("a client that may only read could displace administrative changes: %s", changes)
 	}
 
 	stdout, _ := mustRun(t, "share", "docs/a", "--endpoint", "http://"+c.s3["a"])
@@ -274,7 +278,7 @@ func (c *sharingCluster) checkFailures() {
 	})
 	c.stops["a"]()
 	c.stops["b"]()
-	c.refused("no reachable node serves S3", "docs/a")
+	c.refused("no directly reachable node serves S3, and the request to a, b", "docs/a")
 }
 
 // A transport client has no link to a member that stores no data, and must dial it.

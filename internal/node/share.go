@@ -50,7 +50,7 @@ func (n *Node) share(in *mesh.Incoming, q *wire.SignLink) {
 			Endpoint  string    `json:"endpoint"`
 			Expires   time.Time `json:"expires"`
 		}{q.VersionID, reply.Endpoint, reply.Expires}
-		n.cfg.Audit.Change(entry, nil)
+		n.cfg.Audit.Share(entry)
 	}
 	in.Reply(nil, body)
 }

@@ -67,6 +67,9 @@ func (c *call) checkRead(info *client.Info, a *objmeta.Attributes) error {
 // show sets the response headers that describe an object. id is the version ID in the request, or "".
 func (c *call) show(info *client.Info, a *objmeta.Attributes, id string) {
 	a.Show(c.w.Header(), info, c.query)
+	if c.client.Link != nil {
+		sandboxShared(c.w.Header())
+	}
 	c.showEncryption(info.Encryption, a.KMS)
 	if id == "" && info.Appends == 0 { // Expiration applies only to current objects without appends.
 		c.showExpiration(a.Created(info), info.Size, a)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"mime"
 	"net"
 	"net/http"
 	"net/netip"
@@ -51,6 +52,9 @@ func (s *Server) SignLink(ctx context.Context, q *wire.SignLink, owner auth.Refe
 	}
 	if addr, _ := netip.ParseAddr(u.Hostname()); !reply.Public && addr.IsLoopback() {
 		reply.Warnings = append(reply.Warnings, "the link works only on the machine of the node, because its S3 gateway listens on "+u.Host)
+	}
+	if s.cfg.Clients.IsOpen() {
+		reply.Warnings = append(reply.Warnings, "the node has no cluster key, so anyone who can reach its S3 gateway can read and write all objects, even without the link")
 	}
 	reply.Endpoint, reply.Expires = u.String(), now.Add(expiry)
 	pair := s.cfg.Clients.LinkPair(owner, q.Name, q.VersionID, now)
@@ -175,4 +179,15 @@ func (c *call) checkRevoked() error {
 // linkAllows reports whether an access is the download that the request's link was signed for.
 func (c *call) linkAllows(q *access) bool {
 	return c.client.Link != nil && q.call == "GetObject" && q.name == c.name() && q.version == c.query.Get("versionId")
+}
+
+// sandboxShared keeps a page that is opened through a link out of the gateway's origin, which all buckets
+// share. Browsers may not show PDF, audio and video in a sandbox, so these types are exempt.
+func sandboxShared(h http.Header) {
+	h.Set("X-Content-Type-Options", "nosniff")
+	t, _, err := mime.ParseMediaType(h.Get("Content-Type"))
+	exempt := t == "application/pdf" || strings.HasPrefix(t, "audio/") || strings.HasPrefix(t, "video/")
+	if err != nil || !exempt || strings.HasSuffix(t, "+xml") {
+		h.Set("Content-Security-Policy", "sandbox allow-scripts")
+	}
 }

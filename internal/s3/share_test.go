@@ -123,6 +123,13 @@ func TestLinkReadsOneObject(t *testing.T) {
 	g.want(http.StatusForbidden, "SignatureDoesNotMatch", "GET", presign("s3.test", "/sandbox/b", nil))
 	g.want(http.StatusForbidden, "SignatureDoesNotMatch", "GET", presign("s3.test", "/sandbox/a", url.Values{"versionId": {"null"}}))
 	g.want(http.StatusForbidden, "only a GET request", "GET", presign("s3.test", "/sandbox/a", url.Values{"tagging": {""}}))
+	g.want(http.StatusForbidden, "only a GET request", "GET", presign("s3.test", "/sandbox", nil))
+	g.want(http.StatusForbidden, "only a GET request", "GET", presign("s3.test", "/", nil))
+	g.want(http.StatusForbidden, "only a GET request", "GET", "http://s3.test/sandbox/a?Signature=AAAA&Expires=4000000000&AWSAccessKeyId="+pair.AccessKey)
+	g.want(http.StatusForbidden, "only a GET request", "PUT", strings.Replace(link, "/a?", "/c?", 1), "X-Amz-Copy-Source", "sandbox/a")
+	if _, err := g.gateway.cfg.Clients.Find(t.Context(), pair.AccessKey, g.now()); foci.KindOf(err) != foci.Denied {
+		t.Errorf("the lookup that POST forms use returned %v for a link's access key", err)
+	}
 
 	// The sandbox's own gateway cannot check for revocation.
 	res := httptest.NewRecorder()
@@ -131,6 +138,29 @@ func TestLinkReadsOneObject(t *testing.T) {
 	}
 	g.day.Add(1)
 	g.want(http.StatusForbidden, "expired", "GET", link)
+}
+
+// A page that ran in the gateway's origin could install a service worker and collect other links.
+func TestLinksSandboxStoredPages(t *testing.T) {
+	g := newLinkGateway(t)
+	for contentType, sandboxed := range map[string]bool{
+		"text/html": true, "image/svg+xml": true, "video/x+xml": true, "application/pdf, text/html": true,
+		"application/pdf; a=b, text/html": true, "application/pdf": false, "video/mp4": false,
+	} {
+		r := httptest.NewRequest("PUT", "http://s3.test/sandbox/a", strings.NewReader("<script></script>"))
+		r.Header.Set("Content-Type", contentType)
+		sigv4.Sign(r, g.pair.AccessKey, g.pair.SecretKey, "", g.now())
+		g.gateway.ServeHTTP(httptest.NewRecorder(), r)
+		for _, byteRange := range []string{"", "bytes=0-"} {
+			r, res := httptest.NewRequest("GET", g.sign("a").URL, nil), httptest.NewRecorder()
+			r.Header.Set("Range", byteRange)
+			g.gateway.ServeHTTP(res, r)
+			if h := res.Header(); h.Get("Content-Type") != contentType || h.Get("X-Content-Type-Options") != "nosniff" ||
+				strings.HasPrefix(h.Get("Content-Security-Policy"), "sandbox") != sandboxed {
+				t.Errorf("%s, range %q: status %d with headers %v", contentType, byteRange, res.Code, h)
+			}
+		}
+	}
 }
 
 func TestLinksObeyDenyStatements(t *testing.T) {

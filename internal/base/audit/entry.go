@@ -22,6 +22,7 @@ const (
 const (
 	EventChange  = "change"
 	EventDenied  = "denied"
+	EventShare   = "share"
 	EventDropped = "dropped"
 )
 

@@ -15,6 +15,7 @@ import (
 const (
 	changesName = "changes"
 	deniedName  = "denied"
+	sharesName  = "shares"
 	suffix      = ".log"
 )
 
@@ -38,7 +39,7 @@ func Check(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	for _, name := range []string{changesName, deniedName} {
+	for _, name := range []string{changesName, deniedName, sharesName} {
 		out, err := (&file{dir: dir, name: name}).open()
 		if err != nil {
 			return err

@@ -88,8 +88,8 @@ foci.toml; every setting is optional:
   resends = 5                 # maximum number of resends; -1: none
   deadline = "30s"            # time limit for a whole transaction
 
-  [audit]                     # JSON lines for administrative changes and denied requests
-  dir = "/var/log/foci"       # holds changes.log and denied.log; default: audit in the node's directory
+  [audit]                     # JSON lines for administrative changes, denials and share links
+  dir = "/var/log/foci"       # holds the log files; default: audit in the node's directory
   max_size = "32MiB"          # size at which a file is rotated
   keep = 4                    # rotated files to keep of each kind
   off = false                 # true: write no audit log

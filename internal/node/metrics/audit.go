@@ -10,17 +10,17 @@ import (
 type auditSource interface{ Audit() *audit.Log }
 
 var (
-	auditWritten = counter("audit_written_total", "Lines that were written to the audit log. The file is changes or denied.", "file")
+	auditWritten = counter("audit_written_total", "Lines that were written to the audit log. The file is changes, denied or shares.", "file")
 	auditWaiting = gauge("audit_waiting", "Lines of the audit log that wait in memory for the disk.", "file")
 	auditDropped = counter("audit_dropped_total", "Lines of the audit log that were dropped because the disk was full, hung or too slow.", "file")
 )
 
 func (c collector) audit(out chan<- prometheus.Metric) {
-	var changes, denied audit.Counts
+	var changes, denied, shares audit.Counts
 	if s, ok := c.source.(auditSource); ok {
-		changes, denied = s.Audit().Counts()
+		changes, denied, shares = s.Audit().Counts()
 	}
-	for file, n := range map[string]audit.Counts{"changes": changes, "denied": denied} {
+	for file, n := range map[string]audit.Counts{"changes": changes, "denied": denied, "shares": shares} {
 		auditWritten.emit(out, float64(n.Written), file)
 		auditWaiting.emit(out, float64(n.Waiting), file)
 		auditDropped.emit(out, float64(n.Dropped), file)

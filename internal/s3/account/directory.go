@@ -46,6 +46,7 @@ func (c *Client) Claimed() string {
 type Directory struct {
 	keys  *auth.Keys
 	users Users
+	open  bool // open reports whether the cluster has no key.
 
 	cache *ttlcache.Map[*Client] // cache maps access keys to clients; nil marks an invalid key.
 
@@ -56,11 +57,15 @@ type Directory struct {
 // NewDirectory returns the Directory of a cluster. The keys argument is nil if the cluster has no
 // key.
 func NewDirectory(keys *auth.Keys, users Users) *Directory {
-	if keys == nil {
+	open := keys == nil
+	if open {
 		keys = auth.FixedKeys(Open)
 	}
-	return &Directory{keys: keys, users: users, cache: ttlcache.New[*Client](maxCached, CacheTTL)}
+	return &Directory{keys: keys, users: users, open: open, cache: ttlcache.New[*Client](maxCached, CacheTTL)}
 }
+
+// IsOpen reports whether the secrets are derived from the well-known key [Open].
+func (b *Directory) IsOpen() bool { return b.open }
 
 const (
 	maxCached = 1024

@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testports"
+)
+
+// TestShareWithASeparateCAOverHTTPS uses a node whose gateway serves HTTPS, and whose clients have
+// certificates from a separate authority.
+func TestShareWithASeparateCAOverHTTPS(t *testing.T) {
+	t.Chdir(t.TempDir())
+	withoutContexts(t)
+	addr := testports.Addr(t)
+	c := &sharingCluster{t: t, s3: map[string]string{"a": testports.Addr(t)}, stops: map[string]func(){}}
+	c.write("nodes.toml", fmt.Sprintf("cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", addr))
+	mustRun(t, "init", "--nodes", "nodes.toml", "--out", "a/layout.json", "--tls")
+	t.Setenv("FOCI_REMOTE", addr)
+	t.Setenv("FOCI_CREDENTIAL", "a/admin.credential")
+
+	lender := httptest.NewTLSServer(nil) // It provides a certificate for 127.0.0.1, and a client that trusts it.
+	defer lender.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
+	c.check(err)
+	c.write("a/s3.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	c.write("a/s3.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw})))
+	download := func(url string) string {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+		c.check(err)
+		r.Close = true
+		res, err := lender.Client().Do(r)
+		c.check(err)
+		defer res.Body.Close()
+		body, err := io.ReadAll(res.Body)
+		c.check(err)
+		return string(body)
+	}
+	config := "name = 'a'\ndir = '.'\n[tls]\ncert = 'node-a.pem'\nkey = 'node-a.key'\nca = 'ca.pem'\n" +
+		fmt.Sprintf("[s3]\nlisten = %q\ncert = 's3.pem'\nkey = 's3.key'\n", c.s3["a"])
+
+	c.write("a/foci.toml", config)
+	c.start("a")
+	c.put("docs/a", "hello")
+	if link := c.share("docs/a"); !strings.Contains(fmt.Sprint(link.Warnings), "no cluster key") {
+		t.Errorf("without a cluster key, the warnings are %q", link.Warnings)
+	}
+	c.stops["a"]()
+
+	c.write("a/foci.toml", "key = 'cluster.key'\n"+config)
+	c.start("a")
+	link := c.share("docs/a")
+	if !strings.HasPrefix(link.URL, "https://"+c.s3["a"]+"/docs/a?") || strings.Contains(fmt.Sprint(link.Warnings), "no cluster key") {
+		t.Errorf("the link is %+v", link)
+	}
+	if body := download(link.URL); body != "hello" {
+		t.Errorf("the download is %q", body)
+	}
+	c.write("a/deny", "name client/admin\n")
+	c.await("the gateway refuses the link", func() bool { return strings.Contains(download(link.URL), "has been revoked") })
+}
