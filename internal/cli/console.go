@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,9 @@ import (
 
 // defaultConsole is the address of the console, if its port is free.
 const defaultConsole = "127.0.0.1:9001"
+
+// consoleGrace is how long foci console may take to finish its requests and disconnect after a signal.
+const consoleGrace = 10 * time.Second
 
 func consoleCommand(a *app) *cobra.Command {
 	r := remoteFlags{timeoutPerOperation: true}
@@ -75,6 +79,7 @@ type consoleEvent struct {
 }
 
 func (a *app) console(ctx context.Context, r *remoteFlags, cfg console.Config, anyPort bool) error {
+	a.setGrace(consoleGrace)
 	target, err := r.config()
 	if err != nil {
 		return err

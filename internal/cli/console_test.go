@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/cookiejar"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,13 @@ func TestConsoleCommand(t *testing.T) {
 		page, _ := io.ReadAll(resp.Body)
 		return strings.Contains(string(page), "1 of 2 nodes up")
 	})
+	// Browsers open connections ahead of time. The shutdown waits for such a connection, but not forever.
+	link, _ := url.Parse(ready.URL)
+	unused, err := net.Dial("tcp", link.Host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unused.Close()
 	interrupt()
 	if got := testwait.Receive(t, time.Minute, "the exit", status); got != statusDone {
 		t.Errorf("exit status %d", got)

@@ -27,7 +27,7 @@ const (
 	pageTimeout    = 20 * time.Second // pageTimeout limits the work for a page.
 	actionTimeout  = 2 * time.Minute  // actionTimeout limits the work for a form.
 	writeTimeout   = 30 * time.Second // writeTimeout limits the sending of a page or an event.
-	closeGrace     = 2 * time.Second  // closeGrace is how long Close waits for requests to finish.
+	closeGrace     = time.Second      // closeGrace is how long Close waits for requests to finish.
 )
 
 // Config configures a console.

@@ -59,7 +59,6 @@ var openers = []opener{
 	{
 		path: "net/http", what: "sockets", home: "internal/node/metrics", opens: httpFunction,
 		exceptions: []string{
-			"internal/console/server.go", // serves the web console
 			"examples",                   // the examples run their own servers
 			"test",                       // scrapes metrics
 			"internal/s3",                // accepts S3 clients' connections and never dials
