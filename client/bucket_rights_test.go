@@ -46,3 +46,20 @@ func TestVersionedWritesNeedTheReadRight(t *testing.T) {
 		t.Errorf("the error does not name the cause: %v", err)
 	}
 }
+
+func TestDeletingAVersionNeedsTheWriteRight(t *testing.T) {
+	t.Parallel()
+	c := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
+	admin := c.dialWith(client.Config{Credential: credential(t, "*=rw,admin")}).Session(client.SessionOptions{})
+	keepVersions(t, admin, client.VersioningEnabled)
+	ctx, n := t.Context(), name("k")
+	old := checked(admin.Put(ctx, n, strings.NewReader("x"), 1, client.PutOptions{}))(t).VersionID
+	marker := checked(admin.Delete(ctx, n, client.Condition{}))(t).VersionID
+	reader := c.dialWith(client.Config{Credential: credential(t, "*=r")}).Session(client.SessionOptions{})
+	for _, id := range []client.VersionID{old, marker} {
+		wantKind(t, foci.Denied, failed(reader.DeleteVersion(ctx, n, id)))
+		checked(admin.StatVersion(ctx, n, id))(t)
+	}
+	wantKind(t, foci.Denied, failed(reader.Undelete(ctx, n)))
+	wantKind(t, foci.Denied, reader.ExpireVersion(ctx, n, old))
+}

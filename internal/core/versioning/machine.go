@@ -96,7 +96,7 @@ func (o *operation) store(now time.Duration, rec record.Record, next step) quoru
 		switch _, err := w.Result(); {
 		case err == nil:
 			return next(now)
-		case errors.Is(err, foci.ErrLocked):
+		case errors.Is(err, foci.ErrLocked), foci.KindOf(err) == foci.Denied:
 			o.changed = o.changed && !first // if a replica may have stored the erasure, err says so
 			return o.fail(err)
 		case w.Outbid() || w.Lagging():
