@@ -120,13 +120,7 @@ func (f *bucketForm) checked(field string) bool {
 
 // cancelLink returns the address of a page that shows the form as it was sent.
 func cancelLink(path string, sent url.Values) string {
-	v := url.Values{}
-	for name, values := range sent {
-		if name != csrfField && name != "confirmed" && name != "typed" {
-			v[name] = values
-		}
-	}
-	return path + "?" + v.Encode()
+	return path + "?" + ownFields(sent).Encode()
 }
 
 // mergeBucketForm applies the user's edits to the current settings of a bucket. The field "was" of the sent

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"time"
@@ -42,6 +43,63 @@ func (s *Server) objectToChange(r *http.Request) (objectRef, error) {
 	return ref, cmp.Or(err, s.checkWriteRight(ref.Bucket))
 }
 
+// overwrite describes what a put or a delete does to the existing content of an object.
+type overwrite struct {
+	Versioning client.Versioning
+	// Lost is the version that is deleted permanently, or zero. Unless versioning is enabled, each write
+	// replaces the version with the ID null, even if that version is not current.
+	Lost client.ObjectVersion
+}
+
+func (s *Server) overwriteOf(ctx context.Context, n foci.Name) (overwrite, error) {
+	null, err := s.session.StatVersion(ctx, n, client.NullVersion)
+	o := overwrite{Versioning: s.client.Bucket(n.Bucket).Versioning} // The read has refreshed an outdated layout.
+	if foci.KindOf(err) == foci.NotFound {
+		return o, nil
+	}
+	if o.Versioning != client.VersioningEnabled && !null.DeleteMarker {
+		o.Lost = null
+	}
+	return o, err
+}
+
+func (o *overwrite) loses() bool { return o.Lost.ID != "" }
+
+// consequence says which content is lost. It returns the text ifKept if none is lost.
+func (o *overwrite) consequence(ifKept string) string {
+	switch {
+	case !o.loses():
+		return ifKept
+	case o.Versioning == client.VersioningOff:
+		return "The bucket has no versioning, so the console cannot bring the current content back."
+	}
+	return fmt.Sprintf("Versioning is suspended, so the version with the ID null (%s) is deleted permanently. Other versions are kept.", summarize(&o.Lost))
+}
+
+// state changes whenever the consequence does.
+func (o *overwrite) state() string { return string(o.Versioning) + "/" + versionState(&o.Lost) }
+
+// summarize returns the size and age by which a user recognizes a version.
+func summarize(v *client.ObjectVersion) string {
+	return formatSize(v.Size) + ", written " + formatAgo(v.Created)
+}
+
+// versionState changes when a version is replaced, is appended to, or becomes or ceases to be current.
+func versionState(v *client.ObjectVersion) string {
+	return fmt.Sprintf("%v/%s/%t", v.Cursor, contentTag(v.Written, v.Size), v.Latest)
+}
+
+// confirmedFor is like [Server.confirmed], but asks again if state differs from the state for which the
+// user was asked. The state must cover the facts that the confirmation relies on.
+func (s *Server) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
+	if form := r.PostForm; form.Has("state") && form.Get("state") != state {
+		form.Del("confirmed")
+		c.Text = "Nothing was done, because the object or its bucket changed after you were asked. " + c.Text
+	}
+	r.PostForm.Set("state", state)
+	return s.confirmed(w, r, c)
+}
+
 // deleteObject removes an object, unless its content differs from the content that the user's page showed.
 func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
 	ref, err := s.objectToChange(r)
@@ -53,21 +111,18 @@ func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer obj.Close()
-	if q := r.URL.Query(); q.Has("written") && q.Get("written") != obj.Info().Written.String() {
+	if q, info := r.URL.Query(), obj.Info(); q.Has("content") && q.Get("content") != contentTag(info.Written, info.Size) {
 		return &foci.Error{
 			Kind: foci.PreconditionFailed, Msg: ref.label() + " has changed since the page was loaded, so it was not deleted",
 			Fix: "reload the page and check the new content",
 		}
 	}
-	consequence := "The bucket has no versioning, so the console cannot bring the object back."
-	switch s.client.Bucket(ref.Bucket).Versioning {
-	case client.VersioningEnabled:
-		consequence = "The bucket keeps the object's versions, so you can restore it."
-	case client.VersioningSuspended:
-		consequence = "Versioning is suspended, so the version with the ID null is lost. Other versions are kept."
+	effect, err := s.overwriteOf(r.Context(), ref.Name)
+	if err != nil {
+		return err
 	}
-	ask := confirmation{Title: "Delete this object?", Text: "This deletes " + ref.label() + ". " + consequence, Button: "Delete", Cancel: ref.URL("object")}
-	if ok, err := s.confirmed(w, r, ask); !ok {
+	text := "This deletes " + ref.label() + ". " + effect.consequence("The bucket keeps the object's versions, so you can restore it.")
+	if ok, err := s.confirmedFor(w, r, effect.state(), confirmation{Title: "Delete this object?", Text: text, Button: "Delete", Cancel: ref.URL("object")}); !ok {
 		return err
 	}
 	if _, err := obj.RemoveIfUnchanged(r.Context()); err != nil {
@@ -85,17 +140,20 @@ func (s *Server) deleteObjectVersion(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("This deletes version %s of %s. You cannot undo this.", v.ID, ref.label())
+	text := fmt.Sprintf("This deletes version %s of %s (%s). You cannot undo this.", v.ID, ref.label(), summarize(&v))
+	if v.DeleteMarker {
+		text = fmt.Sprintf("This deletes the delete marker %s of %s.", v.ID, ref.label())
+	}
 	if v.Latest {
-		text += " The newest remaining version becomes current."
-	}
-	if ok, err := s.confirmed(w, r, confirmation{Title: "Delete this version permanently?", Text: text, Button: "Delete version", Cancel: ref.Current().URL("object")}); !ok {
-		return err
-	}
-	if _, err := s.session.DeleteVersion(r.Context(), ref.Name, ref.Version); err != nil {
-		return err
+		text += " If other versions remain, the newest one becomes current."
 	}
 	to := ref.Current().URL("object")
+	if ok, err := s.confirmedFor(w, r, versionState(&v), confirmation{Title: "Delete this version permanently?", Text: text, Button: "Delete version", Cancel: to}); !ok {
+		return err
+	}
+	if _, err := s.session.DeleteVersion(r.Context(), ref.Name, exactID(&v)); err != nil {
+		return err
+	}
 	if _, err := s.session.StatVersion(r.Context(), ref.Name, ""); err != nil {
 		to = ref.folderURL() // No version is left.
 	}
@@ -112,19 +170,40 @@ func (s *Server) restoreVersion(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	consequence := "All existing versions are kept."
-	if s.client.Bucket(ref.Bucket).Versioning != client.VersioningEnabled {
-		consequence = "Versioning is not enabled, so the copy permanently replaces the version with the ID null."
-	}
-	text := fmt.Sprintf("A copy of version %s becomes the current version of %s. %s", v.ID, ref.label(), consequence)
-	page := ref.Current().URL("object")
-	if ok, err := s.confirmed(w, r, confirmation{Title: "Restore this version?", Text: text, Button: "Restore", Cancel: page}); !ok {
+	// The condition is read first, so that it also fails for a write that the confirmation does not describe.
+	o, err := s.ifUnchanged(r.Context(), ref.Name)
+	if err != nil {
 		return err
 	}
-	if _, err := s.sealedSession().Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: ref.Version}); err != nil {
+	effect, err := s.overwriteOf(r.Context(), ref.Name)
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("A copy of version %s (%s) becomes the current version of %s. %s", v.ID, summarize(&v), ref.label(), effect.consequence("All existing versions are kept."))
+	page := ref.Current().URL("object")
+	if ok, err := s.confirmedFor(w, r, effect.state(), confirmation{Title: "Restore this version?", Text: text, Button: "Restore", Cancel: page}); !ok {
+		return err
+	}
+	if _, err := s.sealedSession().Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
 		return err
 	}
 	return s.redirect(w, r, page, fmt.Sprintf("Restored version %s.", v.ID))
+}
+
+// ifUnchanged returns options with which a put cannot destroy content that is written after this call.
+// A bucket with versioning enabled needs no condition, and no condition matches an object with appends.
+func (s *Server) ifUnchanged(ctx context.Context, n foci.Name) (o client.PutOptions, err error) {
+	if s.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
+		return o, nil
+	}
+	info, err := s.sealedSession().Stat(ctx, n)
+	if foci.KindOf(err) == foci.NotFound {
+		return client.PutOptions{IfAbsent: true}, nil
+	}
+	if info.Appends == 0 {
+		o.IfVersion = info.Version
+	}
+	return o, err
 }
 
 // undeleteObject brings back a removed object, as foci undelete does. No content is lost, so it needs no confirmation.
@@ -133,10 +212,11 @@ func (s *Server) undeleteObject(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.session.Undelete(r.Context(), ref.Name); err != nil {
+	v, err := s.session.Undelete(r.Context(), ref.Name)
+	if err != nil {
 		return err
 	}
-	return s.redirect(w, r, ref.URL("object"), "Restored "+ref.label()+".")
+	return s.redirect(w, r, ref.URL("object"), fmt.Sprintf("Restored %s (%s).", ref.label(), summarize(&v)))
 }
 
 // shareObject shows the object's page with a new share link. It does not redirect, so that the link never
@@ -152,7 +232,7 @@ func (s *Server) shareObject(w http.ResponseWriter, r *http.Request) error {
 	}
 	o := client.ShareOptions{Expires: expires, Endpoint: r.PostForm.Get("endpoint")}
 	if page.Ref.Version != "" {
-		o.VersionID = page.Shown.ID
+		o.VersionID = exactID(&page.Shown)
 	}
 	shared, err := s.session.Share(r.Context(), page.Ref.Name, o)
 	if page.Expires, page.LinkErr = r.PostForm.Get("expires"), err; err == nil {

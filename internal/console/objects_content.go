@@ -147,12 +147,16 @@ func (s *Server) serveImage(w http.ResponseWriter, r *http.Request) error {
 // first byte, the caller must abort the response.
 func sendContent(w http.ResponseWriter, r *http.Request, obj *client.Object) error {
 	h, info := w.Header(), obj.Info()
-	etag := objmeta.Quoted(info.Written.String())
+	etag := objmeta.Quoted(contentTag(info.Written, info.Size))
 	h.Set("Content-Security-Policy", storedContentPolicy)
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("ETag", etag)
 	from, length, status := int64(0), info.Size, http.StatusOK
-	// A resumed download must not continue with the bytes of other content.
+	// A resumed download must not continue with the bytes of other content. Clients say so with either header.
+	if match := r.Header.Get("If-Match"); match != "" && match != "*" && !strings.Contains(match, etag) {
+		w.WriteHeader(http.StatusPreconditionFailed)
+		return nil
+	}
 	if resumed := r.Header.Get("If-Range"); resumed == "" || resumed == etag {
 		wanted, err := objmeta.ParseRange(r.Header.Get("Range"))
 		if wanted != nil {

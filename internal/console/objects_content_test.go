@@ -89,6 +89,8 @@ func testDownloadRanges(t *testing.T, _ *testCluster, f *fixture) {
 			t.Errorf("%+v: got %+v", c, r)
 		}
 	}
+	f.do(t, "GET", o.URL("download"), nil, "Range", "bytes=7-", "If-Match", current).want(t, http.StatusPartialContent, "789")
+	f.do(t, "GET", o.URL("download"), nil, "Range", "bytes=7-", "If-Match", stale).want(t, http.StatusPreconditionFailed)
 }
 
 func testFailedDownload(t *testing.T, c *testCluster, f *fixture) {

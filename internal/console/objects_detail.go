@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -41,6 +42,13 @@ func (o objectRef) folderURL() string {
 	folder, _ := splitKey(o.Key)
 	return folderQuery{Bucket: o.Bucket, Prefix: folder}.URL()
 }
+
+// exactID returns an ID of v that, unlike the ID null, cannot select a version that is written later.
+func exactID(v *client.ObjectVersion) client.VersionID { return client.VersionID(v.Cursor.String()) }
+
+// contentTag identifies the content of an object. It includes the size, because an append that arrives
+// after a newer one changes the content but not the time of the last write.
+func contentTag(written foci.Version, size int64) string { return fmt.Sprintf("%v-%d", written, size) }
 
 // sealedSession can open SSE-C objects. Their content is ciphertext, which must not reach the browser.
 func (s *Server) sealedSession() *client.Session {
@@ -126,7 +134,7 @@ func (s *Server) loadObjectPage(r *http.Request) (*objectPage, error) {
 	}
 	p.Attributes = objmeta.Of(&p.Info)
 	p.Modified = p.Attributes.Modified(&p.Info)
-	p.DeleteURL = link("/buckets/delete", "bucket", ref.Bucket, "key", ref.Key, "written", p.Info.Written)
+	p.DeleteURL = link("/buckets/delete", "bucket", ref.Bucket, "key", ref.Key, "content", contentTag(p.Info.Written, p.Info.Size))
 	return p, nil
 }
 
@@ -147,9 +155,7 @@ func (p *objectPage) loadVersions(ctx context.Context, s *client.Session, after 
 			break
 		}
 		v.Size = objmeta.ContentSize(v.Size, v.Meta)
-		// Unlike the ID null, the cursor cannot select a version that is written later.
-		ref := objectRef{n, client.VersionID(v.Cursor.String())}
-		p.Versions = append(p.Versions, objectVersionRow{v, ref, v.Cursor == p.Shown.Cursor})
+		p.Versions = append(p.Versions, objectVersionRow{v, objectRef{n, exactID(&v)}, v.Cursor == p.Shown.Cursor})
 	}
 	return nil
 }

@@ -38,6 +38,8 @@ func TestObjectBrowser(t *testing.T) {
 		{"many versions", testManyObjectVersions},
 		{"delete", testDeleteObject},
 		{"share", testShareObject},
+		{"change during confirmation", testChangeDuringConfirmation},
+		{"suspended versioning", testSuspendedVersioning},
 		{"object lock", testLockedObject},
 		{"limited rights", testLimitedObjectRights},
 		{"upload", testUpload},

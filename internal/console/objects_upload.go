@@ -75,21 +75,21 @@ func (s *Server) previewUpload(r *http.Request) (uploadReply, error) {
 	if err := cmp.Or(s.checkWriteRight(n.Bucket), s.session.CheckWritable(r.Context(), n.Bucket)); err != nil || replace {
 		return ready, err
 	}
-	info, err := s.session.Stat(r.Context(), n)
-	switch kind := foci.KindOf(err); {
-	case kind == foci.NotFound:
-		return ready, nil
-	case kind == foci.Denied:
+	effect, err := s.overwriteOf(r.Context(), n)
+	if foci.KindOf(err) == foci.Denied {
 		return uploadReply{uploadExists, "Your credential cannot check whether an object of this name exists. The upload would replace such an object."}, nil
-	case err != nil:
+	} else if err != nil {
 		return ready, err
 	}
-	modified := objmeta.Of(&info).Modified(&info)
-	text := fmt.Sprintf("An object of this name exists (%s, modified %s).", formatSize(info.Size), formatAgo(modified))
-	if s.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
-		text += " The bucket keeps it as an earlier version."
+	switch current, err := s.session.StatVersion(r.Context(), n, ""); {
+	case err != nil && foci.KindOf(err) != foci.NotFound:
+		return ready, err
+	case err == nil && !current.DeleteMarker:
+		return uploadReply{uploadExists, fmt.Sprintf("An object of this name exists (%s). %s", summarize(&current), effect.consequence("The bucket keeps it as an earlier version."))}, nil
+	case effect.loses():
+		return uploadReply{uploadExists, "A deleted object of this name has earlier versions. " + effect.consequence("")}, nil
 	}
-	return uploadReply{uploadExists, text}, nil
+	return ready, nil
 }
 
 func (s *Server) uploadObject(w http.ResponseWriter, r *http.Request) error {

@@ -286,17 +286,22 @@ func (s *Server) confirmed(w http.ResponseWriter, r *http.Request, c confirmatio
 	if asked && r.PostForm.Get("typed") == c.Type {
 		return true, nil
 	}
-	fields := url.Values{}
-	for name, values := range r.PostForm {
-		if name != csrfField && name != "confirmed" && name != "typed" {
-			fields[name] = values
-		}
-	}
 	c.Cancel = cmp.Or(c.Cancel, "/"+sectionOf(r))
 	return false, s.render(w, r, view{Title: c.Title, Nav: sectionOf(r), Template: "confirm", Data: struct {
 		confirmation
 		Action   string
 		Fields   url.Values
 		Mistyped bool
-	}{c, r.URL.RequestURI(), fields, asked}})
+	}{c, r.URL.RequestURI(), ownFields(r.PostForm), asked}})
+}
+
+// ownFields returns the fields of a form without those that the CSRF check and the confirmation add.
+func ownFields(form url.Values) url.Values {
+	own := url.Values{}
+	for name, values := range form {
+		if name != csrfField && name != "confirmed" && name != "typed" {
+			own[name] = values
+		}
+	}
+	return own
 }
