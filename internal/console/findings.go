@@ -18,6 +18,10 @@ const (
 	probeInterval = 2 * time.Minute
 	probeCheck    = 5 * time.Second // probeCheck is how often the need for a probe is checked.
 	probeTimeout  = 20 * time.Second
+
+	// probeRest is the pause after a probe, for each pair of nodes. In an overloaded cluster, nodes time
+	// out and return all the time, and a probe for each change would add to the overload.
+	probeRest = 100 * time.Millisecond
 )
 
 // networkProbe is the result of probing all network paths.
@@ -36,12 +40,32 @@ func upNodes(nodes []client.NodeStatus) (up []foci.NodeID) {
 	return up
 }
 
-// probeNetwork returns a new probe if one is due, and the last probe otherwise.
-func (m *monitor) probeNetwork(last *networkProbe) (*networkProbe, error) {
-	up := upNodes(m.nodes.peek().Value)
-	if last != nil && slices.Equal(last.up, up) && time.Since(last.at) < probeInterval {
-		return last, nil
+// prober decides when to probe. Only the goroutine of the network source uses it.
+type prober struct {
+	last  *networkProbe
+	err   error
+	ended time.Time
+}
+
+// due reports whether it is time for a probe.
+func (p *prober) due(now time.Time, nodes []client.NodeStatus) bool {
+	since := now.Sub(p.ended)
+	if since < time.Duration(len(nodes)*len(nodes))*probeRest {
+		return false
 	}
+	return p.last == nil || since >= probeInterval || !slices.Equal(p.last.up, upNodes(nodes))
+}
+
+// poll returns a new probe if one is due, and the last result otherwise.
+func (p *prober) poll(m *monitor) (*networkProbe, error) {
+	if nodes := m.nodes.peek().Value; p.due(time.Now(), nodes) {
+		p.last, p.err = m.probeNetwork(upNodes(nodes))
+		p.ended = time.Now()
+	}
+	return p.last, p.err
+}
+
+func (m *monitor) probeNetwork(up []foci.NodeID) (*networkProbe, error) {
 	ctx, cancel := context.WithTimeout(m.ctx, probeTimeout)
 	defer cancel()
 	l, err := m.client.Layout(ctx)

@@ -36,11 +36,8 @@ func newMonitor(c *client.Client) *monitor {
 	m.events = newSource(m, 3*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.Event], error) {
 		return c.Events(ctx, nil)
 	}))
-	var probe *networkProbe // Only the source's goroutine uses probe.
-	m.network = newSource(m, probeCheck, func(context.Context) (_ *networkProbe, err error) {
-		probe, err = m.probeNetwork(probe)
-		return probe, err
-	})
+	var p prober
+	m.network = newSource(m, probeCheck, func(context.Context) (*networkProbe, error) { return p.poll(m) })
 	m.running.Go(m.watchNodes)
 	return m
 }

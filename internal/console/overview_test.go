@@ -1,13 +1,16 @@
 package console
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestOverviewFollowsFailures(t *testing.T) {
@@ -144,32 +147,41 @@ func TestLatencyQuantile(t *testing.T) {
 	}
 }
 
+func TestFlappingNodesDoNotCauseConstantProbes(t *testing.T) {
+	t.Parallel()
+	now, nodes := time.Now(), make([]client.NodeStatus, 30)
+	p := prober{last: &networkProbe{up: []foci.NodeID{{1}}}, ended: now}
+	if !new(prober).due(now, nodes) || p.due(now.Add(time.Minute), nodes) || !p.due(now.Add(90*time.Second), nodes) {
+		t.Error("want a first probe at once, and the probe after a change only after the pause")
+	}
+}
+
 // BenchmarkOverview measures how long the complete overview of 30 nodes takes to load, with its static
-// files. The case "first" includes starting the console and its first polls.
+// files. The metric first-ms is the time of the first visit, for which the console must poll the cluster.
+// All nodes run in this process, so the machine must be idle.
 func BenchmarkOverview(b *testing.B) {
-	c := newCluster(b, 30)
-	cfg := c.config(b, "*=rw,admin")
-	load := func(b *testing.B, f *fixture) {
-		f.await(b, "/", "30 of 30", "<meter")
+	f := newCluster(b, 30).console(b, "*=rw,admin")
+	testwait.Until(b, patience, "the nodes to finish connecting", func() error {
+		began := time.Now()
+		all, err := f.client.Mesh(b.Context())
+		for _, p := range all {
+			if p.Is == nil || slices.ContainsFunc(p.Is.Links, func(l client.LinkStatus) bool { return !l.Up }) {
+				return fmt.Errorf("%s lacks links after %v: %s", p.Name, time.Since(began), p.Error)
+			}
+		}
+		return err
+	})
+	load := func() {
+		f.await(b, "/", "30 of 30")
 		for _, name := range []string{"console.css", "overview.css", "theme.js", "console.js", "icons.svg", "icon.svg"} {
 			f.send(b, "GET", f.origin+"/static/"+name, nil).want(b, http.StatusOK)
 		}
 	}
-	b.Run("first", func(b *testing.B) {
-		for b.Loop() {
-			f := open(b, cfg, &http.Transport{})
-			load(b, f)
-			b.StopTimer()
-			_ = f.server.Close()    // The cleanup reports the error.
-			time.Sleep(time.Second) // The nodes finish the network probe that this console started.
-			b.StartTimer()
-		}
-	})
-	b.Run("again", func(b *testing.B) {
-		f := open(b, cfg, &http.Transport{})
-		load(b, f)
-		for b.Loop() {
-			load(b, f)
-		}
-	})
+	began := time.Now()
+	load()
+	first := time.Since(began)
+	for b.Loop() {
+		load()
+	}
+	b.ReportMetric(first.Seconds()*1000, "first-ms")
 }

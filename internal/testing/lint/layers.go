@@ -80,6 +80,8 @@ var layers = []layer{
 	{"internal/s3", 18},
 	{"internal/backup/archive", 12},
 	{"internal/backup", 19},
+	{"internal/console/meshview", 18},
+	{"internal/console/txnview", 18},
 	{"internal/console", 19},
 
 	{"internal/cli/credential", 14},
