@@ -242,13 +242,22 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	} else {
 		err = ask(n)
 	}
-	if ch.IfEpoch != 0 && foci.KindOf(err) == foci.Invalid && strings.Contains(err.Error(), "the layout change is empty") {
+	if ch.IfEpoch != 0 && isEmptyChange(err) {
 		err = foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
 	}
 	if err != nil {
 		return nil, err
 	}
 	return c.estimate(ctx, done), nil
+}
+
+// isEmptyChange reports whether a node refused a change as empty, in the wording of any release. An
+// older node sees a conditional change as empty.
+func isEmptyChange(err error) bool {
+	if foci.KindOf(err) != foci.Invalid {
+		return false
+	}
+	return strings.Contains(err.Error(), "the layout change is empty") || strings.Contains(err.Error(), "change: it is empty")
 }
 
 // requiredNode returns the node that must validate a change because only that node knows its
