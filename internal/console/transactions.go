@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -84,6 +85,7 @@ type tracePage struct {
 	Form      traceForm
 	Waterfall *txnview.Waterfall // Waterfall is nil if no process has steps of the trace.
 	Missing   error              // Missing names a process that did not report its steps.
+	Failure   error              // Failure is the error of the read that the console traced, or nil.
 }
 
 func (s *Server) showTrace(w http.ResponseWriter, r *http.Request) error {
@@ -94,6 +96,11 @@ func (s *Server) showTrace(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	return s.renderTrace(w, r, id, r.URL.Query().Get("object"), nil)
+}
+
+// renderTrace collects the steps of a trace and sends the page. The failure of the traced read may be nil.
+func (s *Server) renderTrace(w http.ResponseWriter, r *http.Request, id foci.TraceID, object string, failure error) error {
 	ctx := r.Context()
 	var guestSteps []client.TraceStep
 	var guestErr error
@@ -112,9 +119,9 @@ func (s *Server) showTrace(w http.ResponseWriter, r *http.Request) error {
 			step.Name = name
 		}
 	}
-	page := tracePage{Form: traceForm{Object: r.URL.Query().Get("object"), ID: id.String()}, Waterfall: txnview.Draw(steps, names), Missing: errors.Join(err, guestErr)}
-	if page.Form.Object == "" {
-		page.Form.Object = exampleObject
+	page := tracePage{
+		Form:      traceForm{Object: cmp.Or(object, exampleObject), ID: id.String()},
+		Waterfall: txnview.Draw(steps, names), Missing: errors.Join(err, guestErr), Failure: failure,
 	}
 	return s.render(w, r, view{Title: "Trace " + id.String(), Nav: "transactions", Template: "trace", Data: page})
 }
@@ -144,7 +151,7 @@ func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
 	case foci.KindOf(err) == foci.NotFound:
 		notice = "The object does not exist. The trace shows how a quorum of replicas confirmed that."
 	case err != nil:
-		notice = "The trace shows a read that failed: " + err.Error()
+		return s.renderTrace(w, r, id, object, err)
 	}
 	return s.redirect(w, r, link("/transactions/trace", "id", id, "object", object), notice)
 }

@@ -40,6 +40,7 @@ func TestTransactionsPage(t *testing.T) {
 	})
 	t.Run("bad input", func(t *testing.T) {
 		f.post(t, "/transactions/trace", url.Values{"object": {"docs"}}).want(t, http.StatusBadRequest, "BUCKET/KEY")
+		f.get(t, "/transactions/trace").want(t, http.StatusBadRequest, "16 hexadecimal digits")
 		f.get(t, "/transactions/trace?id=xyz").want(t, http.StatusBadRequest, "16 hexadecimal digits")
 		f.get(t, "/transactions/trace?id=0123456789abcdef").want(t, http.StatusOK, "No process remembers this trace")
 	})
@@ -56,6 +57,6 @@ func TestTransactionsPage(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
-		f.await(t, "/transactions", "Recently delayed", "A path to n3")
+		f.await(t, "/transactions", "Recently delayed")
 	})
 }

@@ -156,8 +156,7 @@ for (let i = 0; i < count; i++) {
 execFileSync(foci, ["init", "--nodes", "-", "--out", join(dir, "layout.json")], { input: plan, env, stdio: "pipe" });
 
 const cut = await startProxy();
-await Promise.all(Array.from({ length: count }, (_, member) => startMember(member)));
-await startMember(count);
+for (let member = 0; member <= count; member++) await startMember(member);
 const link = await start(/http:\/\/\S+/, "console", "--listen", `127.0.0.1:${consolePort}`);
 
 if (flags.serve) {

@@ -241,6 +241,9 @@ func (g *Graph) edge(f Filter, a, b *Node, position map[*Node]Point) Edge {
 			e.Lines = append(e.Lines, relayLine(position[l.From], position[l.Relay], position[l.To]))
 		}
 	}
+	if len(strands) == 0 && len(e.Lines) > 0 {
+		e.Path = e.Lines[0].Path // There is no straight line to click.
+	}
 	e.Summary = fmt.Sprintf("%s and %s: %s", a.Name, b.Name, strings.Join(words, ", "))
 	return e
 }

@@ -60,6 +60,9 @@ func (f *Flow) ID() string {
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
+// delayed reports whether the flow waits for more than the normal course of a request.
+func (f *Flow) delayed() bool { return f.Level != "info" }
+
 // Traced reports whether the processes have recorded steps of the oldest request.
 func (f *Flow) Traced() bool { return f.Trace != 0 && (f.Trace.Noted() || f.key.resent) }
 
@@ -137,9 +140,10 @@ func (s *Summary) add(p *Process, names Names) {
 func (s *Summary) remember(previous *Summary) {
 	for _, f := range slices.Concat(previous.Flows, previous.Recent) {
 		same := func(o Flow) bool {
-			return o.key == f.key || o.Trace.Same(f.Trace) && o.key.to == f.key.to && o.key.process == f.key.process
+			sameRequest := o.Trace.Same(f.Trace) && o.key.to == f.key.to && o.key.process == f.key.process
+			return o.delayed() && (o.key == f.key || sameRequest)
 		}
-		if f.Level != "info" && len(s.Recent) < maxRecent && !slices.ContainsFunc(s.Flows, same) && !slices.ContainsFunc(s.Recent, same) {
+		if f.delayed() && len(s.Recent) < maxRecent && !slices.ContainsFunc(s.Flows, same) && !slices.ContainsFunc(s.Recent, same) {
 			s.Recent = append(s.Recent, f)
 		}
 	}

@@ -38,8 +38,9 @@ func TestSummarySaysWhatRequestsWaitFor(t *testing.T) {
 	if got := []int{s.Pending, s.Parked, s.Stalled, s.Resent, s.Unlisted}; !slices.Equal(got, []int{7, 2, 1, 1, 2}) {
 		t.Errorf("pending, parked, stalled, resent and unlisted are %v", got)
 	}
-	for range 2 { // The delayed flows stay listed after they end, once each.
-		s = Summarize(s, []Process{{Name: "gw", Is: &client.TxnStatus{}}}, names, start.Add(time.Second))
+	// The delayed flows stay listed once each, also if a parked request is seen in flight before it ends.
+	for _, pending := range [][]client.PendingTxn{{{Peer: n1, State: "in flight", Attempts: 1, Trace: 2}}, nil} {
+		s = Summarize(s, []Process{{Name: "gw", Is: &client.TxnStatus{Pending: pending}}}, names, start.Add(time.Second))
 		if len(s.Recent) != 3 || !s.Recent[1].Traced() || s.Recent[1].Trace != 6 {
 			t.Errorf("recent flows: %+v", s.Recent)
 		}
