@@ -177,10 +177,8 @@ func frameOf(nodes []PlacedNode) Frame {
 		f.LabelAt.Y = f.Top + f.Height + 3
 	}
 	labelWidth := 24 + charWidth*len(f.Label)
-	if spare := (f.Width - labelWidth) / 2; spare > 0 && f.Left > 0 {
-		f.LabelAt.X += spare
-	} else if spare > 0 && f.Left+f.Width < 0 {
-		f.LabelAt.X -= spare
+	if spare := (f.Width - labelWidth) / 2; spare > 0 && len(nodes) > 1 {
+		f.LabelAt.X += min(max(f.LabelAt.X, -spare), spare) // A frame at the side has its label in the outer corner.
 	}
 	f.Box = f.union(Box{f.LabelAt.X - labelWidth/2, f.LabelAt.Y - labelHeight + 4, labelWidth, 2*labelHeight - 8})
 	return f
