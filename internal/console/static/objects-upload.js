@@ -36,6 +36,8 @@ const active = new Set();
 /** @type {Record<State, number>} */
 const counts = { waiting: 0, asking: 0, sending: 0, done: 0, skipped: 0, canceled: 0, failed: 0 };
 let listingIsStale = false;
+/** The dropped folders that are still being read. @type {Set<AbortController>} */
+const scans = new Set();
 
 /** Upload is one file and its row in the list of uploads. */
 class Upload {
@@ -174,7 +176,7 @@ function advance() {
   find(panel, "#upload-summary", HTMLElement).textContent = parts.join(", ");
   panel.hidden = uploads.size === 0;
   showTotal();
-  const busy = counts.waiting + counts.sending + counts.asking > 0;
+  const busy = counts.waiting + counts.sending + counts.asking + scans.size > 0;
   const visible = { replace: counts.asking > 1, skip: counts.asking > 1, cancel: busy, clear: !busy };
   for (const [action, shown] of Object.entries(visible)) {
     find(panel, `[data-action="${action}-all"]`, HTMLButtonElement).hidden = !shown;
@@ -206,28 +208,50 @@ function add(source) {
 }
 
 /**
+ * Adds a row for a file or folder that was not read, and so cannot be retried.
+ * @param {string} path
+ * @param {State} state
+ * @param {string} text
+ */
+function addUnread(path, state, text) {
+  const upload = add({ file: new File([], ""), path });
+  upload.show(state, text);
+  find(upload.row, '[data-action="retry"]', HTMLButtonElement).remove();
+}
+
+/** @param {FileSystemEntry} folder */
+async function addFolder(folder) {
+  const scan = new AbortController();
+  scans.add(scan);
+  await addEntry(folder, scan.signal);
+  scans.delete(scan);
+  if (scan.signal.aborted) addUnread(`${folder.name}/`, "canceled", "Canceled before the whole folder was read");
+  advance();
+}
+
+/**
  * Adds a dropped file, or all files below a dropped folder.
  * @param {FileSystemEntry} entry
+ * @param {AbortSignal} signal
  */
-async function addEntry(entry) {
+async function addEntry(entry, signal) {
+  if (signal.aborted) return;
   const path = entry.fullPath.slice(1);
   try {
     if (entry.isFile) {
       const file = await new Promise((ok, fail) => /** @type {FileSystemFileEntry} */ (entry).file(ok, fail));
-      add({ file, path });
+      if (!signal.aborted) add({ file, path });
     } else {
       const reader = /** @type {FileSystemDirectoryEntry} */ (entry).createReader();
-      for (;;) {
+      while (!signal.aborted) {
         /** @type {FileSystemEntry[]} */
         const children = await new Promise((ok, fail) => reader.readEntries(ok, fail));
         if (children.length === 0) break;
-        for (const child of children) await addEntry(child);
+        for (const child of children) await addEntry(child, signal);
       }
     }
   } catch (error) {
-    const upload = add({ file: new File([], ""), path });
-    upload.show("failed", `The browser cannot read this file or folder: ${error}`);
-    find(upload.row, '[data-action="retry"]', HTMLButtonElement).remove();
+    addUnread(path, "failed", `The browser cannot read this file or folder: ${error}`);
   }
   advance();
 }
@@ -260,7 +284,7 @@ document.addEventListener("drop", (event) => {
   for (const item of event.dataTransfer.items) {
     const entry = item.webkitGetAsEntry();
     const file = item.getAsFile();
-    if (entry?.isDirectory) void addEntry(entry);
+    if (entry?.isDirectory) void addFolder(entry);
     else if (file) addFiles([file]);
   }
 });
@@ -276,11 +300,12 @@ panel.addEventListener("click", (event) => {
     picker.focus();
     advance();
   } else if (action?.endsWith("-all")) {
+    if (action === "cancel-all") for (const scan of scans) scan.abort();
     for (const upload of uploads) upload.act(action.slice(0, -"-all".length));
     advance();
   }
 });
 
 window.addEventListener("beforeunload", (event) => {
-  if (counts.waiting + counts.sending > 0) event.preventDefault();
+  if (counts.waiting + counts.sending + scans.size > 0) event.preventDefault();
 });

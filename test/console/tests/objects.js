@@ -92,6 +92,38 @@ browserTest("an upload asks before it replaces an object", async (open) => {
   assert.equal(await stored("replaced/a.txt"), "new");
 });
 
+browserTest("Cancel all also stops a folder that is still being read", async (open) => {
+  const local = join(cluster.dir, "canceled");
+  await mkdir(join(local, "slow"), { recursive: true });
+  await writeFile(join(local, "a.txt"), "new");
+  await writeFile(join(local, "slow", "b.txt"), "unwanted");
+  await cluster.run(["put", "canceled/a.txt"], "old");
+  const visit = await open();
+  const { page } = visit;
+  await visit.goto("/buckets/browse", { bucket: "canceled" });
+  // The browser reads no folder until the user has clicked.
+  await page.evaluate(() => {
+    const clicked = new Promise((resolve) => document.addEventListener("click", resolve));
+    const onDrop = (/** @type {DragEvent} */ event) => {
+      const folder = /** @type {FileSystemDirectoryEntry} */ (event.dataTransfer?.items[1]?.webkitGetAsEntry());
+      /** @type {FileSystemDirectoryReader} */
+      const readers = Object.getPrototypeOf(folder.createReader());
+      const read = readers.readEntries;
+      readers.readEntries = function (...callbacks) {
+        void clicked.then(() => read.apply(this, callbacks));
+      };
+    };
+    addEventListener("drop", onDrop, { capture: true });
+  });
+  await drop(page, [join(local, "a.txt"), join(local, "slow")]);
+  await page.locator("li.upload[data-state=asking]").waitFor();
+  await page.getByRole("button", { name: "Cancel all" }).click();
+  const folder = page.locator("li.upload", { hasText: "slow" });
+  assert.equal(await folder.getAttribute("data-state"), "canceled");
+  assert.equal(await stored("canceled/a.txt"), "old");
+  await assert.rejects(stored("canceled/slow/b.txt"), { code: 3 });
+});
+
 browserTest("an earlier version can be downloaded and restored", async (open) => {
   await cluster.run(["bucket", "create", "versions"]);
   await cluster.run(["bucket", "set", "versions", "--versioning", "enabled"]);
