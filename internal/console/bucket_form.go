@@ -219,7 +219,8 @@ func consequences(b *client.Bucket, s *client.BucketSettings, usage *client.Usag
 	add(s.Versioning == client.VersioningEnabled && b.Versioning == client.VersioningOff && s.ObjectLock == nil,
 		"Every put and delete keeps the version that it replaces, and old versions use space until they are deleted. Versioning can be suspended later, but never turned off.")
 	add(s.Versioning == client.VersioningSuspended,
-		"While versioning is suspended, new writes of a key replace each other permanently. Versions that were written with versioning enabled stay. Versioning can never be turned off.")
+		"While versioning is suspended, new writes of a key replace each other permanently. A put, a delete or a lifecycle expiry also destroys the content "+
+			"that the key had before versioning was enabled. Versions that were written with versioning enabled stay. Versioning can never be turned off.")
 	if e := s.Encryption; e != nil {
 		add(e.IsZero(), "New objects are stored without encryption. Encrypted objects stay encrypted, and still need their master key.")
 		add(!e.IsZero(), "New objects are encrypted under the master key %q. If you lose that key, nobody can read them, so keep a copy of the master key file outside the cluster.", e.Key)

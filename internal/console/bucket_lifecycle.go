@@ -215,7 +215,7 @@ func (s *Server) addRule(w http.ResponseWriter, r *http.Request) error {
 	if r.PostForm.Get("confirmed") == "" {
 		c.Items = append(c.Items, s.previewRules(r.Context(), b.Name, l.Rules[last:], time.Now()).nextRun())
 	}
-	if ok, err := s.confirmed(w, r, c); !ok {
+	if ok, err := s.confirmedFor(w, r, string(b.Versioning), c); !ok { // Versioning decides whether an expiry is permanent.
 		return err
 	}
 	return s.saveRules(w, r, l, "The lifecycle rule was added.")

@@ -89,17 +89,6 @@ func versionState(v *client.ObjectVersion) string {
 	return fmt.Sprintf("%v/%s/%t", v.Cursor, contentTag(v.Written, v.Size), v.Latest)
 }
 
-// confirmedFor is like [Server.confirmed], but asks again if state differs from the state for which the
-// user was asked. The state must cover the facts that the confirmation relies on.
-func (s *Server) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
-	if form := r.PostForm; form.Has("state") && form.Get("state") != state {
-		form.Del("confirmed")
-		c.Text = "Nothing was done, because the object or its bucket changed after you were asked. " + c.Text
-	}
-	r.PostForm.Set("state", state)
-	return s.confirmed(w, r, c)
-}
-
 // deleteObject removes an object, unless its content differs from the content that the user's page showed.
 func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
 	ref, err := s.objectToChange(r)

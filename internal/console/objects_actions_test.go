@@ -45,10 +45,14 @@ func testChangeDuringConfirmation(t *testing.T, c *testCluster, f *fixture) {
 
 	// With versioning suspended, both actions destroy the unversioned content.
 	restore, remove := f.ask(t, kept.URL("restore"), "versions are kept"), f.ask(t, o.URL("delete"), "you can restore")
+	const addRule = "/buckets/lifecycle/add?bucket=confirming"
+	rule := f.post(t, addRule, url.Values{"expire": {"1"}})
+	rule.want(t, http.StatusOK, "behind a delete marker")
 	other.setVersioning(t, o.Bucket, client.VersioningSuspended)
 	f.post(t, kept.URL("restore"), restore).want(t, http.StatusOK, askedAgain, "permanently", "11 B")
 	f.post(t, o.URL("delete"), remove).want(t, http.StatusOK, askedAgain, "permanently", "11 B")
 	f.wantObject(t, o, "current")
+	f.post(t, addRule, rule.hiddenFields()).want(t, http.StatusOK, askedAgain, "Permanently deletes")
 
 	null := objectRef{o.Name, client.NullVersion}
 	restore, purge := f.ask(t, kept.URL("restore")), f.ask(t, null.URL("delete-version"))

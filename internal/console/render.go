@@ -295,6 +295,17 @@ func (s *Server) confirmed(w http.ResponseWriter, r *http.Request, c confirmatio
 	}{c, r.URL.RequestURI(), ownFields(r.PostForm), asked}})
 }
 
+// confirmedFor is like [Server.confirmed], but asks again if state differs from the state for which the
+// user was asked. The state must cover the facts that the confirmation relies on.
+func (s *Server) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
+	if form := r.PostForm; form.Has("state") && form.Get("state") != state {
+		form.Del("confirmed")
+		c.Text = "Nothing was done, because the bucket or its content changed after you were asked. " + c.Text
+	}
+	r.PostForm.Set("state", state)
+	return s.confirmed(w, r, c)
+}
+
 // ownFields returns the fields of a form without those that the CSRF check and the confirmation add.
 func ownFields(form url.Values) url.Values {
 	own := url.Values{}
