@@ -221,9 +221,12 @@ func (s *Server) shareObject(w http.ResponseWriter, r *http.Request) error {
 	}
 	o := client.ShareOptions{Expires: expires, Endpoint: r.PostForm.Get("endpoint")}
 	if page.Ref.Version != "" {
-		o.VersionID = exactID(&page.Shown)
+		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
 	}
 	shared, err := s.session.Share(r.Context(), page.Ref.Name, o)
+	if o.VersionID == client.NullVersion && page.Settings.Versioning != client.VersioningEnabled {
+		shared.Warnings = append(shared.Warnings, "Versioning is not enabled, so the next write replaces the version null. The link then downloads the new content.")
+	}
 	if page.Expires, page.LinkErr = r.PostForm.Get("expires"), err; err == nil {
 		page.Link = &shared
 	}
