@@ -69,9 +69,9 @@ not a valid file name, is an error. The other files are still copied, and the ex
 
 const attributesHelp = `An upload sets the content type from the file's extension, and stores the modification time and the
 permission bits as the metadata mtime and mode, as rclone does. A download restores both, but never
-the setuid, setgid or sticky bit. A copy within the store keeps the content type and the metadata. An
-empty object whose key ends with a slash is downloaded as a folder, and --empty-folders uploads such
-an object for each empty folder.`
+the setuid, setgid or sticky bit, and an existing file that only its owner can access stays private.
+A copy within the store keeps the content type and the metadata. An empty object whose key ends with
+a slash is downloaded as a folder, and --empty-folders uploads such an object for each empty folder.`
 
 // fileFlags holds the flags that cp and sync have in common.
 type fileFlags struct {

@@ -120,6 +120,7 @@ func TestCopyCommands(t *testing.T) {
 		"content type": testContentType, "attributes": testAttributes, "bad attributes": testBadAttributes,
 		"markers": testFolderMarkers, "empty folders": testEmptyFolders, "sources": testSeveralSources,
 		"filtered copies": testFilteredCopies, "filtered listings": testFilteredListings, "new bucket": testNewBucketNotice,
+		"private files": testPrivateFiles, "restrictive modes": testRestrictiveModes,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

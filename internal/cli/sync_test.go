@@ -54,6 +54,7 @@ func TestSyncComparesEveryKindOfObject(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) { testSyncOfKind(t, s, k.name, k.how, k.size) })
 	}
 	t.Run("checksum", testSyncChecksum)
+	t.Run("metadata update", func(t *testing.T) { testMetadataUpdate(t, s) })
 	t.Run("object lock", testSyncWithObjectLock)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 
@@ -38,8 +39,13 @@ func (o *Options) sameContent(ctx context.Context, j *job, path string) (bool, e
 		return true, nil
 	}
 	f, _, err := openRegular(path)
-	if err != nil {
+	switch {
+	case !o.To.Remote && errors.Is(err, fs.ErrPermission): // A restored mode may forbid reading the target.
+		return false, nil
+	case err != nil:
 		return false, err
+	case o.To.Remote && !o.NoPreserve:
+		awaitNextTick(j.file)
 	}
 	defer f.Close()
 	var local io.Reader = f
@@ -162,6 +168,8 @@ func (o *Options) updateObject(ctx context.Context, j *job) error {
 		return errSame // After an error, the next sync compares the content again.
 	case errors.Is(err, foci.ErrLocked):
 		return &warning{errSame, errors.New("the content is unchanged, but object lock prevents storing the new time and permissions; use foci cp to upload a new version")}
+	case errors.Is(err, errForeignMeta):
+		return &warning{errSame, fmt.Errorf("the content is unchanged, but the new time and permissions are not stored: %w", errForeignMeta)}
 	case err != nil:
 		return err
 	}
@@ -170,19 +178,21 @@ func (o *Options) updateObject(ctx context.Context, j *job) error {
 
 // updateFile is like [Options.updateObject] for a download. The folder is unused in a dry run.
 func (o *Options) updateFile(folder localFolder, j *job) error {
+	if o.NoPreserve {
+		return errSame
+	}
 	recorded, _ := j.item.recorded()
+	recorded, withheld := recorded.replacing(j.file)
 	want, outcome := recorded, errUpdated
 	if j.item.isLarge() {
-		want, _ = j.item.restored()
+		restored, _ := j.item.restored()
+		want.mtime = restored.mtime
 	}
 	if !recorded.differsFrom(j.file) {
 		outcome = errSame
 	}
-	switch {
-	case o.NoPreserve, !want.differsFrom(j.file):
-		return errSame
-	case o.DryRun:
-		return outcome
+	if o.DryRun || !want.differsFrom(j.file) {
+		return &warning{outcome, withheld}
 	}
 	// Setting the time would hide a write that happened during the comparison.
 	if now, err := folder.Lstat(j.path); err != nil || !unchanged(j.file, now) {
@@ -191,7 +201,7 @@ func (o *Options) updateFile(folder localFolder, j *job) error {
 	if err := want.apply(folder, j.path); err != nil && outcome == errUpdated {
 		return &warning{errSame, err}
 	}
-	return outcome
+	return &warning{outcome, withheld}
 }
 
 func unchanged(before, now fs.FileInfo) bool {

@@ -41,27 +41,47 @@ func (a attributes) apply(folder localFolder, name string) error {
 	}
 	if a.hasMode {
 		if err := folder.Chmod(name, a.mode); err != nil {
-			modeErr = fmt.Errorf("cannot set the permissions: %w", vfs.Cause(err))
+			if file, e := folder.Lstat(name); e != nil || file.Mode().Perm() != a.mode {
+				modeErr = fmt.Errorf("cannot set the permissions: %w", vfs.Cause(err))
+			}
 		}
 	}
 	return errors.Join(timeErr, modeErr)
 }
 
-// attributesFor returns the attributes that a download restores.
-func (o *Options) attributesFor(content Content) (a attributes, invalid error) {
-	if o.NoPreserve {
-		return attributes{}, nil
+// attributesFor returns the attributes that a download gives to a file that replaces old, which may be
+// nil. The error describes the attributes that are not restored.
+func (o *Options) attributesFor(content Content, old fs.FileInfo) (a attributes, ignored error) {
+	if !o.NoPreserve {
+		item := content.Listed()
+		a, ignored = item.restored()
 	}
-	item := content.Listed()
-	return item.restored()
+	a, withheld := a.replacing(old)
+	return a, errors.Join(ignored, withheld)
+}
+
+// replacing adapts the attributes to the existing file old, which may be nil. The file keeps its
+// permissions if no others are known. A file that only its owner can access stays private, because any
+// writer of the bucket can choose the mode; the error then says so.
+func (a attributes) replacing(old fs.FileInfo) (_ attributes, withheld error) {
+	const shared = 0o077
+	switch {
+	case !hasModes || old == nil || !old.Mode().IsRegular():
+	case !a.hasMode:
+		a.mode, a.hasMode = old.Mode().Perm(), true
+	case old.Mode()&shared == 0 && a.mode&shared != 0:
+		withheld = fmt.Errorf("the file stays private although the object has the mode %03o; use chmod to give other users access", a.mode)
+		a.mode &^= shared
+	}
+	return a, withheld
 }
 
 // createMode returns the mode for a new file, which must not be more open than the final mode.
-func (a attributes) createMode(otherwise fs.FileMode) fs.FileMode {
+func (a attributes) createMode() fs.FileMode {
 	if a.hasMode {
 		return a.mode | 0o600
 	}
-	return otherwise
+	return 0o666
 }
 
 // copiedDespite returns the outcome of a download whose content is complete. Problems with attributes
@@ -87,9 +107,10 @@ func (o *Options) download(target *os.Root) action {
 			return 0, err
 		}
 		defer content.Close()
-		a, invalid := o.attributesFor(content)
+		old, _ := target.Lstat(j.path) // old is nil for a new file.
+		a, ignored := o.attributesFor(content, old)
 		part := path.Join(dir, partName())
-		f, err := target.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode(0o666))
+		f, err := target.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode())
 		if err != nil {
 			return 0, err
 		}
@@ -107,7 +128,7 @@ func (o *Options) download(target *os.Root) action {
 			_ = target.Remove(part)
 			return n, err
 		}
-		return n, copiedDespite(invalid, refused)
+		return n, copiedDespite(ignored, refused)
 	}
 }
 
@@ -126,9 +147,10 @@ func (o *Options) downloadOne(ctx context.Context, j job) (int64, error) {
 			return 0, foci.Errorf(foci.Invalid, "%s: cannot create the folder: %w", o.To.Path, vfs.Cause(err))
 		}
 	}
-	a, invalid := o.attributesFor(content)
+	old, _ := os.Stat(j.path) // old is nil for a new file.
+	a, ignored := o.attributesFor(content, old)
 	var refused error
-	f, commit, err := create(j.path, a, &refused)
+	f, commit, err := create(j.path, old, a, &refused)
 	if err != nil {
 		return 0, err
 	}
@@ -136,5 +158,5 @@ func (o *Options) downloadOne(ctx context.Context, j job) (int64, error) {
 	if err := commit(err); err != nil {
 		return n, err
 	}
-	return n, copiedDespite(invalid, refused)
+	return n, copiedDespite(ignored, refused)
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -33,6 +34,20 @@ func openRegular(path string) (f *os.File, info os.FileInfo, err error) {
 	return f, info, nil
 }
 
+// awaitNextTick waits until a write to a large file would change the file's modification time. Call it
+// before reading content for which that time will be stored, because a sync trusts the time. FAT counts in
+// steps of two seconds, and other file systems in seconds or in steps of up to 10 ms.
+func awaitNextTick(file os.FileInfo) {
+	tick := 20 * time.Millisecond
+	if file.ModTime().Nanosecond() == 0 {
+		tick = 2 * time.Second
+	}
+	// A file system may round the time up by one tick. A later time does not come from this clock.
+	if wait := time.Until(file.ModTime().Add(tick)); file.Size() > foci.MaxPayload && wait <= 2*tick {
+		time.Sleep(wait)
+	}
+}
+
 // notRegular returns the error for a source that is not a regular file.
 func notRegular(path string, mode os.FileMode) error {
 	what := "a device"
@@ -52,33 +67,27 @@ func notRegular(path string, mode os.FileMode) error {
 // or device is written in place. A new file gets the permissions that the umask allows, and a
 // replaced file keeps its permissions.
 func Create(path string) (f *os.File, commit func(error) error, err error) {
-	return create(path, attributes{}, new(error))
+	old, _ := os.Stat(path)             // old is nil for a new file.
+	a, _ := attributes{}.replacing(old) // Without a mode, nothing is withheld.
+	return create(path, old, a, new(error))
 }
 
-// create is like [Create], but commit also sets the attributes a on a regular file. If the file system
-// refuses them, commit keeps the file and stores the error in *refused.
-func create(path string, a attributes, refused *error) (f *os.File, commit func(error) error, err error) {
-	info, err := os.Stat(path)
-	there := err == nil
-	if there && !info.Mode().IsRegular() {
-		if info.IsDir() {
+// create is like [Create] for a path at which the file old exists, unless old is nil. Commit sets the
+// attributes a on a regular file. If the file system refuses them, commit keeps the file and stores the
+// error in *refused.
+func create(path string, old os.FileInfo, a attributes, refused *error) (f *os.File, commit func(error) error, err error) {
+	if old != nil && !old.Mode().IsRegular() {
+		if old.IsDir() {
 			return nil, nil, badArgument("%s: is a folder, want a file", path)
 		}
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		return f, func(err error) error { return errors.Join(err, f.Close()) }, err
 	}
-	mode := os.FileMode(0o666)
-	if there {
-		mode = info.Mode().Perm()
-	}
 	part := filepath.Join(filepath.Dir(path), partName())
-	if f, err = os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode(mode)); err != nil {
+	if f, err = os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode()); err != nil {
 		return nil, nil, foci.Errorf(foci.Invalid, "%s: cannot create a file in its folder: %w", path, vfs.Cause(err))
 	}
 	commit = func(err error) error {
-		if there && !a.hasMode {
-			err = errors.Join(err, f.Chmod(mode)) // restore the bits that the umask cleared
-		}
 		if err = errors.Join(err, f.Close()); err == nil {
 			*refused = a.apply(workingFolder{}, f.Name())
 			err = os.Rename(f.Name(), path)

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"sync"
@@ -46,13 +47,13 @@ var (
 	errNoChange = errors.New("the folder needs no change") // errNoChange is not counted in the summary.
 )
 
-// warning is the error of an action that has succeeded despite a problem.
+// warning is the error of an action that has succeeded, possibly despite a problem.
 type warning struct {
-	outcome error // outcome is nil if the file was copied, and otherwise errSame.
-	problem error
+	outcome error // outcome is nil if the file was copied, and otherwise errSame or errUpdated.
+	problem error // problem may be nil.
 }
 
-func (w *warning) Error() string { return w.problem.Error() }
+func (w *warning) Error() string { return fmt.Sprint(w.problem) }
 
 // Copy copies the files of a plan, several at a time, and continues if a file fails.
 type Copy struct {
@@ -192,6 +193,7 @@ func (o *Options) upload(ctx context.Context, j job) (int64, error) {
 	defer f.Close()
 	meta := objmeta.Attributes{ContentType: contentType(j.path, j.name.Key)}
 	if !o.NoPreserve {
+		awaitNextTick(info)
 		attributesOf(info).addTo(&meta, info.Size())
 	}
 	return o.Objects.Put(ctx, j.name, f, info.Size(), meta)
