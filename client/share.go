@@ -109,7 +109,7 @@ type signer struct {
 
 func (p *signer) usable() bool { return p.err == nil && p.reply.Serves }
 
-// rank orders the nodes with a public address first.
+// rank returns a sort key that puts the nodes with a public address first.
 func (p *signer) rank() int {
 	if p.reply.Public {
 		return 0
@@ -117,7 +117,7 @@ func (p *signer) rank() int {
 	return 1
 }
 
-// outdated reports whether the node does not know the request.
+// outdated reports whether the node runs a release without share links.
 func (p *signer) outdated() bool { return peer.Answered(p.err) && foci.KindOf(p.err) == foci.Protocol }
 
 // refused reports whether the node has rejected the request itself, so that a retry is pointless.

@@ -105,7 +105,7 @@ func (a *app) console(ctx context.Context, r *remoteFlags, cfg console.Config, a
 // startConsole starts a console for a client that uses the given credential file. With anyPort, it
 // uses a free port if it cannot listen at the configured port.
 func startConsole(cfg console.Config, credential string, anyPort bool) (*console.Server, error) {
-	cfg.Rights = rights.Full() // The cluster key has all rights, and so has any client of a cluster without a key.
+	cfg.Rights = rights.Full() // The cluster key has all rights, and so does any client of a cluster without a key.
 	if credential != "" {
 		c, err := auth.LoadCredential(files.OS(), credential, nil)
 		if err != nil {

@@ -218,7 +218,7 @@ func checkWritable(ctx context.Context, s *client.Session, places ...transfer.Pl
 	return nil
 }
 
-// copyWith is like [app.copy], and uses the session to notice that the copy creates a bucket.
+// copyWith is like [app.copy], but first uses the session to check whether the copy will create a bucket.
 func (a *app) copyWith(ctx context.Context, s *client.Session, o transfer.Options) error {
 	return a.copy(ctx, o, o.To.Remote && !o.DryRun && bucketIsMissing(ctx, s, o.To.Bucket))
 }

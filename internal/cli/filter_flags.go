@@ -41,7 +41,7 @@ type keyFilter struct {
 // selects reports whether to keep a key or a common prefix. A common prefix is kept unless it is
 // excluded, because it may hold included keys.
 func (f keyFilter) selects(key string, commonPrefix bool) bool {
-	// Patterns see the same path as in foci cp -r PREFIX, also if PREFIX has no final slash.
+	// Patterns see the same path as in foci cp -r PREFIX, even if PREFIX has no final slash.
 	rel, below := strings.CutPrefix(key, transfer.Place{Key: f.prefix}.Prefix())
 	if !below {
 		rel = key[strings.LastIndexByte(f.prefix, '/')+1:]

@@ -20,7 +20,7 @@ func bucketIsMissing(ctx context.Context, s *client.Session, bucket string) bool
 	}
 	ctx, cancel := context.WithTimeout(client.WithTrace(ctx, 0), timeout) // --trace shows only the write
 	defer cancel()
-	for range s.List(ctx, bucket, client.ListOptions{Limit: 1}) { // Most buckets have objects, and one request shows that.
+	for range s.List(ctx, bucket, client.ListOptions{Limit: 1}) { // Most buckets have objects, so one request usually proves that the bucket exists.
 		return false
 	}
 	exists, err := s.BucketExists(ctx, bucket)

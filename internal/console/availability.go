@@ -17,7 +17,7 @@ import (
 type groupState struct {
 	Group    foci.Group
 	Backends int // Backends counts the backends that own a part of the ring.
-	Writable int // Writable counts those of them that accept writes.
+	Writable int // Writable counts the backends that own a part of the ring and accept writes.
 	Nodes    []nodeChip
 	Used     uint64 // Used is the size of the logs of the backends that responded.
 }
@@ -89,7 +89,7 @@ type quorumState struct {
 // Spare returns how many more groups may fail. It is negative if some writes may already fail.
 func (q *quorumState) Spare() int { return q.Healthy - q.Quorum }
 
-// refuses reports whether no key can reach a quorum.
+// refuses reports whether writes fail for every key, because none can reach a quorum.
 func (q *quorumState) refuses() bool { return q.Healthy+q.Partial < q.Quorum }
 
 // quorumStates returns the state of the default groups, followed by each other set of groups that a
@@ -128,7 +128,7 @@ type verdict struct {
 	Spare             int // Spare is how many more groups may fail before some writes fail.
 }
 
-// verdictOf judges by the set of groups that is closest to losing its quorum.
+// verdictOf returns the verdict for the set of groups that is closest to losing its quorum.
 func verdictOf(sets []quorumState) verdict {
 	worst, allRefuse := &sets[0], true
 	for i := range sets {

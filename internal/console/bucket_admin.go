@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
-// detailTimeout limits each read of the settings page that the page can do without.
+// detailTimeout limits each read of optional data for the settings page.
 const detailTimeout = 3 * time.Second
 
 func (s *Server) routeBucketAdmin() {
@@ -93,7 +93,8 @@ func (s *Server) settingsForm(ctx context.Context, b *client.Bucket, f *bucketFo
 	if s.rights.Allows(rights.Admin, "") {
 		out.Keys, out.KeysErr = s.client.EncryptionKeys(ctx)
 	}
-	// Without its option, the browser would select "Off" and the next save would remove the encryption.
+	// If the list lacked the bucket's current key, the browser would select "Off" and the next save would
+	// remove the encryption.
 	if key := f.Get("encryption"); key != "" && !slices.Contains(out.Keys, key) {
 		out.Keys = append(out.Keys, key)
 	}

@@ -75,8 +75,7 @@ func (s *bucketSetting) differs(a, b url.Values) bool {
 // bucketForm is the state of a form of the bucket pages.
 type bucketForm struct {
 	url.Values
-	// Errors holds the causes for which the form was refused, by field name. The empty name is for the
-	// form as a whole.
+	// Errors holds the reasons why the form was refused, by field name. The empty name is for the form as a whole.
 	Errors map[string]string
 }
 

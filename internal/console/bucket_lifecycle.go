@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// A preview lists the whole bucket, so it is limited in time and in the rows that it keeps.
+// A preview lists the whole bucket, so these constants limit its duration and its number of rows.
 const (
 	rulePreviewTimeout = 5 * time.Second
 	rulePreviewRows    = 50

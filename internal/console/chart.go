@@ -33,7 +33,7 @@ type series struct {
 
 // scale describes the vertical axis.
 type scale struct {
-	least  float64 // least is the smallest maximum, which keeps noise from filling the chart.
+	least  float64 // least is the lower bound for the top of the axis. It keeps noise from filling the chart.
 	binary bool    // binary selects powers of two for the maximum.
 	format func(float64) string
 }

@@ -102,7 +102,7 @@ type counters struct {
 type history struct {
 	mu      sync.Mutex
 	samples []sample                 // guarded by mu
-	width   time.Duration            // width is the span at which a sample is complete; guarded by mu.
+	width   time.Duration            // width is the duration of a complete sample; guarded by mu.
 	at      time.Time                // at is the time of the last reports; guarded by mu.
 	last    map[foci.NodeID]counters // guarded by mu
 }

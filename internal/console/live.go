@@ -16,8 +16,8 @@ const (
 	maxFragments = 16 // maxFragments limits the fragments of one stream.
 
 	// maxStreams limits the streams that stay open. A browser opens at most six connections to a host,
-	// and pages and uploads need some of them. A further stream ends after its first event, and its
-	// tab asks again shortly.
+	// and pages and uploads need some of them. Any additional stream ends after its first event, and its tab
+	// reconnects shortly afterwards.
 	maxStreams = 3
 )
 

@@ -148,7 +148,7 @@ type changeView struct {
 var responder = regexp.MustCompile(`^node \S+ \([0-9a-f]+\): `)
 
 // Reason returns the text of Refusal. If the change itself is at fault, Reason omits the node that
-// checked the change, because readers would take that node for the subject.
+// checked the change, because readers would mistake that node for the one being changed.
 func (v *changeView) Reason() string {
 	if kind := foci.KindOf(v.Refusal); kind == foci.Invalid || kind == foci.Busy {
 		return responder.ReplaceAllString(v.Refusal.Error(), "")

@@ -26,7 +26,7 @@ const maxMoveProgress = 0.99
 func (m moveRow) Progress() float64 { return min(float64(m.Objects)/float64(m.Total), maxMoveProgress) }
 
 // moveRows estimates the size of each transfer from the backends that receive nothing, preferring those
-// of the same group. The other groups are the only source if the group's disk is down or lost.
+// of the same group. If the group's disk is down or lost, only the other groups can supply an estimate.
 func moveRows(l *client.LayoutStatus, nodes []nodeRow) (rows []moveRow) {
 	const anyGroup = 0
 	objects, shares := map[foci.Group]float64{}, map[foci.Group]float64{}

@@ -76,7 +76,7 @@ func (o *overwrite) consequence(ifKept string) string {
 	return fmt.Sprintf("Versioning is suspended, so the version with the ID null (%s) is deleted permanently. Other versions are kept.", summarize(&o.Lost))
 }
 
-// state changes whenever the consequence does.
+// state returns a string that changes whenever the consequence changes.
 func (o *overwrite) state() string { return string(o.Versioning) + "/" + versionState(&o.Lost) }
 
 // summarize returns the size and age by which a user recognizes a version.
@@ -84,7 +84,8 @@ func summarize(v *client.ObjectVersion) string {
 	return formatSize(v.Size) + ", written " + formatAgo(v.Created)
 }
 
-// versionState changes when a version is replaced, is appended to, or becomes or ceases to be current.
+// versionState returns a string that changes when a version is replaced, is appended to, or becomes or
+// ceases to be current.
 func versionState(v *client.ObjectVersion) string {
 	return fmt.Sprintf("%v/%s/%t", v.Cursor, contentTag(v.Written, v.Size), v.Latest)
 }
@@ -159,7 +160,7 @@ func (s *Server) restoreVersion(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	// The condition is read first, so that it also fails for a write that the confirmation does not describe.
+	// Read the condition first, so that any write that the confirmation does not describe makes the restore fail.
 	o, err := s.ifUnchanged(r.Context(), ref.Name)
 	if err != nil {
 		return err
@@ -179,8 +180,8 @@ func (s *Server) restoreVersion(w http.ResponseWriter, r *http.Request) error {
 	return s.redirect(w, r, page, fmt.Sprintf("Restored version %s.", v.ID))
 }
 
-// ifUnchanged returns options with which a put cannot destroy content that is written after this call.
-// A bucket with versioning enabled needs no condition, and no condition matches an object with appends.
+// ifUnchanged returns options that keep a put from destroying content that is written after this call. A
+// bucket with versioning enabled needs no condition, and no condition matches an object with appends.
 func (s *Server) ifUnchanged(ctx context.Context, n foci.Name) (o client.PutOptions, err error) {
 	if s.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
 		return o, nil

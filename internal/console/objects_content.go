@@ -152,7 +152,8 @@ func sendContent(w http.ResponseWriter, r *http.Request, obj *client.Object) err
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("ETag", etag)
 	from, length, status := int64(0), info.Size, http.StatusOK
-	// A resumed download must not continue with the bytes of other content. Clients say so with either header.
+	// A resumed download must not continue with different content. Clients send the expected tag in If-Match
+	// or If-Range.
 	if match := r.Header.Get("If-Match"); match != "" && match != "*" && !strings.Contains(match, etag) {
 		w.WriteHeader(http.StatusPreconditionFailed)
 		return nil

@@ -133,7 +133,8 @@ func (s *Server) mayChangeObjects(bucket string) bool {
 }
 
 // openFolder goes to the path that the user typed. The path is relative to the folder in the query, or
-// starts with a bucket if the query has none. A form with the method GET could not carry that folder unchanged.
+// starts with a bucket if the query has none. The form uses POST, because a GET form could not send that
+// folder's name unchanged.
 func (s *Server) openFolder(w http.ResponseWriter, r *http.Request) error {
 	typed := r.PostForm.Get("path")
 	if r.URL.RawQuery == "" {

@@ -97,7 +97,8 @@ func (s *Server) uploadObject(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		return uploadReply{uploadStored, "Uploaded " + formatSize(res.Size)}.send(w)
 	}
-	// A browser reads the response only after it has sent the whole body. If that fails, the browser has left.
+	// A browser reads the response only after it has sent the whole body. If reading the body fails, the
+	// browser has disconnected.
 	_, _ = io.Copy(io.Discard, r.Body)
 	if _, exists := errors.AsType[foci.Found](err); exists && foci.KindOf(err) == foci.PreconditionFailed {
 		return uploadReply{uploadExists, "An object of this name was created during the upload."}.send(w)

@@ -200,8 +200,8 @@ func describe(err error) problem {
 	return p
 }
 
-// renderError sends the page for a failed request. A page that the credential may not see is not a
-// failure of the console, so it has status 200 and the browser logs no error.
+// renderError sends the page for a failed request. If the credential may not see the page, the console
+// has not failed, so the status is 200 and the browser logs no error.
 func (s *Server) renderError(w http.ResponseWriter, r *http.Request, err error) {
 	p := describe(err)
 	if isSafe(r) && p.Status == http.StatusForbidden {
@@ -295,8 +295,8 @@ func (s *Server) confirmed(w http.ResponseWriter, r *http.Request, c confirmatio
 	}{c, r.URL.RequestURI(), ownFields(r.PostForm), asked}})
 }
 
-// confirmedFor is like [Server.confirmed], but asks again if state differs from the state for which the
-// user was asked. The state must cover the facts that the confirmation relies on.
+// confirmedFor is like [Server.confirmed], but asks again if state has changed since the user was asked.
+// The state must cover the facts that the confirmation relies on.
 func (s *Server) confirmedFor(w http.ResponseWriter, r *http.Request, state string, c confirmation) (bool, error) {
 	if form := r.PostForm; form.Has("state") && form.Get("state") != state {
 		form.Del("confirmed")

@@ -135,8 +135,8 @@ func (p *userPages) find(r *http.Request, users account.Users) (userRow, error) 
 }
 
 // findUnchanged reads the user that a form names. It fails if the user has changed since the form was
-// shown, and so do the changes that are made through the returned Users. A form that is sent twice
-// therefore takes effect once.
+// shown. Changes through the returned Users have the same condition. A form that is sent twice therefore
+// takes effect once.
 func (p *userPages) findUnchanged(r *http.Request) (account.Users, userRow, error) {
 	users := p.users()
 	version, err := foci.ParseVersion(r.PostForm.Get("version"))

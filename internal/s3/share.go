@@ -92,7 +92,7 @@ func (s *Server) linkEndpoint(requested string) (*url.URL, error) {
 	return u, nil
 }
 
-// linkCall returns the state of a download through a link, as far as it is known when the link is signed.
+// linkCall describes a future download through a link, with the facts that are known at signing time.
 func (s *Server) linkCall(ctx context.Context, q *wire.SignLink, owner auth.Reference, endpoint *url.URL) *call {
 	r := (&http.Request{Method: http.MethodGet, Header: http.Header{}, URL: endpoint}).WithContext(ctx)
 	c := &call{

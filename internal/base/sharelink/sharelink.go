@@ -21,7 +21,8 @@ const MaxExpiry = 7 * 24 * time.Hour
 type Reply struct {
 	// Serves reports whether the node serves S3. If it does not, the other fields are empty.
 	Serves bool `json:"serves"`
-	// Public reports whether the link's address was requested or configured, and is not just the listen address.
+	// Public reports whether the link's address comes from the request or from s3.public_url, not from the
+	// listen address.
 	Public bool `json:"public,omitempty"`
 
 	URL      string    `json:"url,omitempty"`

@@ -36,7 +36,7 @@ func BackendStatusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []cl
 	return s
 }
 
-// worseState returns the more severe of a node's state so far and the state of the backend b.
+// worseState returns the node's state so far or the state of the backend b, whichever is more severe.
 func worseState(state string, b *client.BackendReport) string {
 	switch {
 	case b.Hung || state == diskHung:
@@ -107,7 +107,7 @@ func BackendProblems(b *client.BackendReport) (problems []string) {
 	return problems
 }
 
-// CheckKeepers returns an error if no majority of the keepers is up.
+// CheckKeepers returns an error unless a majority of the keepers is up.
 func CheckKeepers(l *client.LayoutStatus) error {
 	up := 0
 	for _, k := range l.Keepers {

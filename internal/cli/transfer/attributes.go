@@ -68,12 +68,13 @@ func (a attributes) addTo(meta *objmeta.Attributes, size int64) {
 	}
 }
 
-// differsFrom reports whether a known attribute has another value in file.
+// differsFrom reports whether any known attribute has a different value in file.
 func (a attributes) differsFrom(file fs.FileInfo) bool {
 	return !a.mtime.IsZero() && !sameTime(file.ModTime(), a.mtime) || a.hasMode && a.mode != file.Mode().Perm()
 }
 
-// sameTime reports whether a file has a stored modification time. Windows keeps multiples of 100 ns.
+// sameTime reports whether a file's modification time equals the stored time. Windows keeps only
+// multiples of 100 ns.
 func sameTime(file, stored time.Time) bool {
 	return file.Equal(stored) || file.Equal(stored.Truncate(100*time.Nanosecond))
 }
@@ -98,8 +99,8 @@ func (l *Listed) appended(meta *objmeta.Attributes) bool {
 	return l.Appends > 0 || meta.Size != nil && *meta.Size != l.Size
 }
 
-// restored returns the attributes that a download gives to the file. An object without a recorded
-// modification time supplies the time at which its content was written.
+// restored returns the attributes that a download gives to the file. If the object has no recorded
+// modification time, the file gets the time at which the content was written.
 func (l *Listed) restored() (a attributes, invalid error) {
 	if a, invalid = l.recorded(); !a.mtime.IsZero() {
 		return a, invalid
@@ -111,7 +112,7 @@ func (l *Listed) restored() (a attributes, invalid error) {
 	return a, invalid
 }
 
-// maxSeconds is the distance from 1970 up to which a time fits into 64 bits of nanoseconds.
+// maxSeconds is the largest offset from 1970, in seconds, that fits into 64 bits of nanoseconds.
 const maxSeconds = math.MaxInt64/int64(time.Second) - 1
 
 func formatMtime(t time.Time) string {
@@ -153,7 +154,8 @@ func parseMode(text string) (fs.FileMode, error) {
 	return fs.FileMode(mode).Perm(), nil
 }
 
-// contentType returns the content type of an upload. The key decides if the file's name does not.
+// contentType returns the content type of an upload. It uses the key's extension if the file's extension
+// is unknown.
 func contentType(file, key string) string {
 	return cmp.Or(mediatype.ForName(filepath.Base(file)), mediatype.ForName(key))
 }

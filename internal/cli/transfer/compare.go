@@ -22,7 +22,7 @@ import (
 //  3. Two objects have the same hash, or one is large and is marked as a copy of the other.
 //
 // Missing evidence proves nothing, because encrypted, multipart, appended and versioned objects have no
-// comparable hash. So the sync then compares the bytes. If large content turns out to be equal, the sync
+// comparable hash. The sync then compares the bytes. If large content turns out to be equal, the sync
 // records the evidence in the target, so that the next sync does not read the content again.
 
 // isLarge reports whether an object is too large to compare its content in every sync.
@@ -122,7 +122,7 @@ func hasContent(ctx context.Context, o Objects, name foci.Name, item *Listed, wa
 	}
 }
 
-// fill reads until b is full or r ends. Unlike [io.ReadFull], it keeps the end of r apart from an
+// fill reads until b is full or r ends. Unlike [io.ReadFull], it distinguishes the end of r from an
 // [io.ErrUnexpectedEOF] that r returns.
 func fill(r io.Reader, b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
@@ -149,7 +149,7 @@ func (o *Options) encryptedAsWanted(ctx context.Context, target foci.Name) (bool
 }
 
 // updateObject gives an object the attributes of a file with the same content. It returns the outcome of
-// the job. An object that records no attributes gets them only if they speed up the next sync.
+// the job. If the object has no attributes yet, updateObject adds them only if they speed up the next sync.
 func (o *Options) updateObject(ctx context.Context, j *job) error {
 	recorded, _ := j.item.recorded()
 	effective, _ := j.item.restored()

@@ -22,7 +22,7 @@ type localFolder interface {
 	Chtimes(name string, atime, mtime time.Time) error
 }
 
-// workingFolder is a localFolder for paths that the user named, which may lead anywhere.
+// workingFolder is a localFolder for paths that the user named, which are not confined to one folder.
 type workingFolder struct{}
 
 func (workingFolder) Lstat(name string) (fs.FileInfo, error)    { return os.Lstat(name) }
@@ -60,9 +60,9 @@ func (o *Options) attributesFor(content Content, old fs.FileInfo) (a attributes,
 	return a, errors.Join(ignored, withheld)
 }
 
-// replacing adapts the attributes to the existing file old, which may be nil. The file keeps its
-// permissions if no others are known. A file that only its owner can access stays private, because any
-// writer of the bucket can choose the mode; the error then says so.
+// replacing adapts the attributes to the existing file old, which may be nil. If the new permissions are
+// unknown, the file keeps its own. A file that only its owner can access stays private, because any
+// writer of the bucket can choose the mode; the error then reports that the mode was not restored.
 func (a attributes) replacing(old fs.FileInfo) (_ attributes, withheld error) {
 	const shared = 0o077
 	switch {

@@ -35,14 +35,14 @@ func openRegular(path string) (f *os.File, info os.FileInfo, err error) {
 }
 
 // awaitNextTick waits until a write to a large file would change the file's modification time. Call it
-// before reading content for which that time will be stored, because a sync trusts the time. FAT counts in
-// steps of two seconds, and other file systems in seconds or in steps of up to 10 ms.
+// before reading content for which that time will be stored, because a sync trusts the time. The
+// resolution of the time is two seconds on FAT, and one second or at most 10 ms on other file systems.
 func awaitNextTick(file os.FileInfo) {
 	tick := 20 * time.Millisecond
 	if file.ModTime().Nanosecond() == 0 {
 		tick = 2 * time.Second
 	}
-	// A file system may round the time up by one tick. A later time does not come from this clock.
+	// A file system may round the time up by one tick. A time further in the future was not set by this clock.
 	if wait := time.Until(file.ModTime().Add(tick)); file.Size() > foci.MaxPayload && wait <= 2*tick {
 		time.Sleep(wait)
 	}
@@ -72,9 +72,9 @@ func Create(path string) (f *os.File, commit func(error) error, err error) {
 	return create(path, old, a, new(error))
 }
 
-// create is like [Create] for a path at which the file old exists, unless old is nil. Commit sets the
-// attributes a on a regular file. If the file system refuses them, commit keeps the file and stores the
-// error in *refused.
+// create is like [Create]. The argument old describes the existing file at path, or is nil. Commit sets
+// the attributes a on a regular file. If the file system refuses them, commit keeps the file and stores
+// the error in *refused.
 func create(path string, old os.FileInfo, a attributes, refused *error) (f *os.File, commit func(error) error, err error) {
 	if old != nil && !old.Mode().IsRegular() {
 		if old.IsDir() {

@@ -24,9 +24,9 @@ type job struct {
 	to     foci.Name   // destination of a copy within the store
 	extra  bool        // the file exists only in the target and is to be removed
 
-	inTarget bool   // inTarget reports that the target of a sync has an entry with this name.
-	folder   bool   // folder reports a local directory or a folder marker.
-	implied  bool   // implied reports a folder that a sync compares, but that is neither created nor removed.
+	inTarget bool   // inTarget reports whether the target of a sync has an entry with this name.
+	folder   bool   // folder reports whether the entry is a local directory or a folder marker.
+	implied  bool   // implied marks a folder that a sync compares but never creates or removes.
 	do       action // do, unless it is nil, replaces Copy.do for this job.
 }
 

@@ -32,7 +32,7 @@ type Objects interface {
 	// Move is like Copy, and then removes the source unless it has changed meanwhile.
 	Move(ctx context.Context, from, to foci.Name) (int64, error)
 	Remove(ctx context.Context, name foci.Name) error
-	// Describe edits the metadata of the version that item describes, and of no later version.
+	// Describe edits the metadata of the version that item describes. It never changes a later version.
 	Describe(ctx context.Context, name foci.Name, item *Listed, edit func(*objmeta.Attributes)) error
 	// Encryption returns how the current version of an object is encrypted at rest.
 	Encryption(ctx context.Context, name foci.Name) (client.Encryption, error)
@@ -260,7 +260,7 @@ func (o session) Remove(ctx context.Context, n foci.Name) error {
 
 func (o session) Describe(ctx context.Context, n foci.Name, item *Listed, edit func(*objmeta.Attributes)) error {
 	id := item.VersionID
-	if id == client.NullVersion { // Unlike the ID null, the version cannot select content that is written later.
+	if id == client.NullVersion { // The ID null could select content that is written later, so use the exact version.
 		id = client.VersionID(item.Version.String())
 	}
 	unversioned := o.s.Client().Bucket(n.Bucket).Versioning == client.VersioningOff

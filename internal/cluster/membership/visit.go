@@ -13,9 +13,9 @@ type visits struct {
 	users map[foci.NodeID]int
 }
 
-// Visit keeps a link to a member until the returned function is called. A transport client needs it for a
-// request that cannot be relayed, because it has no links to members that store no data. Visit does nothing if
-// the process keeps the link anyway or may not dial the member.
+// Visit keeps a link to a member until the returned function is called. A transport client normally has
+// no links to members that store no data, so it calls Visit before a request that cannot be relayed.
+// Visit does nothing if the process keeps the link anyway or may not dial the member.
 func (m *Members) Visit(id foci.NodeID) (leave func()) {
 	placed := func() route.Placed { return layoutPlacement(m.Layout(), id) }
 	isKept := func() bool {

@@ -77,7 +77,7 @@ func (g *Graph) findConditions(previous *Graph) {
 			g.conditions[condition{kind: clientPresent, between: pair{a.ID}}] = a.Name
 		}
 		for _, b := range g.Nodes[i+1:] {
-			if !a.Down && !b.Down { // A node that is down explains all of its links.
+			if !a.Down && !b.Down { // The links of a node that is down are not reported separately.
 				g.findLinkConditions(a, b)
 			}
 		}
@@ -97,7 +97,7 @@ func (g *Graph) findConditions(previous *Graph) {
 				ended[c] = subject
 			case a == nil || b == nil: // A node has left the mesh.
 			case a.Report == nil || b.Report == nil:
-				g.unobserved[c] = subject // A path has not recovered just because a node stopped reporting.
+				g.unobserved[c] = subject // A missing report does not mean that the path has recovered.
 			default:
 				ended[c] = subject
 			}

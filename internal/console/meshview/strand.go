@@ -27,8 +27,8 @@ func (l *Link) Select(f Filter) []Channel {
 	})
 }
 
-// State is the state of a path between two members. If the two directions differ, the drawings show
-// the greater state.
+// State is the state of a path between two members. If the two directions differ, the drawings show the
+// state with the higher value.
 type State int
 
 // The states of a path.

@@ -60,7 +60,7 @@ func (f *Flow) ID() string {
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
-// delayed reports whether the flow waits for more than the normal course of a request.
+// delayed reports whether the flow is held up by something other than a normal wait for a response.
 func (f *Flow) delayed() bool { return f.Level != "info" }
 
 // Traced reports whether the processes have recorded steps of the oldest request.

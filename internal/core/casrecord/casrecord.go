@@ -28,7 +28,7 @@ const (
 // succeeds, and otherwise ends the operation with an error.
 type Operation struct {
 	quorum.Stages
-	// Config has the plan of the bucket of the object that the records describe.
+	// Config has the plan of the bucket that holds the described object.
 	Config quorum.Config
 	// Contention is the cause that the error names if the operation restarts too often.
 	Contention string
@@ -86,8 +86,8 @@ func (o *Operation) Read(now time.Duration, n foci.Name, next func(now time.Dura
 	})
 }
 
-// Write replaces a record, provided that it is still in the state s. It calls again if the record
-// has changed or the outcome is unknown.
+// Write replaces a record, provided that it is still in the state s. If the record has changed or the
+// outcome is unknown, Write continues with the step again instead of the step next.
 func (o *Operation) Write(now time.Duration, s Stored, payload []byte, next, again Step) quorum.Out {
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(len(payload))}, Payload: payload}
 	rec.Seal()

@@ -50,8 +50,8 @@ func parseLink(access string) (owner auth.Reference, err error) {
 
 // linkSecrets returns the secrets of a link, one for each valid cluster key.
 //
-// The secret depends on the object, although a signature covers the path. The same path names another object
-// if the host names a bucket, and the link's owner chooses the host.
+// The secret depends on the object, because signing the path is not enough. The link's owner chooses the
+// host, and a host that names a bucket makes the same path refer to a different object.
 func (b *Directory) linkSecrets(access string, n foci.Name, version string, now time.Time) (secrets []string) {
 	for _, derived := range b.keys.Derive(fmt.Sprintf("foci s3 link %q %q %q %q", access, n.Bucket, n.Key, version), now) {
 		secrets = append(secrets, secret(derived))
@@ -77,7 +77,8 @@ func (b *Directory) FindLink(access string, n foci.Name, version string, now tim
 	return c, nil
 }
 
-// LinkClient returns the client as which a link's requests run. It has the owner's name and no rights.
+// LinkClient returns the client that performs a link's requests. The client has the owner's name and no
+// rights.
 func LinkClient(owner auth.Reference) *Client {
 	name := strings.TrimPrefix(string(owner.Principal), string(rights.Client("")))
 	return &Client{Name: cmp.Or(name, unnamedOwner), Link: &owner}

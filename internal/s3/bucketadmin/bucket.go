@@ -12,8 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// DefaultAge is the age of a history retention that gives only a number of versions. It lets reads of a
-// replaced version finish.
+// DefaultAge is the retention age to use if only a number of versions is given. It gives reads of a
+// replaced version time to finish.
 const DefaultAge = time.Minute
 
 // CheckRetention validates the history retention of a new bucket.

@@ -66,12 +66,12 @@ var (
 
 // LockChange is a request to change a bucket's object lock. The zero value changes nothing.
 type LockChange struct {
-	Enable    bool               // Enable asks for object lock, and alone keeps an existing default retention.
+	Enable    bool               // Enable turns on object lock. Without Retention, an existing default retention stays.
 	Retention *client.BucketLock // Retention, unless it is nil, replaces the default retention.
 }
 
-// AddTo adds the request to a change of a bucket whose lock is current. Object lock is irreversible, so
-// only Enable turns it on. Object lock also enables versioning.
+// AddTo adds the request to a bucket change. The argument current is the bucket's existing lock. Object
+// lock is irreversible, so only Enable turns it on. Object lock also enables versioning.
 func (l LockChange) AddTo(s *client.BucketSettings, current *client.BucketLock) error {
 	switch {
 	case l == LockChange{}:
