@@ -29,7 +29,7 @@ almost no time or space. A copy of an encrypted object is encrypted under the sa
 --encrypt or the default of the target bucket names another key.
 
 With several sources, DST is a folder or prefix, and each source keeps its name in it: with -r, the
-folders a and b become DST/a and DST/b, and patterns see paths that start with a/ and b/. Two sources
+folders a and b become DST/a and DST/b, and patterns match paths that start with a/ and b/. Two sources
 with the same name are an error. A missing local DST is created if it ends with a slash, if there are
 several sources, or with -r.
 

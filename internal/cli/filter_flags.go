@@ -16,7 +16,7 @@ selected if it matches no --exclude and, if there is an --include, at least one 
 of the flags does not matter. A pattern without a slash, such as '*.log', matches a name at any depth.
 A pattern with a slash, such as 'logs/*.gz' or '/README', matches from the top. A pattern that matches
 a folder also matches everything in the folder. * and ? do not match a slash, ** matches any number of
-folders, and [a-z] and {jpg,png} list alternatives. Quote patterns, so that the shell keeps them.`
+folders, and [a-z] and {jpg,png} list alternatives. Quote patterns, so that the shell does not expand them.`
 
 // filterFlags holds --include and --exclude.
 type filterFlags struct{ include, exclude []string }

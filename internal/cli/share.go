@@ -16,7 +16,7 @@ func shareCommand(a *app) *cobra.Command {
 	var expires, version, endpoint string
 	c := &cobra.Command{
 		Use:   "share KEY",
-		Short: "Print a link with which anyone can download an object",
+		Short: "Print a link that lets anyone download an object",
 		Long: `Print a presigned S3 URL for the object KEY (bucket/key). Anyone who has the URL can download that
 object, without a credential, until the link expires. A node that serves S3 signs the link. You need
 the right to read the bucket.

@@ -26,9 +26,9 @@ untouched. Local folders are removed only with --empty-folders.
 
 ` + filterHelp + `
 
-With --at, SRC is read as it was at that time, and equal times do not count as proof. DST may then
-be the same prefix as SRC. A key whose retained history does not reach back that far is an error,
-and is neither copied nor removed.
+With --at, SRC is read as it was at that time, and equal modification times do not prove that a
+file is unchanged. DST may then be the same prefix as SRC. A key whose retained history does not
+reach back that far is an error, and is neither copied nor removed.
 
 ` + atHelp + `
 

@@ -125,7 +125,7 @@ func (a *app) up(ctx context.Context, l *localcluster.Spec, respawn bool, web *l
 	}
 	err := r.Run(ctx, l)
 	if closeErr := web.close(ctx); closeErr != nil {
-		a.message("the web console had stopped: %v", closeErr)
+		a.message("the web console stopped early: %v", closeErr)
 	}
 	return err
 }

@@ -116,7 +116,7 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. The groups cannot change while the bucket contains anything.")
 	}
 	if keep := o.Retention; keep != nil {
-		c.Items = append(c.Items, fmt.Sprintf("Without versioning, replaced content is deleted permanently once it was replaced %v ago, except for %s of each object. "+
+		c.Items = append(c.Items, fmt.Sprintf("Without versioning, replaced content is deleted permanently after %v, except for %s of each object. "+
 			"This cannot change while the bucket contains anything.", keep.Age, display.Plural(keep.Versions, "earlier version")))
 	}
 	if ok, err := s.confirmBucketChange(w, r, b, &change, c); !ok {
@@ -129,7 +129,7 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 	}
 	notice := "Bucket " + b.Name + " was created."
 	if n := len(o.Groups); n%2 == 0 {
-		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d.", n, n-1)
+		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d would.", n, n-1)
 	}
 	return s.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)
 }

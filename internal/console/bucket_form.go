@@ -104,7 +104,7 @@ func (f *bucketForm) number(field string, bits int) int64 {
 	text := strings.TrimSpace(f.Get(field))
 	n, err := strconv.ParseInt(cmp.Or(text, "0"), 10, bits)
 	if err != nil || n < 0 {
-		f.refuse(field, invalidf("%.40q: want a whole number from 0 to %d, or nothing", text, uint64(1)<<(bits-1)-1))
+		f.refuse(field, invalidf("%.40q: enter a whole number from 0 to %d, or leave the field empty", text, uint64(1)<<(bits-1)-1))
 	}
 	return n
 }
@@ -129,7 +129,7 @@ func mergeBucketForm(sent url.Values, b *client.Bucket) *bucketForm {
 	current, f := bucketFields(b), newBucketForm(bucketFields(b))
 	was, err := url.ParseQuery(sent.Get("was"))
 	if err != nil || len(was) == 0 {
-		f.refuse("", invalidf("the form lacks the values that it showed; make your change again"))
+		f.refuse("", invalidf("the form does not include the original settings; make your change again"))
 		return f
 	}
 	for _, s := range bucketSettings {
@@ -175,7 +175,7 @@ func (f *bucketForm) change(b *client.Bucket) (s client.BucketSettings) {
 	lock := bucketadmin.LockChange{Enable: f.checked("lock") && b.ObjectLock == nil}
 	switch {
 	case b.ObjectLock != nil && !f.checked("lock"):
-		f.refuse("lock", invalidf("object lock cannot be turned off; a default retention of None stops locking new versions"))
+		f.refuse("lock", invalidf("object lock cannot be turned off; to stop locking new versions, set the default retention to None"))
 	case b.ObjectLock != nil && s.Versioning == client.VersioningSuspended:
 		f.refuse("versioning", bucketadmin.ErrLockNeedsVersioning)
 	case f.Get("mode") != "" && (edited("mode") || edited("period") || edited("unit")):

@@ -178,14 +178,14 @@ func (f *bucketForm) rule() *bucketadmin.Rule {
 	r := &bucketadmin.Rule{ID: strings.TrimSpace(f.Get("id")), Prefix: f.Get("prefix"), ExpireMarkers: f.checked("markers")}
 	for field, days := range map[string]*int{"expire": &r.ExpireDays, "noncurrent": &r.NoncurrentDays, "abort": &r.AbortDays} {
 		if *days = int(f.number(field, 32)); *days == 0 && strings.TrimSpace(f.Get(field)) != "" {
-			f.refuse(field, invalidf("want at least 1 day, or nothing"))
+			f.refuse(field, invalidf("enter at least 1 day, or leave the field empty"))
 		}
 	}
 	r.KeepNoncurrent = int(f.number("keep", 32))
 	switch {
 	case len(f.Errors) > 0:
 	case r.KeepNoncurrent > 0 && r.NoncurrentDays == 0:
-		f.refuse("noncurrent", invalidf("keeping some old versions needs the age at which the others are deleted"))
+		f.refuse("noncurrent", invalidf("to keep some old versions, also enter the days until the others are deleted"))
 	case r.ExpireMarkers && r.ExpireDays > 0:
 		f.refuse("markers", invalidf("one rule cannot both expire objects and remove delete markers; add two rules"))
 	case *r == bucketadmin.Rule{ID: r.ID, Prefix: r.Prefix}:

@@ -240,7 +240,7 @@ func (p *nodePages) apply(w http.ResponseWriter, r *http.Request) error {
 	}
 	epoch, err := strconv.ParseUint(r.PostForm.Get("epoch"), 10, 64)
 	if err != nil {
-		return invalidf("the form lacks the epoch of its preview; preview the change first")
+		return invalidf("the form does not include the layout epoch of a preview; preview the change first")
 	}
 	l, err := p.client.Layout(ctx)
 	if err != nil {

@@ -141,7 +141,7 @@ func (p *userPages) findUnchanged(r *http.Request) (account.Users, userRow, erro
 	users := p.users()
 	version, err := foci.ParseVersion(r.PostForm.Get("version"))
 	if err != nil || version.IsZero() {
-		return users, userRow{}, invalidf("the form lacks the version of the user; reload the page and try again")
+		return users, userRow{}, invalidf("the form does not include the version of the user's record; reload the page and try again")
 	}
 	users.IfVersion = version
 	row, err := p.find(r, users)

@@ -85,7 +85,7 @@ func (s *Server) linkEndpoint(requested string) (*url.URL, error) {
 	}
 	if bucket, ok := sharelink.BucketOfHost(u.Host, s.cfg.Domain); ok {
 		return nil, &foci.Error{
-			Kind: foci.Invalid, Msg: "the gateway takes the host " + u.Host + " for the bucket " + bucket + ", because s3.domain is " + s.cfg.Domain,
+			Kind: foci.Invalid, Msg: "the gateway reads the host " + u.Host + " as the name of the bucket " + bucket + ", because s3.domain is " + s.cfg.Domain,
 			Fix: "use an address without a bucket name, such as " + u.Scheme + "://" + s.cfg.Domain,
 		}
 	}
