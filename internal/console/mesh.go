@@ -11,18 +11,18 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/console/meshview"
+	"github.com/foci-store/foci/internal/console/txnview"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// linksPerSecond limits the load that the mesh page puts on a large cluster. A report describes every
-// channel of a node, so the size of all reports grows with the square of the number of nodes.
-const linksPerSecond = 300
+// maxReadingAge is the age from which a reading is not shown. It is longer than the slowest poll.
+const maxReadingAge = 10 * time.Second
 
 func (s *Server) routeMesh() {
 	var last *meshview.Graph // Only the source's goroutine uses last.
 	graphs := newSource(s.monitor, time.Second, func(ctx context.Context) (*meshview.Graph, error) {
 		began := time.Now()
-		if last != nil && began.Sub(last.At) < time.Duration(len(last.Nodes)*len(last.Nodes))*time.Second/linksPerSecond {
+		if last != nil && began.Before(last.NextPoll()) {
 			return last, nil
 		}
 		reports, nodes, err := pollMembers(ctx, s.monitor, s.client.Mesh, s.client.GuestMesh)
@@ -42,7 +42,7 @@ func (s *Server) routeMesh() {
 		if err := s.mayObserve("the mesh"); err != nil {
 			return nil, err
 		}
-		return newMeshPage(graphs.get(ctx), q)
+		return newMeshPage(current(graphs.get(ctx)), q)
 	}
 	for _, name := range []string{"mesh-tiles", "mesh-drawing", "mesh-activity", "mesh-link"} {
 		s.fragment(name, data)
@@ -54,6 +54,19 @@ func (s *Server) routeMesh() {
 		}
 		return s.render(w, r, view{Title: "Mesh", Nav: "mesh", Template: "mesh", Data: page})
 	})
+}
+
+// current removes the value of a reading that does not describe the present, because the last poll failed
+// or the source was idle. The first poll after a pause takes seconds if a node hangs, and the page
+// must not show the healthy cluster of an hour ago meanwhile.
+func current[T any](r reading[T]) reading[T] {
+	if time.Since(r.At) > maxReadingAge {
+		return reading[T]{}
+	}
+	if r.Err != nil {
+		return reading[T]{Err: r.Err, At: r.At}
+	}
+	return r
 }
 
 // mayObserve returns an error if the nodes would refuse to report other clients' activity.
@@ -68,7 +81,7 @@ func (s *Server) mayObserve(what string) error {
 type reportsFunc[T any] func(context.Context) ([]client.ProcessStatus[T], error)
 
 // pollMembers requests a report from the nodes and from the node clients at the same time. It also
-// returns what the monitor knows about each member. A member that does not respond in time has a
+// returns what the monitor knows about each node. A member that does not respond in time has a
 // report with an error. A node that was added to the layout a moment ago is left out.
 func pollMembers[T any](ctx context.Context, m *monitor, ofNodes, ofGuests reportsFunc[T]) ([]client.ProcessStatus[T], map[foci.NodeID]client.NodeStatus, error) {
 	var guests []client.ProcessStatus[T]
@@ -94,20 +107,29 @@ func pollMembers[T any](ctx context.Context, m *monitor, ofNodes, ofGuests repor
 			all = append(all, r)
 		}
 	}
+	names := m.memberNames()
 	for _, r := range guests {
-		for _, g := range m.guests.peek().Value {
-			if g.ID == r.ID {
-				r.Name = g.Name
-			}
-		}
+		r.Name = names.Of(r.ID)
 		all = append(all, r)
 	}
 	return all, known, nil
 }
 
+// memberNames returns the names of the layout's nodes, and of the node clients that the monitor knows.
+func (m *monitor) memberNames() txnview.Names {
+	names := txnview.Names{}
+	for _, g := range m.guests.peek().Value {
+		names[g.ID] = g.Name
+	}
+	for _, n := range m.peer.Layout().Nodes {
+		names[n.ID] = n.Name
+	}
+	return names
+}
+
 // meshPage is the data of the mesh page and of its fragments.
 type meshPage struct {
-	*meshview.Graph       // Graph is nil until the first poll has succeeded.
+	*meshview.Graph       // Graph is nil while there is no current graph.
 	Err             error // Err is the error of the last poll.
 	Filter          meshview.Filter
 	From, To        *meshview.Node // From and To are the ends of the selected link, or nil.
@@ -179,6 +201,15 @@ func (*meshPage) Classes() (all []foci.Class) {
 // Selected reports whether the link between two nodes is selected, in either direction.
 func (p *meshPage) Selected(a, b *meshview.Node) bool {
 	return a == p.From && b == p.To || a == p.To && b == p.From
+}
+
+// TabStop reports whether the Tab key stops at a cell of the matrix. The only stop is the selected
+// cell, or else the first cell.
+func (p *meshPage) TabStop(from, to *meshview.Node) bool {
+	if p.From != nil {
+		return from == p.From && to == p.To
+	}
+	return from == p.Nodes[0] && to == p.Nodes[1]
 }
 
 // Directions returns both directions of the selected link.

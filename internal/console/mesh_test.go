@@ -1,6 +1,7 @@
 package console
 
 import (
+	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -42,6 +43,16 @@ func TestMeshPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.await(t, "/mesh", "n3, Group 3: down", "Node is down").wantNot(t, "reaches n3 through")
+}
+
+func TestOutdatedReadingIsNotShown(t *testing.T) {
+	t.Parallel()
+	if r := current(reading[int]{Value: 1, At: time.Now().Add(-time.Hour)}); r.Value != 0 || !r.Loading() {
+		t.Errorf("the reading of an hour ago became %+v, want the loading state", r)
+	}
+	if r := current(reading[int]{Value: 1, Err: io.EOF, At: time.Now().Add(time.Hour)}); r.Value != 0 || r.Err == nil {
+		t.Errorf("the reading of a failed poll became %+v, want only the error", r)
+	}
 }
 
 // TestMeshRendersNamesAsText also checks the switch from the picture to the matrix.

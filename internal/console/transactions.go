@@ -41,14 +41,14 @@ func (s *Server) routeTransactions() {
 				reports[i].Name = ownProcess
 			}
 		}
-		last = txnview.Summarize(last, reports, s.memberNames(), began)
+		last = txnview.Summarize(last, reports, s.monitor.memberNames(), began)
 		return last, nil
 	})
 	data := func(ctx context.Context, _ url.Values) (any, error) {
 		if err := s.mayObserve("transactions"); err != nil {
 			return nil, err
 		}
-		return summaries.get(ctx), nil
+		return current(summaries.get(ctx)), nil
 	}
 	s.fragment("transactions-pending", data)
 	s.fragment("transactions-processes", data)
@@ -64,17 +64,6 @@ func (s *Server) routeTransactions() {
 	})
 	s.page("/transactions/trace", s.showTrace)
 	s.action("/transactions/trace", s.traceRead)
-}
-
-// memberNames returns the names of the nodes and node clients that the monitor knows.
-func (s *Server) memberNames() txnview.Names {
-	names := txnview.Names{}
-	for _, members := range [][]client.NodeStatus{s.monitor.guests.peek().Value, s.monitor.nodes.peek().Value} {
-		for _, n := range members {
-			names[n.ID] = n.Name
-		}
-	}
-	return names
 }
 
 // traceForm holds the values of the forms that start or open a trace.
@@ -107,16 +96,15 @@ func (s *Server) renderTrace(w http.ResponseWriter, r *http.Request, id foci.Tra
 	var asked sync.WaitGroup
 	asked.Go(func() { guestSteps, guestErr = s.client.GuestTrace(ctx, id) })
 	asked.Go(func() { s.monitor.guests.get(ctx) })
-	asked.Go(func() { s.monitor.nodes.get(ctx) })
 	steps, err := s.client.Trace(ctx, id)
 	asked.Wait()
 	steps = append(steps, guestSteps...)
-	names := s.memberNames()
+	names := s.monitor.memberNames()
 	for i := range steps {
 		if step := &steps[i]; step.Node.IsZero() {
 			step.Name = ownProcess
-		} else if name := names[step.Node]; name != "" {
-			step.Name = name
+		} else {
+			step.Name = names.Of(step.Node)
 		}
 	}
 	page := tracePage{

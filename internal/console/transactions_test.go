@@ -50,7 +50,7 @@ func TestTransactionsPage(t *testing.T) {
 		}
 		done := make(chan error, 1)
 		go func() { done <- put(t.Context()) }()
-		f.await(t, "/transactions", "A path to n3", "No response")
+		f.await(t, "/transactions", "A path to n3", "No response from <bdi")
 		if err := c.Start(2); err != nil {
 			t.Fatal(err)
 		}

@@ -5,4 +5,5 @@ import "./tests/untrusted.js";
 import "./tests/rights.js";
 import "./tests/users.js";
 import "./tests/pages.js";
+import "./tests/mesh.js";
 import "./tests/live.js";

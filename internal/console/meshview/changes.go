@@ -1,6 +1,7 @@
 package meshview
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -20,6 +21,7 @@ type conditionKind int
 
 const (
 	nodeDown conditionKind = iota
+	clientDown
 	tableFailed
 	failedOver
 	usesRelay
@@ -48,6 +50,8 @@ func (c condition) describe(started bool) (level, title string) {
 	switch c.kind {
 	case nodeDown:
 		level, start, end = "bad", "Node is down", "Node is back"
+	case clientDown:
+		level, start, end = "warn", "Node client is down", "Node client is back"
 	case tableFailed:
 		level, start, end = "bad", fmt.Sprintf("Table %d failed", c.table), fmt.Sprintf("Table %d responds again", c.table)
 	case failedOver:
@@ -70,11 +74,13 @@ func (c condition) describe(started bool) (level, title string) {
 func (g *Graph) findConditions(previous *Graph) {
 	g.conditions, g.unobserved = map[condition]string{}, map[condition]string{}
 	for i, a := range g.Nodes {
-		if a.Down {
-			g.conditions[condition{kind: nodeDown, between: pair{a.ID}}] = a.Name
-		}
+		down := nodeDown
 		if a.IsClient() {
+			down = clientDown
 			g.conditions[condition{kind: clientPresent, between: pair{a.ID}}] = a.Name
+		}
+		if a.Down {
+			g.conditions[condition{kind: down, between: pair{a.ID}}] = a.Name
 		}
 		for _, b := range g.Nodes[i+1:] {
 			if !a.Down && !b.Down { // The links of a node that is down are not reported separately.
@@ -93,11 +99,13 @@ func (g *Graph) findConditions(previous *Graph) {
 			a, b := g.byID[c.between[0]], g.byID[c.between[1]]
 			switch {
 			case g.conditions[c] != "":
-			case c.kind == clientPresent, c.kind == nodeDown && a != nil:
+			case c.kind == clientPresent, (c.kind == nodeDown || c.kind == clientDown) && a != nil:
 				ended[c] = subject
 			case a == nil || b == nil: // A node has left the mesh.
-			case a.Report == nil || b.Report == nil:
-				g.unobserved[c] = subject // A missing report does not mean that the path has recovered.
+			case a.Report == nil || b.Report == nil, c.kind == tableFailed && g.unprobed(a, b, c.table):
+				g.unobserved[c] = subject // A missing report or a restart does not mean that the path has recovered.
+			case c.kind == failedOver && !g.Link(a, b).Up() && !g.Link(b, a).Up(): // The spare table has failed too.
+			case c.kind == usesRelay && (!g.Link(a, b).Up() || !g.Link(b, a).Up()): // The relay is still needed, but lost.
 			default:
 				ended[c] = subject
 			}
@@ -107,9 +115,18 @@ func (g *Graph) findConditions(previous *Graph) {
 	g.Changes = g.Changes[:min(len(g.Changes), maxChanges)]
 }
 
+// unprobed reports whether one of two nodes does not know yet if a table reaches the other node.
+func (g *Graph) unprobed(a, b *Node, t foci.Table) bool {
+	strands := strandsOf(Filter{Table: &t}, g.Link(a, b), g.Link(b, a))
+	return len(strands) > 0 && strands[0].State == Opening
+}
+
 func (g *Graph) findLinkConditions(a, b *Node) {
 	there, back := g.Link(a, b), g.Link(b, a)
 	between, name := pair{a.ID, b.ID}, a.Name+"–"+b.Name
+	if bytes.Compare(a.ID[:], b.ID[:]) > 0 {
+		between = pair{b.ID, a.ID} // The order of the nodes changes with their groups, but the key must not.
+	}
 	for _, s := range strandsOf(Filter{}, there, back) {
 		switch s.State {
 		case Failed:

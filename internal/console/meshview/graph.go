@@ -63,11 +63,16 @@ type Channel struct {
 	Out, In float64 // Out and In are bytes per second.
 }
 
-// PathRTT returns the round-trip time of the route table that a channel of the link uses. Only the
-// ping channels measure their own round-trip time.
-func (l *Link) PathRTT(c Channel) time.Duration {
+// RTT returns the round-trip time of the link over a route table. It is the median of the table's ping
+// channel, or the table's smoothed value if that channel has no samples.
+func (l *Link) RTT(table foci.Table) time.Duration {
+	for _, c := range l.Channels {
+		if c.Class == foci.Ping && c.Peer.Table == table && c.RTTp50 > 0 {
+			return c.RTTp50
+		}
+	}
 	for _, t := range l.Status.Tables {
-		if t.Table == c.Peer.Table {
+		if t.Table == table {
 			return t.RTT
 		}
 	}
@@ -77,9 +82,14 @@ func (l *Link) PathRTT(c Channel) time.Duration {
 // Connected reports whether the channel has a connection, and thus a route table.
 func (c Channel) Connected() bool { return c.Local != "" }
 
-// maxGap is the longest time between two graphs that are compared. After a longer pause, the rates
-// and the times of the changes would be misleading.
-const maxGap = time.Minute
+const (
+	// linksPerSecond limits the load that polling puts on a large cluster. A report describes every
+	// channel of a node, so the size of all reports grows with the square of the number of nodes.
+	linksPerSecond = 300
+	// maxGap is how long after [Graph.NextPoll] a graph is still compared with a new graph. After a
+	// longer pause, the rates and the times of the changes would be misleading.
+	maxGap = time.Minute
+)
 
 type pair [2]foci.NodeID
 
@@ -110,7 +120,7 @@ func Build(previous *Graph, members []Member, at time.Time) *Graph {
 	slices.SortStableFunc(g.Nodes, compareNodes)
 	if previous == nil {
 		previous = new(Graph)
-	} else if at.Sub(previous.At) > maxGap {
+	} else if at.Sub(previous.NextPoll()) > maxGap {
 		previous = &Graph{Changes: previous.Changes}
 	}
 	tables := map[foci.Table]bool{}
@@ -127,6 +137,11 @@ func Build(previous *Graph, members []Member, at time.Time) *Graph {
 	}
 	g.findConditions(previous)
 	return g
+}
+
+// NextPoll returns the earliest time at which the members should be asked for new reports.
+func (g *Graph) NextPoll() time.Time {
+	return g.At.Add(time.Duration(len(g.Nodes)*len(g.Nodes)) * time.Second / linksPerSecond)
 }
 
 // compareNodes orders data nodes by their groups, and node clients after them by name.
@@ -196,7 +211,7 @@ func (g *Graph) addRelays(from *Node, previous *Graph) {
 	}
 	for _, r := range from.Report.Relays {
 		to, via := g.byID[r.Node], g.byID[r.Via]
-		if to == nil || via == nil || !g.Link(via, to).Up() {
+		if to == nil || to == from || via == nil || !g.Link(via, to).Up() {
 			continue
 		}
 		if l := g.Link(from, to); !l.Up() {

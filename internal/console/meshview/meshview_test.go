@@ -132,3 +132,76 @@ func TestNodesDoNotOverlap(t *testing.T) {
 		}
 	}
 }
+
+func TestLosingTheLastPathIsNoRecovery(t *testing.T) {
+	members := healthy(3, 3)
+	l := &members[0].Report.Links[1]
+	l.Tables[1].State, l.Classes[1] = "failed", client.ClassTable{Class: foci.Recovery, Table: 0, Failover: true}
+	g := Build(nil, members, start)
+
+	next := func(change func(members []Member)) {
+		members := healthy(3, 3)
+		cut(&members[0].Report.Links[1])
+		cut(&members[1].Report.Links[0])
+		change(members)
+		g.Changes = nil
+		g = Build(g, members, g.At.Add(time.Second))
+	}
+	next(func(m []Member) { m[0].Report.Relays = []client.RelayPath{{Node: m[1].ID, Via: m[2].ID}} })
+	expect(t, titles(g.Changes), "Table 0 failed: n1–n2", "Requests use a relay: n1–n2 via n3")
+	next(func([]Member) {}) // The relay is lost too.
+	expect(t, titles(g.Changes))
+	next(func(m []Member) { // Both nodes have restarted, and have not probed their tables yet.
+		for _, l := range []*client.LinkStatus{&m[0].Report.Links[1], &m[1].Report.Links[0]} {
+			l.State, l.Tables[0].State, l.Tables[1].State = "unknown", "unknown", "unknown"
+		}
+	})
+	expect(t, titles(g.Changes))
+	next(func(m []Member) { copy(m, healthy(3, 3)) })
+	expect(t, titles(g.Changes), "Table 0 responds again: n1–n2", "Table 1 responds again: n1–n2")
+}
+
+func TestReorderedNodesAreNoChange(t *testing.T) {
+	members := healthy(2, 2)
+	members[0].Report.Links[1].Tables[1].State = "failed"
+	g := Build(nil, members, start)
+	members[0].Groups = []foci.Group{3}
+	expect(t, titles(Build(g, members, start.Add(time.Second)).Changes))
+}
+
+func TestStoppedNodeClientIsNotCalledANode(t *testing.T) {
+	expect(t, titles(Build(nil, []Member{{Name: "gw"}}, start).Problems()), "Node client is down: gw")
+}
+
+func TestRelayToItselfIsIgnored(t *testing.T) {
+	members := healthy(2, 2)
+	members[0].Report.Relays = []client.RelayPath{{Node: members[0].ID, Via: members[1].ID}}
+	if g := Build(nil, members, start); g.Node("n2").IsRelay || g.Totals(Filter{}).Relayed != 0 {
+		t.Error("n2 relays requests from n1 to n1")
+	}
+}
+
+// TestLargeMeshHasRates uses so many members that two polls are more than maxGap apart.
+func TestLargeMeshHasRates(t *testing.T) {
+	members := healthy(2, 2)
+	for i := range 148 {
+		members = append(members, Member{ID: foci.NodeID{0, byte(i + 1)}})
+	}
+	g := Build(nil, members, start)
+	copy(members, healthy(2, 2))
+	members[0].Report.Links[1].Channels[0].BytesOut += 7500
+	if got := Build(g, members, start.Add(75*time.Second)).Totals(Filter{}).Traffic; got != 100 {
+		t.Errorf("the traffic is %v bytes per second, want 100", got)
+	}
+}
+
+// TestChannelsOfATableShareItsRTT uses a smoothed RTT that one slow ping has raised far above the median.
+func TestChannelsOfATableShareItsRTT(t *testing.T) {
+	members := healthy(2, 2)
+	s := &members[0].Report.Links[1]
+	s.Tables[0].RTT, s.Tables[1].RTT = 30*time.Millisecond, 5*time.Millisecond
+	s.Channels = append(s.Channels, client.ChannelStatus{Class: foci.Ping, State: "open", Local: "ping", RTTp50: time.Millisecond})
+	g := Build(nil, members, start)
+	l := g.Link(g.Nodes[0], g.Nodes[1])
+	expect(t, []string{l.RTT(0).String(), l.RTT(1).String()}, "1ms", "5ms")
+}

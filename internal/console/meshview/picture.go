@@ -141,7 +141,7 @@ func (g *Graph) place(radius float64) *Picture {
 	}
 	width := 72
 	for _, n := range g.Nodes {
-		width = max(width, 24+charWidth*utf8.RuneCountInString(shorten(n.Name)))
+		width = max(width, 32+charWidth*utf8.RuneCountInString(shorten(n.Name)))
 	}
 	step := 2 * math.Pi / (float64(len(g.Nodes)) + groupGap*float64(len(sections)))
 	angle := -step * float64(len(sections[0])-1) / 2

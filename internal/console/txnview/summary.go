@@ -70,9 +70,10 @@ func (f *Flow) Traced() bool { return f.Trace != 0 && (f.Trace.Noted() || f.key.
 type Summary struct {
 	At        time.Time
 	Processes []Process
-	Flows     []Flow // Flows lists the pending requests, oldest first.
-	Unlisted  int    // Unlisted counts the pending requests that Flows omits.
-	Recent    []Flow // Recent lists flows that had to wait or were resent, and are no longer pending.
+	Silent    []string // Silent names the processes that did not respond. Their requests are unknown.
+	Flows     []Flow   // Flows lists the pending requests, oldest first.
+	Unlisted  int      // Unlisted counts the pending requests that Flows omits.
+	Recent    []Flow   // Recent lists flows that had to wait or were resent, and are no longer pending.
 
 	Pending, Parked, Stalled, Resent int                // These fields count pending requests.
 	Held                             int64              // Held is the payload of the pending requests, in bytes.
@@ -86,6 +87,8 @@ func Summarize(previous *Summary, processes []Process, names Names, at time.Time
 	for i := range processes {
 		if p := &processes[i]; p.Is != nil {
 			s.add(p, names)
+		} else {
+			s.Silent = append(s.Silent, p.Name)
 		}
 	}
 	slices.SortStableFunc(s.Flows, func(a, b Flow) int { return cmp.Compare(b.Oldest, a.Oldest) })
