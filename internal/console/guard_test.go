@@ -113,6 +113,7 @@ func TestOnlyLoopbackWorksWithoutTLS(t *testing.T) {
 	for addr, allowed := range map[string]bool{
 		"127.0.0.1:0": true, "[::1]:9001": true, "localhost:9001": true,
 		":9001": false, "0.0.0.0:9001": false, "[::]:9001": false, "192.0.2.1:9001": false, "localhost.example:9001": false, "127.0.0.1": false,
+		"127.0.0.1:65536": false, "127.0.0.1:90o1": false, "127.0.0.1:": false,
 	} {
 		if err := CheckListen(addr, false); (err == nil) != allowed {
 			t.Errorf("%s: %v", addr, err)

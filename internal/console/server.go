@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -99,7 +100,10 @@ func Start(cfg Config) (*Server, error) {
 
 // CheckListen reports whether the console may listen at addr, with or without TLS.
 func CheckListen(addr string, withTLS bool) error {
-	host, _, err := net.SplitHostPort(addr)
+	host, port, err := net.SplitHostPort(addr)
+	if err == nil {
+		_, err = strconv.ParseUint(port, 10, 16)
+	}
 	if err != nil {
 		return invalidf("listen address %.80q: want host:port, such as 127.0.0.1:9001", addr)
 	}
