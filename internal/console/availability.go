@@ -56,7 +56,7 @@ func groupStates(l *layout.Snapshot, nodes []client.NodeStatus) []groupState {
 func (g *groupState) add(n *client.NodeStatus, id foci.BackendID, owner bool) {
 	if !slices.ContainsFunc(g.Nodes, func(c nodeChip) bool { return c.ID == n.ID }) {
 		state := topology.NodeState(n)
-		g.Nodes = append(g.Nodes, nodeChip{n.ID, n.Name, state, cmp.Or(map[string]string{"up": "ok", "down": "bad"}[state], "warn")})
+		g.Nodes = append(g.Nodes, nodeChip{n.ID, n.Name, state, healthState(state).Tone()})
 	}
 	if owner {
 		g.Backends++
@@ -128,12 +128,13 @@ type verdict struct {
 	Spare             int // Spare is how many more groups may fail before some writes fail.
 }
 
-// verdictOf returns the verdict for the set of groups that is closest to losing its quorum.
+// verdictOf describes a set of groups that refuses all writes, or else the set that is closest to losing
+// its quorum.
 func verdictOf(sets []quorumState) verdict {
 	worst, allRefuse := &sets[0], true
 	for i := range sets {
 		q := &sets[i]
-		if q.Spare() < worst.Spare() {
+		if q.refuses() && !worst.refuses() || q.refuses() == worst.refuses() && q.Spare() < worst.Spare() {
 			worst = q
 		}
 		allRefuse = allRefuse && q.refuses()

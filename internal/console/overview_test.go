@@ -81,6 +81,28 @@ func TestDisksThatRefuseWritesDoNotCount(t *testing.T) {
 	}
 }
 
+// The set with the fewest healthy groups is not always the set that has lost its quorum.
+func TestVerdictNamesBucketsThatRefuseAllWrites(t *testing.T) {
+	t.Parallel()
+	v := verdictOf([]quorumState{
+		{Groups: []foci.Group{1, 2, 3}, Quorum: 2, Partial: 3},
+		{Groups: []foci.Group{4}, Buckets: []string{"single"}, Quorum: 1},
+	})
+	if v.Title != "Some buckets cannot accept writes" || !strings.Contains(v.Text, "bucket single: 0 of 1") {
+		t.Errorf("verdict %+v", v)
+	}
+}
+
+func TestGroupsShowNodesAsTheNodesPageDoes(t *testing.T) {
+	t.Parallel()
+	for tone, report := range map[string]*client.NodeReport{"ok": {}, "info": {Moves: []client.MoveReport{{}}}, "warn": {NotVoting: "clock"}, "bad": {DirHung: "hung"}} {
+		var g groupState
+		if g.add(&client.NodeStatus{Up: true, Node: report}, foci.BackendID{1}, true); g.Nodes[0].Tone != tone {
+			t.Errorf("%+v, want the tone %s", g.Nodes[0], tone)
+		}
+	}
+}
+
 func TestLateTimeoutDoesNotReplaceANewerReport(t *testing.T) {
 	t.Parallel()
 	w := nodeWatch{known: map[foci.NodeID]watched{}}
