@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/localcluster"
@@ -58,7 +60,7 @@ address that the certificate lists.
 			if certFile != "" {
 				cert, err := loadKeyPair(certFile, keyFile)
 				if err != nil {
-					return err
+					return foci.Errorf(foci.Invalid, "--tls-cert %s and --tls-key %s: %w", certFile, keyFile, err)
 				}
 				cfg.Certificate = &cert
 			}
@@ -93,6 +95,7 @@ func (a *app) console(ctx context.Context, r *remoteFlags, cfg console.Config, a
 	if err != nil {
 		return err
 	}
+	a.warnOfExposedLink()
 	if err = a.print(consoleEvent{"ready", s.URL()}, func() error { return a.line("Console: %s", s.URL()) }); err == nil {
 		select {
 		case <-ctx.Done():
@@ -100,6 +103,21 @@ func (a *app) console(ctx context.Context, r *remoteFlags, cfg console.Config, a
 		}
 	}
 	return errors.Join(err, s.Close())
+}
+
+// warnOfExposedLink warns if the console's link is about to be written to a file that all users of the
+// machine can access.
+func (a *app) warnOfExposedLink() {
+	f, ok := a.stdout.(*os.File)
+	if !ok {
+		return
+	}
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return
+	}
+	if exposure, _ := files.Exposed(f, "FILE"); exposure != nil { // The console also runs if the check fails.
+		a.message("other users can read the output file (%s), and the console's link in that file grants access to the cluster (%s)", exposure.Detail, exposure.Fix)
+	}
 }
 
 // startConsole starts a console for a client that uses the given credential file. With anyPort, it

@@ -2,13 +2,21 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
+	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,45 +25,94 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-func TestConsoleCommand(t *testing.T) {
-	c := startNodes(t, 2, nil)
-	if err := c.Stop(0); err != nil {
-		t.Fatal(err)
-	}
+// runConsole runs foci console at a free port, and returns its link. stop interrupts the command, and
+// checks its exit status.
+func runConsole(t *testing.T, args ...string) (link string, stop func()) {
+	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
 	output, stdout := io.Pipe()
 	status := make(chan int, 1)
 	go func() {
 		defer stdout.Close()
-		status <- run(ctx, &app{stdout: stdout, stderr: t.Output()}, []string{"console", "--json", "--listen", "127.0.0.1:0", "-R", c.Addrs[0], "-R", c.Addrs[1]})
+		status <- run(ctx, &app{stdout: stdout, stderr: t.Output()}, append([]string{"console", "--json", "--listen", "127.0.0.1:0"}, args...))
 	}()
+	stop = sync.OnceFunc(func() {
+		interrupt()
+		if got := testwait.Receive(t, time.Minute, "the exit", status); got != statusDone {
+			t.Errorf("exit status %d", got)
+		}
+	})
+	t.Cleanup(stop)
 	var ready consoleEvent
 	if err := json.NewDecoder(output).Decode(&ready); err != nil || ready.Event != "ready" {
 		t.Fatal(ready, err)
 	}
+	return ready.URL, stop
+}
+
+// awaitOverview opens the link until the overview contains text.
+func awaitOverview(t *testing.T, link string, trust *tls.Config, text string) {
+	t.Helper()
 	jar, _ := cookiejar.New(nil)
-	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
-	testwait.True(t, time.Minute, "the overview with a node down", func() bool {
-		resp, err := browser.Get(ready.URL)
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trust}}
+	testwait.True(t, time.Minute, "an overview with "+text, func() bool {
+		resp, err := browser.Get(link)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
 		page, _ := io.ReadAll(resp.Body)
-		return strings.Contains(string(page), "1 of 2 nodes up")
+		return strings.Contains(string(page), text)
 	})
+}
+
+func TestConsoleCommand(t *testing.T) {
+	c := startNodes(t, 2, nil)
+	if err := c.Stop(0); err != nil {
+		t.Fatal(err)
+	}
+	link, stop := runConsole(t, "-R", c.Addrs[0], "-R", c.Addrs[1])
+	awaitOverview(t, link, nil, "1 of 2 nodes up")
 	// Browsers open connections ahead of time. The shutdown waits for such a connection, but not forever.
-	link, _ := url.Parse(ready.URL)
-	unused, err := net.Dial("tcp", link.Host)
+	parsed, _ := url.Parse(link)
+	unused, err := net.Dial("tcp", parsed.Host)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unused.Close()
-	interrupt()
-	if got := testwait.Receive(t, time.Minute, "the exit", status); got != statusDone {
-		t.Errorf("exit status %d", got)
+	stop()
+}
+
+// writeLoopbackKeyPair writes a certificate for 127.0.0.1 and its key. It returns the configuration of a
+// client that trusts the certificate.
+func writeLoopbackKeyPair(t *testing.T, certFile, keyFile string) *tls.Config {
+	t.Helper()
+	lender := httptest.NewTLSServer(nil)
+	defer lender.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
+	if err = errors.Join(err,
+		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600),
+		os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}), 0o600),
+	); err != nil {
+		t.Fatal(err)
 	}
+	roots := x509.NewCertPool()
+	roots.AddCert(lender.Certificate())
+	return &tls.Config{RootCAs: roots}
+}
+
+func TestConsoleWithTLSFiles(t *testing.T) {
+	c := startNodes(t, 1, nil)
+	cert, key := filepath.Join(t.TempDir(), "console.pem"), filepath.Join(t.TempDir(), "console.key")
+	trust := writeLoopbackKeyPair(t, cert, key)
+	if status, _, stderr := fociCommand(t, "console", "--tls-cert", key, "--tls-key", cert); status == statusDone || !strings.Contains(stderr, key) {
+		t.Errorf("swapped files: status %d: %s", status, stderr)
+	}
+	link, _ := runConsole(t, "-R", c.Addrs[0], "--tls-cert", cert, "--tls-key", key)
+	if !strings.HasPrefix(link, "https://127.0.0.1:") {
+		t.Fatalf("the link is %s", link)
+	}
+	awaitOverview(t, link, trust, "1 node up")
 }
 
 func TestConsoleOnATakenPort(t *testing.T) {
@@ -86,9 +143,10 @@ func TestConsoleOnATakenPort(t *testing.T) {
 func TestConsoleUsage(t *testing.T) {
 	withoutContexts(t)
 	for args, want := range map[string]string{
-		"console --listen 0.0.0.0:0": "needs TLS",
-		"console --listen 9001":      "want host:port",
-		"console --tls-cert a.pem":   "must be given together",
+		"console --listen 0.0.0.0:0":      "needs TLS",
+		"console --listen 9001":           "want host:port",
+		"console --tls-cert a.pem":        "must be given together",
+		"console --listen 127.0.0.1:90o1": "want host:port",
 	} {
 		if status, _, stderr := fociCommand(t, strings.Fields(args)...); status != statusUsage || !strings.Contains(stderr, want) {
 			t.Errorf("foci %s: status %d: %s", args, status, stderr)

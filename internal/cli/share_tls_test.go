@@ -1,12 +1,9 @@
 package cli
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -25,17 +22,12 @@ func TestShareWithASeparateCAOverHTTPS(t *testing.T) {
 	t.Setenv("FOCI_REMOTE", addr)
 	t.Setenv("FOCI_CREDENTIAL", "a/admin.credential")
 
-	lender := httptest.NewTLSServer(nil) // It provides a certificate for 127.0.0.1, and a client that trusts it.
-	defer lender.Close()
-	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
-	c.check(err)
-	c.write("a/s3.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
-	c.write("a/s3.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw})))
+	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: writeLoopbackKeyPair(t, "a/s3.pem", "a/s3.key")}}
 	download := func(url string) string {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		c.check(err)
 		r.Close = true
-		res, err := lender.Client().Do(r)
+		res, err := browser.Do(r)
 		c.check(err)
 		defer res.Body.Close()
 		body, err := io.ReadAll(res.Body)

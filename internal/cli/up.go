@@ -220,6 +220,9 @@ func (a *app) printReady(l *localcluster.Spec, e localcluster.Event, link string
 	case e.ContextErr != nil:
 		a.message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.ContextErr, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
 	}
+	if link != "" {
+		a.warnOfExposedLink()
+	}
 	access := s3Of(l, e.Nodes)
 	return a.print(readyEvent{e.Kind, e.Nodes, e.Context, access, link}, func() error {
 		rows := make([][]string, len(e.Nodes))
