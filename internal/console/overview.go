@@ -50,6 +50,9 @@ func (s *Server) overview(ctx context.Context, space *source[client.Space]) *ove
 	}
 	o.Health, o.Groups = healthOf(nodes.Value), groupStates(l, nodes.Value)
 	o.Verdict = verdictOf(quorumStates(l, o.Groups))
+	if !slices.ContainsFunc(append([]string{""}, s.rights.Named()...), func(bucket string) bool { return s.rights.Allows(rights.Write, bucket) }) {
+		o.Verdict.Text += " Your credential cannot write to any bucket."
+	}
 	o.Objects, o.Bytes = currentObjects(nodes.Value)
 	o.Space, o.Diagnosis, o.Charts = space.get(ctx), s.diagnose(ctx, nodes.Value), charts(s.monitor.history.all())
 	return o

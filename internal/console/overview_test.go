@@ -56,7 +56,8 @@ func TestOverviewJudgesBucketsWithTheirOwnGroups(t *testing.T) {
 	if err := admin.CreateBucket(t.Context(), "single", client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
 		t.Fatal(err)
 	}
-	f.await(t, "/", "bucket single: 1 of 1", "<strong>0</strong> more groups may fail")
+	f.await(t, "/", "bucket single: 1 of 1", "<strong>0</strong> more groups may fail", "Your credential cannot write")
+	c.console(t, "*=r,docs=w").await(t, "/", "The cluster accepts writes").wantNot(t, "Your credential cannot write")
 	if err := c.Stop(2); err != nil {
 		t.Fatal(err)
 	}
