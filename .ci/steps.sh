@@ -26,6 +26,36 @@ step() {
   fi
 }
 
+# aside FUNCTION runs steps in the background at the lowest priority, so that they use the processor
+# while other tests wait. Such steps must not depend on timing or change the tree. Only one function
+# can run at a time.
+aside() {
+  aside_log=$(mktemp)
+  set -m # The job gets its own process group, so that the trap can end all of its processes.
+  (renice -n 19 -p "$BASHPID" >/dev/null && "$1") >"$aside_log" 2>&1 </dev/null &
+  aside_job=$!
+  set +m
+  trap 'kill -- "-$aside_job" 2>/dev/null; rm -f "$aside_log"' EXIT
+}
+
+# joined waits for the steps that aside started, prints their output and returns their status.
+joined() {
+  local status=0
+  wait "$aside_job" || status=$?
+  trap - EXIT
+  cat "$aside_log"
+  rm -f "$aside_log"
+  return $status
+}
+
+# precompiled fills the build cache for the steps race and mutants.
+precompiled() {
+  if command -v "${CC:-gcc}" >/dev/null; then
+    CGO_ENABLED=1 go list -export -test -race -tags invariants,poison "${concurrent[@]}" >/dev/null || return 1
+  fi
+  go list -export -test -tags mutants ./internal/{core/...,cluster/peer,node,storage/store,transport/mesh} >/dev/null
+}
+
 # formatted prints files that gofumpt would change, and fails if there are any.
 formatted() {
   local out
@@ -63,6 +93,10 @@ build_for() {
   GOOS=$1 GOARCH=$2 go build "${@:3}" && GOOS=$1 GOARCH=$2 go -C blobfoci build ./...
 }
 
+# These packages run under the race detector. The slowest is first, so that the others run in parallel with it.
+concurrent=(./client/... ./internal/storage/... ./internal/transport/... ./internal/base/...
+  ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/filesys/... ./internal/core/txn/...)
+
 # raced runs the tests of concurrent packages under the race detector. The detector needs cgo, so
 # raced prints a notice and succeeds if there is no C compiler. The build tags also enable the
 # invariant checks of the state machines and overwrite freed buffers.
@@ -71,10 +105,6 @@ raced() {
     echo "no C compiler: the race detector is skipped" >&2
     return 0
   fi
-  local found
-  # List the slowest package first, so that the others run in parallel with it. A missing package
-  # causes a warning, not an error.
-  found=$(go list ./client/... ./internal/storage/... ./internal/transport/... ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/filesys/... ./internal/core/txn/... 2>/dev/null)
   # Skip tests that iterate over crash points, wait for seconds or measure memory. They also run without the
   # detector.
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison|ManyVersionsOfOneKey'
@@ -83,8 +113,7 @@ raced() {
   [ "${1:-}" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
   # The same applies to these tests, which take 10 to 30 s each under the detector.
   [ "${1:-}" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
-  # shellcheck disable=SC2086
-  CGO_ENABLED=1 go test -race -short -timeout 15m -tags invariants,poison -skip "$skip" $found
+  CGO_ENABLED=1 go test -race -short -timeout 15m -tags invariants,poison -skip "$skip" "${concurrent[@]}"
 }
 
 # fuzzed SECONDS [N] runs the fuzz targets in sequence and divides SECONDS among them, so that adding
