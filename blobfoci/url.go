@@ -12,8 +12,8 @@ import (
 )
 
 // Scheme is the scheme of URLs that this package opens: foci://BUCKET?remote=R. The parameter
-// remote is required and may be repeated. The parameters cluster, credential (a file path) and
-// timeout are optional; if one is repeated, its first value is used.
+// remote is required and may be repeated. The parameters cluster, credential (a file path),
+// timeout and forward (auto, always or never) are optional; if one is repeated, its first value is used.
 const Scheme = "foci"
 
 func init() { blob.DefaultURLMux().RegisterBucket(Scheme, opener{}) }
@@ -39,6 +39,10 @@ func (opener) OpenBucketURL(ctx context.Context, u *url.URL) (*blob.Bucket, erro
 				return nil, foci.Errorf(foci.Invalid, "open bucket %v: timeout %q: want a duration such as 30s", u, value)
 			}
 			cfg.Timeout = d
+		case "forward":
+			if err := cfg.Forward.UnmarshalText([]byte(value)); err != nil {
+				return nil, foci.Errorf(foci.Invalid, "open bucket %v: %w", u, err)
+			}
 		default:
 			return nil, foci.Errorf(foci.Invalid, "open bucket %v: unknown parameter %q", u, key)
 		}

@@ -45,6 +45,10 @@ type Config struct {
 	// write makes progress. It also restarts while a write is queued behind other writes that make
 	// progress.
 	Timeout time.Duration
+	// Forward selects whether the client sends the content of a write to each replica, or once to a
+	// replica that forwards it to the others. The default, [foci.ForwardAuto], forwards large content
+	// unless the replicas are reached over loopback.
+	Forward foci.Forwarding
 	// Pending is the maximum number of pending operations. Further operations fail with Busy
 	// (backpressure). The default is 65,536.
 	Pending int
@@ -102,7 +106,7 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	c.fixedTimeout = cfg.Timeout != 0
 	pc.Mesh.Cluster = cfg.Cluster
 	pc.Tables, pc.Layout, pc.Stall, pc.Resends, pc.Logger = cfg.Tables, c.layout, cfg.Stall, cfg.Resends, cfg.Logger
-	pc.MaxOps, pc.MaxHeld = cfg.Pending, cfg.MaxHeld
+	pc.MaxOps, pc.MaxHeld, pc.Forward = cfg.Pending, cfg.MaxHeld, cfg.Forward
 	for _, r := range cfg.Remotes {
 		seed, err := route.ParseRemote(r)
 		if err != nil {
@@ -150,6 +154,8 @@ func (c *Config) validate() error {
 		return foci.Errorf(foci.Invalid, "stall %v: want at least %v, or 0 for the default of 2s", c.Stall, minStall)
 	case c.Pending < 0 || c.MaxHeld < 0:
 		return foci.Errorf(foci.Invalid, "pending %d, max held %d: want more than 0, or 0 for the default", c.Pending, c.MaxHeld)
+	case c.Forward > foci.ForwardNever:
+		return foci.Errorf(foci.Invalid, "forwarding mode %d: want foci.ForwardAuto, foci.ForwardAlways or foci.ForwardNever", c.Forward)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ In /etc/fstab, use the type foci:
 
 The options there are ro, allow_other, nosuid, nodev, noexec and foci_context, and these flags with
 underscores: attr_timeout, cache_size, max_dirty, metrics, metrics_token, log, remote, cluster,
-credential, tables, sniff, timeout, stall and resends.`
+credential, tables, sniff, timeout, stall, resends and forward.`
 
 func mountCommand(a *app) *cobra.Command {
 	m := &mountFlags{remote: remoteFlags{timeoutPerOperation: true}, cacheSize: volume.DefaultCacheBytes}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,6 +32,7 @@ type remoteFlags struct {
 	timeout    time.Duration
 	stall      time.Duration
 	resends    int
+	forward    string
 	ask        string
 	encrypt    encryptFlag
 	traced     bool
@@ -81,6 +83,8 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	f.DurationVar(&r.timeout, "timeout", defaultTimeout, timeout)
 	f.DurationVar(&r.stall, "stall", defaultStall, "time to wait for a response before resending a request; the wait doubles with each resend, up to 8 times this value")
 	f.IntVar(&r.resends, "resends", defaultResends, "number of times to resend a request that gets no response; 0 disables resends")
+	f.StringVar(&r.forward, "forward", "", "whether to send content once, to a replica that forwards it to the others: always, never, or auto, which forwards large content except over loopback (default: $FOCI_FORWARD, or auto)")
+	_ = c.RegisterFlagCompletionFunc("forward", cobra.FixedCompletions([]string{"auto", "always", "never"}, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // withCommandTimeout wraps a command's RunE. An explicit --timeout limits the whole command,
@@ -169,6 +173,10 @@ func (r *remoteFlags) config() (client.Config, error) {
 	if resends == 0 {
 		resends = -1 // In client.Config, 0 selects the default and -1 disables resends.
 	}
+	forward, err := r.forwarding()
+	if err != nil {
+		return client.Config{}, err
+	}
 	t, err := r.target()
 	if err != nil {
 		return client.Config{}, err
@@ -177,7 +185,22 @@ func (r *remoteFlags) config() (client.Config, error) {
 	if err != nil {
 		return client.Config{}, err
 	}
-	return client.Config{Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential, Timeout: r.operationTimeout(), Stall: r.stall, Resends: resends, Stay: !r.sniff}, nil
+	return client.Config{
+		Remotes: append(t.Remotes, t.Members...), Tables: tables, Cluster: t.Cluster, Credential: t.Credential,
+		Timeout: r.operationTimeout(), Stall: r.stall, Resends: resends, Stay: !r.sniff, Forward: forward,
+	}, nil
+}
+
+// forwarding returns the mode that --forward selects, or else $FOCI_FORWARD.
+func (r *remoteFlags) forwarding() (mode foci.Forwarding, err error) {
+	source, text := "--forward", r.forward
+	if text == "" {
+		source, text = "FOCI_FORWARD", os.Getenv("FOCI_FORWARD")
+	}
+	if text != "" && mode.UnmarshalText([]byte(text)) != nil {
+		return mode, usagef("%s %.80q: want auto, always or never", source, text)
+	}
+	return mode, nil
 }
 
 // parseTables parses the value of --tables.

@@ -59,6 +59,8 @@ type Config struct {
 	Resends int
 	// Deadline is the timeout of one repair. Zero means 30 s.
 	Deadline time.Duration
+	// Forward selects whether the node's S3 gateway sends a payload once, to a replica that forwards it.
+	Forward foci.Forwarding
 
 	// HungAfter is how long an I/O call may be in flight on a disk that shows no progress, before
 	// the disk is taken out of service. Zero means 10 s.

@@ -121,7 +121,7 @@ func (n *Node) serve() error {
 			Now: n.cfg.Now, Audit: n.cfg.Audit,
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.loadPeers(), Remember: n.savePeers, Layout: &n.layout, Logger: n.log,
-		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld,
+		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld, Forward: n.cfg.Forward,
 		Handlers: n.handlers(), Host: peerHost{n}, Traces: &n.traces, Adopted: n.layouts.adopt,
 	}
 	for _, b := range n.binds {

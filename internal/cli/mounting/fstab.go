@@ -15,7 +15,7 @@ import (
 // has a prefix because mount(8) takes context= for an SELinux option, and does not pass it on.
 var valueOptions = map[string]string{
 	"foci_context": "context", "remote": "remote", "cluster": "cluster", "credential": "credential", "tables": "tables",
-	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends",
+	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends", "forward": "forward",
 	"attr_timeout": "attr-timeout", "cache_size": "cache-size", "max_dirty": "max-dirty",
 	"metrics": "metrics", "metrics_token": "metrics-token", "log": "log",
 }

@@ -108,7 +108,7 @@ type Node struct {
 	Mesh    Mesh    `toml:"mesh,omitempty"`
 	Classes Classes `toml:"class,omitempty"`
 
-	// Txn configures the node's own transactions, which repair writes that other replicas missed.
+	// Txn configures the node's own transactions: its repairs, and the writes of its S3 gateway.
 	Txn Txn `toml:"txn,omitempty"`
 
 	// Disk configures the detection of hung disks.
@@ -201,6 +201,11 @@ type Txn struct {
 
 	// Deadline is the total time limit of one transaction, at most 24h. The default is 30s.
 	Deadline Duration `toml:"deadline,omitempty"`
+
+	// Forward selects whether the S3 gateway sends the content of a write to each replica ("never"), or
+	// once to a replica that forwards it ("always"). The default, "auto", forwards large content unless
+	// the replicas are reached over loopback. A node that holds a replica itself sends directly.
+	Forward foci.Forwarding `toml:"forward,omitempty"`
 }
 
 // Duration is a duration that the configuration file gives as text, such as "1.5s".

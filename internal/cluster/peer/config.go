@@ -60,6 +60,8 @@ type Config struct {
 	MaxHeld int64         // maximum payload bytes held by running operations; 0 = 256 MiB
 	Linger  time.Duration // how long replica requests continue after the caller has its result; 0 = 2 s
 
+	Forward foci.Forwarding // whether a payload is sent once, to a replica that forwards it
+
 	Logger *slog.Logger // nil = silent
 }
 
