@@ -50,12 +50,15 @@ func TestRsync(t *testing.T) {
 	m := startCluster(t).mount()
 	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/cmd", "."))
 	trees := map[string]string{"go": goSource, "kinds": everyKindOfFile(t)}
+	// By default, rsync does not set the time of a directory, symlink or special file if the time is
+	// already right in whole seconds. That is the case for a source created in the same second.
+	const nanoseconds = "--modify-window=-1"
 	for name, source := range trees {
-		run(t, m.Dir, "rsync", "-aHX", source+"/", m.path(name))
+		run(t, m.Dir, "rsync", "-aHX", nanoseconds, source+"/", m.path(name))
 	}
 	m.remount()
 	for name, source := range trees {
-		differences := run(t, m.Dir, "rsync", "-aHX", "--dry-run", "--checksum", "--delete", "--itemize-changes", "--modify-window=-1", source+"/", m.path(name))
+		differences := run(t, m.Dir, "rsync", "-aHX", "--dry-run", "--checksum", "--delete", "--itemize-changes", nanoseconds, source+"/", m.path(name))
 		if differences != "" {
 			t.Errorf("the copy of %s differs:\n%s", source, tail(differences, 4<<10))
 		}
