@@ -15,8 +15,11 @@ import { promisify } from "node:util";
 
 const exec = promisify(execFile);
 
-/** The first port to try. It is below the range from which the kernel assigns ports. */
-const firstPort = 24500;
+/**
+ * The first port to try. The ports lie below the range of the Go tests (internal/testing/testports), which
+ * could otherwise take the port of a killed node, and below the range from which the kernel assigns ports.
+ */
+const firstPort = 9700;
 
 export class Cluster {
   /** The temporary directory for the binary, the nodes and the contexts. */
