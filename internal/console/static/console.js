@@ -24,6 +24,11 @@ function parse(html) {
   return template.content;
 }
 
+/** @param {Node} node */
+function isBlank(node) {
+  return node instanceof Text && node.data.trim() === "";
+}
+
 /**
  * Changes the children of target to match those of source. Unchanged nodes stay in place, so they keep
  * their focus, selection and scroll position. Elements with an id are matched by that id.
@@ -37,12 +42,17 @@ function morph(target, source) {
   const byID = new Map([...target.children].map((child) => [id(child), child]));
   let next = target.firstChild;
   for (const fresh of [...source.childNodes]) {
-    while (next && id(next) && !wanted.has(id(next))) {
+    const match = id(fresh) ? byID.get(id(fresh)) : undefined;
+    // Moving or replacing an element loses its focus, so remove the obsolete nodes in front of it instead.
+    /** @param {Node} node */
+    const obsolete = (node) =>
+      id(node) ? !wanted.has(id(node)) : match !== undefined || (fresh instanceof Element && isBlank(node));
+    while (next && obsolete(next)) {
       const gone = next;
       next = next.nextSibling;
       gone.remove();
     }
-    const old = id(fresh) ? byID.get(id(fresh)) : next && !id(next) ? next : null;
+    const old = id(fresh) ? match : next && !id(next) ? next : null;
     byID.delete(id(fresh));
     if (!old || old.nodeName !== fresh.nodeName) {
       target.insertBefore(fresh, next);

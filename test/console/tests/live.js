@@ -64,6 +64,36 @@ browserTest("a killed node is marked within 5 s, and then returns", async (open)
   assert.ok(await link.evaluate((a) => a === document.activeElement), "an update or a reload has moved the focus");
 });
 
+browserTest("an update that adds or removes a sibling keeps the focus", async (open) => {
+  const { page } = await open();
+  let html = "";
+  await page.route(/\/live\?/, (route) => {
+    const body = `data: ${JSON.stringify({ "health-badge": html })}\n\nevent: yield\ndata:\n\n`;
+    return route.fulfill({ contentType: "text/event-stream", body });
+  });
+  let updates = 0;
+  /** @param {string[]} elements */
+  const show = async (...elements) => {
+    const mark = `update ${++updates}`;
+    html = `\n${elements.join("\n")}\n<i>${mark}</i>`;
+    await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange"))); // The page subscribes again.
+    await health(page, mark).waitFor();
+  };
+  for (const [sibling, button] of [
+    ['<b id="sibling">sibling</b>', '<button id="kept">kept</button>'],
+    ['<b id="sibling">sibling</b>', "<button>kept</button>"],
+    ["<b>sibling</b>", '<button id="kept">kept</button>'],
+  ]) {
+    await show(sibling, button);
+    await health(page, "kept").focus();
+    for (const elements of [[button], [sibling, button]]) {
+      await show(...elements);
+      assert.equal(await page.locator("[data-live=health-badge]").innerHTML(), html);
+      assert.equal(await page.locator("button:focus").count(), 1, `the focus is lost in ${elements} (${sibling})`);
+    }
+  }
+});
+
 browserTest("the mesh marks a killed node, and keeps the selected link", async (open) => {
   const visit = await open();
   const { page } = visit;
