@@ -183,14 +183,16 @@ func testBadObjectAddresses(t *testing.T, _ *testCluster, f *fixture) {
 	f.get(t, "/buckets/browse?bucket=mistyped").want(t, http.StatusOK, "does not exist yet")
 }
 
-// putObjects puts n objects concurrently.
+// putObjects puts n objects concurrently. Puts to the same key run one at a time, and the wait counts
+// against their timeout, so the timeout must cover all n puts.
 func (f *fixture) putObjects(t testing.TB, n int, content string, name func(i int) objectRef) {
 	t.Helper()
+	s := f.session.With(client.SessionOptions{Timeout: 3 * patience})
 	var g errgroup.Group
 	g.SetLimit(256)
 	for i := range n {
 		g.Go(func() error {
-			_, err := f.session.Put(t.Context(), name(i).Name, strings.NewReader(content), int64(len(content)), client.PutOptions{})
+			_, err := s.Put(t.Context(), name(i).Name, strings.NewReader(content), int64(len(content)), client.PutOptions{})
 			return err
 		})
 	}
