@@ -1,6 +1,7 @@
 package fs
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,10 @@ import (
 
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
+
+// openSegmentSlack is the space that the open segment of an idle node may use without holding any
+// content. The node seals the segment only if it has 1 MiB of garbage, and pads it with up to 1 MiB of zeros.
+const openSegmentSlack = 2 << 20
 
 // TestSpaceReturns deletes all files and waits until the nodes' disks are nearly empty again. The
 // mount must empty the trash by itself; foci gc only spares the wait for the nodes' compaction.
@@ -34,8 +39,14 @@ func TestSpaceReturns(t *testing.T) {
 		t.Fatalf("the nodes use only %d bytes", filled)
 	}
 	removeEntries(t, m.Dir)
+	const bookkeeping = 256 << 10 // tombstones and index files of one node
+	limit := empty + int64(len(c.Nodes))*(openSegmentSlack+bookkeeping)
 	took := testwait.Until(t, patience, "the space returns", func() error {
-		if c.foci("gc"); c.diskUse() > empty+(filled-empty)/50 {
+		// The slack could hide small files, so count the stored bytes too. The superblock, the root
+		// directory and the mount's session remain.
+		var stored struct{ Bytes int64 }
+		must(t, json.Unmarshal([]byte(c.foci("fs", "stat", "--json", "home")), &stored))
+		if c.foci("gc"); stored.Bytes == 0 || stored.Bytes > 1<<10 || c.diskUse() > limit {
 			return fmt.Errorf("the nodes use %d bytes, and used %d before the files were written:\n%s", c.diskUse(), empty, c.foci("fs", "stat", "home"))
 		}
 		return nil
