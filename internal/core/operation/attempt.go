@@ -23,7 +23,11 @@ type Attempt struct {
 	Msg    codec.Message
 	Body   []byte
 	Reread bool // Body is nil, and the shell must read the operation's payload as the body
-	Ref    any  // for the shell's use
+	// Ticket is set if the payload is forwarded. The attempt with the body announces Copies copy
+	// requests, which have the same Ticket. See [Attempt.IsCopy].
+	Copies uint8
+	Ticket uint64
+	Ref    any // for the shell's use
 
 	request   *request
 	canceled  bool
@@ -45,9 +49,11 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	}
 	a.Op, a.request, a.Number, a.Peer, a.Relay, a.Avoid = l.op, l, e.Attempt, e.Peer, e.Relay, e.Avoid
 	a.Method, a.Msg, a.place = l.method, l.msg, -1
+	a.Ticket, a.Copies = e.Ticket, e.Copies
 	switch s, ok := l.msg.(*wire.Store); {
 	case e.Do == txn.Ask:
 		a.Method, a.Msg = wire.MethodHave, l.have()
+	case a.IsCopy():
 	case l.rereads():
 		a.Reread = true
 	case ok:
@@ -60,12 +66,18 @@ func (m *Machine) send(l *request, e *txn.Effect) {
 	m.cancelEarlier(l)
 	l.open = append(l.open, a)
 	l.op.openAttempts++
+	if l.op.answered && l.first.IsCopy() && a.Number <= fallbackAttempts {
+		l.op.progress = true
+	}
 	if l.long {
 		if l.op.answered && a.Number == 1 { // the request left the send window after the caller got its result
 			l.op.progress = true
 		}
 		a.sent, a.last = m.now, m.now
 		m.long.add(a)
+		if a.Copies > 0 {
+			m.long.lookWithin(m.patience(l.op))
+		}
 	}
 	m.out = append(m.out, Effect{Do: Send, Attempt: a})
 }

@@ -42,6 +42,13 @@
 // An operation ends at its deadline. An operation that stores a long payload may also have a
 // [ProgressTimeout], which starts over while enough replicas make progress.
 //
+// # Forwarding
+//
+// If [txn.Config] enables forwarding, the requests that store one payload share one transmission of
+// it. The shell sends an attempt that has a Ticket as the body of an upload, or as a copy request
+// if [Attempt.IsCopy] reports true. It reports the outcome of a copy request like that of a relayed
+// request.
+//
 // # The outcome of an attempt
 //
 // A link reports one of four outcomes for each attempt ([txn.AttemptOutcome]): not sent, refused, lost or

@@ -129,7 +129,7 @@ func (m *Machine) expire(o *Operation) {
 // already returned its result.
 func (m *Machine) woken(o *Operation) {
 	if o.answered {
-		if (o.progress || m.Queued(o)) && m.now < o.lingerUntil && !m.closing && !mutant.On(mutant.SlowIsMissed) {
+		if (o.progress || m.awaitsTurn(o)) && m.now < o.lingerUntil && !m.closing && !mutant.On(mutant.SlowIsMissed) {
 			o.progress = false
 			m.wakes.set(o, m.now+m.cfg.Linger)
 			return
@@ -189,12 +189,6 @@ func (o *Operation) forget(l *request) {
 		o.requests[last] = nil
 		o.requests = o.requests[:last]
 	}
-}
-
-// Queued reports whether a request of the operation waits for its turn to be sent, and so
-// still needs the payload.
-func (m *Machine) Queued(o *Operation) bool {
-	return slices.ContainsFunc(o.requests, func(l *request) bool { return m.txns.Queued(l.id) })
 }
 
 // Answered reports whether the Answer effect of the operation was emitted.

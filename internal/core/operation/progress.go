@@ -18,10 +18,15 @@ type watch struct {
 	stall  time.Duration // the smallest Op.Stall of the attempts' operations; 0 if none sets it
 }
 
-func (w *watch) add(a *Attempt) {
-	if s := a.Op.Stall; s > 0 && (w.stall == 0 || s < w.stall) {
-		w.stall = s
+// lookWithin records that a watched attempt stalls after the given time, unless that time is 0.
+func (w *watch) lookWithin(stall time.Duration) {
+	if stall > 0 && (w.stall == 0 || stall < w.stall) {
+		w.stall = stall
 	}
+}
+
+func (w *watch) add(a *Attempt) {
+	w.lookWithin(a.Op.Stall)
 	a.place = len(w.all)
 	w.all = append(w.all, a)
 }
@@ -90,10 +95,20 @@ const queueStalls = 8
 // counts as making progress for a limited time. A version query never gets that allowance, because
 // its response is usually small.
 func (m *Machine) Progress(now time.Duration, a *Attempt, ownBytes, aheadBytes int64) {
+	if a.IsCopy() { // the count grows while the forwarder works on the copy, and is not a number of bytes
+		if ownBytes != a.moved {
+			m.txns.Progress(now, a.request.id, a.Number)
+		}
+		a.moved = ownBytes
+		return
+	}
 	stall := cmp.Or(a.Op.Stall, m.cfg.Txn.Stall)
 	if ownBytes != a.moved {
 		a.last = now
 		a.Op.arrives = true
+		if a.request.transfers() {
+			m.txns.Uploaded(now, a.request.id, ownBytes-a.moved, ownBytes)
+		}
 		if a.request.transfers() && now-a.sent >= quickRefusal {
 			m.txns.Advanced(now, a.request.id)
 		}

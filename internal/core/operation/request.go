@@ -39,29 +39,39 @@ const maxShortBody = 64 << 10
 // ask submits the quorum machine's requests to the transaction machine.
 func (m *Machine) ask(o *Operation, asks []quorum.Ask) {
 	var batch []request
-	for i := range asks {
+	for len(asks) > 0 {
+		if n := m.sharing(o, asks); n > 1 {
+			m.askShared(o, asks[:n])
+			asks = asks[n:]
+			continue
+		}
 		if len(batch) == 0 {
-			batch = make([]request, min(len(asks)-i, requestsPerAlloc))
+			batch = make([]request, min(len(asks), requestsPerAlloc))
 		}
 		l := &batch[0]
-		batch = batch[1:]
-		target := l.init(o, &asks[i])
-		if l.transfers() {
-			o.acks = 0
-		}
-		deadline := o.Deadline
-		if l.hint {
-			deadline = m.now + HintPatience
-		}
-		o.requests = append(o.requests, l)
 		var err error
-		m.work, l.id, err = m.txns.Submit(m.work, m.now, txn.ReplicaRequest{
-			Target: target, Class: o.Class, Mutation: l.mutation, CanAsk: l.mutation,
-			Size: int(l.size), Reread: l.rereads(), Deadline: deadline, Stall: o.Stall, Resends: o.Resends, Ref: l,
-		})
+		m.work, l.id, err = m.txns.Submit(m.work, m.now, m.open(o, l, &asks[0]))
 		if err != nil {
 			m.work = append(m.work, txn.Effect{Do: txn.Finish, Ref: l, Outcome: txn.Outcome{Err: err}})
 		}
+		asks, batch = asks[1:], batch[1:]
+	}
+}
+
+// open adds the request l to an operation, and returns the request for the transaction machine.
+func (m *Machine) open(o *Operation, l *request, a *quorum.Ask) txn.ReplicaRequest {
+	target := l.init(o, a)
+	if l.transfers() {
+		o.acks = 0
+	}
+	deadline := o.Deadline
+	if l.hint {
+		deadline = m.now + HintPatience
+	}
+	o.requests = append(o.requests, l)
+	return txn.ReplicaRequest{
+		Target: target, Class: o.Class, Mutation: l.mutation, CanAsk: l.mutation,
+		Size: int(l.size), Reread: l.rereads(), Deadline: deadline, Stall: o.Stall, Resends: o.Resends, Ref: l,
 	}
 }
 

@@ -18,6 +18,7 @@ type Attempt struct {
 	Table  foci.Table // route table used, if Sent
 	Sent   bool       // a channel accepted the attempt
 	Ask    bool       // the attempt was a Have request
+	Copy   bool       // the attempt was a copy request, and Relay is its forwarder
 	Open   bool       // no result has arrived
 	Result foci.Kind  // the result, unless Open
 }
@@ -65,7 +66,9 @@ func (h *History) Unwrap() error { return h.Last }
 func (a Attempt) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "attempt %d after %v to %s", a.Number, a.At.Round(time.Millisecond), a.Peer.Short())
-	if !a.Relay.IsZero() {
+	if a.Copy {
+		b.WriteString(" by forwarder " + a.Relay.Short())
+	} else if !a.Relay.IsZero() {
 		b.WriteString(" by relay " + a.Relay.Short())
 	}
 	if a.Sent {
@@ -109,6 +112,7 @@ type attemptFlags uint8
 const (
 	wasSent attemptFlags = 1 << iota
 	wasAsk
+	wasCopy
 	answered
 )
 
@@ -151,7 +155,7 @@ func (m *Machine) history(l *attemptLog, last error) *History {
 		}
 		h.Attempts = append(h.Attempts, Attempt{
 			Number: n, At: time.Duration(e.at) * time.Millisecond, Peer: m.peers[e.peer].id, Relay: m.peers[e.relay].id,
-			Table: foci.Table(e.table), Sent: e.flags&wasSent != 0, Ask: e.flags&wasAsk != 0,
+			Table: foci.Table(e.table), Sent: e.flags&wasSent != 0, Ask: e.flags&wasAsk != 0, Copy: e.flags&wasCopy != 0,
 			Open: e.flags&answered == 0, Result: e.result,
 		})
 	}

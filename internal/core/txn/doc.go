@@ -14,17 +14,22 @@
 // stall. The window shrinks while the peer reports overload. A [Line] decides which upload of a
 // process submits its next chunk.
 //
+// A payload that goes to several replicas may be sent only once, to a forwarder that copies it to the
+// others. Each replica still has its own request and sends its own response. See
+// [Machine.SubmitShared] and [ForwardConfig].
+//
 // The [Machine] has no goroutines, locks or clock. Its methods take an event and the time, and
 // append effects to a slice. The caller (the shell) holds one lock around every call, and does
 // the following, in order:
 //
 //  1. Create the machine with [New]. Report reachability with [Machine.PeerUp],
 //     [Machine.PeerDown] and [Machine.RouteChanged] whenever it changes.
-//  2. Call [Machine.Submit] for each request.
+//  2. Call [Machine.Submit] for each request, or [Machine.SubmitShared] for the requests of one
+//     payload.
 //  3. Carry out the returned effects, in any order. For [Transmit] and [Ask], send the message
 //     and call [Machine.Sent].
-//  4. Report transferred bytes with [Machine.Progress] and [Machine.Advanced], and the result
-//     of each attempt with [Machine.Delivered].
+//  4. Report transferred bytes with [Machine.Progress], [Machine.Advanced] and [Machine.Uploaded],
+//     and the result of each attempt with [Machine.Delivered].
 //  5. Call [Machine.Tick] at the time that [Machine.NextWake] returns.
 //  6. On a [Finish] effect, pass the [Outcome] to the requester.
 //  7. Call [Machine.Close] at shutdown.

@@ -47,7 +47,16 @@ func (m *Machine) Progress(now time.Duration, id ReplicaRequestID, attempt uint3
 	if p == nil || attempt == 0 || attempt > p.attempt || !p.waiting() || mutant.On(mutant.NewestMovesOnly) && attempt < p.attempt {
 		return
 	}
-	m.schedule(p, m.now+p.stallTimeout())
+	switch {
+	case p.isCopy():
+		m.copyAdvanced(p)
+	case attempt == 1 && p.log.entry(1).flags&wasCopy != 0: // the request has stopped relying on its forwarder
+	default:
+		m.schedule(p, m.now+p.stallTimeout())
+		if p.upload != nil {
+			m.extendCopies(p.upload)
+		}
+	}
 }
 
 // Delivered records the outcome of an attempt. A successful response to any attempt finishes
@@ -64,6 +73,12 @@ func (m *Machine) Delivered(out []Effect, now time.Duration, id ReplicaRequestID
 	case d.AttemptOutcome == Answered && asked:
 		return m.haveAnswered(out, p, attempt, have.State)
 	case d.AttemptOutcome == Answered:
+		if p.mutation {
+			m.measure(p, attempt)
+		}
+		if p.upload != nil {
+			m.uploadAnswered(p)
+		}
 		m.acknowledged(p)
 		return m.finish(out, p, Outcome{Msg: d.Msg, Body: d.Body})
 	}
@@ -119,6 +134,9 @@ func (m *Machine) failed(out []Effect, p *pending, attempt uint32, d *Delivery) 
 		return out
 	}
 	p.cause = kind
+	if p.isCopy() && m.copyFailed(p, d) || p.upload != nil && m.leadFailed(p, d) {
+		return m.send(out, p, false)
+	}
 	switch kind {
 	case foci.Busy:
 		if d.Overload != 0 && p.window == inWindow {
@@ -182,6 +200,8 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 		switch {
 		case m.now >= p.deadline:
 			out = m.expire(out, p)
+		case p.isCopy():
+			out = m.copyTimedOut(out, p)
 		case p.state == backoff, p.state == queued:
 			out = m.send(out, p, p.asked)
 		default:
@@ -195,6 +215,9 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 func (m *Machine) stalled(out []Effect, p *pending) []Effect {
 	m.stats.Stalls++
 	p.cause = foci.Stalled
+	if p.size > 0 {
+		m.peers[p.peer].silent = true
+	}
 	if p.resendsLeft == 0 {
 		return m.fail(out, p, foci.Stalled, nil)
 	}

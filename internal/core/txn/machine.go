@@ -29,6 +29,7 @@ type Machine struct {
 	index      map[foci.NodeID]uint16
 	down       int        // number of peers that are not up
 	scratch    []*pending // temporary storage within one call
+	uploaded   int64      // uploaded counts the bytes of long payloads that were sent.
 	stats      Counters
 }
 
@@ -60,21 +61,34 @@ func New(cfg Config) *Machine {
 // router's error.
 func (m *Machine) Submit(out []Effect, now time.Duration, request ReplicaRequest) ([]Effect, ReplicaRequestID, error) {
 	m.advance(now)
-	if err := m.admit(&request); err != nil {
-		m.stats.Refused++
+	r, err := m.receive(&request)
+	if err != nil {
 		return out, 0, err
+	}
+	id := r.id
+	return m.start(out, r), id, nil
+}
+
+// receive admits and routes a request.
+func (m *Machine) receive(request *ReplicaRequest) (routed, error) {
+	if err := m.admit(request); err != nil {
+		m.stats.Refused++
+		return routed{}, err
 	}
 	path, err := m.cfg.Route(request.Target, request.Class)
 	if err != nil && foci.KindOf(err) != foci.Unreachable {
 		m.stats.Refused++
-		return out, 0, err
+		return routed{}, err
 	}
-	p := m.accept(&request)
-	id := p.id
-	if err != nil {
-		return m.awaitRoute(out, p, path, retryAfter(err)), id, nil
+	return routed{pending: m.accept(request), path: path, err: err}, nil
+}
+
+// start sends a new request, or parks it.
+func (m *Machine) start(out []Effect, r routed) []Effect {
+	if r.err != nil {
+		return m.awaitRoute(out, r.pending, r.path, retryAfter(r.err))
 	}
-	return m.dispatch(out, p, path, false), id, nil
+	return m.dispatch(out, r.pending, r.path, false)
 }
 
 func (m *Machine) admit(request *ReplicaRequest) error {
@@ -144,6 +158,7 @@ func (m *Machine) find(id ReplicaRequestID) *pending {
 
 // free frees the slot of a request.
 func (m *Machine) free(p *pending) {
+	m.leaveUpload(p)
 	m.remove(p)
 	m.unlink(p)
 	m.leaveWindow(p)

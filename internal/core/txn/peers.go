@@ -26,6 +26,7 @@ type peer struct {
 	prober *pending
 
 	windows [foci.NumClasses]window // send windows, by class
+	forwarding
 }
 
 // intern returns a node's index in peers, adding the node if needed. It returns false if the
@@ -144,7 +145,7 @@ func (m *Machine) PeerUp(out []Effect, now time.Duration, node foci.NodeID) []Ef
 	}
 	q := m.peers[at]
 	if !q.up {
-		q.up = true
+		q.up, q.forwarding = true, forwarding{} // the peer may have restarted
 		m.down--
 	}
 	for _, p := range m.inOrder(q.requests, (*pending).lacksPath) {

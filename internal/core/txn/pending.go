@@ -10,15 +10,16 @@ import (
 type state uint8
 
 const (
-	parked   state = iota // has no path; waits for its peer, for new routes or for its deadline
-	inFlight              // transmitted, no response yet
-	asking                // Have was sent, no response yet
-	storing               // the Have response said that the replica is still storing the record
-	backoff               // will be resent when its timer fires
-	queued                // waits for its turn in a send window
+	parked    state = iota // has no path; waits for its peer, for new routes or for its deadline
+	inFlight               // transmitted, no response yet
+	asking                 // Have was sent, no response yet
+	storing                // the Have response said that the replica is still storing the record
+	backoff                // will be resent when its timer fires
+	queued                 // waits for its turn in a send window
+	following              // a copy request that waits until its lead is sent
 )
 
-var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backoff", "queued"}
+var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backoff", "queued", "queued"}
 
 // pending is the state of an unfinished request. There can be many, so the struct stays below
 // 512 bytes and refers to peers by index.
@@ -26,6 +27,7 @@ type pending struct {
 	id               ReplicaRequestID
 	seq              uint64 // order of submission
 	ref              any
+	upload           *upload // upload is set while the request is a lead or a copy request. See forward.go.
 	target           Target
 	submitted        time.Duration
 	deadline         time.Duration

@@ -84,6 +84,10 @@ type Effect struct {
 	Peer    foci.NodeID
 	Relay   foci.NodeID
 	Avoid   Channel // the previous attempt's channel, to avoid if possible; 0 = none
+	// Ticket is set if the payload is forwarded. The attempt with the body announces Copies copy
+	// requests. A copy request has the same Ticket, no Copies, and the forwarder as its Relay.
+	Ticket  uint64
+	Copies  uint8
 	Outcome Outcome // Outcome is set for Finish.
 }
 
@@ -110,6 +114,7 @@ type Config struct {
 	Growth      int           // maximum doublings of a request's stall time; 0 = 3; < 0 = none
 	AskAbove    int           // payload bytes above which a resend starts with Have; 0 = 16 KiB
 	Window      int64         // limit on unacknowledged large-payload bytes per peer and class; 0 = 32 MiB
+	Forward     ForwardConfig
 }
 
 // The defaults of [Config], and the limits on the delay after a Busy error.
@@ -152,6 +157,9 @@ func (c Config) withDefaults() Config {
 	c.Growth = min(c.Growth, maxGrowth)
 	if c.AskAbove <= 0 {
 		c.AskAbove = DefaultAskAbove
+	}
+	if c.Forward.MinSize <= 0 {
+		c.Forward.MinSize = DefaultForwardSize
 	}
 	if c.Window <= 0 {
 		c.Window = DefaultWindow

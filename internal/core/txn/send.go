@@ -41,6 +41,7 @@ func (m *Machine) reroute(out []Effect, p *pending) []Effect {
 // noPath handles an error of the router.
 func (m *Machine) noPath(out []Effect, p *pending, path Path, err error) []Effect {
 	p.cause = foci.KindOf(err)
+	m.leaveUpload(p)
 	m.leaveWindow(p)
 	switch {
 	case p.cause == foci.Unreachable:
@@ -87,6 +88,9 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, askFirst bool) [
 	if relay != noPeer {
 		next = relay
 	}
+	if p.upload != nil && (!p.leads(to, relay) || !m.peers[next].up) {
+		m.leaveUpload(p)
+	}
 	if p.peer != to || !m.keepsWindowSpace(p) {
 		m.leaveWindow(p)
 	}
@@ -119,7 +123,13 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, askFirst bool) [
 	if p.attempt > 1 {
 		m.stats.Resent++
 	}
+	if p.attempt == 2 && p.log.entry(1).flags&wasCopy != 0 {
+		m.stats.ForwardFallbacks++
+	}
 	m.schedule(p, m.now+p.stallTimeout())
+	if p.upload != nil {
+		return m.sendUpload(out, p.upload, e)
+	}
 	return append(out, e)
 }
 

@@ -22,6 +22,9 @@ type Counters struct {
 	Failed      uint64 `json:"failed"`
 	Expired     uint64 `json:"expired"` // failures caused by the deadline
 	Late        uint64 `json:"late"`    // responses to finished requests or superseded attempts
+
+	Forwarded        uint64 `json:"forwarded"`         // copy requests sent through a forwarder
+	ForwardFallbacks uint64 `json:"forward_fallbacks"` // copy requests that were resent another way
 }
 
 // Counters returns the counters.
@@ -41,6 +44,9 @@ type Status struct {
 	Attempts int              `json:"attempts"`
 	Left     int              `json:"left"` // resends remaining
 	Ref      any              `json:"-"`
+
+	Forwarded bool `json:"forwarded"` // Forwarded marks a copy request. Relay is its forwarder.
+	Copies    int  `json:"copies"`    // Copies is the number of copy requests that rely on this request's body.
 }
 
 // Pending yields the pending requests, in any order. The machine must not be used during the
@@ -54,6 +60,9 @@ func (m *Machine) Pending(now time.Duration) iter.Seq[Status] {
 			}
 			if p.lacksPath() {
 				s.State = stateNames[parked] // report any request without a path as parked; the exact state does not matter to an operator
+			}
+			if s.Forwarded = p.isCopy(); p.upload != nil && !s.Forwarded {
+				s.Copies = len(p.upload.copies)
 			}
 			if p.first != p.peer {
 				s.Relay = m.peers[p.first].id

@@ -1,0 +1,81 @@
+package operation
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/txn"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// IsCopy reports whether the attempt is a copy request. A copy request has no body. It goes to the
+// forwarder in Relay, which adds the body of the attempt with the same Ticket.
+func (a *Attempt) IsCopy() bool { return a.Ticket != 0 && a.Copies == 0 }
+
+// sharing returns how many requests at the start of asks store the same payload, if that payload may
+// be forwarded. Otherwise it returns 0.
+func (m *Machine) sharing(o *Operation, asks []quorum.Ask) int {
+	first, ok := asks[0].Msg.(*wire.Store)
+	if !ok {
+		return 0
+	}
+	payload := first.Record.Payload
+	size := int64(len(payload))
+	if payload == nil {
+		size = o.Reread
+	}
+	if !m.txns.MayForward(size) {
+		return 0
+	}
+	n := 1
+	for ; n < min(len(asks), foci.MaxGroups); n++ {
+		s, ok := asks[n].Msg.(*wire.Store)
+		if !ok || s.Record.ID != first.Record.ID || s.Record.Version != first.Record.Version || s.Record.Hash != first.Record.Hash ||
+			len(s.Record.Payload) != len(payload) || (s.Record.Payload == nil) != (payload == nil) {
+			break
+		}
+	}
+	return n
+}
+
+// askShared submits requests that store the same payload.
+func (m *Machine) askShared(o *Operation, asks []quorum.Ask) {
+	var submitted [foci.MaxGroups]txn.ReplicaRequest
+	var ids [foci.MaxGroups]txn.ReplicaRequestID
+	batch := make([]request, len(asks))
+	for i := range batch {
+		submitted[i] = m.open(o, &batch[i], &asks[i])
+	}
+	m.work = m.txns.SubmitShared(m.work, m.now, submitted[:len(batch)], ids[:], m.patience(o))
+	for i := range batch {
+		batch[i].id = ids[i]
+	}
+}
+
+// patience returns how long an operation waits for a forwarder that shows no progress. Silence may
+// be noticed only after twice that time, and a fallback needs time before the deadline.
+func (m *Machine) patience(o *Operation) time.Duration {
+	patience := min(cmp.Or(o.Stall, m.cfg.Txn.Stall), (o.Deadline-m.now)/4)
+	if o.Timeout.Length > 0 {
+		patience = min(patience, o.Timeout.Length/2)
+	}
+	return patience
+}
+
+// fallbackAttempts is the number of attempts in which a copy request falls back: the copy request,
+// a Have request and the body.
+const fallbackAttempts = 3
+
+// awaitsTurn reports whether a request of the operation waits for a send window or a forwarder.
+func (m *Machine) awaitsTurn(o *Operation) bool {
+	return slices.ContainsFunc(o.requests, func(l *request) bool { return m.txns.Queued(l.id) || m.txns.AwaitsForwarder(l.id) })
+}
+
+// Queued reports whether a request of the operation has yet to send the payload: the request waits
+// for its turn, or it is a copy request and may fall back.
+func (m *Machine) Queued(o *Operation) bool {
+	return m.awaitsTurn(o) || slices.ContainsFunc(o.requests, func(l *request) bool { return l.first.IsCopy() })
+}
