@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/pathfinder"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/route"
@@ -191,6 +192,7 @@ func (n *Node) handlers() []serve.Handler {
 	rs := n.replicas
 	return []serve.Handler{
 		serve.On(asyncIfLocal(rs.query)), serve.On(rs.fetch), serve.On(rs.list), serve.On(rs.buckets), serve.On(asyncIfLocal(rs.await)), // get.go
+		serve.Unwrap(wire.MethodDistribute, pathfinder.UnwrapDistribute), serve.On(n.forwardCopy), // forwarding.go
 		serve.On(rs.versionSet),                                                               // version_set.go
 		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
 		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go

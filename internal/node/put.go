@@ -33,6 +33,9 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 		in.Fail(err)
 		return
 	}
+	if copies := in.Copies(); copies > 0 && m.Trace.Noted() {
+		rs.traces.Note(m.Trace, "this node is the forwarder, and expects %d copy requests", copies)
+	}
 	in.CollectFor(b.ID(), func(err error) {
 		if err == nil {
 			m.Record.Payload, m.Sums = in.Body, in.Sums

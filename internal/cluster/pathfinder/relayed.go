@@ -48,7 +48,7 @@ func Unwrap(in *mesh.Incoming, certs *auth.Certificates) bool {
 		return false
 	}
 	relay := in.From
-	in.Method, in.Head = m.Method, m.Head
+	in.Method, in.Head, in.Buffered = m.Method, m.Head, m.Buffered
 	in.From = mesh.Identity{
 		Table: relay.Table, Addr: relay.Addr + handshake.RelaySuffix, Protocol: m.Protocol, Principal: m.Requester, Rights: m.Rights,
 		Relay: relay.Principal,

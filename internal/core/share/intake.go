@@ -38,6 +38,8 @@ type Intake struct {
 	queue      []*Ticket      // queued tickets, oldest first
 	open       []*Ticket      // admitted tickets
 	waiters    map[uint64]int // number of queued tickets for each sender
+
+	forQuorums, forStragglers *Pool // bytes of retained bodies; see [Retention]
 }
 
 const (
@@ -50,6 +52,9 @@ const (
 	// stuckAfter is how long a backend may hold complete bodies without finishing one. After that
 	// time, no body is queued for the backend.
 	stuckAfter = 8 * time.Second
+
+	// yieldFor is how long a queued body lets forwarded copies go first.
+	yieldFor = 2 * time.Second
 )
 
 // Ticket is one request body in an [Intake]. The caller sets the exported fields.
@@ -61,11 +66,18 @@ type Ticket struct {
 	Buffered int64 // Buffered is how many bytes arrive while the body is queued.
 	Ref      any   // Ref is for the caller's use.
 
+	// Forwards reports that this node also sends the body to other replicas.
+	Forwards bool
+	// Copy reports that the body comes from a forwarder. A queued copy holds memory at its forwarder, and
+	// its write has already begun elsewhere, so it is admitted before new uploads.
+	Copy bool
+
 	stage    stage
 	lane     *lane
 	part     *Part         // part is the principal's share of Intake.admitted.
 	waiting  *Part         // waiting is the principal's share of Intake.queued.
-	since    time.Duration // since is when the body was admitted.
+	backlog  *Part         // backlog is the principal's share of Intake.forQuorums.
+	since    time.Duration // since is when the body was queued or admitted.
 	heard    time.Duration // heard is when the number of received bytes last changed.
 	received int64
 	counted  bool // counted reports whether Size is included in lane.used.
@@ -84,6 +96,7 @@ const (
 // lane is the state of one backend.
 type lane struct {
 	tickets     int
+	copies      int // copies is the number of tickets with Copy set.
 	used        int64
 	storing     int           // storing is the number of complete bodies.
 	moved       time.Duration // moved is when the backend last responded, or was last idle.
@@ -118,6 +131,7 @@ func NewIntake(memory, perBackend int64) *Intake {
 	return &Intake{
 		perBackend: perBackend, admitted: New(memory / 8 * 5), queued: New(memory / 4),
 		lanes: map[foci.BackendID]*lane{}, waiters: map[uint64]int{},
+		forQuorums: New(memory), forStragglers: New(memory / 2),
 	}
 }
 
@@ -128,7 +142,11 @@ func (n *Intake) Enter(now time.Duration, t *Ticket) Verdict {
 		n.lanes[t.Backend] = t.lane
 	}
 	t.lane.tickets++
+	if t.Copy {
+		t.lane.copies++
+	}
 	t.part, t.waiting = n.admitted.Join(t.Who), n.queued.Join(t.Who)
+	t.backlog, t.since = n.forQuorums.Join(t.Who), now
 	switch {
 	case n.admits(now, t):
 		n.admit(now, t)
@@ -217,6 +235,9 @@ func (n *Intake) hasRoom(t *Ticket) bool {
 // on stuck backends, that memory may never become free. In that case t is admitted over the limit,
 // and later bodies wait for t.
 func (n *Intake) admits(now time.Duration, t *Ticket) bool {
+	if n.backlogged(t) {
+		return false
+	}
 	if n.hasRoom(t) {
 		return true
 	}
@@ -230,12 +251,12 @@ func (n *Intake) admits(now time.Duration, t *Ticket) bool {
 }
 
 // fill admits queued bodies while there is room. It prefers the principal with the fewest admitted
-// bytes at the backend, then the sender with the fewest, then the oldest body.
+// bytes at the backend, then urgent bodies, then the sender with the fewest, then the oldest body.
 func (n *Intake) fill(out []Decision, now time.Duration) []Decision {
 	for {
 		var next *Ticket
 		for _, t := range n.queue {
-			if n.admits(now, t) && (next == nil || t.precedes(next)) {
+			if n.admits(now, t) && (next == nil || t.precedes(next, now)) {
 				next = t
 			}
 		}
@@ -248,11 +269,20 @@ func (n *Intake) fill(out []Decision, now time.Duration) []Decision {
 	}
 }
 
-func (t *Ticket) precedes(u *Ticket) bool {
+func (t *Ticket) precedes(u *Ticket, now time.Duration) bool {
 	return cmp.Or(
 		cmp.Compare(t.lane.byPrincipal[t.Who], u.lane.byPrincipal[u.Who]),
+		cmp.Compare(u.urgency(now), t.urgency(now)),
 		cmp.Compare(t.lane.bySender[t.Sender], u.lane.bySender[u.Sender]),
 	) < 0
+}
+
+// urgency is 1 for a copy, and for any body that has let copies go first for long enough. Otherwise it is 0.
+func (t *Ticket) urgency(now time.Duration) int {
+	if t.Copy || t.lane.copies > 0 && now-t.since >= yieldFor {
+		return 1
+	}
+	return 0
 }
 
 func (n *Intake) admit(now time.Duration, t *Ticket) {
@@ -264,10 +294,10 @@ func (n *Intake) admit(now time.Duration, t *Ticket) {
 }
 
 // enqueue queues a body if the queue has space. Once the queue is half full, it accepts only
-// senders with no queued body, so that busy senders cannot keep a new sender out.
+// copies and senders with no queued body, so that busy senders cannot keep a new sender out.
 func (n *Intake) enqueue(t *Ticket) bool {
 	crowded := 2*t.waiting.used >= t.waiting.peerLimit || 2*n.queued.used >= t.waiting.poolLimit
-	if crowded && n.waiters[t.Sender] > 0 || !n.queued.Take(t.waiting, t.Buffered) {
+	if crowded && !t.Copy && n.waiters[t.Sender] > 0 || !n.queued.Take(t.waiting, t.Buffered) {
 		return false
 	}
 	t.stage = queued
@@ -286,6 +316,10 @@ func (n *Intake) dequeue(t *Ticket) {
 func (n *Intake) forget(t *Ticket) {
 	n.admitted.Leave(t.part)
 	n.queued.Leave(t.waiting)
+	n.forQuorums.Leave(t.backlog)
+	if t.Copy {
+		t.lane.copies--
+	}
 	if t.lane.tickets--; t.lane.tickets == 0 {
 		delete(n.lanes, t.Backend)
 	}

@@ -28,6 +28,12 @@ var (
 	meshIncoming  = gauge("mesh_incoming_channels", "Channels that peers have opened.", "class", "table", "role")
 	meshIncomingR = gauge("mesh_incoming_in_flight", "Requests being served on channels that peers have opened.", "class", "table", "role")
 
+	forwarderUploads  = counter("forwarder_uploads_total", "Payloads that this node has accepted for forwarding to other replicas.")
+	forwarderCopying  = gauge("forwarder_copies_in_flight", "Copy requests that this node is serving as a forwarder.")
+	forwarderCopies   = counter("forwarder_copies_total", "Copy requests that this node has served as a forwarder, by outcome: done, not_sent or failed.", "end")
+	forwarderBytes    = counter("forwarder_sent_bytes_total", "Payload bytes that this node has forwarded to other replicas.")
+	forwarderRetained = gauge("forwarder_retained_bytes", "Bytes of payloads that this node keeps in memory only for unfinished copies.")
+
 	linkUp       = gauge("mesh_link_up", "1 if a channel to the peer is open.", "peer")
 	linkState    = gauge("mesh_link_state", "State of the peer: 0 not reached yet, 1 up, 2 suspect, 3 down.", "peer")
 	linkOneWay   = gauge("mesh_link_one_way", "1 if the peer has channels to this node but this node cannot open a channel to the peer.", "peer")
@@ -71,6 +77,13 @@ func (c collector) mesh(out chan<- prometheus.Metric) {
 	meshForwarded.emit(out, float64(s.Forwarded.Done), "done")
 	meshForwarded.emit(out, float64(s.Forwarded.Failed), "failed")
 	meshForwardB.emit(out, float64(s.Forwarded.Bytes))
+	forwarderUploads.emit(out, float64(s.Forwarder.Uploads))
+	forwarderCopying.emit(out, float64(s.Forwarder.Now))
+	forwarderCopies.emit(out, float64(s.Forwarder.Done), "done")
+	forwarderCopies.emit(out, float64(s.Forwarder.NotSent), "not_sent")
+	forwarderCopies.emit(out, float64(s.Forwarder.Failed), "failed")
+	forwarderBytes.emit(out, float64(s.Forwarder.Bytes))
+	forwarderRetained.emit(out, float64(s.Forwarder.Retained))
 	for i := range s.Served {
 		one := &s.Served[i]
 		meshServed.emitCounts(out, &one.Took, one.Method, one.Class.String(), one.Result)

@@ -88,6 +88,9 @@ func laterSamples(target Target, entry record.Entry, replicaState record.Replica
 		&Store{Target: target, Record: record.Record{Entry: entry, ID: foci.ID{1}, Name: foci.Name{Bucket: "home", Key: "super"}, Meta: []byte("m")}, Access: AccessMetadata},
 		&BackupKey{DataKey: []byte("{}"), Wrapped: []byte("w")},
 		&SignLink{Name: foci.Name{Bucket: "docs", Key: "a"}, VersionID: "null", Endpoint: "http://h", Seconds: 60, Probe: true},
+		&Distribute{Ticket: 7, Copies: 2, Head: []byte("a store")},
+		&Copy{Ticket: 7, Node: foci.NodeID{4}, Head: (&Store{Target: target, Record: record.Record{Entry: entry, ID: foci.ID{1}}}).Append(nil)},
+		&Relayed{Requester: rights.Client("web"), Rights: rights.Full(), Protocol: 6, Method: MethodStore, Head: []byte("a store"), Buffered: true},
 	}
 }
 
@@ -99,6 +102,7 @@ func fresh(i int) codec.Message {
 		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &ObjectLock{}, &ObjectLockReply{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{}, &SignLink{},
+		&Distribute{}, &Copy{}, &Relayed{},
 	}[i]
 }
 
@@ -170,6 +174,10 @@ func appended(m codec.Message) []int {
 	case *Error:
 		if m.Cause != 0 {
 			return []int{1, 2, 3}
+		}
+	case *Relayed:
+		if m.Buffered {
+			return []int{1}
 		}
 	case *UsageReply:
 		return []int{3 * 8}

@@ -7,7 +7,7 @@ import "strconv"
 // build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
-	MaxProtocol = 5
+	MaxProtocol = 6
 )
 
 // ProtocolObjectModel is the first protocol version with versioned records, shared chunks and the
@@ -37,6 +37,10 @@ const ProtocolProtection = 5
 func PredatesProtection(protocol uint16) bool {
 	return protocol != 0 && protocol < ProtocolProtection
 }
+
+// ProtocolForwarding is the first protocol version with [Distribute] and [Copy]. Only the requester and
+// the forwarder need it. The other replicas receive ordinary relayed requests.
+const ProtocolForwarding = 6
 
 // Protocols is a range of protocol versions, both ends included.
 type Protocols struct {

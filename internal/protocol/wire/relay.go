@@ -54,12 +54,19 @@ type Relayed struct {
 	Protocol  uint16 // Protocol is the protocol version of the channel from the requester to the relay.
 	Method    Method
 	Head      []byte // Head is the head of the relayed request.
+	// Buffered reports that the sender is a forwarder, which keeps the whole body in memory. The
+	// destination may therefore queue the request. Buffered is omitted from the encoding when false.
+	Buffered bool
 }
 
 // Append appends the binary encoding to b.
 func (m *Relayed) Append(b []byte) []byte {
 	b = codec.AppendString(codec.AppendString(b, string(m.Requester)), m.Rights.String())
-	return codec.AppendBytes(codec.AppendU16(codec.AppendU16(b, m.Protocol), uint16(m.Method)), m.Head)
+	b = codec.AppendBytes(codec.AppendU16(codec.AppendU16(b, m.Protocol), uint16(m.Method)), m.Head)
+	if m.Buffered {
+		b = codec.AppendBool(b, true)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes. Head aliases the message.
@@ -72,4 +79,5 @@ func (m *Relayed) Decode(r *codec.Reader) {
 	m.Protocol = r.U16()
 	m.Method = Method(r.U16())
 	m.Head = r.Bytes(maxForwarded)
+	m.Buffered = r.More() && r.U8() == 1
 }

@@ -57,6 +57,10 @@ var (
 	MethodBackupKey = define[BackupKey, Empty](52, "backupkey", state, Admins, relayed, slow)
 
 	MethodSignLink = define[SignLink, Empty](53, "signlink", state, ByRights, slow)
+
+	// A Distribute request is served as the Store request inside it, whose handler checks the rights.
+	MethodDistribute = define[Distribute, StoreReply](56, "distribute", data, Anyone)
+	MethodCopy       = define[Copy, StoreReply](57, "copy", data, ByRights)
 )
 
 // Method is the number that identifies a request's type.

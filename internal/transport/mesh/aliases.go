@@ -12,6 +12,7 @@ type (
 	Reply       = stream.Reply
 	Incoming    = stream.Incoming
 	Body        = stream.Body
+	CopyTo      = stream.CopyTo
 	Source      = stream.Source
 	Handler     = stream.Handler
 	HandlerFunc = stream.HandlerFunc

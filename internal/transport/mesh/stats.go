@@ -13,18 +13,19 @@ import (
 
 // Stats is the state of the whole mesh.
 type Stats struct {
-	Node      foci.NodeID        `json:"node"`
-	Cluster   string             `json:"cluster"`
-	Listen    []string           `json:"listen"`
-	Links     []LinkStats        `json:"links"`
-	Incoming  []stream.Stats     `json:"incoming"`
-	Serving   int64              `json:"serving"`    // requests being served
-	Refused   int64              `json:"refused"`    // connections refused since the start
-	InFlight  int64              `json:"in_flight"`  // requests sent and not answered
-	BytesOut  int64              `json:"bytes_out"`  // bytes of the requests in flight
-	BytesHeld int64              `json:"bytes_held"` // bytes of the requests being served
-	Forwarded stream.RelayStats  `json:"forwarded"`  // requests relayed for other nodes
-	Shares    stream.SharesStats `json:"shares"`     // the peers' use of the limits of this process
+	Node      foci.NodeID           `json:"node"`
+	Cluster   string                `json:"cluster"`
+	Listen    []string              `json:"listen"`
+	Links     []LinkStats           `json:"links"`
+	Incoming  []stream.Stats        `json:"incoming"`
+	Serving   int64                 `json:"serving"`            // requests being served
+	Refused   int64                 `json:"refused"`            // connections refused since the start
+	InFlight  int64                 `json:"in_flight"`          // requests sent and not answered
+	BytesOut  int64                 `json:"bytes_out"`          // bytes of the requests in flight
+	BytesHeld int64                 `json:"bytes_held"`         // bytes of the requests being served
+	Forwarded stream.RelayStats     `json:"forwarded"`          // requests relayed for other nodes
+	Forwarder stream.ForwarderStats `json:"forwarder,omitzero"` // payloads forwarded to other replicas
+	Shares    stream.SharesStats    `json:"shares"`             // the peers' use of the limits of this process
 
 	Served []stream.ServedStats `json:"served,omitempty"` // requests of peers that were answered, since the start
 
@@ -84,7 +85,7 @@ func (m *Mesh) Stats() Stats {
 		Node: m.cfg.Node, Cluster: m.Cluster(), Serving: shares.Requests.Used, Refused: m.refusals.Load(),
 		InFlight: inFlight, BytesOut: bytesOut,
 		BytesHeld: shares.Bytes.Used,
-		Forwarded: m.shares.RelayStats(), Shares: shares, Served: m.Served(), Trips: m.streams.Trips.Counts(),
+		Forwarded: m.shares.RelayStats(), Forwarder: m.shares.ForwarderStats(), Shares: shares, Served: m.Served(), Trips: m.streams.Trips.Counts(),
 	}
 	for _, a := range m.Addrs() {
 		s.Listen = append(s.Listen, a.String())

@@ -15,7 +15,8 @@
 // A request passes through client.go (queued), write.go (written), server.go
 // (received and served), reply.go (answered), client.go (reply received) and
 // request.go (Done). A long body that a backend will store first waits in an admission queue,
-// called the intake (intake.go).
+// called the intake (intake.go). A node can pass a request on to another node (relay.go), and can send
+// the body of a request to several nodes while it collects that body (forwarder.go).
 //
 // # Goroutines
 //
@@ -24,6 +25,6 @@
 //
 // # Locks
 //
-// The order is conn.mu, Body.mu, Shares.mu. No lock is held during I/O or while
+// The order is conn.mu, forwarder.mu, Body.mu, Shares.mu. No lock is held during I/O or while
 // a handler, Done or the owner runs.
 package stream

@@ -30,6 +30,10 @@ type Incoming struct {
 	// its own has sum 0, and Sums is nil if no block did.
 	Sums []uint32
 
+	// Buffered reports that a relayed request comes from a forwarder, which keeps the whole body in
+	// memory. [Incoming.CollectFor] may queue such a request.
+	Buffered bool
+
 	ch           *Server
 	account      *account       // the limits charged: the channel peer's, or the requester's after Rebill
 	local        func(response) // receives the reply to a local request; nil on a channel
@@ -44,6 +48,7 @@ type Incoming struct {
 	lent         *buffer.Buffer
 	stream       *Body
 	ticket       *share.Ticket // set by CollectFor
+	distribution *distribution // set by Distribute
 	answered     atomic.Bool
 	canceled     atomic.Bool
 	cancelRelay  atomic.Pointer[func()] // cancels the forwarded copy of a relayed request
@@ -82,7 +87,9 @@ func (in *Incoming) Collect(done func(error)) {
 	b.gather(func(v *buffer.Buffer, err error) {
 		if err == nil {
 			in.stream, in.Body, in.Sums = nil, v.B, b.sums
-			in.collect.Store(v)
+			if in.distribution == nil { // otherwise the forwarder frees the buffer
+				in.collect.Store(v)
+			}
 		}
 		done(err)
 	})
@@ -109,6 +116,9 @@ func (in *Incoming) sendResponse(a response) {
 		return
 	}
 	in.ch.reply(in, a)
+	if in.distribution != nil { // before leaveIntake, so that the next admission sees the retained body
+		in.ch.cfg.Shares.forwarder.endUpload(in, a.flags&frame.FlagError == 0)
+	}
 	in.leaveIntake()
 }
 
@@ -134,6 +144,9 @@ func (in *Incoming) FailWith(w *wire.Error) {
 		in.count(failedWith(w.Kind))
 		if w.Kind == foci.Denied {
 			in.auditDenial(w.Text)
+			if d := in.distribution; d != nil && d.upload == nil {
+				d.denied = true
+			}
 		}
 		in.sendResponse(failureOf(w))
 	}

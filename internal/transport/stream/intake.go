@@ -23,17 +23,25 @@ const queueRetry = 500 * time.Millisecond
 // an error of kind Busy if the body cannot be queued.
 //
 // A relayed body is never queued. Its bytes would wait at the relay and use up the credit of
-// the relay's channel, which admitted bodies need.
+// the relay's channel, which admitted bodies need. A copy from a forwarder may be queued, because the
+// forwarder has its own memory for the body.
 func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
+	if in.distribution != nil {
+		if err := in.ch.cfg.Shares.forwarder.beginUpload(in); err != nil {
+			done(err)
+			return
+		}
+	}
 	b := in.stream
-	if b == nil || in.rebilled() || in.size <= int64(b.ch.cfg.Window) {
+	if b == nil || in.rebilled() && !in.Buffered || in.size <= int64(b.ch.cfg.Window) {
 		in.Collect(done)
+		in.startCopies()
 		return
 	}
 	shares := b.ch.cfg.Shares
 	t := &share.Ticket{
 		Who: in.From.Who(), Sender: in.ch.serial, Backend: backend,
-		Size: b.size, Buffered: int64(b.ch.cfg.Window), Ref: b,
+		Size: b.size, Buffered: int64(b.ch.cfg.Window), Ref: b, Forwards: in.distribution != nil, Copy: in.Buffered,
 	}
 	in.ticket = t
 	b.withhold(true) // before Enter, because another goroutine may admit the body at once
@@ -55,6 +63,11 @@ func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
 		}
 		done(err)
 	})
+	if verdict == share.Admit {
+		in.startCopies()
+	} else if in.distribution != nil { // another goroutine may have started the copies before Collect was called
+		shares.forwarder.advance(in.distribution.upload)
+	}
 }
 
 // leaveIntake removes a finished request from the admission queue's accounting, so that queued
@@ -70,13 +83,14 @@ func (in *Incoming) leaveIntake() {
 	applyDecisions(decisions)
 }
 
-// TickIntake runs the periodic work for bodies that are queued for admission. It must be called
-// several times within a sender's stall timeout.
+// TickIntake runs the periodic work for bodies that are queued for admission, and for forwarded
+// copies. It must be called several times within a sender's stall timeout.
 func (s *Shares) TickIntake() {
 	s.mu.Lock()
 	decisions := s.intake.Tick(nil, latency.Now(), func(t *share.Ticket) int64 { return t.Ref.(*Body).received.Load() })
 	s.mu.Unlock()
 	applyDecisions(decisions)
+	s.forwarder.tick(latency.Now())
 }
 
 // applyDecisions carries out the decisions of the admission queue. The caller holds no lock.
@@ -87,6 +101,7 @@ func applyDecisions(decisions []share.Decision) {
 			b.withhold(false)
 			b.ch.grantRemainder(b)
 			b.ch.grantPending(b)
+			b.in.startCopies()
 		case share.Wait:
 			b.ch.grantByte(b)
 		default:

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -137,7 +138,9 @@ func (c *conn) onCredit(h *frame.Header) error {
 	n := int64(h.Body)
 	if h.Stream == 0 {
 		c.sendq.credit += n
-	} else if s := c.streams.get(h.Stream); s != nil && s.out != nil {
+	} else if s := c.streams.get(h.Stream); s != nil && s.req != nil && s.req.Method == wire.MethodCopy {
+		s.pulses++
+	} else if s != nil && s.out != nil {
 		c.sendq.grant(s.out, n)
 		if s.out.credit > frame.MaxGrant {
 			return foci.Errorf(foci.Protocol, "the peer granted more flow-control credit than the limit")

@@ -223,11 +223,11 @@ func (b *Body) commit(n int, v *buffer.Buffer) {
 	if !waits {
 		b.ch.consumed(b, n)
 	}
+	if piped != nil && !unwanted { // first, because the handler that filled calls may take a while
+		piped()
+	}
 	if filled != nil {
 		filled(nil)
-	}
-	if piped != nil && waits {
-		piped()
 	}
 }
 

@@ -283,12 +283,22 @@ func (b *Body) progress() (int64, error) {
 
 var errBodyClosed = foci.Errorf(foci.Closed, "the body was closed before it was read")
 
+// partialSource is a Source whose bytes are still arriving.
+type partialSource interface {
+	// available returns how many bytes have arrived.
+	available() int64
+}
+
+func (f *feed) available() int64 {
+	arrived, _ := f.body.progress()
+	return arrived
+}
+
 // update recomputes how much of a relayed message has arrived and can be sent. The caller holds the
 // channel's mu.
 func (o *outgoing) update() {
-	if f, ok := o.source.(*feed); ok {
-		arrived, _ := f.body.progress()
-		o.partial, o.arrived = true, int64(len(o.head))+arrived
+	if s, ok := o.source.(partialSource); ok {
+		o.partial, o.arrived = true, int64(len(o.head))+s.available()
 	}
 }
 

@@ -146,7 +146,8 @@ func (q *Request) Channel() (link.Conn, foci.Table) {
 //
 // The first counter (own) grows as a long request is written to its channel and as a long
 // reply arrives. While it changes, the request is alive, however slow the link. Single-frame
-// messages do not count.
+// messages do not count, except that the counter of a copy request grows while the forwarder reports
+// that the copy is moving.
 //
 // The second counter (others) shows that the channel is making progress while this request
 // waits for its turn. Until the request is fully sent, it is the total bytes of long messages
@@ -178,6 +179,7 @@ func (q *Request) Moved() (own, others int64) {
 	case leaving:
 		others = ch.count.longOut.Load()
 	default:
+		own += s.pulses
 		others = ch.received
 	}
 	return own, others

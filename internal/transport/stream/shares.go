@@ -26,6 +26,7 @@ type Shares struct {
 
 	channels atomic.Uint64 // channels counts the channels that were ever accepted.
 	relayStats
+	forwarder forwarder
 }
 
 // account is a principal's share of each limit. All channels of the principal
@@ -57,6 +58,7 @@ func NewShares(l *Limits) *Shares {
 		conns: share.New(l.Conns), requests: share.New(l.Requests), bytes: share.New(l.Bytes), replies: share.New(l.ReplyBytes),
 		relays: share.New(l.Relays), relayed: share.New(l.RelayBytes), intake: share.NewIntake(l.Bytes, backendIntake),
 	}
+	s.forwarder.shares, s.forwarder.uploads = s, map[uploadKey]*upload{}
 	s.self = s.join(share.Who{Member: true})
 	return s
 }

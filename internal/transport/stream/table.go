@@ -14,6 +14,7 @@ type stream struct {
 	remaining int64     // bytes of the incoming message that have not arrived yet
 	credit    int64     // flow-control credit left to the sender of the incoming message
 	begun     bool      // dialling side: the reply has begun
+	pulses    int64     // dialling side: progress reports for a copy request
 	pace      progress  // listening side: progress of the arriving request
 }
 

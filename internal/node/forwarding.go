@@ -1,0 +1,20 @@
+package node
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+// forwardCopy serves a copy request: it sends a payload that a client uploads to this node on to
+// another replica. The upload itself is served by [replicaService.put].
+func (n *Node) forwardCopy(in *mesh.Incoming, m *wire.Copy) {
+	p := n.peer.Load()
+	if p == nil {
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is starting", RetryAfter: 20 * time.Millisecond})
+		return
+	}
+	p.Paths().Copy(in, m)
+}

@@ -1,0 +1,203 @@
+package stream
+
+import (
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/frame"
+)
+
+// CopyTo describes the request that a forwarder sends for a copy request.
+type CopyTo struct {
+	Ticket uint64 // Ticket identifies the body; see [Incoming.Distribute].
+	Target Sender // Target is nil if this process has no channel to Node.
+	Node   foci.NodeID
+	Method wire.Method
+	Head   []byte
+	// Ended, if set, is called with the outcome, just before the copy request is answered.
+	Ended func(error)
+}
+
+// bodyCopy is a copy request. It is also the Source of the request to the target.
+type bodyCopy struct {
+	relay
+	forwarder *forwarder
+	node      foci.NodeID
+	onEnd     func(error)
+	cause     atomic.Pointer[error] // cause is why the forwarder stopped the copy.
+
+	// forwarder.mu guards these fields. Body does not change once the copy has started.
+	upload  *upload
+	body    *Body
+	moved   int64         // moved is the sum of the request's progress counters at the last tick.
+	movedAt time.Duration // movedAt is when that sum last changed.
+
+	sum uint32 // sum is the checksum of the bytes from the last ReadAt, or 0. Only the channel's writer uses it.
+}
+
+// Copy sends a request to another node, with the body of the request that the same requester has
+// marked with the same ticket. It passes back the target's reply or error. Copy does not block and
+// always answers the request.
+//
+// The target's errors pass through unchanged, with the target's name. The forwarder's own error is
+// Unreachable if any byte may have left this process, in which case the outcome is unknown. After any
+// other error of the forwarder, the target has received nothing.
+func (in *Incoming) Copy(to *CopyTo) {
+	if in.ch == nil || in.BodyLen() > 0 {
+		in.Fail(foci.Errorf(foci.Invalid, "a copy request must come from another process and must have no body"))
+		return
+	}
+	cfg := in.ch.cfg
+	f := &cfg.Shares.forwarder
+	c := &bodyCopy{relay: relay{shares: cfg.Shares, in: in, to: to.Target}, forwarder: f, node: to.Node, onEnd: to.Ended}
+	c.q = &Request{Class: in.Class, Method: to.Method, Head: to.Head, Source: c, NoReplay: true, Done: c.done}
+	f.copiesNow.Add(1)
+	switch {
+	case !c.shares.takeRelay(&c.relay, int64(len(to.Head))):
+		c.ended = true // nothing is charged
+		c.stop(busy("node " + cfg.Node.Short() + " has reached its limit of forwarded requests"))
+	case to.Target == nil:
+		c.stop(&foci.Error{Kind: foci.NoRoute, Msg: "the forwarder has no channel to node " + to.Node.Short()})
+	default:
+		cancel := c.q.Cancel
+		if in.cancelRelay.Store(&cancel); in.canceled.Load() {
+			cancel()
+		}
+	}
+	f.attach(in.uploadKey(to.Ticket), c) // a stopped copy is attached too, so that the upload does not wait for it
+}
+
+// send passes the request to the target's link.
+func (c *bodyCopy) send() {
+	if err := c.to.Send(c.q); err != nil {
+		c.forwarder.detach(c, false)
+		c.done(nil, err)
+	}
+}
+
+// stop ends the copy, unless it has already ended.
+func (c *bodyCopy) stop(cause error) {
+	c.cause.CompareAndSwap(nil, &cause)
+	c.q.Cancel()
+}
+
+// done answers the copy request.
+func (c *bodyCopy) done(reply *Reply, err error) {
+	f := c.forwarder
+	if cause := c.cause.Load(); cause != nil && foci.KindOf(err) == foci.Canceled {
+		err = *cause
+	}
+	var peerErr *frame.PeerError
+	switch kind := foci.KindOf(err); {
+	case err == nil:
+		f.copiesDone.Add(1)
+	case !c.q.Sent():
+		f.copiesNotSent.Add(1)
+		if kind == foci.Unreachable || kind == foci.Closed {
+			err = foci.Errorf(foci.NoRoute, "the forwarder cannot reach node %s: %v", c.node.Short(), err)
+		}
+	case errors.As(err, &peerErr) && !peerErr.Moved:
+		f.copiesFailed.Add(1)
+	default:
+		f.copiesFailed.Add(1)
+		err = foci.Errorf(foci.Unreachable, "the forwarder got no usable response from node %s, so the request may or may not have been applied: %v", c.node.Short(), err)
+	}
+	c.shares.endRelay(&c.relay)
+	f.copiesNow.Add(-1)
+	if c.onEnd != nil {
+		c.onEnd(err)
+	}
+	if err != nil {
+		c.in.Fail(err)
+		return
+	}
+	c.in.Reply(reply.Head, reply.Body)
+}
+
+// watch reports progress to the requester, and stops a copy that has made no progress for too long. A
+// target that has queued the copy grants single bytes of credit, which count as progress.
+func (c *bodyCopy) watch(now time.Duration) {
+	own, others := c.q.Moved()
+	f, ch := c.forwarder, c.in.ch
+	f.mu.Lock()
+	moved := own+others != c.moved
+	if moved {
+		c.moved, c.movedAt = own+others, now
+	}
+	idle := now - c.movedAt
+	f.mu.Unlock()
+	switch {
+	case moved:
+		ch.pulse(c.in)
+	case idle >= ch.cfg.Progress:
+		c.stop(busy("the copy made no progress for " + ch.cfg.Progress.String()))
+	}
+}
+
+// pulse tells the sender of a copy request that the request is making progress. The request has no
+// body, so the credit has no other effect.
+func (s *Server) pulse(in *Incoming) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if st := s.streams.get(in.id); st != nil && st.in == in {
+		s.control(frame.Header{Type: frame.Credit, Stream: in.id, Body: 1}, nil)
+	}
+}
+
+// Size returns the length of the complete body.
+func (c *bodyCopy) Size() int64 { return c.size }
+
+// available returns how many bytes of the body can be read.
+func (c *bodyCopy) available() int64 { return c.body.collected() }
+
+// ReadAt copies bytes that have arrived; it never waits. After the last byte, the copy does not need the
+// body any longer, because the request is never resent.
+func (c *bodyCopy) ReadAt(p []byte, off int64) (int, error) {
+	b, n := c.body, int64(len(p))
+	b.mu.Lock()
+	if off+n > min(b.read, int64(len(b.dst))) {
+		b.mu.Unlock()
+		return 0, io.ErrUnexpectedEOF
+	}
+	copy(p, b.dst[off:])
+	if c.sum = 0; b.sums != nil && isBlock(off, n, b.size) {
+		c.sum = b.sums[off/frame.MaxFragment]
+	}
+	b.mu.Unlock()
+	c.forwarder.forwardedBytes.Add(n)
+	if off+n == c.size {
+		c.forwarder.detach(c, true)
+	}
+	return len(p), nil
+}
+
+// Sum returns the checksum with which the bytes of the last ReadAt arrived, if they are one block.
+func (c *bodyCopy) Sum() (sum uint32, known bool) { return c.sum, c.sum != 0 }
+
+// Close is called when the request to the target has ended.
+func (c *bodyCopy) Close() error {
+	c.forwarder.detach(c, false)
+	return nil
+}
+
+// collected returns how many bytes of a body are in its collecting buffer.
+func (b *Body) collected() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.read
+}
+
+// freeCollected releases the collecting buffer of a body whose request has been answered. If the body is
+// incomplete, the channel's reader may still write to the buffer, so it is left to the garbage collector.
+func (b *Body) freeCollected() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.read == b.size {
+		b.dstBuf.Free()
+		b.dstBuf, b.dst = nil, nil
+	}
+}

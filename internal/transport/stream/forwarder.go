@@ -1,0 +1,386 @@
+package stream
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/frame"
+)
+
+// forwarder sends the bodies of incoming requests on to other nodes, so that a client uploads each body
+// once. A body is handled in these steps:
+//
+//  1. The handler marks the request with [Incoming.Distribute], and collects its body as usual.
+//  2. The client sends one copy request for each target, which the handler passes to [Incoming.Copy].
+//     A copy request may arrive before the body's request, after it, or never.
+//  3. Once the body is admitted, each copy reads it from the collecting buffer while that buffer fills.
+//  4. When the body's own request is answered, the buffer is retained for the unfinished copies.
+//
+// Invariants:
+//
+//  1. Neither the upload nor a copy ever waits for another copy, because the buffer holds the whole body.
+//  2. A copy starts only after its body is admitted here. An admitted copy at a target therefore
+//     waits only for the client, and never for room at this node.
+//  3. The buffer is charged to the requester at all times: first as the request's memory, and then
+//     as a [share.Retention]. Every upload and every copy request also takes one relay slot.
+//  4. The reply to a copy request is the target's reply or an error. The forwarder never acknowledges.
+type forwarder struct {
+	shares *Shares
+
+	mu      sync.Mutex // guards uploads and their fields; taken before Shares.mu
+	uploads map[uploadKey]*upload
+
+	uploadsBegun                 atomic.Int64
+	copiesNow                    atomic.Int64
+	copiesDone, copiesNotSent    atomic.Int64
+	copiesFailed, forwardedBytes atomic.Int64
+}
+
+// ticketTimeout is how long a copy request waits for its upload to begin, and how long an answered
+// upload waits for its remaining copy requests.
+const ticketTimeout = 10 * time.Second
+
+// uploadKey identifies an upload. A ticket is valid only for the principal and the process that chose it.
+type uploadKey struct {
+	who         share.Who
+	node        foci.NodeID
+	incarnation foci.Incarnation
+	ticket      uint64
+}
+
+func (in *Incoming) uploadKey(ticket uint64) uploadKey {
+	return uploadKey{in.From.Who(), in.From.Node, in.From.Incarnation, ticket}
+}
+
+// upload is the state of one ticket.
+type upload struct {
+	key      uploadKey
+	since    time.Duration // since is when the ticket was first seen, or when its request was answered.
+	slot     *share.Part   // slot is the requester's share of the relay slots. It is nil until the body's request has come.
+	body     *Body         // body is nil before the body's request has come, and after the buffer was released.
+	expected int           // expected is the number of copy requests that were announced.
+	claimed  int           // claimed is the number of copy requests that have come.
+	complete int           // complete counts the replicas that have the whole body or were sent all of it.
+
+	// copies lists the copies that still need the body. The slice is replaced and never modified, so a
+	// reader may use it after releasing the lock.
+	copies []*bodyCopy
+
+	admitted  bool  // admitted reports whether the copies may start.
+	answered  bool  // answered reports whether the body's own request has its response.
+	closed    error // closed is why no further copy can use the body, or nil.
+	retention share.Retention
+}
+
+// distribution is the part of an incoming request that [Incoming.Distribute] adds.
+type distribution struct {
+	ticket uint64
+	copies int
+	upload *upload // upload is set when the handler begins to collect the body.
+	denied bool    // denied reports that the requester may not write, so its ticket is not remembered.
+}
+
+// Distribute announces that the given number of copy requests will refer to this request's body by a
+// ticket. It reserves nothing. The copies start only if the handler accepts the request and calls
+// [Incoming.CollectFor]. The handler must not modify the collected body.
+func (in *Incoming) Distribute(ticket uint64, copies int) {
+	in.distribution = &distribution{ticket: ticket, copies: copies}
+}
+
+// Copies returns the number of copy requests that were announced with [Incoming.Distribute].
+func (in *Incoming) Copies() int {
+	if in.distribution == nil {
+		return 0
+	}
+	return in.distribution.copies
+}
+
+// find returns the upload with the given key, and creates it if necessary. The caller holds mu.
+func (f *forwarder) find(key uploadKey) *upload {
+	u := f.uploads[key]
+	if u == nil {
+		u = &upload{key: key, since: latency.Now()}
+		f.uploads[key] = u
+	}
+	return u
+}
+
+// claim makes a request the owner of its ticket. The caller holds mu, and must call settle afterwards.
+func (f *forwarder) claim(u *upload, in *Incoming) error {
+	if u.slot != nil {
+		return foci.Errorf(foci.Invalid, "the ticket of this upload is already in use: choose a new random ticket for each upload")
+	}
+	s := f.shares
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slot := s.relays.Join(u.key.who)
+	if !s.relays.Take(slot, 1) {
+		s.relays.Leave(slot)
+		return busy("node " + in.ch.cfg.Node.Short() + " has reached its limit of forwarded requests")
+	}
+	u.slot, u.expected = slot, in.distribution.copies
+	return nil
+}
+
+// beginUpload makes the body of a request available to its copies. It runs on the channel's reader
+// goroutine, before the body is collected.
+func (f *forwarder) beginUpload(in *Incoming) error {
+	b := in.stream
+	if b == nil { // the body shares a buffer with the head, and that buffer is freed with the response
+		size := int64(len(in.Body))
+		b = &Body{size: size, read: size, dst: bytes.Clone(in.Body)}
+	} else if b.sums == nil { // the copies read the checksums, so keepSum must not replace the slice
+		b.sums = make([]uint32, (b.size+frame.MaxFragment-1)/frame.MaxFragment)
+	}
+	f.mu.Lock()
+	u := f.find(in.uploadKey(in.distribution.ticket))
+	err := f.claim(u, in)
+	if err == nil {
+		u.body, u.retention = b, share.Retention{Who: u.key.who, Size: b.size}
+		in.distribution.upload = u
+	}
+	f.settle(u)
+	if err != nil {
+		return err
+	}
+	f.uploadsBegun.Add(1)
+	b.pipe(func() { f.advance(u) })
+	return nil
+}
+
+// startCopies lets the copies of an admitted body start. It does nothing for other requests.
+func (in *Incoming) startCopies() {
+	if in.distribution == nil {
+		return
+	}
+	f, u := &in.ch.cfg.Shares.forwarder, in.distribution.upload
+	f.mu.Lock()
+	u.admitted = true
+	f.settle(u)
+	f.advance(u)
+}
+
+// advance sends the newly arrived bytes of a body to its targets.
+func (f *forwarder) advance(u *upload) {
+	f.mu.Lock()
+	copies := u.copies
+	f.mu.Unlock()
+	for _, c := range copies {
+		c.q.advance()
+	}
+}
+
+// endUpload is called when a request with a distribution gets its response. A complete body stays
+// available to the copies, even if this node could not store it.
+func (f *forwarder) endUpload(in *Incoming, stored bool) {
+	d := in.distribution
+	u := d.upload
+	if d.denied {
+		return
+	}
+	f.mu.Lock()
+	if u == nil { // the request was refused at once, so remember the ticket only to refuse its copies too
+		if u = f.find(in.uploadKey(d.ticket)); f.claim(u, in) != nil {
+			f.settle(u)
+			return
+		}
+	}
+	u.answered, u.admitted, u.since = true, true, latency.Now()
+	if stored {
+		u.complete++
+	}
+	if u.body == nil || u.body.collected() < u.body.size {
+		u.close(busy("node " + in.ch.cfg.Node.Short() + " did not receive the payload to forward"))
+	}
+	f.settle(u)
+}
+
+// close stops the copies that still need the body, and refuses later ones.
+func (u *upload) close(why error) {
+	if u.closed == nil {
+		u.closed = why
+	}
+}
+
+var (
+	errNoMoreCopies = foci.Errorf(foci.Invalid, "the upload announced fewer copy requests than were sent")
+	errNoRetention  = busy("the forwarder has no memory left to keep the payload for this replica")
+	errNoUpload     = busy("the payload to forward did not reach the forwarder within " + ticketTimeout.String())
+	errLateCopy     = busy("the forwarder has discarded the payload, because the copy request came too late")
+)
+
+// settle acts on the state of an upload after a change. The caller holds mu, and settle releases it.
+func (f *forwarder) settle(u *upload) {
+	decisions := f.retain(u)
+	var start, stop []*bodyCopy
+	var unused *Body
+	closed := u.closed
+	switch {
+	case closed != nil:
+		stop, u.copies = u.copies, nil
+		if u.answered {
+			unused, u.body = u.body, nil
+		}
+	case u.admitted:
+		for _, c := range u.copies {
+			if c.body == nil {
+				c.body, c.movedAt = u.body, latency.Now()
+				c.size, start = u.body.size, append(start, c)
+			}
+		}
+	}
+	if len(u.copies) == 0 && (u.slot == nil || u.answered && u.claimed >= u.expected) {
+		f.forget(u)
+	}
+	f.mu.Unlock()
+
+	for _, c := range stop {
+		c.stop(closed)
+	}
+	if unused != nil {
+		unused.freeCollected()
+	}
+	applyDecisions(decisions)
+	for _, c := range start {
+		c.send()
+	}
+}
+
+// retain charges the body of an answered request while copies need it, and otherwise closes the upload.
+// The caller holds mu.
+func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
+	if !u.answered {
+		return nil
+	}
+	if len(u.copies) == 0 && u.claimed >= u.expected {
+		u.close(errLateCopy)
+	}
+	s := f.shares
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if u.closed != nil {
+		return s.intake.Release(nil, latency.Now(), &u.retention)
+	}
+	// Copy requests that have not come are treated as stragglers, because they may never come.
+	stragglers := 2*u.complete > u.expected+1 || len(u.copies) == 0
+	decisions, fits := s.intake.Retain(nil, latency.Now(), &u.retention, stragglers)
+	if !fits {
+		u.close(errNoRetention)
+	}
+	return decisions
+}
+
+// forget removes an upload and releases its relay slot. The caller holds mu.
+func (f *forwarder) forget(u *upload) {
+	if f.uploads[u.key] != u {
+		return
+	}
+	delete(f.uploads, u.key)
+	if u.slot != nil {
+		s := f.shares
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.relays.Give(u.slot, 1)
+		s.relays.Leave(u.slot)
+	}
+}
+
+// attach adds a copy to its upload, or stops the copy if it cannot use the body.
+func (f *forwarder) attach(key uploadKey, c *bodyCopy) {
+	f.mu.Lock()
+	u := f.find(key)
+	var err error
+	switch {
+	case u.slot == nil && u.claimed >= wire.MaxCopies, u.slot != nil && u.claimed >= u.expected:
+		err = errNoMoreCopies
+	case c.q.Finished(): // the requester has already canceled it
+		u.claimed++
+	default:
+		u.claimed++
+		c.upload, u.copies = u, append(slices.Clip(u.copies), c)
+	}
+	f.settle(u)
+	if err != nil {
+		c.stop(err)
+	}
+}
+
+// detach records that a copy does not need the body any longer. Later calls do nothing.
+func (f *forwarder) detach(c *bodyCopy, sentAll bool) {
+	f.mu.Lock()
+	u := c.upload
+	if u == nil || !slices.Contains(u.copies, c) {
+		f.mu.Unlock()
+		return
+	}
+	u.copies = slices.DeleteFunc(slices.Clone(u.copies), func(other *bodyCopy) bool { return other == c })
+	if sentAll {
+		u.complete++
+	}
+	f.settle(u)
+}
+
+// tick expires tickets, and reports the progress of the copies to their requesters.
+func (f *forwarder) tick(now time.Duration) {
+	var expired []*upload
+	var running []*bodyCopy
+	f.mu.Lock()
+	for _, u := range f.uploads {
+		if now-u.since >= ticketTimeout && (u.slot == nil || u.answered && u.claimed < u.expected) {
+			expired = append(expired, u)
+		}
+		for _, c := range u.copies {
+			switch {
+			case c.body == nil:
+			case !u.answered: // the upload has its own timeout
+				c.movedAt = now
+				fallthrough
+			default:
+				running = append(running, c)
+			}
+		}
+	}
+	f.mu.Unlock()
+	for _, u := range expired {
+		f.mu.Lock()
+		if u.slot == nil {
+			u.close(errNoUpload)
+		} else if u.answered {
+			u.claimed = max(u.claimed, u.expected)
+		}
+		f.settle(u)
+	}
+	for _, c := range running {
+		c.watch(now)
+	}
+}
+
+// ForwarderStats counts the payloads that a node has forwarded to other replicas.
+type ForwarderStats struct {
+	Uploads  int64 `json:"uploads"`        // Uploads counts the payloads that were accepted for forwarding.
+	Now      int64 `json:"now"`            // Now is the number of copy requests in progress.
+	Retained int64 `json:"retained_bytes"` // Retained is the memory that is kept only for unfinished copies.
+	Done     int64 `json:"done"`           // Done counts the copies that their targets acknowledged.
+	NotSent  int64 `json:"not_sent"`       // NotSent counts the copies that never left this node.
+	Failed   int64 `json:"failed"`         // Failed counts the copies that were refused by their targets, lost or canceled.
+	Bytes    int64 `json:"bytes"`          // Bytes counts the payload bytes that were sent to targets.
+}
+
+// ForwarderStats returns a snapshot of the forwarder's counters.
+func (s *Shares) ForwarderStats() ForwarderStats {
+	s.mu.Lock()
+	retained := s.intake.Retained()
+	s.mu.Unlock()
+	f := &s.forwarder
+	return ForwarderStats{
+		Uploads: f.uploadsBegun.Load(), Now: f.copiesNow.Load(), Retained: retained,
+		Done: f.copiesDone.Load(), NotSent: f.copiesNotSent.Load(), Failed: f.copiesFailed.Load(), Bytes: f.forwardedBytes.Load(),
+	}
+}
