@@ -21,6 +21,11 @@ func (p *Paths) Send(a *operation.Attempt, q *mesh.Request) error {
 		return nil
 	case a.Peer == p.cfg.Self:
 		return p.cfg.Host.Local(q)
+	case a.IsCopy():
+		first = a.Relay
+		AsCopy(q, a.Ticket, a.Peer)
+	case a.Ticket != 0:
+		AsDistribute(q, a.Ticket, int(a.Copies))
 	case !a.Relay.IsZero():
 		first = a.Relay
 		f := wire.Forward{Node: a.Peer, Method: q.Method, Class: q.Class, Head: q.Head}

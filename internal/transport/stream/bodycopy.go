@@ -59,7 +59,7 @@ func (in *Incoming) Copy(to *CopyTo) {
 	switch {
 	case !c.shares.takeRelay(&c.relay, int64(len(to.Head))):
 		c.ended = true // nothing is charged
-		c.stop(busy("node " + cfg.Node.Short() + " has reached its limit of forwarded requests"))
+		c.stop(tooManyForwards(in))
 	case to.Target == nil:
 		c.stop(&foci.Error{Kind: foci.NoRoute, Msg: "the forwarder has no channel to node " + to.Node.Short()})
 	default:
@@ -68,7 +68,7 @@ func (in *Incoming) Copy(to *CopyTo) {
 			cancel()
 		}
 	}
-	f.attach(in.uploadKey(to.Ticket), c) // a stopped copy is attached too, so that the upload does not wait for it
+	f.attach(c, to.Ticket) // a stopped copy is attached too, so that the upload does not wait for it
 }
 
 // send passes the request to the target's link.
@@ -122,6 +122,9 @@ func (c *bodyCopy) done(reply *Reply, err error) {
 // target that has queued the copy grants single bytes of credit, which count as progress.
 func (c *bodyCopy) watch(now time.Duration) {
 	own, others := c.q.Moved()
+	if c.available() < c.size { // the copy may be waiting for the body, and not for its turn on the channel
+		others = 0
+	}
 	f, ch := c.forwarder, c.in.ch
 	f.mu.Lock()
 	moved := own+others != c.moved

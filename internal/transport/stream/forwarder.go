@@ -2,6 +2,7 @@ package stream
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,7 +30,7 @@ import (
 //  2. A copy starts only after its body is admitted here. An admitted copy at a target therefore
 //     waits only for the client, and never for room at this node.
 //  3. The buffer is charged to the requester at all times: first as the request's memory, and then
-//     as a [share.Retention]. Every upload and every copy request also takes one relay slot.
+//     as a [share.Retention]. Every ticket and every copy request also takes one relay slot.
 //  4. The reply to a copy request is the target's reply or an error. The forwarder never acknowledges.
 type forwarder struct {
 	shares *Shares
@@ -43,9 +44,14 @@ type forwarder struct {
 	copiesFailed, forwardedBytes atomic.Int64
 }
 
-// ticketTimeout is how long a copy request waits for its upload to begin, and how long an answered
-// upload waits for its remaining copy requests.
-const ticketTimeout = 10 * time.Second
+const (
+	// uploadTimeout is how long a copy request waits for its upload to begin. On a slow link, the head of
+	// an upload waits behind other long messages.
+	uploadTimeout = 10 * time.Second
+
+	// copyTimeout is how long an answered upload waits for its remaining copy requests.
+	copyTimeout = 2 * time.Second
+)
 
 // uploadKey identifies an upload. A ticket is valid only for the principal and the process that chose it.
 type uploadKey struct {
@@ -55,17 +61,13 @@ type uploadKey struct {
 	ticket      uint64
 }
 
-func (in *Incoming) uploadKey(ticket uint64) uploadKey {
-	return uploadKey{in.From.Who(), in.From.Node, in.From.Incarnation, ticket}
-}
-
 // upload is the state of one ticket.
 type upload struct {
 	key      uploadKey
 	since    time.Duration // since is when the ticket was first seen, or when its request was answered.
-	slot     *share.Part   // slot is the requester's share of the relay slots. It is nil until the body's request has come.
+	slot     *share.Part   // slot is the requester's share of the relay slots.
 	body     *Body         // body is nil before the body's request has come, and after the buffer was released.
-	expected int           // expected is the number of copy requests that were announced.
+	expected int           // expected is the number of copy requests that were announced, or 0 before the body's request has come.
 	claimed  int           // claimed is the number of copy requests that have come.
 	complete int           // complete counts the replicas that have the whole body or were sent all of it.
 
@@ -84,7 +86,7 @@ type distribution struct {
 	ticket uint64
 	copies int
 	upload *upload // upload is set when the handler begins to collect the body.
-	denied bool    // denied reports that the requester may not write, so its ticket is not remembered.
+	denied bool    // denied reports that the request was denied or malformed, so its ticket is not remembered.
 }
 
 // Distribute announces that the given number of copy requests will refer to this request's body by a
@@ -102,32 +104,46 @@ func (in *Incoming) Copies() int {
 	return in.distribution.copies
 }
 
-// find returns the upload with the given key, and creates it if necessary. The caller holds mu.
-func (f *forwarder) find(key uploadKey) *upload {
-	u := f.uploads[key]
-	if u == nil {
-		u = &upload{key: key, since: latency.Now()}
-		f.uploads[key] = u
-	}
-	return u
-}
-
-// claim makes a request the owner of its ticket. The caller holds mu, and must call settle afterwards.
-func (f *forwarder) claim(u *upload, in *Incoming) error {
-	if u.slot != nil {
-		return foci.Errorf(foci.Invalid, "the ticket of this upload is already in use: choose a new random ticket for each upload")
+// find returns the upload of a request's ticket, and creates it if necessary. It fails if the requester
+// has no relay slot left. The caller holds mu.
+func (f *forwarder) find(in *Incoming, ticket uint64) (*upload, error) {
+	key := uploadKey{in.From.Who(), in.From.Node, in.From.Incarnation, ticket}
+	if u := f.uploads[key]; u != nil {
+		return u, nil
 	}
 	s := f.shares
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	slot := s.relays.Join(u.key.who)
+	slot := s.relays.Join(key.who)
 	if !s.relays.Take(slot, 1) {
 		s.relays.Leave(slot)
-		return busy("node " + in.ch.cfg.Node.Short() + " has reached its limit of forwarded requests")
+		return nil, tooManyForwards(in)
 	}
-	u.slot, u.expected = slot, in.distribution.copies
-	return nil
+	u := &upload{key: key, since: latency.Now(), slot: slot}
+	f.uploads[key] = u
+	return u, nil
 }
+
+func tooManyForwards(in *Incoming) error {
+	return busy("node " + in.ch.cfg.Node.Short() + " has reached its limit of forwarded requests")
+}
+
+// claim returns the upload of a request with a distribution, and makes the request the owner of its
+// ticket. The caller holds mu.
+func (f *forwarder) claim(in *Incoming) (*upload, error) {
+	u, err := f.find(in, in.distribution.ticket)
+	switch {
+	case err != nil:
+		return nil, err
+	case u.begun():
+		return nil, foci.Errorf(foci.Invalid, "the ticket of this upload is already in use: choose a new random ticket for each upload")
+	}
+	u.expected = in.distribution.copies
+	return u, nil
+}
+
+// begun reports whether the body's own request has come.
+func (u *upload) begun() bool { return u.expected > 0 }
 
 // beginUpload makes the body of a request available to its copies. It runs on the channel's reader
 // goroutine, before the body is collected.
@@ -140,16 +156,14 @@ func (f *forwarder) beginUpload(in *Incoming) error {
 		b.sums = make([]uint32, (b.size+frame.MaxFragment-1)/frame.MaxFragment)
 	}
 	f.mu.Lock()
-	u := f.find(in.uploadKey(in.distribution.ticket))
-	err := f.claim(u, in)
-	if err == nil {
-		u.body, u.retention = b, share.Retention{Who: u.key.who, Size: b.size}
-		in.distribution.upload = u
-	}
-	f.settle(u)
+	u, err := f.claim(in)
 	if err != nil {
+		f.mu.Unlock()
 		return err
 	}
+	u.body, u.retention = b, share.Retention{Who: u.key.who, Size: b.size}
+	in.distribution.upload = u
+	f.mu.Unlock()
 	f.uploadsBegun.Add(1)
 	b.pipe(func() { f.advance(u) })
 	return nil
@@ -187,8 +201,8 @@ func (f *forwarder) endUpload(in *Incoming, stored bool) {
 	}
 	f.mu.Lock()
 	if u == nil { // the request was refused at once, so remember the ticket only to refuse its copies too
-		if u = f.find(in.uploadKey(d.ticket)); f.claim(u, in) != nil {
-			f.settle(u)
+		if u, _ = f.claim(in); u == nil { // without a ticket, the copies time out
+			f.mu.Unlock()
 			return
 		}
 	}
@@ -212,7 +226,7 @@ func (u *upload) close(why error) {
 var (
 	errNoMoreCopies = foci.Errorf(foci.Invalid, "the upload announced fewer copy requests than were sent")
 	errNoRetention  = busy("the forwarder has no memory left to keep the payload for this replica")
-	errNoUpload     = busy("the payload to forward did not reach the forwarder within " + ticketTimeout.String())
+	errNoUpload     = busy("the payload to forward did not reach the forwarder within " + uploadTimeout.String())
 	errLateCopy     = busy("the forwarder has discarded the payload, because the copy request came too late")
 )
 
@@ -236,7 +250,7 @@ func (f *forwarder) settle(u *upload) {
 			}
 		}
 	}
-	if len(u.copies) == 0 && (u.slot == nil || u.answered && u.claimed >= u.expected) {
+	if closed != nil && (!u.begun() || u.answered && u.claimed >= u.expected) {
 		f.forget(u)
 	}
 	f.mu.Unlock()
@@ -283,24 +297,26 @@ func (f *forwarder) forget(u *upload) {
 		return
 	}
 	delete(f.uploads, u.key)
-	if u.slot != nil {
-		s := f.shares
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.relays.Give(u.slot, 1)
-		s.relays.Leave(u.slot)
-	}
+	s := f.shares
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.relays.Give(u.slot, 1)
+	s.relays.Leave(u.slot)
 }
 
 // attach adds a copy to its upload, or stops the copy if it cannot use the body.
-func (f *forwarder) attach(key uploadKey, c *bodyCopy) {
+func (f *forwarder) attach(c *bodyCopy, ticket uint64) {
 	f.mu.Lock()
-	u := f.find(key)
-	var err error
+	u, err := f.find(c.in, ticket)
+	if err != nil {
+		f.mu.Unlock()
+		c.stop(err)
+		return
+	}
 	switch {
-	case u.slot == nil && u.claimed >= wire.MaxCopies, u.slot != nil && u.claimed >= u.expected:
+	case u.claimed >= cmp.Or(u.expected, wire.MaxCopies):
 		err = errNoMoreCopies
-	case c.q.Finished(): // the requester has already canceled it
+	case c.q.Finished(): // the copy was refused or canceled
 		u.claimed++
 	default:
 		u.claimed++
@@ -333,16 +349,14 @@ func (f *forwarder) tick(now time.Duration) {
 	var running []*bodyCopy
 	f.mu.Lock()
 	for _, u := range f.uploads {
-		if now-u.since >= ticketTimeout && (u.slot == nil || u.answered && u.claimed < u.expected) {
+		if age := now - u.since; !u.begun() && age >= uploadTimeout || u.answered && u.claimed < u.expected && age >= copyTimeout {
 			expired = append(expired, u)
 		}
 		for _, c := range u.copies {
-			switch {
-			case c.body == nil:
-			case !u.answered: // the upload has its own timeout
+			if !u.answered { // until then, the upload's own timeout applies
 				c.movedAt = now
-				fallthrough
-			default:
+			}
+			if c.body != nil {
 				running = append(running, c)
 			}
 		}
@@ -350,7 +364,7 @@ func (f *forwarder) tick(now time.Duration) {
 	f.mu.Unlock()
 	for _, u := range expired {
 		f.mu.Lock()
-		if u.slot == nil {
+		if !u.begun() {
 			u.close(errNoUpload)
 		} else if u.answered {
 			u.claimed = max(u.claimed, u.expected)

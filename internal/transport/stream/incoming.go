@@ -144,9 +144,9 @@ func (in *Incoming) FailWith(w *wire.Error) {
 		in.count(failedWith(w.Kind))
 		if w.Kind == foci.Denied {
 			in.auditDenial(w.Text)
-			if d := in.distribution; d != nil && d.upload == nil {
-				d.denied = true
-			}
+		}
+		if d := in.distribution; d != nil && d.upload == nil {
+			d.denied = w.Kind == foci.Denied || w.Kind == foci.Protocol
 		}
 		in.sendResponse(failureOf(w))
 	}
