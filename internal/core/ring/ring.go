@@ -57,6 +57,9 @@ type circle struct {
 	shift  uint
 	owner  []uint32 // owner[i] is the index in owners of the backend whose range starts at points[i]
 	owners []Owner
+	// held lists the indexes of each backend's points in ascending order, so that the cost of finding
+	// a backend's ranges does not depend on the size of its group.
+	held map[foci.BackendID][]uint32
 }
 
 // New builds a ring. It rejects group 0, a backend with weight 0 or with more than [foci.MaxPoints]
@@ -124,6 +127,7 @@ func newCircle(g foci.Group, members []*Backend) (circle, error) {
 		c.points[i], c.owner[i] = m.point, m.owner
 	}
 	c.index()
+	c.indexOwners(members)
 	return c, nil
 }
 
@@ -167,6 +171,21 @@ func (c *circle) index() {
 	}
 	for t := 1; t < len(c.first); t++ {
 		c.first[t] += c.first[t-1]
+	}
+}
+
+// indexOwners builds c.held. The members argument is in the order of c.owners.
+func (c *circle) indexOwners(members []*Backend) {
+	lists := make([][]uint32, len(members))
+	for i, b := range members {
+		lists[i] = make([]uint32, 0, len(b.Points))
+	}
+	for i, owner := range c.owner {
+		lists[owner] = append(lists[owner], uint32(i))
+	}
+	c.held = make(map[foci.BackendID][]uint32, len(members))
+	for i, b := range members {
+		c.held[b.ID] = lists[i]
 	}
 }
 

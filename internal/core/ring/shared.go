@@ -105,11 +105,9 @@ func (r *Ring) Owned(m Member) (all []TokenRange) {
 	if c == nil {
 		return nil
 	}
-	for i, first := range c.points {
-		if c.owners[c.owner[i]].Backend != m.Backend {
-			continue
-		}
-		if i+1 < len(c.points) {
+	for _, i := range c.held[m.Backend] {
+		first := c.points[i]
+		if int(i)+1 < len(c.points) {
 			all = append(all, TokenRange{First: first, Last: c.points[i+1] - 1})
 			continue
 		}
