@@ -31,6 +31,12 @@ type Part struct {
 	ring.TokenRange
 }
 
+// LeafOf returns the token range and the sum of the leaf that contains a part.
+func (t *Tree) LeafOf(w Which, p Part) (ring.TokenRange, record.Sum) {
+	i := t.LeafIndex(p.First)
+	return Span(t.depth, uint32(i)), t.leaves[i].Of(w)
+}
+
 // Answer returns the requested sums, in order, restricted to the IDs in ranges. The sums exclude
 // the returned parts, whose objects the caller must add. Answer fails with Invalid for a
 // request that no [Descent] would make.

@@ -24,16 +24,51 @@ func (k *Keeper) Answer(w digest.Which, q *digest.Request, ranges []ring.TokenRa
 	if err != nil {
 		return nil, 0, err
 	}
-	for _, p := range parts { // the tree has no sums for parts of a leaf
-		sum := &sums[p.Sum]
-		if err := k.objects(w, p.TokenRange, foci.ID{}, func(o *wire.ObjectSum) bool {
-			*sum = sum.Add(o.Sum)
-			return true
-		}); err != nil {
+	for _, p := range parts {
+		sum, err := k.partSum(w, &p)
+		if err != nil {
 			return nil, 0, err
 		}
+		sums[p.Sum] = sums[p.Sum].Add(sum)
 	}
 	return sums, depth, nil
+}
+
+// leafPart is a token range that covers only part of a leaf.
+type leafPart struct {
+	digest.Part
+	leaf    ring.TokenRange
+	leafSum record.Sum
+}
+
+// partSum returns the sum of the objects in a part of a leaf.
+//
+// Leaves divide the whole ring, so their size in objects grows with the number of backends in the
+// group, and reading a part from the index gets more expensive. A part usually ends where the
+// backend's own token range ends. The rest of the leaf is then empty, and the part has the leaf's sum.
+//
+// If the last objects in the rest of the leaf are dropped concurrently, the result still includes
+// them. Like a concurrent write, that can make equal replicas look different, but not the reverse.
+func (k *Keeper) partSum(w digest.Which, p *leafPart) (sum record.Sum, err error) {
+	var rest []ring.TokenRange
+	if p.First > p.leaf.First {
+		rest = append(rest, ring.TokenRange{First: p.leaf.First, Last: p.First - 1})
+	}
+	if p.Last < p.leaf.Last {
+		rest = append(rest, ring.TokenRange{First: p.Last + 1, Last: p.leaf.Last})
+	}
+	empty := true
+	for i := 0; i < len(rest) && empty && err == nil; i++ {
+		err = k.objects(w, rest[i], foci.ID{}, func(*wire.ObjectSum) bool {
+			empty = false
+			return false
+		})
+	}
+	if empty || err != nil {
+		return p.leafSum, err
+	}
+	err = k.each(w, []ring.TokenRange{p.TokenRange}, func(_ uint64, s record.Sum) { sum = sum.Add(s) })
+	return sum, err
 }
 
 // fewObjects is the approximate number of objects that Answer reads directly from the index
@@ -70,7 +105,7 @@ func (k *Keeper) each(w digest.Which, ranges []ring.TokenRange, add func(prefix 
 	return nil
 }
 
-func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Request, ranges []ring.TokenRange) (sums []record.Sum, parts []digest.Part, depth int, err error) {
+func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Request, ranges []ring.TokenRange) (sums []record.Sum, parts []leafPart, depth int, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.tree == nil {
@@ -81,7 +116,11 @@ func (k *Keeper) completeLeafSums(w digest.Which, q *digest.Request, ranges []ri
 			Kind: foci.Busy, Msg: "the digest sums are not complete yet: they are being rebuilt from the index", Fix: "try again later", RetryAfter: retryDelay,
 		}
 	}
-	sums, parts, err = k.tree.Answer(w, q, ranges)
+	sums, partial, err := k.tree.Answer(w, q, ranges)
+	for _, p := range partial {
+		leaf, sum := k.tree.LeafOf(w, p)
+		parts = append(parts, leafPart{p, leaf, sum})
+	}
 	return sums, parts, k.tree.Depth(), err
 }
 
