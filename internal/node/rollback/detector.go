@@ -57,6 +57,8 @@ type Detector struct {
 	validator *diskgen.Validator
 	memory    diskgen.Memory
 	peers     map[foci.NodeID]chan struct{} // signals that a link to the node has come up
+
+	repliedUnder *layout.Snapshot // the layout at the last response
 }
 
 // localBackend is one of this node's backends, with its cached verdict.
@@ -69,7 +71,7 @@ type localBackend struct {
 }
 
 // verdict is the cached decision on whether a backend may take part in quorums. It stays valid until
-// the layout changes or another node responds.
+// the layout changes or another node responds with news.
 type verdict struct {
 	layout *layout.Snapshot
 	diskgen.Verdict
@@ -215,12 +217,18 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 	return e
 }
 
-// handleReply processes another node's response.
+// handleReply processes another node's response. Every node responds periodically, and computing a
+// verdict walks the whole layout, so a response that brings no news keeps the cached verdicts.
 func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
+	l := r.cfg.Host.Layout()
 	r.mu.Lock()
+	defer r.mu.Unlock()
+	if l == r.repliedUnder && r.validator.IsRepeat(from, reply) {
+		return
+	}
+	r.repliedUnder = l // under a new layout, Run may have more nodes to report to
 	r.validator.RecordResponse(from, reply)
 	r.forgetVerdicts()
-	r.mu.Unlock()
 	signal(r.verdictsChanged)
 }
 
