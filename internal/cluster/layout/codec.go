@@ -28,10 +28,19 @@ func (l *Layout) Marshal() ([]byte, error) {
 		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
 	if len(b) >= MaxSize {
-		// The layout may still fit without indentation.
-		if b, err = json.Marshal(l); err != nil || len(b) >= MaxSize {
-			return nil, foci.Errorf(foci.TooLarge, "the layout takes %d bytes, want at most %d: use fewer points or buckets", len(b), MaxSize)
-		}
+		return l.marshalCompact() // the layout may still fit without indentation
+	}
+	return append(b, '\n'), nil
+}
+
+// marshalCompact is like Marshal, but never indents.
+func (l *Layout) marshalCompact() ([]byte, error) {
+	b, err := json.Marshal(l)
+	if err != nil {
+		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
+	}
+	if len(b) >= MaxSize {
+		return nil, foci.Errorf(foci.TooLarge, "the layout takes %d bytes, want at most %d: use fewer points or buckets", len(b), MaxSize)
 	}
 	return append(b, '\n'), nil
 }

@@ -22,6 +22,7 @@ type Snapshot struct {
 	switchEpochs epochMap
 	merging      map[foci.Group]epochMap // switch epochs of unfinished switched moves; nil if there are none
 	sum          func() uint64
+	compact      func() ([]byte, error)
 
 	retentions map[string]compaction.Retention // by bucket name; nil if no bucket sets its own retention
 	sets       sets
@@ -42,6 +43,7 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 	s := &Snapshot{
 		Layout: l, Ring: r, switchEpochs: epochsOf(l.Since, l.Recent), retentions: l.retentions(), sets: l.findSets(),
 		sum:      sync.OnceValue(l.sum),
+		compact:  sync.OnceValues(l.marshalCompact),
 		nodes:    make(map[foci.NodeID]*Node, len(l.Nodes)),
 		backends: make(map[foci.BackendID]*Backend, len(l.Backends)),
 	}
@@ -60,6 +62,10 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 // old clients compute the same value. A change to the omitted fields still alters the
 // checksum, through its history event.
 func (s *Snapshot) Sum() uint64 { return s.sum() }
+
+// Compact returns the layout as JSON without indentation, for sending to peers. All callers share the
+// result and must not modify it. Compact fails like [Layout.Marshal].
+func (s *Snapshot) Compact() ([]byte, error) { return s.compact() }
 
 func (l *Layout) sum() uint64 {
 	b, err := l.Reduced().Marshal()

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	layoutTimeout  = 2 * time.Second // timeout for fetching a layout from a peer
-	minSearchPause = 100 * time.Millisecond
-	maxSearchPause = 10 * time.Second // longest pause between two rounds of a layout search
-	maxSearched    = 32               // maximum number of random peers asked in one round
+	minFetchTimeout = 2 * time.Second // limits of layouts.fetchTimeout
+	maxFetchTimeout = 32 * time.Second
+	minSearchPause  = 100 * time.Millisecond
+	maxSearchPause  = 10 * time.Second // longest pause between two rounds of a layout search
+	maxSearched     = 32               // maximum number of random peers asked in one round
 	// claimEvery is the minimum interval between searches triggered by requests
 	// that name a newer epoch.
 	claimEvery = 5 * time.Second
@@ -33,6 +34,10 @@ type layouts struct {
 
 	fetching chan struct{} // capacity 1; acts as a lock while a peer's layout is fetched
 	needed   chan struct{} // capacity 1; signals a new waiter
+
+	// fetchTimeout is the timeout of the next fetch, and is guarded by fetching. It adapts, because the
+	// layout of a large cluster has several megabytes, and many peers may fetch it from one node at once.
+	fetchTimeout time.Duration
 
 	// adopting serializes adoption, so that an older layout is never persisted
 	// after a newer one.
@@ -124,17 +129,32 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	if !l.isNewLayout(epoch, sum) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, layoutTimeout)
-	defer cancel()
-	r, err := from.Call(ctx, foci.State, wire.MethodLayout, nil, nil)
+	text, err := l.download(from)
 	if err != nil {
 		return err
 	}
-	parsed, err := layout.Parse(r.Body)
+	parsed, err := layout.Parse(text)
 	if err != nil || sum == 0 && parsed.Epoch <= l.epoch() {
 		return err
 	}
 	return l.Adopt(parsed)
+}
+
+// download requests a peer's encoded layout. If the request times out, the next request gets twice as
+// long. The caller holds fetching.
+func (l *layouts) download(from *mesh.Link) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(l.ctx, l.fetchTimeout)
+	defer cancel()
+	began := l.cfg.Host.Clock()
+	r, err := from.Call(ctx, foci.State, wire.MethodLayout, nil, nil)
+	if err != nil {
+		if ctx.Err() != nil {
+			l.fetchTimeout = min(2*l.fetchTimeout, maxFetchTimeout)
+		}
+		return nil, err
+	}
+	l.fetchTimeout = min(max(2*(l.cfg.Host.Clock()-began), minFetchTimeout), maxFetchTimeout)
+	return r.Body, nil
 }
 
 // NeedLayout asks peers for a layout of at least the given epoch, and calls notify once with

@@ -115,7 +115,7 @@ func New(cfg Config) (*Members, error) {
 	m.dialer = dialer{env: e, hints: make(chan struct{}, maxHints), observe: m.observe}
 	m.exchanger = exchanger{env: e, learn: m.learn, fetch: m.layouts.fetch}
 	m.gossip = gossip{env: e, kick: make(chan struct{}, 1), acceptableRoutes: m.proofs.acceptableRoutes, exchange: m.exchanger.add}
-	m.layouts = layouts{env: e, fetching: make(chan struct{}, 1), needed: make(chan struct{}, 1), keepLinks: m.dialer.keepLinks, exchange: m.exchanger.add, wakeWatchers: m.watchers.wake}
+	m.layouts = layouts{env: e, fetching: make(chan struct{}, 1), fetchTimeout: minFetchTimeout, needed: make(chan struct{}, 1), keepLinks: m.dialer.keepLinks, exchange: m.exchanger.add, wakeWatchers: m.watchers.wake}
 	m.watch = watch{env: e, learn: m.learn, fetch: m.layouts.fetch, retry: m.dialer.retry}
 	m.quota.init(cfg.Host.Clock)
 	m.watchers.init(e, &m.quota)

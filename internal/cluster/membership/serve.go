@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"bytes"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -75,12 +77,16 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 		in.Fail(err)
 		return
 	}
-	b, err := l.Marshal()
+	encode := s.Compact
+	if l != s.Layout {
+		encode = l.Marshal
+	}
+	b, err := encode()
 	if err != nil {
 		in.Fail(err)
 		return
 	}
-	in.Reply(nil, b)
+	in.Reply(nil, bytes.Clone(b)) // Reply takes ownership, and the compact form is shared
 }
 
 var errOldNode error = &foci.Error{
