@@ -369,7 +369,11 @@ func ask[T any](ctx context.Context, c *Client, snap *layout.Snapshot, nodes []l
 // withNodeNames replaces the node IDs in an error text with the nodes' names in the layout.
 func withNodeNames(snap *layout.Snapshot, text string) string {
 	for i := range snap.Nodes {
-		name, id := "node "+snap.Nodes[i].Name, snap.Nodes[i].ID.Short()
+		id := snap.Nodes[i].ID.Short()
+		if !strings.Contains(text, id) {
+			continue // a Replacer for every node and every error is slow in a large cluster
+		}
+		name := "node " + snap.Nodes[i].Name
 		text = strings.NewReplacer("node "+id, name, name+" ("+id+")", name).Replace(text)
 	}
 	return text
