@@ -54,6 +54,8 @@ type Config struct {
 	MaxOps  int           // maximum number of running operations; 0 = 65,536
 	MaxHeld int64         // maximum payload bytes held by running operations; 0 = 256 MiB
 	Linger  time.Duration // see [core.Config]
+
+	Forward txn.ForwardConfig // which payloads are sent once, through a forwarder; the zero value forwards none
 }
 
 // Runner runs operations.
@@ -77,7 +79,9 @@ func New(cfg Config) *Runner {
 	r.machine = core.New(core.Config{
 		// Admit limits operations before they start, so the limits on replica requests are set too high to be
 		// reached.
-		Txn:    txn.Config{Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, MaxRequests: 1 << 20, MaxBytes: 1 << 40},
+		Txn: txn.Config{
+			Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, Forward: cfg.Forward, MaxRequests: 1 << 20, MaxBytes: 1 << 40,
+		},
 		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
 	})
 	r.alarm = newAlarm(cfg.Now, r.tick)

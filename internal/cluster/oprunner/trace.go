@@ -1,6 +1,7 @@
 package oprunner
 
 import (
+	"fmt"
 	"math/rand/v2"
 
 	"github.com/foci-store/foci"
@@ -19,7 +20,14 @@ func (r *Runner) traceAttempt(a *core.Attempt) {
 		return
 	}
 	by := ""
-	if !a.Relay.IsZero() {
+	switch {
+	case a.IsCopy():
+		by = " through forwarder " + a.Relay.Short()
+	case a.Copies == 1:
+		by = ", which forwards 1 copy"
+	case a.Copies > 1:
+		by = fmt.Sprintf(", which forwards %d copies", a.Copies)
+	case !a.Relay.IsZero():
 		by = " by relay " + a.Relay.Short()
 	}
 	r.cfg.Traces.Note(a.Op.Trace, "attempt %d of %v for group %d to node %s%s, class %v", a.Number, a.Method, a.Group(), a.Peer.Short(), by, a.Op.Class)

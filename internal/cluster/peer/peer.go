@@ -88,6 +88,7 @@ func (p *Peer) wire() (err error) {
 	p.ops = oprunner.New(oprunner.Config{
 		Paths: p.paths, Layouts: planner{p}, Traces: p.traces, Now: p.Now,
 		Stall: p.cfg.Stall, Resends: p.cfg.Resends, MaxOps: p.cfg.MaxOps, MaxHeld: p.cfg.MaxHeld, Linger: p.cfg.Linger,
+		Forward: p.forwarding(),
 	})
 	p.renewal = renewal.New(p.cfg.Mesh.Auth.Certificates(), event.Of(p.cfg.Logger, event.Certificate))
 	members := p.cfg.membership()
