@@ -89,6 +89,9 @@ type TxnCounters struct {
 	Failed      uint64 `json:"failed"`
 	Expired     uint64 `json:"expired"` // failures that were caused by the deadline
 	Late        uint64 `json:"late"`    // responses that arrived after their transaction ended
+
+	Forwarded        uint64 `json:"forwarded"`         // requests whose content a forwarder was asked to pass on
+	ForwardFallbacks uint64 `json:"forward_fallbacks"` // forwarded requests that had to be resent without the forwarder
 }
 
 // PendingTxn is a pending request from a transaction or query to one replica. Leg identifies that
@@ -106,4 +109,7 @@ type PendingTxn struct {
 	Attempts int           `json:"attempts"`
 	Left     int           `json:"left"`  // remaining resends
 	Trace    foci.TraceID  `json:"trace"` // the ID to pass to [Client.Trace]
+
+	Forwarded bool `json:"forwarded"` // Forwarded reports that the node Via supplies the content, as the forwarder.
+	Copies    int  `json:"copies"`    // Copies is the number of replicas to which Peer forwards the content of this request.
 }
