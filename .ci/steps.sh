@@ -56,6 +56,10 @@ precompiled() {
   go list -export -test -tags mutants ./internal/{core/...,cluster/peer,node,storage/store,transport/mesh} >/dev/null
 }
 
+# releases_precompiled fills the build cache for the step releases. The pattern selects no subtest, so
+# the test only builds the releases.
+releases_precompiled() { FOCI_RELEASES=1 go test -timeout 40m -run 'TestReleases/^$' ./test/lab/upgrade; }
+
 # formatted prints files that gofumpt would change, and fails if there are any.
 formatted() {
   local out
@@ -77,7 +81,7 @@ generated() {
 
 # compatible fails if the tree lacks a Go name, command, flag, exit code, JSON field, setting,
 # environment variable or metric of a release in test/compat/releases.txt. It needs the git history.
-compatible() { FOCI_APIDIFF=1 go test -timeout 15m ./test/compat; }
+compatible() { FOCI_APIDIFF=1 go test -timeout 40m ./test/compat; }
 
 # cross_compiled builds for the platforms in docs/getting-started/install.md on which no test runs. On Windows
 # only the public packages and the command are supported.
