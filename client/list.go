@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -337,8 +338,10 @@ func (r *round) next(share wire.Share) {
 	r.unasked, r.waiting = r.unasked[1:], append(r.waiting, g)
 	q := *r.q
 	q.Describe &= share
+	q.Target = wire.Target{Epoch: r.snap.Epoch, Group: g}
+	gather := r.l.walk.Gather(q, backendsOf(r.snap, g))
 	go func() {
-		pages, err := r.l.group(r.ctx, r.snap, g, q, r.deadline)
+		pages, err := r.gather(gather)
 		r.responses <- groupPages{g, pages, err}
 	}()
 }
@@ -364,35 +367,44 @@ func (l *lister) markSlow(groups ...foci.Group) {
 	}
 }
 
-// group requests a page of keys from all backends of a group.
-func (l *lister) group(ctx context.Context, snap *layout.Snapshot, g foci.Group, q wire.List, deadline time.Duration) ([]listing.Page, error) {
-	var backends []foci.BackendID
+// backendsOf returns the backends of a group with their shares of the ring.
+func backendsOf(snap *layout.Snapshot, g foci.Group) (backends []listing.Backend) {
+	shares := map[foci.BackendID]float64{}
+	for owner, share := range snap.Ring.Shares(g) {
+		shares[owner.Backend] = share
+	}
 	for i := range snap.Backends {
-		if snap.Backends[i].Group == g {
-			backends = append(backends, snap.Backends[i].ID)
+		if b := &snap.Backends[i]; b.Group == g {
+			backends = append(backends, listing.Backend{ID: b.ID, Share: shares[b.ID]})
 		}
 	}
-	pages := make([]listing.Page, len(backends))
-	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(16)
-	for i, id := range backends {
-		eg.Go(func() error {
-			ask := q
-			ask.Target = wire.Target{Epoch: snap.Epoch, Group: g, Backend: id}
-			m, _, err := l.s.client.peer.Call(ctx, &ask, foci.Reg, deadline)
-			if err != nil {
-				return err
-			}
-			rep := m.(*wire.ListReply)
-			if err := listing.Check(rep, &ask); err != nil {
-				return foci.Errorf(foci.Protocol, "group %d: %w", g, err)
-			}
-			pages[i] = listing.Page{Group: g, ListReply: rep}
-			return nil
-		})
+	return backends
+}
+
+// gather requests a page of keys from all backends of a group.
+func (r *round) gather(g *listing.Gather) ([]listing.Page, error) {
+	for requests := g.Next(); len(requests) > 0; requests = g.Next() {
+		var mu sync.Mutex
+		eg, ctx := errgroup.WithContext(r.ctx)
+		eg.SetLimit(16)
+		for i := range requests {
+			eg.Go(func() error {
+				q := &requests[i]
+				m, _, err := r.l.s.client.peer.Call(ctx, q, foci.Reg, r.deadline)
+				if err != nil {
+					return err
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				if err := g.Reply(q, m.(*wire.ListReply)); err != nil {
+					return foci.Errorf(foci.Protocol, "group %d: %w", q.Group, err)
+				}
+				return nil
+			})
+		}
+		if err := eg.Wait(); err != nil {
+			return nil, err
+		}
 	}
-	if err := eg.Wait(); err != nil {
-		return nil, err
-	}
-	return pages, nil
+	return g.Pages(), nil
 }

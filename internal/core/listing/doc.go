@@ -3,8 +3,9 @@
 // A [Walk] is one listing. The caller does the following, in order:
 //
 //  1. Call [New], and then [Walk.Next] until the [Step] is Done.
-//  2. For an Ask step, send the request to all backends of a quorum of groups. Validate each
-//     response with [Check], and pass them all to [Walk.Pages].
+//  2. For an Ask step, call [Walk.Gather] for each group of a quorum. Send the requests from
+//     [Gather.Next] and pass the responses to [Gather.Reply], until no requests remain. Then pass
+//     the [Gather.Pages] of all these groups to [Walk.Pages].
 //  3. For a Read step, read each key from a quorum and call [Walk.Found]. These are the keys on
 //     which the groups disagree.
 //  4. For an Items step, return the items to the user.

@@ -9,9 +9,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Page is the response of one backend of a group, validated by [Check].
+// Page holds the keys that one backend of a group returned, validated by [Check].
 type Page struct {
-	Group foci.Group
+	Group   foci.Group
+	Backend foci.BackendID
 	*wire.ListReply
 }
 

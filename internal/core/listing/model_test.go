@@ -78,16 +78,24 @@ func (w *world) state(key string) (v record.ReplicaState) {
 }
 
 // page asks the backends of exactly a quorum of groups.
-func (w *world) page(t *rapid.T, q *wire.List) (pages []listing.Page) {
+func (w *world) page(t *rapid.T, walk *listing.Walk, q *wire.List) (pages []listing.Page) {
 	q.Epoch = epoch
+	q.Limit = min(q.Limit, rapid.SampledFrom([]uint32{wire.MaxListed, 1, 2, 6}).Draw(t, "page"))
 	for _, g := range w.some(t, w.quorum())[:w.quorum()] {
-		for _, r := range w.groups[g] {
-			m := r.list(q)
-			if err := listing.Check(m, q); err != nil {
-				t.Fatalf("%+v: %v", q, err)
-			}
-			pages = append(pages, listing.Page{Group: r.group, ListReply: m})
+		q.Group = foci.Group(g + 1)
+		backends := make([]listing.Backend, len(w.groups[g]))
+		for i := range backends {
+			backends[i] = listing.Backend{ID: foci.BackendID{byte(g), byte(i)}, Share: rapid.SampledFrom([]float64{0, 0.001, 0.5}).Draw(t, "share")}
 		}
+		gather := walk.Gather(*q, backends)
+		for requests := gather.Next(); len(requests) > 0; requests = gather.Next() {
+			for _, r := range requests {
+				if err := gather.Reply(&r, w.groups[g][r.Backend[1]].list(&r)); err != nil {
+					t.Fatalf("%+v: %v", r, err)
+				}
+			}
+		}
+		pages = append(pages, gather.Pages()...)
 	}
 	return pages
 }
@@ -125,7 +133,7 @@ func (w *world) walk(t *rapid.T, o listing.Options, writes int) (items []listing
 		}
 		switch {
 		case step.Ask != nil:
-			walk.Pages(w.page(t, step.Ask), w.quorum())
+			walk.Pages(w.page(t, walk, step.Ask), w.quorum())
 		case len(step.Read) > 0:
 			if len(step.Read) > listing.MaxReads {
 				t.Fatalf("%d keys to read at once", len(step.Read))

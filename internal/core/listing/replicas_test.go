@@ -21,6 +21,8 @@ type replica struct {
 	old   bool // of an earlier build: no delimiters, no tags
 	limit int  // keys of a page; 0 = as many as are asked for
 	rows  int  // rows that a page reads; 0 = any number
+
+	sorted []string // sorted caches the keys in order. Keys are never deleted from the map.
 }
 
 // holds makes a replica keep a put or a remove.
@@ -50,7 +52,11 @@ func (r *replica) list(q *wire.List) *wire.ListReply {
 		delimiter = ""
 	}
 	skip, passed, rows := "", "", 0
-	for _, key := range slices.Sorted(maps.Keys(r.keys)) {
+	if len(r.sorted) != len(r.keys) {
+		r.sorted = slices.Sorted(maps.Keys(r.keys))
+	}
+	first, _ := slices.BinarySearch(r.sorted, q.After)
+	for _, key := range r.sorted[first:] {
 		k := r.keys[key]
 		p, grouped := listing.CommonPrefix(key, q.Prefix, delimiter)
 		if key <= q.After || !strings.HasPrefix(key, q.Prefix) || grouped && p == skip {

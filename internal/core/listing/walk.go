@@ -3,6 +3,7 @@ package listing
 import (
 	"strings"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -38,7 +39,7 @@ type Item struct {
 
 // Step is the caller's next action. Exactly one field is set.
 type Step struct {
-	Ask   *wire.List // ask all backends of a quorum of groups, then call Pages
+	Ask   *wire.List // run a Gather for each group of a quorum, then call Pages
 	Read  []string   // read these keys from a quorum, then call Found for each
 	Items []Item     // return these items to the user, in order
 	Done  bool
@@ -72,6 +73,11 @@ type level struct {
 	// if no search is needed. It is set to the first removed key after which a backend skipped the
 	// rest of the prefix.
 	resumeKey string
+
+	// These fields describe the latest page, and size the requests for the next page.
+	entries     int                        // entries is the number of distinct keys and common prefixes, including removed keys.
+	countBefore int                        // countBefore is the number of items that were produced before the page.
+	density     map[foci.BackendID]float64 // density is the fraction of the entries that each backend returned.
 }
 
 // New begins a listing.
@@ -153,6 +159,7 @@ func (w *Walk) Pages(pages []Page, groups int) {
 	var more bool
 	l.queue, l.startKey, more = merge(pages, groups, l.prefix, l.delimiter)
 	l.last = !more
+	l.learn(pages, w.count)
 }
 
 // Found supplies the state of a key, as read from a quorum.
