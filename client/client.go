@@ -73,6 +73,7 @@ type Client struct {
 
 	snapshots  snapshots
 	chunkQueue chunkQueue
+	fetchPace  fetchPace
 
 	callbacks callbacks
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.

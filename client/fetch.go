@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,9 +12,23 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// bulkHedge is the hedging delay for bodies, which take longer than version queries
-// and cost more to send twice.
-const bulkHedge = 500 * time.Millisecond
+// fetchPace makes a [paging.Pace] safe for concurrent use.
+type fetchPace struct {
+	mu   sync.Mutex
+	pace paging.Pace // guarded by mu
+}
+
+func (p *fetchPace) observe(size int, took time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.pace.Observe(size, took)
+}
+
+func (p *fetchPace) hedge() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.pace.Hedge()
+}
 
 // resolved converts the result of a version query to the form that package paging uses.
 func resolved(n foci.Name, f *quorum.Found) *paging.Object {
@@ -64,7 +79,7 @@ func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, s
 	if err != nil {
 		return nil, peer.Op{}, err
 	}
-	cfg.Hedge = max(cfg.Hedge, bulkHedge)
+	cfg.Hedge = max(cfg.Hedge, s.client.fetchPace.hedge())
 	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)
 	op := s.op(q.Fetch.ID, scope, n.Bucket, foci.Bulk, cfg.Deadline)
 	op.Trace, op.Bodies = traceOf(ctx), bodies
@@ -80,8 +95,10 @@ func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, bodi
 	if err != nil {
 		return nil, nil, err
 	}
+	began := s.client.peer.Now()
 	s.run(ctx, m, op)
 	reply, body, err := m.Result()
+	s.client.fetchPace.observe(len(body), s.client.peer.Now()-began)
 	if err = orCanceled(ctx, err); err != nil {
 		bodies.Release()
 		if foci.KindOf(err) == foci.NotFound {
@@ -99,9 +116,10 @@ func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) p
 	if err != nil {
 		return fetched(part{err: err})
 	}
-	done := make(chan part, 1)
+	done, began := make(chan part, 1), s.client.peer.Now()
 	op.Done = func() {
 		reply, body, err := m.Result()
+		s.client.fetchPace.observe(len(body), s.client.peer.Now()-began)
 		if err = c.Check(reply, body, err); err == nil {
 			if err = s.checkReadable(encryptionOf(reply.Entries[0].Encryption)); err != nil {
 				body = nil // The head lacks the mark, which only a client of an older release can cause.
