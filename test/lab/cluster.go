@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -36,6 +37,7 @@ type Cluster struct {
 	plan    *plan   // nodes file of the cluster; nil if the lab generated the layout
 	gateway *Host   // gateway in front of a node that listens on another address; may be nil
 	tables  []int   // route table of each host network; nil if nodes use only the first network
+	groups  int     // number of groups, which the nodes join in turn; 0 gives each node its own group
 }
 
 // Cluster creates and starts a cluster with one host for each name.
@@ -120,7 +122,7 @@ func (c *Cluster) init(addr func(*Host) string) {
 	var plan strings.Builder
 	fmt.Fprintf(&plan, "cluster = %q\n", c.name())
 	for i, h := range c.hosts {
-		fmt.Fprintf(&plan, "[[node]]\nname = %q\naddr = [%s]\n[[node.backend]]\ngroup = %d\n", h.name, strings.Join(c.quotedAddrs(h, addr(h)), ", "), i+1)
+		fmt.Fprintf(&plan, "[[node]]\nname = %q\naddr = [%s]\n[[node.backend]]\ngroup = %d\n", h.name, strings.Join(c.quotedAddrs(h, addr(h)), ", "), i%cmp.Or(c.groups, len(c.hosts))+1)
 	}
 	c.layout(plan.String())
 }

@@ -68,8 +68,8 @@ func TestS3SyncThroughCuts(t *testing.T) {
 	}
 }
 
-// rclone returns a function that runs rclone on a host, which knows the S3 server of that host as foci.
-func (c *Cluster) rclone(h *Host) func(args ...string) error {
+// s3Keys returns a key pair that every gateway of the cluster accepts.
+func (c *Cluster) s3Keys(h *Host) (access, secret string) {
 	c.lab.t.Helper()
 	out, err := c.CLI(h, "credential", "syncer", "--s3", "--json", "--key", h.File("cluster.key", string(c.key.Text())))
 	var pair struct {
@@ -82,10 +82,17 @@ func (c *Cluster) rclone(h *Host) func(args ...string) error {
 	if err != nil {
 		c.lab.t.Fatal(err)
 	}
+	return pair.Access, pair.Secret
+}
+
+// rclone returns a function that runs rclone on a host, which knows the S3 server of that host as foci.
+func (c *Cluster) rclone(h *Host) func(args ...string) error {
+	c.lab.t.Helper()
+	access, secret := c.s3Keys(h)
 	return func(args ...string) error {
 		cmd := h.command("rclone", args...)
 		cmd.Env = append(os.Environ(), "AWS_CA_BUNDLE=", "RCLONE_CONFIG=", "RCLONE_CONFIG_FOCI_TYPE=s3", "RCLONE_CONFIG_FOCI_PROVIDER=Other", "RCLONE_CONFIG_FOCI_ENDPOINT=http://127.0.0.1:9000",
-			"RCLONE_CONFIG_FOCI_ACCESS_KEY_ID="+pair.Access, "RCLONE_CONFIG_FOCI_SECRET_ACCESS_KEY="+pair.Secret)
+			"RCLONE_CONFIG_FOCI_ACCESS_KEY_ID="+access, "RCLONE_CONFIG_FOCI_SECRET_ACCESS_KEY="+secret)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("rclone %v: %w\n%s", args, err, out)
 		}
