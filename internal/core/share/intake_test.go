@@ -3,6 +3,7 @@ package share
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,11 +17,13 @@ var verdictNames = map[Verdict]string{Admit: "admit", Wait: "wait", QueueFull: "
 // TestIntakeStories plays testdata/stories. A principal may have 40 bytes admitted and 16
 // queued, and a backend 32 admitted. A queued body takes 4 bytes.
 //
-//	T enter BODY SIZE PRINCIPAL SENDER BACKEND
+//	T enter BODY SIZE PRINCIPAL SENDER BACKEND [forwards|copy]
+//	T retain BODY quorum|stragglers · T release BODY
 //	T moves|arrived|leave BODY · T tick
 func TestIntakeStories(t *testing.T) {
 	story.Run(t, func(s *story.Story) func([]string) []string {
 		n, tickets, received := NewIntake(512, 32), map[string]*Ticket{}, map[*Ticket]int64{}
+		retained := map[string]*Retention{}
 		return func(w []string) (lines []string) {
 			var out []Decision
 			switch now := s.At(w[0]); w[1] {
@@ -28,8 +31,17 @@ func TestIntakeStories(t *testing.T) {
 				k := &Ticket{
 					Ref: w[2], Size: int64(s.Number(w[3])), Buffered: 4, Who: Who{Principal: rights.Principal(w[4])},
 					Sender: uint64(s.Number(w[5])), Backend: foci.BackendID{w[6][0]},
+					Forwards: slices.Contains(w[7:], "forwards"), Copy: slices.Contains(w[7:], "copy"),
 				}
+				retained[w[2]] = &Retention{Who: k.Who, Size: k.Size}
 				tickets[w[2]], out = k, []Decision{{k, n.Enter(now, k)}}
+			case "retain":
+				var fits bool
+				if out, fits = n.Retain(nil, now, retained[w[2]], w[3] == "stragglers"); !fits {
+					lines = append(lines, w[2]+": dropped")
+				}
+			case "release":
+				out = n.Release(nil, now, retained[w[2]])
 			case "moves":
 				received[tickets[w[2]]]++
 			case "arrived":
@@ -83,7 +95,7 @@ func TestIntakeLeaksNothing(t *testing.T) {
 		for _, k := range all {
 			n.Leave(nil, now, k)
 		}
-		if len(n.open)+len(n.queue)+len(n.lanes)+len(n.waiters)+n.admitted.Parts()+n.queued.Parts() > 0 {
+		if len(n.open)+len(n.queue)+len(n.lanes)+len(n.waiters)+n.admitted.Parts()+n.queued.Parts()+n.forQuorums.Parts() > 0 {
 			t.Fatalf("seed %d: the empty intake holds %+v", seed, n)
 		}
 	}

@@ -112,7 +112,7 @@ type Limits struct {
 	Requests        int64 // requests in flight in this process, in each direction; default 65536
 	Bytes           int64 // memory held by those requests; default 512 MiB
 	ReplyBytes      int64 // memory held by replies; default 256 MiB
-	Relays          int64 // concurrent requests relayed for other peers; default 4096
+	Relays          int64 // concurrent requests relayed for other peers; default 4096; a forwarder has twice as many slots
 	RelayBytes      int64 // memory held by relayed requests; default 128 MiB
 	Conns           int   // accepted connections; default 16384; one principal may use an eighth, and a quarter is reserved for members
 	Unauthenticated int   // accepted connections that are not authenticated yet; default 1024; above the limit the oldest is closed

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -24,15 +25,19 @@ type CopyTo struct {
 
 // bodyCopy is a copy request. It is also the Source of the request to the target.
 type bodyCopy struct {
-	relay
 	forwarder *forwarder
+	in        *Incoming // in is the copy request.
+	q         *Request  // q is the request to the target.
+	to        Sender
+	slot      *share.Part // slot is nil if the requester had no slot left.
 	node      foci.NodeID
 	onEnd     func(error)
 	cause     atomic.Pointer[error] // cause is why the forwarder stopped the copy.
 
-	// forwarder.mu guards these fields. Body does not change once the copy has started.
+	// forwarder.mu guards these fields. The fields body and size do not change once the copy has started.
 	upload  *upload
 	body    *Body
+	size    int64
 	moved   int64         // moved is the sum of the request's progress counters at the last tick.
 	movedAt time.Duration // movedAt is when that sum last changed.
 
@@ -51,15 +56,17 @@ func (in *Incoming) Copy(to *CopyTo) {
 		in.Fail(foci.Errorf(foci.Invalid, "a copy request must come from another process and must have no body"))
 		return
 	}
-	cfg := in.ch.cfg
-	f := &cfg.Shares.forwarder
-	c := &bodyCopy{relay: relay{shares: cfg.Shares, in: in, to: to.Target}, forwarder: f, node: to.Node, onEnd: to.Ended}
+	f := &in.ch.cfg.Shares.forwarder
+	c := &bodyCopy{forwarder: f, in: in, to: to.Target, node: to.Node, onEnd: to.Ended}
 	c.q = &Request{Class: in.Class, Method: to.Method, Head: to.Head, Source: c, NoReplay: true, Done: c.done}
 	f.copiesNow.Add(1)
+	var err error
+	f.mu.Lock()
+	c.slot, err = f.takeSlot(in)
+	f.mu.Unlock()
 	switch {
-	case !c.shares.takeRelay(&c.relay, int64(len(to.Head))):
-		c.ended = true // nothing is charged
-		c.stop(tooManyForwards(in))
+	case err != nil:
+		c.stop(err)
 	case to.Target == nil:
 		c.stop(&foci.Error{Kind: foci.NoRoute, Msg: "the forwarder has no channel to node " + to.Node.Short()})
 	default:
@@ -106,7 +113,9 @@ func (c *bodyCopy) done(reply *Reply, err error) {
 		f.copiesFailed.Add(1)
 		err = foci.Errorf(foci.Unreachable, "the forwarder got no usable response from node %s, so the request may or may not have been applied: %v", c.node.Short(), err)
 	}
-	c.shares.endRelay(&c.relay)
+	f.mu.Lock()
+	f.giveSlot(c.slot)
+	f.mu.Unlock()
 	f.copiesNow.Add(-1)
 	if c.onEnd != nil {
 		c.onEnd(err)

@@ -30,12 +30,14 @@ import (
 //  2. A copy starts only after its body is admitted here. An admitted copy at a target therefore
 //     waits only for the client, and never for room at this node.
 //  3. The buffer is charged to the requester at all times: first as the request's memory, and then
-//     as a [share.Retention]. Every ticket and every copy request also takes one relay slot.
+//     as a [share.Retention]. Every ticket and every copy request also takes one of the
+//     requester's slots.
 //  4. The reply to a copy request is the target's reply or an error. The forwarder never acknowledges.
 type forwarder struct {
 	shares *Shares
 
-	mu      sync.Mutex // guards uploads and their fields; taken before Shares.mu
+	mu      sync.Mutex  // guards slots, uploads and their fields; taken before Shares.mu
+	slots   *share.Pool // slots limits the number of tickets and copy requests.
 	uploads map[uploadKey]*upload
 
 	uploadsBegun                 atomic.Int64
@@ -65,7 +67,7 @@ type uploadKey struct {
 type upload struct {
 	key      uploadKey
 	since    time.Duration // since is when the ticket was first seen, or when its request was answered.
-	slot     *share.Part   // slot is the requester's share of the relay slots.
+	slot     *share.Part   // slot is the requester's share of forwarder.slots.
 	body     *Body         // body is nil before the body's request has come, and after the buffer was released.
 	expected int           // expected is the number of copy requests that were announced, or 0 before the body's request has come.
 	claimed  int           // claimed is the number of copy requests that have come.
@@ -105,27 +107,37 @@ func (in *Incoming) Copies() int {
 }
 
 // find returns the upload of a request's ticket, and creates it if necessary. It fails if the requester
-// has no relay slot left. The caller holds mu.
+// has no slot left. The caller holds mu.
 func (f *forwarder) find(in *Incoming, ticket uint64) (*upload, error) {
 	key := uploadKey{in.From.Who(), in.From.Node, in.From.Incarnation, ticket}
 	if u := f.uploads[key]; u != nil {
 		return u, nil
 	}
-	s := f.shares
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	slot := s.relays.Join(key.who)
-	if !s.relays.Take(slot, 1) {
-		s.relays.Leave(slot)
-		return nil, tooManyForwards(in)
+	slot, err := f.takeSlot(in)
+	if err != nil {
+		return nil, err
 	}
 	u := &upload{key: key, since: latency.Now(), slot: slot}
 	f.uploads[key] = u
 	return u, nil
 }
 
-func tooManyForwards(in *Incoming) error {
-	return busy("node " + in.ch.cfg.Node.Short() + " has reached its limit of forwarded requests")
+// takeSlot charges one slot to the sender of a request. The caller holds mu.
+func (f *forwarder) takeSlot(in *Incoming) (*share.Part, error) {
+	slot := f.slots.Join(in.From.Who())
+	if !f.slots.Take(slot, 1) {
+		defer f.slots.Leave(slot)
+		return nil, busy("node " + in.ch.cfg.Node.Short() + " has reached its limit of forwarded requests: " + f.slots.Why(slot, 1))
+	}
+	return slot, nil
+}
+
+// giveSlot releases a slot, which may be nil. The caller holds mu.
+func (f *forwarder) giveSlot(slot *share.Part) {
+	if slot != nil {
+		f.slots.Give(slot, 1)
+		f.slots.Leave(slot)
+	}
 }
 
 // claim returns the upload of a request with a distribution, and makes the request the owner of its
@@ -138,7 +150,9 @@ func (f *forwarder) claim(in *Incoming) (*upload, error) {
 	case u.begun():
 		return nil, foci.Errorf(foci.Invalid, "the ticket of this upload is already in use: choose a new random ticket for each upload")
 	}
-	u.expected = in.distribution.copies
+	if u.expected = in.distribution.copies; u.claimed > u.expected {
+		u.close(errNoMoreCopies)
+	}
 	return u, nil
 }
 
@@ -291,17 +305,13 @@ func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
 	return decisions
 }
 
-// forget removes an upload and releases its relay slot. The caller holds mu.
+// forget removes an upload and releases its slot. The caller holds mu.
 func (f *forwarder) forget(u *upload) {
 	if f.uploads[u.key] != u {
 		return
 	}
 	delete(f.uploads, u.key)
-	s := f.shares
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.relays.Give(u.slot, 1)
-	s.relays.Leave(u.slot)
+	f.giveSlot(u.slot)
 }
 
 // attach adds a copy to its upload, or stops the copy if it cannot use the body.

@@ -59,6 +59,7 @@ func NewShares(l *Limits) *Shares {
 		relays: share.New(l.Relays), relayed: share.New(l.RelayBytes), intake: share.NewIntake(l.Bytes, backendIntake),
 	}
 	s.forwarder.shares, s.forwarder.uploads = s, map[uploadKey]*upload{}
+	s.forwarder.slots = share.New(2 * l.Relays) // a write needs a slot for each replica
 	s.self = s.join(share.Who{Member: true})
 	return s
 }
