@@ -175,10 +175,6 @@ func appended(m codec.Message) []int {
 		if m.Cause != 0 {
 			return []int{1, 2, 3}
 		}
-	case *Relayed:
-		if m.Buffered {
-			return []int{1}
-		}
 	case *UsageReply:
 		return []int{3 * 8}
 	case *Pull:
@@ -204,6 +200,14 @@ func appended(m codec.Message) []int {
 		return []int{1, rest - 16, rest, rest + 16}
 	case *ListReply:
 		return []int{len(m.appendMore(nil))}
+	}
+	return appendedLater(m)
+}
+
+// appendedLater is appended for the remaining messages.
+func appendedLater(m codec.Message) []int {
+	if m, ok := m.(*Relayed); ok && m.Buffered {
+		return []int{1}
 	}
 	return nil
 }
