@@ -69,6 +69,8 @@ const (
 	UnverifiedListing Name = "unverified-listing"
 	// ForgetAttempts lets only the last attempt of a write decide whether it may have been applied.
 	ForgetAttempts Name = "forget-attempts"
+	// LostUploadUnsent assumes that no copy was applied if the forwarder's own request is lost.
+	LostUploadUnsent Name = "lost-upload-unsent"
 	// ShortSeal makes a range transfer merge the records of one old owner too few.
 	ShortSeal Name = "short-seal"
 )

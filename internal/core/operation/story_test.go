@@ -21,12 +21,17 @@ import (
 // that it must have.
 //
 //	config [stall=D] [resends=N]                           before the first event
+//	config [forward=MODE] [plain|loopback|self|relayed=NODES] [owners=NODES]
+//	                  NODES is a word such as bc; owners has the node of each group
 //	T up|down NODE · T tick · T closing · T close
 //	T put|chunk|get|ask OP [deadline=D] [hedge=D] [reread=N] [level=one|all] [timeout=D]
 //	                  a Write with or without its first phase, an Any of one record, a Single of node a
 //	T sent ATTEMPT CHANNEL · T moves|waits ATTEMPT
 //	T ok|lost|unsent|relaylost ATTEMPT · T refused ATTEMPT KIND [EPOCH] · T queuefull ATTEMPT
 //	 T have ATTEMPT no|storing|stored
+//	T sends ATTEMPT BYTES                                  the attempt has sent this many bytes in all
+//	T declined ATTEMPT KIND                                a forwarder did not send a copy
+//	T status · T needs OP                                  pending requests and counters; Machine.Queued
 //	until T                                                every tick that is due up to T
 //	T replan OP EPOCH · T giveup OP
 //	T wake                                                 when the machine wants its next tick
@@ -42,6 +47,7 @@ type player struct {
 	m        *Machine
 	cfg      Config
 	epoch    foci.Epoch
+	nodes    map[string]string // the lists of nodes in the config event
 	ops      map[string]*Operation
 	results  map[string]func() error
 	attempts map[string]*Attempt
@@ -50,9 +56,8 @@ type player struct {
 
 func newPlayer(t *story.Story) *player {
 	s := &player{Story: t, epoch: 1, ops: map[string]*Operation{}, results: map[string]func() error{}, attempts: map[string]*Attempt{}, over: map[string]string{}}
-	s.cfg.Txn.Route = func(to txn.Target, _ foci.Class) (txn.Path, error) {
-		return txn.Path{Peer: foci.NodeID{byte(to.Group)}}, nil
-	}
+	s.nodes = map[string]string{"owners": "abc"}
+	s.cfg.Txn.Route = s.route
 	return s
 }
 
@@ -67,6 +72,10 @@ func (s *player) event(words []string) []string {
 				s.cfg.Txn.Window = int64(s.Number(value))
 			case "resends":
 				s.cfg.Txn.Resends = s.Number(value)
+			case "forward":
+				s.cfg.Txn.Forward = s.forwarding(value)
+			default:
+				s.nodes[name] = value
 			}
 		}
 		return nil
@@ -92,6 +101,10 @@ func (s *player) event(words []string) []string {
 		out = s.m.Closing(nil, now)
 	case "wake":
 		return []string{story.Wake(s.m.NextWake())}
+	case "status":
+		return s.status()
+	case "needs":
+		return []string{fmt.Sprint(s.m.Queued(s.ops[words[2]]))}
 	case "chunk": // it may be queued without any effect
 		out = s.start(verb, words[2], story.Options(words[3:]))
 	case "put", "get", "read", "ask":
@@ -191,6 +204,11 @@ func (s *player) attempt(verb, name string, words []string) []Effect {
 		}
 		s.m.Progress(s.Now, a, a.moved+1, 0)
 		return nil
+	case "sends":
+		s.m.Progress(s.Now, a, int64(s.Number(words[0])), 0)
+		return nil
+	case "declined":
+		d = declined(s.Kind(words[0]))
 	case "waits": // for others on its channel, which move
 		s.m.Progress(s.Now, a, a.moved, a.aheadBytes+1)
 		return nil
@@ -285,6 +303,7 @@ func (s *player) sends(op string, a *Attempt) string {
 	if a.Reread {
 		line += ", its payload read anew"
 	}
+	line += forwardingOf(a)
 	if a.Avoid != 0 {
 		line += fmt.Sprintf(", not by channel %d", a.Avoid)
 	}

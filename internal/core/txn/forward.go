@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Forwarding sends a payload once instead of once for each replica. The steps are:
@@ -140,8 +141,10 @@ func (m *Machine) beginUpload(lead *routed, all []routed, patience time.Duration
 func (p *pending) isCopy() bool { return p.upload != nil && p.upload.lead != p }
 
 // leads reports whether the request's next attempt, along the given path, is the body of an upload.
-func (p *pending) leads(to, relay uint16) bool {
-	return p.upload.lead == p && p.attempt == 0 && to == p.upload.forwarder && relay == noPeer && len(p.upload.copies) > 0
+// The forwarder may have failed while the request was queued.
+func (m *Machine) leads(p *pending, to, relay uint16) bool {
+	u, f := p.upload, m.peers[p.upload.forwarder]
+	return u.lead == p && p.attempt == 0 && to == u.forwarder && relay == noPeer && len(u.copies) > 0 && f.up && !f.asForwarder.active(m.now)
 }
 
 // sendUpload emits the lead's first attempt, followed by the copy requests.
@@ -239,7 +242,7 @@ func (m *Machine) leadFailed(p *pending, d *Delivery) (resend bool) {
 		m.extendCopies(u)
 		return false
 	}
-	if d.AttemptOutcome == NotSent && !d.Moved {
+	if d.AttemptOutcome == NotSent && !d.Moved || mutant.On(mutant.LostUploadUnsent) {
 		for _, c := range u.copies {
 			c.notApplied |= bit(1) // the forwarder has no body to copy
 		}

@@ -165,15 +165,19 @@ func (m *Machine) Uploaded(now time.Duration, id ReplicaRequestID, more, total i
 //
 // A low speed alone proves nothing: if the client's own link is the limit, a fallback makes the
 // write slower still. The forwarder is slow if all payloads of this process together move much more
-// slowly than one recent payload to another replica did. An upload that would miss its deadline at
-// its current speed also falls back, because it has nothing to lose.
+// slowly than one recent payload to another replica did. An upload that is going to miss its
+// deadline also falls back. In the first half of its time, the upload is assumed to get the whole
+// bandwidth when the other payloads have ended.
 func (m *Machine) isSlow(u *upload, sent int64) bool {
-	period := (m.now - u.pace.since).Seconds()
-	ownRate := float64(sent-u.pace.own) / period
-	if u.pace.own > 0 && ownRate*(u.lead.deadline-m.now).Seconds() < float64(u.lead.size-sent) {
+	period, left := (m.now - u.pace.since).Seconds(), u.lead.deadline-m.now
+	totalRate := float64(m.uploaded-u.pace.total) / period
+	expected := totalRate
+	if left < m.now-u.lead.submitted {
+		expected = float64(sent-u.pace.own) / period
+	}
+	if u.pace.own > 0 && expected*left.Seconds() < float64(u.lead.size-sent) {
 		return true
 	}
-	totalRate := float64(m.uploaded-u.pace.total) / period
 	for _, p := range u.copies {
 		if q := m.peers[p.peer]; m.now-q.rateAt < rateLifetime && q.rate > slowFactor*totalRate {
 			return true

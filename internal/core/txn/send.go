@@ -88,7 +88,7 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, askFirst bool) [
 	if relay != noPeer {
 		next = relay
 	}
-	if p.upload != nil && (!p.leads(to, relay) || !m.peers[next].up) {
+	if p.upload != nil && !m.leads(p, to, relay) {
 		m.leaveUpload(p)
 	}
 	if p.peer != to || !m.keepsWindowSpace(p) {

@@ -19,6 +19,10 @@ type envelope struct {
 	from *client
 	msg  codec.Message
 	to   *node // the owner; any other node that receives the request relays it
+	// ticket is set on the body of an upload and on its copy requests. copied marks a copy on its way
+	// from the forwarder to the owner.
+	ticket ticket
+	copied bool
 }
 
 // send sends an attempt on the first link of its path.
@@ -27,8 +31,9 @@ func (s *shell) send(a *operation.Attempt) {
 	if !a.Relay.IsZero() {
 		first = nodeOf(a.Relay)
 	}
+	p := &envelope{from: s.client, msg: a.Msg, to: to, ticket: ticket{s.at, s.proc.Inc, a.Ticket}}
 	q := &simmesh.Request{
-		Class: a.Op.Class, Avoid: link.Conn(a.Avoid), Payload: &envelope{s.client, a.Msg, to}, Hold: s.hold(a, to),
+		Class: a.Op.Class, Avoid: link.Conn(a.Avoid), Payload: p, Fixed: a.Ticket != 0, Hold: s.hold(a, to),
 		Accepted: func(c link.Conn, t foci.Table) { s.machine.Sent(a, txn.Channel(c), t, 0) },
 	}
 	q.Done = func(answer any, err error) {
@@ -79,6 +84,9 @@ func (s *shell) delivery(q *simmesh.Request, answer any, err error) txn.Delivery
 
 // delivered passes the outcome of an attempt to the machine.
 func (s *shell) delivered(a *operation.Attempt, d *txn.Delivery) {
+	if a.IsCopy() && d.Err == nil {
+		s.CopiesAcked++
+	}
 	if m, ok := d.Msg.(*wire.HaveReply); ok {
 		s.Asked++
 		if m.State == wire.HaveStored {

@@ -25,6 +25,7 @@ type cluster struct {
 	*workload
 	mesh               *simmesh.Mesh
 	mutant             Mutant
+	forwards           bool       // clients send payloads through forwarders
 	groups             int        // number of replica groups
 	clockRand          *rand.Rand // random source for clock faults and forged records
 	ambush             *ambush    // scripted compare-and-set scenario; nil in most runs
@@ -78,8 +79,10 @@ func drawGroups(seed uint64) int {
 func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)).IntN(16) == 0 }
 
 func newCluster(seed uint64, v Mutant) *cluster {
+	world, forwards := engine.New(seed, 0x666f6369), seed >= Forwards
+	seed %= Forwards
 	c := &cluster{
-		Network: engine.NewNetwork(engine.New(seed, 0x666f6369)), workload: workloadOf(seed),
+		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards,
 		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed),
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
@@ -116,6 +119,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	}
 	for _, n := range c.nodes {
 		n.clock = c.skew()
+		n.resetForwarder()
 	}
 	for _, n := range c.nodes {
 		n.hints = newHintService(n)

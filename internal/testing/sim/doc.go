@@ -33,6 +33,14 @@
 // collectors free them (core/claims). These runs have no links or relays, which makes them
 // several times faster.
 //
+// # Forwarding
+//
+// Adding [Forwards] to a seed runs the same workload with forwarding. Three of the four clients
+// send each payload to a forwarder, and the fourth sends it to every replica. Besides the other
+// faults, forwarders crash, pause, or lose the client or a replica in the middle of an upload. A
+// restart may give a node a release that cannot forward. Payloads are small, so these runs do not
+// cover send windows or transfer progress; the tests of core/operation do.
+//
 // # Reproducibility
 //
 // The seed determines every event, so a failing run can be replayed. A [Mutant] disables one

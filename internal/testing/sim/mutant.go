@@ -124,6 +124,12 @@ const (
 	ClosingAdmits   Mutant = "closing-admits"   // a head is stored under a claim that a collector is removing
 	BasesUncompared Mutant = "bases-uncompared" // a claim is removed although a replica lacks the base that replaced the head
 
+	// Mutants of forwarding, for runs from seed [Forwards] on.
+
+	ForwarderAcks     Mutant = "forwarder-acks"       // a forwarder that has stored a record acknowledges it for the other replicas
+	CopyLossIsRefusal Mutant = "copy-loss-is-refusal" // a forwarder that loses a replica reports that the copy had no effect
+	LostUploadUnsent  Mutant = "lost-upload-unsent"   // a client that loses its forwarder assumes that no copy had an effect
+
 	LateReply     Mutant = "late-reply"      // a lost channel still delivers responses
 	LoseWaiting   Mutant = "lose-waiting"    // a failed dial forgets the requests that waited for it
 	MoveHandedOut Mutant = "move-handed-out" // a request is resent after the caller began to read its response
@@ -167,6 +173,9 @@ var VersionMutants = []Mutant{
 // CopyMutants lists the mutants of shared uploads.
 var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadClaimed, ClosingAdmits, BasesUncompared}
 
+// ForwardMutants lists the mutants of forwarding.
+var ForwardMutants = []Mutant{ForwarderAcks, CopyLossIsRefusal, LostUploadUnsent}
+
 // inCore maps each mutant that changes a state machine of internal/core to the rules that it
 // switches off. These mutants need the build tag "mutants". The other mutants change only
 // the simulator's own nodes and clients.
@@ -185,6 +194,7 @@ var inCore = map[Mutant][]mutant.Name{
 	KeepBoth:            {mutant.KeepBoth},
 	KeepStale:           {mutant.KeepStale},
 	LoseWaiting:         {mutant.LoseWaiting},
+	LostUploadUnsent:    {mutant.LostUploadUnsent},
 	MoveFixed:           {mutant.MoveFixed},
 	MoveForEver:         {mutant.MoveForEver},
 	NewestIsState:       {mutant.NewestIsState},

@@ -115,6 +115,9 @@ var caughtBy = map[Mutant]uint64{
 	DeadClaimed:           Copies + 3,
 	ClosingAdmits:         Copies + 291,
 	BasesUncompared:       Copies + 2471,
+	ForwarderAcks:         Forwards,
+	CopyLossIsRefusal:     Forwards + 17,
+	LostUploadUnsent:      Forwards + 112,
 }
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -132,7 +135,7 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -159,7 +162,7 @@ func TestMutantsSearch(t *testing.T) {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
 	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -175,6 +178,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Versions
 			case slices.Contains(CopyMutants, v):
 				first = Copies
+			case slices.Contains(ForwardMutants, v):
+				first = Forwards
 			}
 			for seed := first; seed < first+searchSeeds && len(found) < enough; seed++ {
 				if _, err := Run(seed, v); broken(err) {

@@ -32,6 +32,8 @@ type node struct {
 	hints       *hintService
 	held        []func() // queries that wait until the node destroys a tombstone
 
+	forwarder
+
 	flights    *claims.Flights
 	collecting bool // the node is trying to remove a claim on an upload
 
@@ -76,6 +78,7 @@ func (n *node) crash(keep int) {
 // start restarts a crashed node.
 func (n *node) start() {
 	n.up = true
+	n.resetForwarder()
 	n.proc.Start()
 	n.fetchLayout(300 * time.Millisecond)
 	n.startTransfers()

@@ -24,11 +24,16 @@ func (s *originError) Unwrap() error { return s.err }
 
 // receive handles a request that is addressed to this node or is to be relayed through it.
 func (n *node) receive(p *envelope, reply func(quorum.Answer)) {
-	if p.to != n {
+	switch {
+	case n.Now < n.pausedUntil:
+		n.After(n.pausedUntil-n.Now, n.proc.During(func() { n.receive(p, reply) }))
+	case p.ticket.number != 0:
+		n.receiveTicket(p, reply)
+	case p.to != n:
 		n.forward(p, reply)
-		return
+	default:
+		n.handle(p.msg, func(a quorum.Answer) { reply(n.withOrigin(a)) })
 	}
-	n.handle(p.msg, func(a quorum.Answer) { reply(n.withOrigin(a)) })
 }
 
 // withOrigin marks the node as the origin of the response's error.
@@ -47,22 +52,24 @@ func (n *node) forward(p *envelope, reply func(quorum.Answer)) {
 		return
 	}
 	switch {
-	case !n.proc.Link(p.to.at).IsUp():
+	case n.mesh.Direct && !p.to.up, !n.mesh.Direct && !n.proc.Link(p.to.at).IsUp():
 		n.decline(reply, foci.NoRoute, 0)
 		return
 	case n.Chance(n.busyRate):
 		n.decline(reply, foci.Busy, n.Between(0, 50*time.Millisecond))
 		return
 	}
-	n.Relayed++
-	r := &relay{node: n, reply: reply}
+	if !p.copied {
+		n.Relayed++
+	}
+	r := &relay{node: n, reply: reply, copied: p.copied}
 	r.onward = simmesh.Request{Class: foci.Reg, Payload: p, Done: r.finish}
 	n.proc.Send(p.to.at, &r.onward)
 	n.After(relayTimeout, r.onward.Cancel)
 	if s, ok := p.msg.(*wire.Store); ok && n.mutant == RelayAcks {
 		reply(quorum.Answer{Msg: &wire.StoreReply{Epoch: s.Epoch, Clock: n.wall()}})
 	}
-	if n.Chance(n.relayFailureRate) && !n.cluster.faultsEnded {
+	if !p.copied && n.Chance(n.relayFailureRate) && !n.cluster.faultsEnded {
 		n.After(n.Between(0, 5*time.Millisecond), func() { n.failRelay(p.from) })
 	}
 }
@@ -91,6 +98,7 @@ type relay struct {
 	*node
 	onward simmesh.Request
 	reply  func(quorum.Answer)
+	copied bool // the request is a forwarder's copy
 }
 
 // finish answers the request with its outcome.
@@ -106,7 +114,7 @@ func (r *relay) finish(answer any, err error) {
 		r.decline(r.reply, foci.NoRoute, 0)
 	default:
 		k := foci.Unreachable
-		if r.mutant == LossIsRefusal {
+		if r.mutant == LossIsRefusal || r.copied && r.mutant == CopyLossIsRefusal {
 			k = foci.NoRoute
 		}
 		r.reply(r.withOrigin(quorum.Answer{Err: &foci.Error{Kind: k, Msg: "the relay lost the request or its response"}}))

@@ -37,6 +37,13 @@ type Counts struct {
 	Hinted, Delivered    int // hints stored; hints delivered to their groups
 	Denied, Brought      int // write-backs denied to read-only clients; write-backs that a replica did for them
 	Relayed, Declined    int // requests relayed; requests that a relay declined
+	Forwarded, Fallbacks int // copy requests sent; copy requests that were resent another way
+	CopiesAcked          int // copy requests that their replica acknowledged
+	CopiesEarly          int // copy requests that reached the forwarder before the body's request
+	ForwardersLost       int // forwarders that crashed or lost the client during an upload
+	ForwardersPaused     int // forwarders that paused during an upload
+	ForwardersCut        int // forwarders that were cut off from a replica during a copy
+	OldSkipped           int // replicas that could not be the forwarder because of their protocol
 	Inquiries, Vouched   int // inquiries for evidence of a timestamp; inquiries that found it
 	Ahead, Lies          int // runs whose clocks began two days ahead; forged records sent
 	Voided, Replaced     int // versions voided; voided versions that were current
@@ -333,6 +340,8 @@ func (c *cluster) report() Report {
 		r.Resent += int(n.Resent)
 		r.Stalled += int(n.Stalls)
 		r.Parked += int(n.Parked)
+		r.Forwarded += int(n.Forwarded)
+		r.Fallbacks += int(n.ForwardFallbacks)
 	}
 	for i := range c.history {
 		switch c.history[i].Outcome {

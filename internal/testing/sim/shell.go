@@ -49,7 +49,7 @@ func newShell(c *client) *shell {
 	}
 	s.machine = operation.New(operation.Config{
 		// Use Have requests even though simulated payloads are small.
-		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.stallDoublings, Resends: 5, AskAbove: 1},
+		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.stallDoublings, Resends: 5, AskAbove: 1, Forward: s.forwardConfig()},
 		Linger: c.Between(stall, time.Second), Ended: s.ended,
 	})
 	c.proc.Changed = func(to engine.Endpoint, up bool) {

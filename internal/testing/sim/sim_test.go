@@ -126,6 +126,11 @@ func TestFaultsHappen(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum.Add(&fences)
+	forwards, err := runSeeds(Forwards, 10, Correct)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum.Add(&forwards)
 	for _, first := range []uint64{Versions, Copies} {
 		more, err := runSeeds(first, 100, Correct)
 		if err != nil {
@@ -149,8 +154,8 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	for i := range uint64(30) {
-		seed := []uint64{1, Versions, Copies}[i%3] + i/3
+	for i := range uint64(32) {
+		seed := []uint64{1, Versions, Copies, Forwards}[i%4] + i/4
 		a, errA := Run(seed, Correct)
 		b, errB := Run(seed, Correct)
 		if errA != nil || errB != nil {

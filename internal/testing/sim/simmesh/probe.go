@@ -16,7 +16,7 @@ func (m *Mesh) Probe() {
 		q := &Request{
 			Class:            foci.Class(1 + m.Rand.IntN(int(foci.NumClasses)-1)),
 			requestFragments: 1 + m.Rand.IntN(4), responseFragments: 1 + m.Rand.IntN(4),
-			fixed: m.Rand.IntN(8) == 0, poison: m.Rand.IntN(100) == 0,
+			Fixed: m.Rand.IntN(8) == 0, poison: m.Rand.IntN(100) == 0,
 		}
 		q.stream = q.responseFragments > 1 && m.Rand.IntN(3) == 0
 		q.Done = func(_ any, err error) {

@@ -29,6 +29,7 @@ type Request struct {
 	Class   foci.Class
 	Payload any       // passed to Serve; nil for a probe
 	Avoid   link.Conn // the channel to use only if there is no other
+	Fixed   bool      // the link must not send the request twice
 	Hold    func(send func())
 	// Accepted is called whenever a channel takes the request; it may be nil.
 	Accepted func(c link.Conn, t foci.Table)
@@ -38,7 +39,6 @@ type Request struct {
 	// Fields of probes. A probe is lost only with its connection, and arrives in order.
 	requestFragments  int  // number of fragments in the request
 	responseFragments int  // number of fragments in the response
-	fixed             bool // the request must not be sent twice
 	stream            bool // the caller gets the response as soon as its first fragment arrives
 	poison            bool // the server breaks the connection on receiving the request
 
@@ -143,7 +143,7 @@ func (l *Link) settle(q *Request, out []link.Effect, waits bool, err error) {
 }
 
 func (q *Request) linkRequest() link.Request {
-	return link.Request{Ref: q, Class: q.Class, Fixed: q.fixed, Moves: q.moves, Since: q.since}
+	return link.Request{Ref: q, Class: q.Class, Fixed: q.Fixed, Moves: q.moves, Since: q.since}
 }
 
 // pick returns a random usable channel, and q.Avoid only if there is no other. If the channel
@@ -186,7 +186,7 @@ func (c *conn) send(q *Request) error {
 	}
 	c.calls = append(c.calls, q)
 	q.on, q.got = c, 0
-	if q.sent++; q.sent > 1 && q.fixed {
+	if q.sent++; q.sent > 1 && q.Fixed {
 		c.Mesh.violate("request %d was sent twice, although it must not be resent", q.number)
 	}
 	if q.sent > maxMoves+1 {
@@ -268,7 +268,7 @@ func (l *Link) handleLostRequest(q *Request, c *conn, cause error) {
 	case err == nil:
 		q.moves++
 		l.Spared++
-	case !l.Linked && !q.fixed && any && q.moves < maxMoves:
+	case !l.Linked && !q.Fixed && any && q.moves < maxMoves:
 		l.violate("request %d failed although channels were open: %v", q.number, err)
 	}
 	if waits && spared {
