@@ -20,13 +20,11 @@ type Attempt struct {
 	Relay  foci.NodeID // zero: the path is direct
 	Avoid  txn.Channel // the channel of the previous attempt, to avoid if the class has another; 0 = none
 	Method wire.Method
+	Reread bool   // Body is nil, and the shell must read the operation's payload as the body
+	Copies uint8  // Copies is the number of copy requests that refer to this attempt's body.
+	Ticket uint64 // Ticket is set on a forwarded body and on its copy requests. See [Attempt.IsCopy].
 	Msg    codec.Message
 	Body   []byte
-	Reread bool // Body is nil, and the shell must read the operation's payload as the body
-	// Ticket is set if the payload is forwarded. The attempt with the body announces Copies copy
-	// requests, which have the same Ticket. See [Attempt.IsCopy].
-	Copies uint8
-	Ticket uint64
 	Ref    any // for the shell's use
 
 	request   *request

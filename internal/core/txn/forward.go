@@ -261,9 +261,9 @@ func (m *Machine) copyFailed(p *pending, d *Delivery) (resend bool) {
 	case d.AttemptOutcome == Refused && !d.Relayed && !mayBeForwarders(kind):
 		return false
 	case u.stale:
-	case d.Relayed && kind == foci.Busy, !d.Relayed && d.AttemptOutcome != Refused:
+	case d.Relayed && kind == foci.Busy && !u.answered, !d.Relayed && d.AttemptOutcome != Refused:
 		m.avoidForwarder(u, afterRefusal)
-	default:
+	default: // this includes a forwarder that has no memory left for a replica that lags
 		m.avoidPair(u, p, afterRefusal)
 	}
 	return true

@@ -18,6 +18,8 @@ const Forwards = 256 * Swaps
 const (
 	// ticketTimeout is how long a forwarder keeps a body, or a copy request that lacks its body.
 	ticketTimeout = 700 * time.Millisecond
+	// forwarderFailureRate is the share of uploads during which the forwarder fails.
+	forwarderFailureRate = 0.06
 	// oldProtocolRate is the share of node starts with a release that cannot forward.
 	oldProtocolRate = 0.15
 )
@@ -132,7 +134,7 @@ func (n *node) receiveBody(u *upload, p *envelope, reply func(quorum.Answer)) {
 		})
 		u.settle(p.msg.(*wire.Store).Record.Payload)
 	}))
-	if n.Chance(n.relayFailureRate) && !n.faultsEnded {
+	if n.Chance(forwarderFailureRate) && !n.faultsEnded {
 		n.After(n.UpTo(8*time.Millisecond), func() { n.failForwarder(p.from) })
 	}
 }
