@@ -212,7 +212,7 @@ func TestOpenURL(t *testing.T) {
 	if err := b.Close(); err != nil {
 		t.Error(err)
 	}
-	for _, bad := range []string{"foci://photos", "foci://No?remote=x", "foci://photos/folder?remote=x", "foci://photos?remote=x&timeout=1", "foci://photos?what=x"} {
+	for _, bad := range []string{"foci://photos", "foci://No?remote=x", "foci://photos/folder?remote=x", "foci://photos?remote=x&timeout=1", "foci://photos?remote=x&forward=yes", "foci://photos?what=x"} {
 		if b, err := blob.OpenBucket(t.Context(), bad); err == nil || b != nil {
 			t.Errorf("%s was opened", bad)
 		}

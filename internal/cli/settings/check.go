@@ -184,5 +184,14 @@ func (t *Txn) check() error {
 	case deadline != 0 && (deadline < MinStall || deadline > maxDeadline):
 		return foci.Errorf(foci.Invalid, "txn.deadline = %v: want %v to %v", deadline, MinStall, maxDeadline)
 	}
-	return nil
+	_, err := t.forwarding()
+	return err
+}
+
+// forwarding parses Forward.
+func (t *Txn) forwarding() (mode foci.Forwarding, err error) {
+	if t.Forward != "" && mode.UnmarshalText([]byte(t.Forward)) != nil {
+		return mode, foci.Errorf(foci.Invalid, "txn.forward = %.80q: want \"auto\", \"always\" or \"never\"", t.Forward)
+	}
+	return mode, nil
 }

@@ -28,7 +28,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Role: foci.RoleData, KeepersNow: true,
 		Auth: creds, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
 		Eager: c.Mesh.Eager, Return: time.Duration(c.Mesh.Return), Classes: classes,
-		Stall: time.Duration(c.Txn.Stall), Resends: c.Txn.Resends, Deadline: time.Duration(c.Txn.Deadline), Forward: c.Txn.Forward,
+		Stall: time.Duration(c.Txn.Stall), Resends: c.Txn.Resends, Deadline: time.Duration(c.Txn.Deadline),
 		HungAfter:  time.Duration(c.Disk.HungAfter),
 		ScrubEvery: time.Duration(c.Scrub.Every), ScrubRate: int64(c.Scrub.Rate),
 		CompareEvery: time.Duration(c.Repair.Every), FillRate: int64(c.Repair.Rate),
@@ -38,6 +38,9 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 	}
 	n.HistoryVersions, n.HistoryAge = c.Retention.history()
 	if n.Links, err = mesh.ParseLinkMode(c.Mesh.Links); err != nil {
+		return node.Config{}, err
+	}
+	if n.Forward, err = c.Txn.forwarding(); err != nil {
 		return node.Config{}, err
 	}
 	if c.Role == foci.RoleClient.String() {

@@ -204,8 +204,8 @@ type Txn struct {
 
 	// Forward selects whether the S3 gateway sends the content of a write to each replica ("never"), or
 	// once to a replica that forwards it ("always"). The default, "auto", forwards large content unless
-	// the replicas are reached over loopback. A node that holds a replica itself sends directly.
-	Forward foci.Forwarding `toml:"forward,omitempty"`
+	// the replicas are reached over loopback or this node holds one of them.
+	Forward string `toml:"forward,omitempty"`
 }
 
 // Duration is a duration that the configuration file gives as text, such as "1.5s".

@@ -51,6 +51,7 @@ queue = "16MiB"
 stall = "1.5s"
 resends = 7
 deadline = "1m"
+forward = "never"
 
 [scrub]
 every = "24h"
@@ -85,7 +86,7 @@ func TestConfigReadsEverything(t *testing.T) {
 	if n := c.Connections.perClass(); n[foci.Reg] != 4 || n[foci.Bulk] != 0 {
 		t.Fatalf("connections %v", n)
 	}
-	if c.Txn != (Txn{Duration(1500 * time.Millisecond), 7, Duration(time.Minute)}) {
+	if c.Txn != (Txn{Duration(1500 * time.Millisecond), 7, Duration(time.Minute), "never"}) {
 		t.Fatalf("transactions %+v", c.Txn)
 	}
 	if c.Scrub != (Scrub{Duration(24 * time.Hour), 20 << 20}) {
@@ -116,6 +117,8 @@ func TestConfigErrorsSayWhere(t *testing.T) {
 		"not toml":                            "line 1",
 		"#" + strings.Repeat("x", maxConfig):  "the limit for a configuration file",
 		"[connections_per_node]\nping = 1e99": "line 2",
+		"[txn]\nforward = 1":                  "line 2",
+		"[txn]\nforward = true":               "line 2",
 		"[txn]\nstall = \"2\"":                "line 2",
 		"[class.bulk]\ntables = [[0, 1], 0]":  "class.bulk.tables: table 0 is listed twice",
 		"[class.bulk]\ntables = [[], 0]":      "class.bulk.tables",
@@ -138,6 +141,7 @@ func TestConfigRules(t *testing.T) {
 		"has no dir":                      {Addresses: addr, Backends: []Backend{{}}},
 		"already used by another backend": {Addresses: addr, Backends: []Backend{{Dir: "x"}, {Dir: "./x"}}},
 		"txn.stall":                       {Addresses: addr, Txn: Txn{Stall: 1}},
+		"txn.forward":                     {Addresses: addr, Txn: Txn{Forward: "yes"}},
 		"txn.resends":                     {Addresses: addr, Txn: Txn{Resends: -2}},
 		"txn.deadline":                    {Addresses: addr, Txn: Txn{Deadline: -1}},
 		"disk.hung_after":                 {Addresses: addr, Disk: Disk{HungAfter: Duration(time.Millisecond)}},
