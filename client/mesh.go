@@ -20,6 +20,7 @@ type MeshStatus struct {
 	BytesOut  int64           `json:"bytes_out"`  // bytes of requests in flight
 	BytesHeld int64           `json:"bytes_held"` // bytes of requests being served
 	Forwarded RelayStatus     `json:"forwarded"`  // requests relayed for others
+	Forwarder ForwarderStatus `json:"forwarder"`  // content that the process has passed on to other replicas
 	Shares    SharesStatus    `json:"shares"`     // each principal's usage of the process's limits
 	Served    []ServedStatus  `json:"served,omitempty"`
 	Relays    []RelayPath     `json:"relays,omitempty"` // the relay for each node that the process cannot reach directly
@@ -98,6 +99,18 @@ type RelayStatus struct {
 	Done   int64 `json:"done"`
 	Failed int64 `json:"failed"`
 	Bytes  int64 `json:"bytes"` // bytes of requests and replies
+}
+
+// ForwarderStatus counts the work of a node as a forwarder, which receives the content of a write once
+// and sends copies to the other replicas. See [foci.Forwarding].
+type ForwarderStatus struct {
+	Uploads  int64 `json:"uploads"`        // Uploads counts the payloads that the node accepted for forwarding.
+	Now      int64 `json:"now"`            // Now is the number of copies in progress.
+	Retained int64 `json:"retained_bytes"` // Retained is the memory that is kept only for unfinished copies.
+	Done     int64 `json:"done"`           // Done counts the copies that their replicas acknowledged.
+	NotSent  int64 `json:"not_sent"`       // NotSent counts the copies that never left the node.
+	Failed   int64 `json:"failed"`         // Failed counts the copies that were refused, lost or canceled.
+	Bytes    int64 `json:"bytes"`          // Bytes counts the payload bytes that the node sent to other replicas.
 }
 
 // SharesStatus is the usage of the resource limits that a process divides among principals.

@@ -33,9 +33,10 @@ If a link is not up, its state is shown with each channel. The states suspect an
 peer is unreachable. The state one-way means that only the peer could open channels, so requests use
 a relay.
 
-A second table totals the relayed requests. With --limits, a third table shows the usage of each
-node's resource limits and the five principals that use the most. One principal may use an eighth of
-a limit. The principal - stands for all unauthenticated peers.
+Further tables total the requests that each node has relayed, and the uploads that it has forwarded
+to other replicas. With --limits, another table shows the usage of each node's resource limits and
+the five principals that use the most. One principal may use an eighth of a limit. The principal -
+stands for all unauthenticated peers.
 
   # Show all links
   foci mesh
@@ -63,7 +64,7 @@ a limit. The principal - stands for all unauthenticated peers.
 // mesh prints the links of all processes.
 func (a *app) mesh(all []client.ProcessStatus[client.MeshStatus], f *meshFilter, limits bool) error {
 	names := processNames(all)
-	var rows, forwards, shares [][]string
+	var rows, forwards, copies, shares [][]string
 	for i := range all {
 		p := &all[i]
 		f.apply(p, names)
@@ -75,6 +76,7 @@ func (a *app) mesh(all []client.ProcessStatus[client.MeshStatus], f *meshFilter,
 		}
 		rows = append(rows, meshRows(p, names)...)
 		forwards = append(forwards, forwardRow(p)...)
+		copies = append(copies, forwarderRow(p)...)
 		if limits {
 			shares = append(shares, shareRows(p)...)
 		}
@@ -87,6 +89,11 @@ func (a *app) mesh(all []client.ProcessStatus[client.MeshStatus], f *meshFilter,
 	}
 	if len(forwards) > 0 {
 		if err := a.table("NODE RELAYS DONE FAILED BYTES", forwards); err != nil {
+			return err
+		}
+	}
+	if len(copies) > 0 {
+		if err := a.table("FORWARDER UPLOADS COPYING DONE NOT-SENT FAILED BYTES", copies); err != nil {
 			return err
 		}
 	}
@@ -182,6 +189,19 @@ func forwardRow(p *client.ProcessStatus[client.MeshStatus]) [][]string {
 	return [][]string{{
 		p.Name, strconv.FormatInt(f.Now, 10), strconv.FormatInt(f.Done, 10), strconv.FormatInt(f.Failed, 10), settings.Size(f.Bytes).String(),
 	}}
+}
+
+// forwarderRow returns the table row for the content that a node has forwarded to other replicas, or nil
+// if it has forwarded none.
+func forwarderRow(p *client.ProcessStatus[client.MeshStatus]) [][]string {
+	if p.Is == nil || p.Is.Forwarder == (client.ForwarderStatus{}) {
+		return nil
+	}
+	f, row := &p.Is.Forwarder, []string{p.Name}
+	for _, n := range []int64{f.Uploads, f.Now, f.Done, f.NotSent, f.Failed} {
+		row = append(row, strconv.FormatInt(n, 10))
+	}
+	return [][]string{append(row, settings.Size(f.Bytes).String())}
 }
 
 func channelRow(l *client.LinkStatus, c *client.ChannelStatus) []string {

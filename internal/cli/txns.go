@@ -23,7 +23,7 @@ func txnsCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "txns",
 		Short: "Show pending transactions, resend counters and request latencies",
-		Long: `Show the transactions of every node and of this client, in up to three tables.
+		Long: `Show the transactions of every node and of this client, in up to four tables.
 
 The first table counts the transactions that each process started itself. A node's own transactions
 are repairs and moves. EXPIRED counts transactions that reached their deadline. HINTS counts objects
@@ -32,7 +32,11 @@ that the node tracks because another group may have missed a write to them.
 The second table shows, by class, the requests that each node has served since it started, with
 their median and 99th percentile latency.
 
-The third table groups the pending transactions by destination, class, route table and state. It
+The third table appears if a process has sent content once, to a replica that forwards it. FORWARDED
+counts the requests to the other replicas, and FALLBACKS counts those that had to be resent without
+the forwarder.
+
+The last table groups the pending transactions by destination, class, route table and state. It
 shows their number, the age of the oldest, and the highest number of attempts. A parked transaction
 waits for an unreachable node, and is resent as soon as that node is reachable. A queued transaction
 waits until the node has responded to earlier large requests. See docs/concepts/transactions.md.
@@ -97,7 +101,7 @@ func (a *app) txns(all []client.ProcessStatus[client.TxnStatus]) error {
 		return nil
 	}
 	names := processNames(all)
-	var totals, served, pending [][]string
+	var totals, served, forwarded, pending [][]string
 	for i := range all {
 		p := &all[i]
 		if p.Is == nil {
@@ -111,23 +115,27 @@ func (a *app) txns(all []client.ProcessStatus[client.TxnStatus]) error {
 		}
 		totals = append(totals, row)
 		served = append(served, servedRows(p)...)
+		if k.Forwarded > 0 {
+			forwarded = append(forwarded, []string{p.Name, strconv.FormatUint(k.Forwarded, 10), strconv.FormatUint(k.ForwardFallbacks, 10)})
+		}
 		pending = append(pending, flows(p, names)...)
 	}
 	if err := a.table("PROCESS PENDING ~HELD ~SUBMITTED SENT RESENT STALLED ~PARKED DONE FAILED ~EXPIRED ~LATE ~HINTS", totals); err != nil {
 		return err
 	}
-	if len(served) > 0 {
-		if err := errors.Join(a.line(""), a.table("PROCESS SERVED DONE FAILED P50 P99", served)); err != nil {
-			return err
-		}
-	}
-	if len(pending) == 0 {
+	return errors.Join(
+		a.furtherTable("PROCESS SERVED DONE FAILED P50 P99", served),
+		a.furtherTable("PROCESS FORWARDED FALLBACKS", forwarded),
+		a.furtherTable("PROCESS TO ~VIA CLASS ~TABLE STATE COUNT SIZE OLDEST ATTEMPTS TRACE", pending),
+	)
+}
+
+// furtherTable prints an empty line and a table, unless the table has no rows.
+func (a *app) furtherTable(header string, rows [][]string) error {
+	if len(rows) == 0 {
 		return nil
 	}
-	if err := a.line(""); err != nil {
-		return err
-	}
-	return a.table("PROCESS TO ~VIA CLASS ~TABLE STATE COUNT SIZE OLDEST ATTEMPTS TRACE", pending)
+	return errors.Join(a.line(""), a.table(header, rows))
 }
 
 // servedRows returns a table row for each class of requests that a process has served.
@@ -159,6 +167,8 @@ type flow struct {
 	class   foci.Class
 	table   foci.Table
 	state   string
+	// forwarded reports that via is a forwarder rather than a relay.
+	forwarded bool
 }
 
 // flows groups the pending transactions of a process into table rows, oldest first.
@@ -173,7 +183,7 @@ func flows(p *client.ProcessStatus[client.TxnStatus], names map[foci.NodeID]stri
 	sums := map[flow]*sum{}
 	for i := range p.Is.Pending {
 		t := &p.Is.Pending[i]
-		f := flow{t.Peer, t.Via, t.Class, t.Table, t.State}
+		f := flow{t.Peer, t.Via, t.Class, t.Table, t.State, t.Forwarded}
 		s := sums[f]
 		if s == nil {
 			s = &sum{flow: f}
@@ -192,8 +202,12 @@ func flows(p *client.ProcessStatus[client.TxnStatus], names map[foci.NodeID]stri
 	slices.SortFunc(list, func(a, b *sum) int { return cmp.Compare(b.oldest, a.oldest) })
 	var rows [][]string
 	for _, s := range list {
+		via := nameOf(names, s.via)
+		if s.forwarded {
+			via += " (forwarder)"
+		}
 		rows = append(rows, []string{
-			p.Name, nameOf(names, s.to), nameOf(names, s.via), s.class.String(), fmt.Sprint(s.table), s.state,
+			p.Name, nameOf(names, s.to), via, s.class.String(), fmt.Sprint(s.table), s.state,
 			strconv.Itoa(s.count), settings.Size(s.size).String(), formatAge(s.oldest), strconv.Itoa(s.attempts), s.trace.String(),
 		})
 	}

@@ -33,6 +33,8 @@ type flowKey struct {
 	table            foci.Table
 	state            string
 	resent, mutation bool
+	forwarded        bool
+	copies           int
 }
 
 // Flow is a group of pending requests of one process that wait for the same thing.
@@ -113,7 +115,7 @@ func (s *Summary) add(p *Process, names Names) {
 	index := map[flowKey]int{}
 	for i := range p.Is.Pending {
 		t := &p.Is.Pending[i]
-		key := flowKey{p.ID, t.Peer, t.Via, t.Class, t.Table, t.State, t.Attempts > 1, t.Mutation}
+		key := flowKey{p.ID, t.Peer, t.Via, t.Class, t.Table, t.State, t.Attempts > 1, t.Mutation, t.Forwarded, t.Copies}
 		if _, found := index[key]; !found {
 			index[key] = len(s.Flows)
 			f := Flow{key: key, Process: p.Name, Class: t.Class, Write: t.Mutation, Seen: s.At}
@@ -156,7 +158,10 @@ func (s *Summary) remember(previous *Summary) {
 func explain(t *client.PendingTxn, names Names) (status, level, waitsFor string) {
 	to := names.Of(t.Peer)
 	path := fmt.Sprintf("on table %d", t.Table)
-	if !t.Via.IsZero() {
+	switch {
+	case t.Forwarded:
+		path = fmt.Sprintf("through the forwarder %s", names.Of(t.Via))
+	case !t.Via.IsZero():
 		path = fmt.Sprintf("through the relay %s", names.Of(t.Via))
 	}
 	switch t.State {
@@ -169,10 +174,16 @@ func explain(t *client.PendingTxn, names Names) (status, level, waitsFor string)
 	case "backoff":
 		return "Backoff", "warn", fmt.Sprintf("The next retry, because %s is busy.", to)
 	case "queued":
+		if t.Forwarded {
+			to = "the forwarder " + names.Of(t.Via)
+		}
 		return "Queued", "info", fmt.Sprintf("Room in the send window. Earlier large writes to %s must finish first.", to)
 	}
 	if t.Attempts > 1 {
 		return "Resent", "warn", fmt.Sprintf("A response from %s %s, after an earlier attempt stalled or failed.", to, path)
+	}
+	if t.Copies > 0 {
+		return "Pending", "info", fmt.Sprintf("A response from %s %s. That node forwards the content to the other replicas.", to, path)
 	}
 	return "Pending", "info", fmt.Sprintf("A response from %s %s.", to, path)
 }

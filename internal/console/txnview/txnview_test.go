@@ -78,6 +78,25 @@ func TestWaterfallJoinsSteps(t *testing.T) {
 	}
 }
 
+func TestForwardedRequestsNameTheirForwarder(t *testing.T) {
+	pending := []client.PendingTxn{
+		{Peer: n2, Copies: 1, State: "in flight", Attempts: 1, Age: 4},
+		{Peer: n1, Via: n2, Forwarded: true, State: "in flight", Attempts: 1, Age: 3},
+		{Peer: n1, Via: n2, State: "in flight", Attempts: 1, Age: 2},
+		{Peer: n1, Via: n2, Forwarded: true, State: "queued", Age: 1},
+	}
+	flows := Summarize(nil, []Process{{Is: &client.TxnStatus{Pending: pending}}}, names, start).Flows
+	for i, want := range []string{"forwards the content", "n1 through the forwarder n2", "n1 through the relay n2", "writes to the forwarder n2"} {
+		if i >= len(flows) || !strings.Contains(flows[i].WaitsFor, want) {
+			t.Fatalf("flow %d lacks %q: %+v", i, want, flows)
+		}
+	}
+	sent := "attempt 1 of store for group 1 to node " + n1.Short() + " through forwarder " + n2.Short() + ", class bulk"
+	if r := Draw([]client.TraceStep{{At: start, What: sent}}, names).Rows[0]; !r.Forwarded || r.Title != "store to n1 through forwarder n2, class bulk, group 1" {
+		t.Errorf("row: %+v", r)
+	}
+}
+
 func FuzzDraw(f *testing.F) {
 	f.Add("attempt 1 of query for group 1 to node a, class reg", "attempt 1 for group 1: answered", int64(time.Millisecond))
 	f.Add("record 1 was already stored, after 2562047h", "record 1 not stored, after -1s: x", int64(-1))

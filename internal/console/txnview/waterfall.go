@@ -48,6 +48,7 @@ type Row struct {
 	Title       string
 	Outcome     string // Outcome says how an attempt ended.
 	Resend      bool   // Resend reports that the row is an attempt after the first.
+	Forwarded   bool   // Forwarded reports that a forwarder supplied the content of the attempt.
 	Start, Took time.Duration
 	X, Width    string // X and Width are percentages of the axis.
 
@@ -110,6 +111,7 @@ func pairSteps(steps []client.TraceStep, named *strings.Replacer) []Row {
 		row := Row{Process: s.Name, Kind: Event, Title: named.Replace(s.What), began: s.At, ended: s.At}
 		if m := attemptSent.FindStringSubmatch(s.What); m != nil {
 			row.Kind, row.Outcome, row.Resend = Open, "no response recorded", m[1] != "1"
+			row.Forwarded = strings.Contains(m[4], " through forwarder ")
 			row.Title = fmt.Sprintf("%s to %s, group %s", m[2], named.Replace(m[4]), m[3])
 			if row.Resend {
 				row.Title += ", attempt " + m[1]

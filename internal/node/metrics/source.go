@@ -219,6 +219,8 @@ var (
 	txnFailed      = counter("txn_failed_total", "Replica requests that ended with an error.")
 	txnExpired     = counter("txn_expired_total", "Replica requests that reached their deadline. These requests also count as failed.")
 	txnLate        = counter("txn_late_total", "Responses that arrived after their replica request had ended.")
+	txnForwarded   = counter("txn_forwarded_total", "Replica requests whose content a forwarder was asked to pass on.")
+	txnFallbacks   = counter("txn_forward_fallbacks_total", "Forwarded replica requests that had to be resent without the forwarder.")
 	txnPending     = gauge("txn_pending", "Replica requests that are in progress.")
 	txnBytes       = gauge("txn_pending_bytes", "Payload bytes held by replica requests that are in progress.")
 )
@@ -243,6 +245,8 @@ func (c collector) txns(out chan<- prometheus.Metric) {
 		{txnFailed, k.Failed},
 		{txnExpired, k.Expired},
 		{txnLate, k.Late},
+		{txnForwarded, k.Forwarded},
+		{txnFallbacks, k.ForwardFallbacks},
 	} {
 		v.m.emit(out, float64(v.n))
 	}
