@@ -135,6 +135,9 @@ func opensData(t *testing.T, old release, current string, end func(*cluster)) {
 func runsMixed(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	d := store(c, old)
+	if copies := c.forwardedPut(old); copies != 0 {
+		t.Errorf("the nodes of the release were asked to forward %d copies", copies)
+	}
 	for i, n := range c.Nodes {
 		last := i == len(c.Nodes)-1
 		if last && old.has >= s3 {
@@ -148,6 +151,11 @@ func runsMixed(t *testing.T, old release, current string) {
 		if last && old.has < s3 {
 			// The nodes may now change the layout at any time, and such a client cannot read a changed layout.
 			old.binary = current
+		}
+		if i == 0 { // The only upgraded node forwards to two nodes of the release.
+			if copies := c.forwardedPut(old); copies != 2 {
+				t.Errorf("%d copies were forwarded, want 2", copies)
+			}
 		}
 		d.compare(c, old.binary)
 		d.compare(c, current)
