@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestPublicAndPrivate runs the recipe for a public and a private network: a client outside
-// uses the public one, and what a node has missed comes to it by the private one.
+// TestPublicAndPrivate runs the recipe for a public and a private network: an external client
+// uses the public network, while forwarded copies and the writes that a node has missed use the private one.
 func TestPublicAndPrivate(t *testing.T) {
 	t.Parallel()
 	l := New(t)
@@ -18,11 +18,14 @@ func TestPublicAndPrivate(t *testing.T) {
 	k.nodes[srv3].Stop()
 	before := k.Traffic(k.hosts...)
 	k.Bench(guest, k.Host("srv1"), 2, "put", "--size", "256KiB", "--count", "100", "--concurrency", "4")
-	l.checkTrafficUses("puts from outside", 2, k.Traffic(k.hosts...).Since(before))
+	const size = 100 * 256 << 10
+	// A forwarded copy counts twice in table 0: at the node that sends it and at the node that receives it.
+	if moved := k.Traffic(k.hosts...).Since(before); moved[2] < size || moved[0] < size {
+		t.Errorf("puts of %d bytes: the public network carried %d bytes and the private network %d, want the payload on the first and the copies on the second", size, moved[2], moved[0])
+	}
 
 	before = k.Traffic(srv3)
 	k.Restart(srv3)
-	const size = 100 * 256 << 10
 	l.Eventually(30*time.Second, "srv3 gets what it has missed", func() error {
 		if came := k.Traffic(srv3).Since(before); came[0]+came[2] < size {
 			return fmt.Errorf("%d bytes came by table 0, %d by table 2", came[0], came[2])

@@ -29,8 +29,9 @@ func (l *Lab) site(settings string) *Cluster {
 	return k
 }
 
-// TestTrafficByTable: what clients put and get travels by the table by which they came in,
-// and the refill of an emptied node by the table of recovery.
+// TestTrafficByTable checks that a client's requests use the table through which the client connected, and
+// that the refill of an emptied node uses the table of the recovery class. The clients send every copy
+// themselves; TestPayloadCrossesOnce covers forwarded copies.
 func TestTrafficByTable(t *testing.T) {
 	t.Parallel()
 	l := New(t)
@@ -43,7 +44,7 @@ func TestTrafficByTable(t *testing.T) {
 		count string
 	}{{inside, 0, "20"}, {outside, 2, "200"}} {
 		before := k.Traffic(servers...)
-		k.Bench(c.host, servers[0], c.table, "put", "--size", "1MiB", "--count", c.count, "--concurrency", "4", "--ack", "all")
+		k.Bench(c.host, servers[0], c.table, "put", "--size", "1MiB", "--count", c.count, "--concurrency", "4", "--ack", "all", "--forward", "never")
 		l.checkTrafficUses("puts of "+c.host.name, c.table, k.Traffic(servers...).Since(before))
 	}
 	before := k.Traffic(servers[1])
