@@ -339,7 +339,7 @@ func (r *round) next(share wire.Share) {
 	q := *r.q
 	q.Describe &= share
 	q.Target = wire.Target{Epoch: r.snap.Epoch, Group: g}
-	gather := r.l.walk.Gather(q, backendsOf(r.snap, g))
+	gather := r.l.walk.Gather(q, r.backendsOf(g))
 	go func() {
 		pages, err := r.gather(gather)
 		r.responses <- groupPages{g, pages, err}
@@ -368,15 +368,23 @@ func (l *lister) markSlow(groups ...foci.Group) {
 }
 
 // backendsOf returns the backends of a group with their shares of the ring.
-func backendsOf(snap *layout.Snapshot, g foci.Group) (backends []listing.Backend) {
+func (r *round) backendsOf(g foci.Group) (backends []listing.Backend) {
+	snap, bucket := r.snap, r.l.bucket
 	shares := map[foci.BackendID]float64{}
 	for owner, share := range snap.Ring.Shares(g) {
 		shares[owner.Backend] = share
 	}
 	for i := range snap.Backends {
 		if b := &snap.Backends[i]; b.Group == g {
-			backends = append(backends, listing.Backend{ID: b.ID, Share: shares[b.ID]})
+			owns := func(key string) bool {
+				owner, _, _ := snap.Owner(g, foci.ObjectID(foci.Name{Bucket: bucket, Key: key}))
+				return owner == b.ID
+			}
+			backends = append(backends, listing.Backend{ID: b.ID, Share: shares[b.ID], Owns: owns})
 		}
+	}
+	if len(backends) == 1 {
+		backends[0].Owns = nil // The only backend owns every key, so no key needs to be hashed.
 	}
 	return backends
 }

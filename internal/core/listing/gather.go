@@ -13,6 +13,8 @@ import (
 type Backend struct {
 	ID    foci.BackendID
 	Share float64 // Share is the fraction of the group's ring that the backend owns, from 0 to 1.
+	// Owns reports whether the backend owns a key in the request's layout. Nil means that it owns all keys.
+	Owns func(key string) bool
 }
 
 // Gather fetches one page from all backends of one group.
@@ -59,7 +61,7 @@ func (w *Walk) Gather(q wire.List, backends []Backend) *Gather {
 			b.Share = 1 / float64(len(backends))
 		}
 		g.index[b.ID] = i
-		g.sources[i] = source{page: Page{Group: q.Group, Backend: b.ID}, density: max(b.Share, l.density[b.ID])}
+		g.sources[i] = source{page: Page{Group: q.Group, Backend: b.ID, Owns: b.Owns}, density: max(b.Share, l.density[b.ID])}
 		densest = max(densest, g.sources[i].density)
 	}
 	// Entries past the end of the densest backend's largest response would be discarded.

@@ -91,7 +91,8 @@ func (f *fleet) gather(t fataler, walk *listing.Walk, q wire.List, g int, c *cos
 	q.Epoch, q.Group = epoch, foci.Group(g+1)
 	var backends []listing.Backend
 	for i, share := range f.shares {
-		backends = append(backends, listing.Backend{ID: foci.BackendID{byte(g), byte(i)}, Share: share})
+		owns := func(key string) bool { return f.owner(g, key) == i }
+		backends = append(backends, listing.Backend{ID: foci.BackendID{byte(g), byte(i)}, Share: share, Owns: owns})
 	}
 	gather := walk.Gather(q, backends)
 	for requests := gather.Next(); len(requests) > 0; requests = gather.Next() {
@@ -270,5 +271,21 @@ func TestPageIsNotServedFromEarlierResponses(t *testing.T) {
 	}
 	if len(items) != 1400 || !slices.Equal(items, itemsOf(f.there, &listing.Options{})) {
 		t.Fatalf("listed %d of 1400 keys in %d pages", len(items), pages)
+	}
+}
+
+// TestLeftoverCopyDoesNotConfirmPrefix removes a folder's only key while a second backend of each
+// group holds a copy from a rebalance. The owners omit their tombstones, so the copies are the only
+// representatives, and they agree.
+func TestLeftoverCopyDoesNotConfirmPrefix(t *testing.T) {
+	f := newFleet(1, equal(2)...)
+	f.store("kept/1", true)
+	f.store("removed/1", true)
+	for g, backends := range f.groups {
+		backends[1-f.owner(g, "removed/1")].hold("removed/1", record.OpPut, f.time)
+	}
+	f.store("removed/1", false)
+	if items, _ := f.list(t, listing.Options{Delimiter: "/"}); len(items) != 1 {
+		t.Fatalf("listed %q, want only kept/", items)
 	}
 }

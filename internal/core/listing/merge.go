@@ -13,6 +13,7 @@ import (
 type Page struct {
 	Group   foci.Group
 	Backend foci.BackendID
+	Owns    func(key string) bool // Owns is as in [Backend].
 	*wire.ListReply
 }
 
@@ -27,7 +28,7 @@ type entry struct {
 // occurrence is one occurrence of a key in one backend's page.
 type occurrence struct {
 	*wire.Listed
-	group foci.Group
+	page *Page
 }
 
 // merge combines the pages returned for one request. The pages come from all backends of the given
@@ -46,13 +47,13 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 		}
 		run := make([]occurrence, len(p.Keys))
 		for k := range p.Keys {
-			run[k] = occurrence{&p.Keys[k], p.Group}
+			run[k] = occurrence{&p.Keys[k], p}
 		}
 		runs = append(runs, run)
 		total += len(run)
 	}
 	entries = make([]entry, 0, total/max(1, groups)+1)
-	last := ""
+	last, confirmed := "", "" // the latest common prefix, and the latest one with a confirmed key
 	for all := sorted(runs); len(all) > 0; {
 		n := 1
 		for n < len(all) && all[n].Key == all[0].Key {
@@ -67,6 +68,11 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 				last = p
 			}
 			e.prefix = last
+			if e.settled && p != confirmed {
+				if e.settled = ownersAgree(all[:n], groups); e.settled && e.ReplicaState.Exists() {
+					confirmed = p
+				}
+			}
 		}
 		entries = append(entries, e)
 		all = all[n:]
@@ -95,7 +101,7 @@ func fold(same []occurrence, groups int) entry {
 		m := &same[i]
 		agreed = agreed && m.ReplicaState.Same(&same[0].ReplicaState)
 		e.skips = e.skips || m.Skips
-		if !slices.ContainsFunc(same[:i], func(o occurrence) bool { return o.group == m.group }) {
+		if !slices.ContainsFunc(same[:i], func(o occurrence) bool { return o.page.Group == m.page.Group }) {
 			replicas++
 		}
 		// Among equal replica states, prefer the entry with metadata, which only one replica sends.
@@ -106,6 +112,14 @@ func fold(same []occurrence, groups int) entry {
 	}
 	e.settled = agreed && replicas == groups
 	return e
+}
+
+// ownersAgree reports whether the owner of a representative has returned it in every group. During
+// and after a rebalance, another backend may hold an outdated copy of the key. That copy must not
+// confirm the prefix, because the owner does not return its tombstone to contradict the copy.
+func ownersAgree(same []occurrence, groups int) bool {
+	owned := slices.DeleteFunc(slices.Clone(same), func(o occurrence) bool { return o.page.Owns != nil && !o.page.Owns(o.Key) })
+	return len(owned) > 0 && fold(owned, groups).settled
 }
 
 // sorted merges sorted runs pairwise into one run.
