@@ -42,8 +42,9 @@ const (
 	SelfPeer                       // the node is this process
 )
 
-// DefaultForwardSize is the default of [ForwardConfig.MinSize].
-const DefaultForwardSize = 256 << 10
+// DefaultForwardSize is the default of [ForwardConfig.MinSize]. It is the smallest measured size at which
+// forwarding lowers the latency of a put through a client link of 1 Gbit/s. See TestForwardLatency in test/lab.
+const DefaultForwardSize = 128 << 10
 
 // ForwardConfig configures forwarding. Nothing is forwarded if Peer is nil.
 type ForwardConfig struct {
