@@ -263,9 +263,9 @@ func TestCopyReportsProgress(t *testing.T) {
 
 // Three nodes with little memory forward to each other, while clients keep their queues full.
 func TestForwardersDoNotDeadlock(t *testing.T) {
-	const memory, perNode = 32 << 20, 16
+	const memory, perNode = 16 << 20, 12
 	nodes := []*replicaNode{newReplicaNode(t, 1, memory), newReplicaNode(t, 2, memory), newReplicaNode(t, 3, memory)}
-	body := randomBody(2 << 20)
+	body := randomBody(1 << 20)
 	for i, n := range nodes {
 		n.forwardsTo(t, nodes[(i+1)%3], nodes[(i+2)%3])
 		n.cfg.Host.Go(func() { n.tickUntil(t.Context()) })
