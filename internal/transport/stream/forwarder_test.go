@@ -225,7 +225,6 @@ func TestForwarderAcceptsUploadsAsFastAsItForwards(t *testing.T) {
 		sendUpload(t, client, ticket, 1, body).wantReceipt(t, f, body)
 	}
 	testwait.True(t, patience, "the bodies are retained", func() bool { return f.stats().Retained == backlog<<20 })
-	copies = append(copies, sendCopy(t, client, backlog, 0))
 	last := sendUpload(t, client, backlog, 1, body)
 	testwait.True(t, patience, "the next upload is queued", func() bool {
 		f.cfg.Shares.mu.Lock()
@@ -233,6 +232,11 @@ func TestForwarderAcceptsUploadsAsFastAsItForwards(t *testing.T) {
 		_, queued := f.cfg.Shares.intake.Len()
 		return queued == 1
 	})
+	copies = append(copies, sendCopy(t, client, backlog, 0))
+	sendUpload(t, client, backlog, 1, nil).wantError(t, f, foci.Invalid) // the forwarder has served the copy request by now
+	if sent, _ := f.targets[0].(by).quota.Flow(); sent != backlog {
+		t.Errorf("%d copies were sent, want %d: the copy of a queued upload must not take room at its target", sent, backlog)
+	}
 	for range copies {
 		in := testwait.Receive(t, patience, "a copy", held)
 		in.Collect(func(error) { in.Reply(a.receipt(in.Body), nil) })
