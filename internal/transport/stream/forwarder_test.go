@@ -116,8 +116,7 @@ func TestForwarderErrors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, a, b := newReplicaNode(t, 1, ample), newReplicaNode(t, 2, ample), newReplicaNode(t, 3, ample)
-			f.forwardsTo(t, a, b)
-			f.targets = append(f.targets, nil, downLink{})
+			f.targets = []Sender{a.connect(t, ""), b.connect(t, ""), nil, downLink{}}
 			test(t, f, a, f.connect(t, ""))
 			f.wantIdle(t)
 		})
