@@ -18,16 +18,16 @@ type fetchPace struct {
 	pace paging.Pace // guarded by mu
 }
 
-func (p *fetchPace) observe(size int, took time.Duration) {
+func (p *fetchPace) observe(now time.Duration, size int, took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pace.Observe(size, took)
+	p.pace.Observe(now, size, took)
 }
 
-func (p *fetchPace) hedge() time.Duration {
+func (p *fetchPace) hedge(now, deadline time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.pace.Hedge()
+	return p.pace.Hedge(now, deadline)
 }
 
 // resolved converts the result of a version query to the form that package paging uses.
@@ -79,7 +79,7 @@ func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, s
 	if err != nil {
 		return nil, peer.Op{}, err
 	}
-	cfg.Hedge = max(cfg.Hedge, s.client.fetchPace.hedge())
+	cfg.Hedge = max(cfg.Hedge, s.client.fetchPace.hedge(s.client.peer.Now(), cfg.Deadline))
 	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)
 	op := s.op(q.Fetch.ID, scope, n.Bucket, foci.Bulk, cfg.Deadline)
 	op.Trace, op.Bodies = traceOf(ctx), bodies
@@ -95,10 +95,9 @@ func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, bodi
 	if err != nil {
 		return nil, nil, err
 	}
-	began := s.client.peer.Now()
 	s.run(ctx, m, op)
 	reply, body, err := m.Result()
-	s.client.fetchPace.observe(len(body), s.client.peer.Now()-began)
+	s.client.fetchPace.observe(s.client.peer.Now(), len(body), m.Took())
 	if err = orCanceled(ctx, err); err != nil {
 		bodies.Release()
 		if foci.KindOf(err) == foci.NotFound {
@@ -116,10 +115,10 @@ func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) p
 	if err != nil {
 		return fetched(part{err: err})
 	}
-	done, began := make(chan part, 1), s.client.peer.Now()
+	done := make(chan part, 1)
 	op.Done = func() {
 		reply, body, err := m.Result()
-		s.client.fetchPace.observe(len(body), s.client.peer.Now()-began)
+		s.client.fetchPace.observe(s.client.peer.Now(), len(body), m.Took())
 		if err = c.Check(reply, body, err); err == nil {
 			if err = s.checkReadable(encryptionOf(reply.Entries[0].Encryption)); err != nil {
 				body = nil // The head lacks the mark, which only a client of an older release can cause.

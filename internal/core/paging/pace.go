@@ -9,9 +9,14 @@ const (
 	// minHedge is the shortest hedging delay for a fetch. Bodies take longer than version queries and
 	// cost more to send twice.
 	minHedge = 500 * time.Millisecond
-	// maxHedge is the longest hedging delay for a fetch. A response that trickles in is hedged after nine
-	// delays, which must leave time for another group within the default timeout of 30 s.
+	// maxHedge is the longest hedging delay for a fetch.
 	maxHedge = 2 * time.Second
+	// hedgesPerTimeout shortens the delay for a fetch with a short timeout. A response that trickles in
+	// is hedged after nine delays, which must leave time for another group.
+	hedgesPerTimeout = 15
+	// sampleLife is how long the samples stay valid after the latest large fetch. Small fetches add no
+	// samples, so they would otherwise keep the delay of an overload that has ended.
+	sampleLife = time.Minute
 	// minSample is the smallest body whose transfer time depends more on bandwidth than on latency.
 	minSample = 1 << 20
 )
@@ -24,25 +29,32 @@ const (
 //
 // The zero value is ready to use.
 type Pace struct {
-	recent [7]time.Duration
-	count  uint64 // count is the number of samples so far.
+	recent  [7]time.Duration
+	count   uint64        // count is the number of samples so far.
+	expires time.Duration // expires is the time after which the samples are outdated.
 }
 
-// Observe records that a fetch returned a body of size bytes after the given time.
-func (p *Pace) Observe(size int, took time.Duration) {
-	if size >= minSample {
-		p.recent[p.count%uint64(len(p.recent))] = took
-		p.count++
+// Observe records that a group returned a body of size bytes. The took argument must be the time of
+// that group alone. If it included the wait for a slow group, each delay would lengthen the next one.
+func (p *Pace) Observe(now time.Duration, size int, took time.Duration) {
+	if size < minSample {
+		return
 	}
+	if now-took > p.expires {
+		p.count = 0
+	}
+	p.recent[p.count%uint64(len(p.recent))] = took
+	p.count, p.expires = p.count+1, now+sampleLife
 }
 
-// Hedge returns how long a fetch may receive nothing before another group is asked too.
-func (p *Pace) Hedge() time.Duration {
-	if p.count == 0 {
+// Hedge returns how long a fetch with the given deadline may receive nothing before another group is
+// asked too.
+func (p *Pace) Hedge(now, deadline time.Duration) time.Duration {
+	if p.count == 0 || now > p.expires {
 		return minHedge
 	}
 	sorted := p.recent
 	n := min(p.count, uint64(len(sorted)))
 	slices.Sort(sorted[:n])
-	return min(max(sorted[(n-1)/2]/2, minHedge), maxHedge)
+	return max(min(sorted[(n-1)/2]/2, maxHedge, (deadline-now)/hedgesPerTimeout), minHedge)
 }

@@ -25,9 +25,9 @@ func TestPace(t *testing.T) {
 	} {
 		var p Pace
 		for _, took := range c.fetches {
-			p.Observe(c.size, took)
+			p.Observe(0, c.size, took)
 		}
-		if got := p.Hedge(); got != c.want {
+		if got := p.Hedge(0, time.Minute); got != c.want {
 			t.Errorf("%s: the hedging delay is %v, want %v", c.name, got, c.want)
 		}
 	}

@@ -19,7 +19,9 @@ type Any struct {
 	open       int
 	lack       int
 	hedge      time.Duration
-	hedgeSkips int // how often hedging was postponed since the last request
+	hedgeSkips int             // how often hedging was postponed since the last request
+	askedAt    []time.Duration // askedAt holds the time of each request, by RequestID.
+	took       time.Duration
 	answer     Answer
 	wanted     func(*wire.FetchedEntry) bool
 }
@@ -73,7 +75,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case !ok:
 		y.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T)", g, a.Msg))
 	default:
-		y.answer = a
+		y.answer, y.took = a, now-y.askedAt[request]
 		y.finish(nil)
 		return y.output()
 	}
@@ -125,11 +127,16 @@ func (y *Any) Result() (*wire.FetchReply, []byte, error) {
 	return m, y.answer.Body, y.err
 }
 
+// Took returns how long the group that supplied the result took to respond. The duration excludes the
+// wait for groups that were asked earlier.
+func (y *Any) Took() time.Duration { return y.took }
+
 func (y *Any) askNext(now time.Duration) {
 	f := y.fetch
 	g := y.cfg.Plan.Groups[y.asked]
 	f.Target = wire.Target{Epoch: y.cfg.Plan.Epoch, Group: g}
 	y.ask(g, &f)
+	y.askedAt = append(y.askedAt, now)
 	y.asked++
 	y.open++
 	y.hedge, y.hedgeSkips = now+y.cfg.Hedge, 0
