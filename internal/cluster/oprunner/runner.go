@@ -168,8 +168,10 @@ func (r *Runner) replan(o *core.Operation, deadline time.Duration, s *layout.Sna
 func (r *Runner) tick() {
 	r.step(func(out []core.Effect, now time.Duration) []core.Effect {
 		for _, a := range r.machine.Look(now) {
-			own, others := a.Ref.(*attemptRequest).req.Moved()
+			q := &a.Ref.(*attemptRequest).req
+			own, others := q.Moved()
 			r.machine.Progress(now, a, own, others)
+			r.machine.Uploaded(now, a, q.Written())
 		}
 		return r.machine.Tick(out, now)
 	})

@@ -36,6 +36,7 @@ type Attempt struct {
 	last       time.Duration // when the moved field last changed; initially the send time
 	moved      int64         // bytes that this attempt had transferred at the last Progress call
 	aheadBytes int64         // bytes that the attempts ahead of it had transferred at the last Progress call
+	written    int64         // written is the largest value that was passed to Uploaded.
 	place      int           // index in watch.all, or -1 if the attempt is not watched
 }
 

@@ -47,7 +47,8 @@
 // If [txn.Config] enables forwarding, the requests that store one payload share one transmission of
 // it. The shell sends an attempt that has a Ticket as the body of an upload, or as a copy request
 // if [Attempt.IsCopy] reports true. It reports the outcome of a copy request like that of a relayed
-// request.
+// request. It calls [Machine.Uploaded] together with [Machine.Progress], so that a slow forwarder is
+// recognized.
 //
 // # The outcome of an attempt
 //

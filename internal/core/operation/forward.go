@@ -15,6 +15,15 @@ import (
 // forwarder in Relay, which adds the body of the attempt with the same Ticket.
 func (a *Attempt) IsCopy() bool { return a.Ticket != 0 && a.Copies == 0 }
 
+// Uploaded records how many bytes of an attempt's request its channel has sent. The shell calls it
+// after Progress, whose counters show that an attempt is alive but do not measure its speed.
+func (m *Machine) Uploaded(now time.Duration, a *Attempt, written int64) {
+	if a.request.transfers() && !a.IsCopy() && written > a.written {
+		m.txns.Uploaded(now, a.request.id, written-a.written, written)
+		a.written = written
+	}
+}
+
 // sharing returns how many requests at the start of asks store the same payload, if that payload may
 // be forwarded. Otherwise it returns 0.
 func (m *Machine) sharing(o *Operation, asks []quorum.Ask) int {

@@ -106,9 +106,6 @@ func (m *Machine) Progress(now time.Duration, a *Attempt, ownBytes, aheadBytes i
 	if ownBytes != a.moved {
 		a.last = now
 		a.Op.arrives = true
-		if a.request.transfers() {
-			m.txns.Uploaded(now, a.request.id, ownBytes-a.moved, ownBytes)
-		}
 		if a.request.transfers() && now-a.sent >= quickRefusal {
 			m.txns.Advanced(now, a.request.id)
 		}

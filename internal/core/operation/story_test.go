@@ -205,7 +205,9 @@ func (s *player) attempt(verb, name string, words []string) []Effect {
 		s.m.Progress(s.Now, a, a.moved+1, 0)
 		return nil
 	case "sends":
-		s.m.Progress(s.Now, a, int64(s.Number(words[0])), 0)
+		// While a channel's writer is blocked, the progress counter includes all earlier traffic of the channel.
+		s.m.Progress(s.Now, a, 1<<30+int64(s.Number(words[0])), 0)
+		s.m.Uploaded(s.Now, a, int64(s.Number(words[0])))
 		return nil
 	case "declined":
 		d = declined(s.Kind(words[0]))

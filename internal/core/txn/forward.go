@@ -29,7 +29,8 @@ import (
 //  3. Forwarding never fails a request that a direct attempt could complete. A fallback does not
 //     count against the resend limit, and the forwarder's errors are never final.
 //
-// The file forwarder.go has the rules for choosing and avoiding forwarders.
+// The file forwarder.go has the rules for choosing and avoiding forwarders, and speed.go has the
+// rules that recognize a slow forwarder.
 
 // PeerKind describes a node as a candidate for forwarding.
 type PeerKind uint8
@@ -67,6 +68,8 @@ type upload struct {
 	forwarder uint16
 	patience  time.Duration // patience is how long a copy request waits without a sign of progress.
 	sent      bool          // sent reports whether the lead and the copy requests were transmitted.
+	sentAt    time.Duration // sentAt is when the lead was transmitted.
+	copied    bool          // copied reports that a replica has acknowledged its copy.
 	leftAt    time.Duration // leftAt is when the lead's first attempt ended.
 	answered  bool          // answered reports that the forwarder has responded to the lead.
 	stale     bool          // stale reports that the forwarder refused the lead because of the layout epoch.
@@ -152,8 +155,8 @@ func (m *Machine) leads(p *pending, to, relay uint16) bool {
 func (m *Machine) sendUpload(out []Effect, u *upload, lead Effect) []Effect {
 	lead.Ticket, lead.Copies = cmp.Or(m.cfg.Forward.Ticket(), 1), uint8(len(u.copies))
 	out = append(out, lead)
-	u.sent = true
-	u.pace = pace{since: m.now, total: m.uploaded}
+	u.sent, u.sentAt = true, m.now
+	m.beginPeriod(u, 0)
 	for _, p := range u.copies {
 		invariant.Check(p.attempt == 0 && p.state == following, "a copy request is a first attempt")
 		p.attempt, p.state = 1, inFlight
@@ -264,7 +267,9 @@ func (m *Machine) copyFailed(p *pending, d *Delivery) (resend bool) {
 	case u.stale:
 	case d.Relayed && kind == foci.Busy && !u.answered, !d.Relayed && d.AttemptOutcome != Refused:
 		m.avoidForwarder(u, afterRefusal)
-	default: // this includes a forwarder that has no memory left for a replica that lags
+	case d.Relayed && u.answered && kind != foci.NoRoute: // for example, the forwarder had no memory left for the replica
+		m.avoidStraggler(u, p, afterRefusal)
+	default:
 		m.avoidPair(u, p, afterRefusal)
 	}
 	return true
@@ -297,7 +302,7 @@ func (m *Machine) copyTimedOut(out []Effect, p *pending) []Effect {
 	default:
 		m.stats.Stalls++
 		m.peers[p.peer].silent = true
-		m.avoidPair(u, p, afterSilence)
+		m.avoidStraggler(u, p, afterSilence)
 	}
 	m.leaveUpload(p)
 	return m.send(out, p, true)

@@ -185,6 +185,21 @@ func (q *Request) Moved() (own, others int64) {
 	return own, others
 }
 
+// Written returns how many bytes of a long request were passed to its channel's writer. Unlike the
+// counters of [Request.Moved], the result never includes the bytes of other requests.
+func (q *Request) Written() int64 {
+	ch := q.channel.Load()
+	if ch == nil {
+		return 0
+	}
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	if q.channel.Load() != ch || q.out == nil {
+		return 0
+	}
+	return q.out.off
+}
+
 // complete calls Done unless Done was already called, and reports whether this call did so. The caller
 // must hold no lock, and the writer must have finished reading the body.
 func (q *Request) complete(r *Reply, err error) bool {
