@@ -14,8 +14,8 @@ import (
 )
 
 // TestForwardersFailNoWrite runs concurrent large writes through small send windows. The replicas
-// always work, but forwarding fails in every way at random. Every write must succeed, and must count
-// only the acknowledgements of replicas that have the payload.
+// always work, but forwarding fails in every way, or is slow, at random. Every write must succeed,
+// and must count only the acknowledgements of replicas that have the payload.
 func TestForwardersFailNoWrite(t *testing.T) {
 	var sum txn.Counters
 	for seed := range uint64(200) {
@@ -45,12 +45,14 @@ type forwardRun struct {
 	m      *Machine
 	groups []foci.Group
 	stored map[*Operation]map[foci.Group]bool
-	copies map[uint64]int // copies counts the announced copy requests that were not sent, by ticket.
+	copies map[uint64]int  // copies counts the announced copy requests that were not sent, by ticket.
+	slow   map[uint64]bool // slow holds the tickets of the uploads that take slowUpload.
 	idle   int
 }
 
 func newForwardRun(t *testing.T, seed uint64) *forwardRun {
 	r := &forwardRun{World: engine.New(seed, 0), t: t, seed: seed, stored: map[*Operation]map[foci.Group]bool{}, copies: map[uint64]int{}}
+	r.slow = map[uint64]bool{}
 	r.groups = []foci.Group{1, 2, 3, 4, 5}[:2+r.Rand.IntN(4)]
 	r.m = New(Config{Txn: txn.Config{
 		Window: 1 << (20 + r.Rand.IntN(4)),
@@ -119,6 +121,13 @@ func (r *forwardRun) send(a *Attempt) {
 		{AttemptOutcome: txn.Refused, Relayed: a.IsCopy(), Err: foci.Errorf(foci.Busy, "busy")},
 		{AttemptOutcome: txn.Refused, Err: foci.Errorf(foci.Protocol, "unknown method")},
 	}
+	if a.Copies > 0 && r.Chance(0.1) {
+		r.slow[a.Ticket] = true
+		r.trickle(a, 1)
+	}
+	if r.slow[a.Ticket] {
+		took += slowUpload
+	}
 	switch k := r.Rand.IntN(20); {
 	case a.Method == wire.MethodHint:
 		r.deliver(a, took, txn.Delivery{AttemptOutcome: txn.Answered, Msg: &wire.HintReply{Epoch: 1}})
@@ -134,6 +143,20 @@ func (r *forwardRun) send(a *Attempt) {
 		r.stored[a.Op][a.Group()] = true
 		r.deliver(a, took, txn.Delivery{AttemptOutcome: txn.Answered, Msg: &wire.StoreReply{Epoch: 1}})
 	}
+}
+
+const slowUpload = 20 * time.Second
+
+// trickle reports one more byte of an upload each second, until the upload ends.
+func (r *forwardRun) trickle(a *Attempt, sent int64) {
+	r.After(time.Second, func() {
+		if !a.delivered && time.Duration(sent)*time.Second < slowUpload {
+			r.m.Progress(r.Now, a, sent, 0)
+			r.m.Uploaded(r.Now, a, sent)
+			r.do(nil)
+			r.trickle(a, sent+1)
+		}
+	})
 }
 
 func (r *forwardRun) deliver(a *Attempt, after time.Duration, d txn.Delivery) {

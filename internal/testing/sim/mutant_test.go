@@ -115,7 +115,7 @@ var caughtBy = map[Mutant]uint64{
 	DeadClaimed:           Copies + 3,
 	ClosingAdmits:         Copies + 291,
 	BasesUncompared:       Copies + 2471,
-	ForwarderAcks:         Forwards,
+	ForwarderAcks:         Forwards + 2,
 	CopyLossIsRefusal:     Forwards + 17,
 	LostUploadUnsent:      Forwards + 112,
 }
