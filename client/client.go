@@ -74,6 +74,7 @@ type Client struct {
 	snapshots  snapshots
 	chunkQueue chunkQueue
 	fetchPace  fetchPace
+	listHints  listHints
 
 	callbacks callbacks
 	readers   callbacks     // readers runs the reads of GetAsync whose content did not arrive inline.

@@ -176,6 +176,11 @@ func (l *lister) batches(o listing.Options, each func([]listing.Item) (more bool
 		o.Delimiter = "" // No key can contain this delimiter.
 	}
 	o.Bucket, o.After, o.Headers = l.bucket, o.After[:min(len(o.After), foci.MaxKeyLen)], l.s.isVersioned(foci.Name{Bucket: l.bucket})
+	if o.Delimiter != "" {
+		folder := listedFolder{o.Bucket, o.Prefix, o.Delimiter}
+		o.Hint = l.s.client.listHints.load(folder)
+		defer func() { l.s.client.listHints.store(folder, l.walk.Hint()) }()
+	}
 	l.walk = listing.New(o)
 	for {
 		step := l.walk.Next()

@@ -135,8 +135,8 @@ func TestListingCost(t *testing.T) {
 		if c := m.page(10, client.ListOptions{Prefix: "007/"}); c.requests > int64(nodes) {
 			t.Errorf("a small listing took %d requests with %d backends", c.requests, nodes)
 		}
-		if c := m.page(300, client.ListOptions{Delimiter: "/"}); c.requests > 2*int64(nodes) {
-			t.Errorf("a page of folders took %d requests with %d backends", c.requests, nodes)
+		if c := m.page(300, client.ListOptions{Delimiter: "/"}); c.requests > int64(nodes) {
+			t.Errorf("a repeated page of folders took %d requests with %d backends", c.requests, nodes)
 		}
 	}
 	if bytes[0] < 1000 || bytes[1] > 2*bytes[0] {

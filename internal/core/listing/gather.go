@@ -225,19 +225,38 @@ func (g *Gather) Pages() []Page {
 
 // learn records what the merged pages in l.queue say about the next page. The count argument is the
 // number of items that the walk has produced so far.
-func (l *level) learn(pages []Page, count int) {
-	l.entries, l.countBefore, l.density = 0, count, nil
+func (l *level) learn(pages []Page, groups, count int) {
+	l.entries, l.countBefore, l.density, l.overlaps = 0, count, nil, false
 	for i := range l.queue {
 		if p := l.queue[i].prefix; p == "" || i == 0 || p != l.queue[i-1].prefix {
 			l.entries++
 		}
 	}
-	if l.last || l.entries < fewKeys {
+	if l.entries < fewKeys {
 		return
 	}
-	l.density = make(map[foci.BackendID]float64, len(pages))
+	l.density = make(Hint, len(pages))
+	total := 0.0
 	for _, p := range pages {
-		own := sort.Search(len(p.Keys), func(k int) bool { return p.Keys[k].Key > l.startKey })
+		own := sort.Search(len(p.Keys), func(k int) bool { return !l.last && p.Keys[k].Key > l.startKey })
 		l.density[p.Backend] = min(1, float64(own)/float64(l.entries))
+		total += l.density[p.Backend]
 	}
+	l.overlaps = total > minOverlap*float64(groups)
+}
+
+// Hint holds the fraction of a page's entries that each backend returned. A Hint is never modified.
+type Hint map[foci.BackendID]float64
+
+// minOverlap is the number of a group's backends that must return the average entry before a [Hint]
+// is worth keeping. The slack of [quota] covers a smaller overlap.
+const minOverlap = 1.1
+
+// Hint returns the value of [Options.Hint] for a later listing. It returns nil unless the latest page
+// had common prefixes with keys on several backends, which take a second round without a hint.
+func (w *Walk) Hint() Hint {
+	if !w.outer.overlaps {
+		return nil
+	}
+	return w.outer.density
 }

@@ -29,6 +29,8 @@ type fleet struct {
 	shares  []float64 // shares are the weights that the listing is told.
 	misses  bool      // misses lets one group miss some of the writes.
 	copies  bool      // copies stores some writes on a second backend too, as a rebalance does.
+
+	hint listing.Hint // hint comes from the latest listing.
 }
 
 func newFleet(seed uint64, weights ...float64) *fleet {
@@ -120,7 +122,9 @@ func (f *fleet) gather(t fataler, walk *listing.Walk, q wire.List, g int, c *cos
 // list runs a listing against random quorums, and compares the items with the acknowledged writes.
 func (f *fleet) list(t fataler, o listing.Options) (items []string, c cost) {
 	t.Helper()
+	o.Hint = f.hint
 	walk := listing.New(o)
+	defer func() { f.hint = walk.Hint() }()
 	for step := walk.Next(); !step.Done; step = walk.Next() {
 		if step.Ask != nil {
 			first := f.rng.IntN(3)
@@ -242,6 +246,27 @@ func TestCost(t *testing.T) {
 				t.Errorf("the listing costs %+v, want at most %+v", got, c.most)
 			}
 		})
+	}
+}
+
+// TestHint lists large folders and then files, with a new Walk for each page, as the S3 gateway does.
+// Only the first page of folders takes two rounds, and only the first page of files gets an outdated hint.
+func TestHint(t *testing.T) {
+	f := newFleet(1, 8, 9, 10, 10, 11, 12)
+	for i := range 900 * 15 {
+		f.store(fmt.Sprintf("%04d/%d", i/15, i%15), true)
+	}
+	for i := range 3000 {
+		f.store(fmt.Sprintf("file%04d", i), true)
+	}
+	o := listing.Options{Limit: 300, Delimiter: "/"}
+	for page, most := range []cost{{2, 24, 3600}, {1, 12, 3600}, {1, 12, 3600}, {1, 12, 3600}, {1, 12, 2100}} {
+		f.rng = rand.New(rand.NewPCG(1, 1)) // A client prefers the same groups for every page.
+		items, got := f.list(t, o)
+		if got.rounds > most.rounds || got.requests > most.requests || got.keys > most.keys {
+			t.Errorf("page %d costs %+v, want at most %+v", page+1, got, most)
+		}
+		o.After = strings.TrimSuffix(items[len(items)-1], "*")
 	}
 }
 

@@ -3,7 +3,6 @@ package listing
 import (
 	"strings"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -21,6 +20,10 @@ type Options struct {
 	Headers   bool   // Headers includes the version headers even without Describe.
 	Markers   bool   // Markers lists a key whose current version is a delete marker as if it existed.
 	Limit     int    // Limit is the maximum number of items, or 0 for no limit.
+
+	// Hint is the result of [Walk.Hint] from an earlier listing with the same bucket, prefix and
+	// delimiter. It affects only the cost of the first page.
+	Hint Hint
 }
 
 // Item is a key, or the common prefix of several keys.
@@ -75,14 +78,15 @@ type level struct {
 	resumeKey string
 
 	// These fields describe the latest page, and size the requests for the next page.
-	entries     int                        // entries is the number of distinct keys and common prefixes, including removed keys.
-	countBefore int                        // countBefore is the number of items that were produced before the page.
-	density     map[foci.BackendID]float64 // density is the fraction of the entries that each backend returned.
+	entries     int  // entries is the number of distinct keys and common prefixes, including removed keys.
+	countBefore int  // countBefore is the number of items that were produced before the page.
+	density     Hint // density is the fraction of the entries that each backend returned.
+	overlaps    bool // overlaps reports that several backends of a group returned the same entries.
 }
 
 // New begins a listing.
 func New(o Options) *Walk {
-	w := &Walk{o: o, outer: level{prefix: o.Prefix, delimiter: o.Delimiter, startKey: o.After}}
+	w := &Walk{o: o, outer: level{prefix: o.Prefix, delimiter: o.Delimiter, startKey: o.After, density: o.Hint}}
 	if p, ok := CommonPrefix(o.After, o.Prefix, o.Delimiter); ok && p == o.After {
 		w.outer.startKey = Behind(p)
 	}
@@ -159,7 +163,7 @@ func (w *Walk) Pages(pages []Page, groups int) {
 	var more bool
 	l.queue, l.startKey, more = merge(pages, groups, l.prefix, l.delimiter)
 	l.last = !more
-	l.learn(pages, w.count)
+	l.learn(pages, groups, w.count)
 }
 
 // Found supplies the state of a key, as read from a quorum.
