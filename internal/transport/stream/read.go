@@ -94,9 +94,11 @@ func (c *conn) onFragment(f *frame.Reader, h *frame.Header, b *Body) error {
 		return err
 	}
 	failed := b.failed()
-	if len(b.head) == b.headLen {
+	switch {
+	case failed == errDamaged: // if the head is not delivered yet, the damage may be in the head
+	case len(b.head) == b.headLen:
 		failed = nil // the reader of the body gets the error
-	} else if failed == nil {
+	case failed == nil:
 		return nil
 	}
 	if !b.delivered.Load() {
