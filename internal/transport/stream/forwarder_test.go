@@ -203,9 +203,10 @@ func TestSlowTargetDelaysNoOtherReplica(t *testing.T) {
 	if kept := f.stats().Retained; kept == 0 || kept > memory/2 {
 		t.Errorf("%d bytes are retained, want at most %d", kept, memory/2)
 	}
+	now := latency.Now()
 	testwait.True(t, patience, "the copies without progress end", func() bool {
-		f.cfg.Shares.forwarder.tick(latency.Now() + time.Hour)
-		f.cfg.Shares.forwarder.tick(latency.Now() + 2*time.Hour)
+		now += time.Hour
+		f.cfg.Shares.forwarder.tick(now)
 		return f.stats().Now == 0
 	})
 	f.wantIdle(t)
