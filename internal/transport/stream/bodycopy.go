@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"sync/atomic"
@@ -201,6 +202,19 @@ func (b *Body) collected() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.read
+}
+
+// shrinkCollected moves a retained body into memory of its own length, if its buffer is more than a
+// quarter larger. A pooled buffer can be four times as large as the body, and the limits count only
+// the body. The body's request must have been answered.
+func (b *Body) shrinkCollected() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.dstBuf != nil && b.read == b.size && int64(cap(b.dst)) > b.size+b.size/4 {
+		b.dst = bytes.Clone(b.dst)
+		b.dstBuf.Free()
+		b.dstBuf = nil
+	}
 }
 
 // freeCollected releases the collecting buffer of a body whose request has been answered. If the body is

@@ -79,6 +79,7 @@ type upload struct {
 
 	admitted  bool  // admitted reports whether the copies may start.
 	answered  bool  // answered reports whether the body's own request has its response.
+	overdue   bool  // overdue reports whether the wait for the announced copy requests has timed out.
 	closed    error // closed is why no further copy can use the body, or nil.
 	retention share.Retention
 }
@@ -227,7 +228,10 @@ func (f *forwarder) endUpload(in *Incoming, stored bool) {
 	if u.body == nil || u.body.collected() < u.body.size {
 		u.close(busy("node " + in.ch.cfg.Node.Short() + " did not receive the payload to forward"))
 	}
-	f.settle(u)
+	body := u.body
+	if f.settle(u); body != nil {
+		body.shrinkCollected()
+	}
 }
 
 // close stops the copies that still need the body, and refuses later ones.
@@ -324,6 +328,8 @@ func (f *forwarder) attach(c *bodyCopy, ticket uint64) {
 		return
 	}
 	switch {
+	case u.overdue:
+		err = errLateCopy
 	case u.claimed >= cmp.Or(u.expected, wire.MaxCopies):
 		err = errNoMoreCopies
 	case c.q.Finished(): // the copy was refused or canceled
@@ -377,7 +383,7 @@ func (f *forwarder) tick(now time.Duration) {
 		if !u.begun() {
 			u.close(errNoUpload)
 		} else if u.answered {
-			u.claimed = max(u.claimed, u.expected)
+			u.claimed, u.overdue = max(u.claimed, u.expected), true
 		}
 		f.settle(u)
 	}

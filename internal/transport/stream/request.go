@@ -242,8 +242,18 @@ func (q *Request) done(r *Reply, err error) {
 // releaseQuota releases the quota that Begin charged. Later calls do nothing.
 func (q *Request) releaseQuota() {
 	if u := q.quota.Swap(nil); u != nil {
-		u.release(q.Class, q.size)
+		u.release(q.Class, q.charge(q.size))
 	}
+}
+
+// charge returns how many bytes of a request of the given size count against the limits of its link.
+// The body of a forwarder's copy does not count, because it is charged to the client that uploads it.
+// Otherwise slow clients could use up the limits, which this process needs for its own requests.
+func (q *Request) charge(size int64) int64 {
+	if c, is := q.Source.(*bodyCopy); is {
+		return size - c.size
+	}
+	return size
 }
 
 // The methods from Begin to Move are for the link that sends the request.
@@ -265,7 +275,7 @@ func (q *Request) Begin(u *Quota, compressed bool) (ok bool, err error) {
 	if q.finished.Load() {
 		return false, nil
 	}
-	if err := u.reserve(q.Class, size); err != nil {
+	if err := u.reserve(q.Class, q.charge(size)); err != nil {
 		return false, q.refused(err)
 	}
 	q.size, q.copied = size, q.Source == nil && size <= copyMax
