@@ -28,8 +28,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// forwardingPair is a forwarder in group 1 and a target in group 2. The bucket "secret" is encrypted, and
-// the target denies the client "lost".
+// forwardingPair is a forwarder in group 1 and a target in group 2. The bucket "secret" is encrypted, the
+// bucket "limited" has a quota of 1.5 MiB, and the target denies the client "lost".
 type forwardingPair struct {
 	guarded
 	target                *node.Node
@@ -55,6 +55,9 @@ func newForwardingPair(t *testing.T) *forwardingPair {
 	whole(t, p.node, p.target)
 	if p.layout, err = a.Layout.PutKeys([]keyring.DataKey{key}); err == nil {
 		p.layout, err = p.layout.SetBucket(&layout.BucketChange{Name: "secret", Encryption: &name})
+	}
+	if quota := int64(3 << 19); err == nil {
+		p.layout, err = p.layout.SetBucket(&layout.BucketChange{Name: "limited", QuotaBytes: &quota})
 	}
 	if err == nil {
 		err = errors.Join(p.node.Adopt(p.layout), p.target.Adopt(p.layout))
@@ -116,7 +119,7 @@ func wantFrom(t *testing.T, err error, kind foci.Kind, author *node.Node) {
 
 func TestForwarding(t *testing.T) {
 	p := newForwardingPair(t)
-	web := p.client(t, "web", "photos=rw,secret=rw")
+	web := p.client(t, "web", "photos=rw,secret=rw,limited=rw")
 	replicas := []*mesh.Link{web, p.dial(t, p.target)}
 
 	t.Run("both replicas store the payload", func(t *testing.T) {
@@ -154,14 +157,34 @@ func TestForwarding(t *testing.T) {
 			t.Errorf("the forwarder's counters went from %+v to %+v", before, after)
 		}
 	})
+	t.Run("each replica applies the quota", func(t *testing.T) { p.wantQuota(t, web) })
 	t.Run("the forwarder traces the copy", func(t *testing.T) { p.wantTrace(t, web) })
 	testwait.Until(t, time.Minute, "the forwarder has freed everything", func() error {
-		if s := p.node.Mesh(); s.Forwarder.Now+s.Forwarder.Retained != 0 || s.Forwarder.Done != 4 {
+		if s := p.node.Mesh(); s.Forwarder.Now+s.Forwarder.Retained != 0 || s.Forwarder.Done != 5 {
 			return fmt.Errorf("%+v", s.Forwarder)
 		}
 		return nil
 	})
 	p.wantDenials(t)
+}
+
+// wantQuota fills a bucket through the forwarder. A copy is also refused if its upload names a bucket
+// without a quota.
+func (p *forwardingPair) wantQuota(t *testing.T, l *mesh.Link) {
+	if own, copied := p.write(t, l, p.large("limited", "fits"), p.target.ID(), nil); own != nil || copied != nil {
+		t.Fatal(own, copied)
+	}
+	over := p.large("limited", "over")
+	own, copied := p.write(t, l, over, p.target.ID(), nil)
+	wantFrom(t, own, foci.TooLarge, p.node)
+	wantFrom(t, copied, foci.TooLarge, p.target)
+	if !errors.Is(own, foci.ErrQuotaExceeded) || !errors.Is(copied, foci.ErrQuotaExceeded) {
+		t.Errorf("%v and %v, want the cause %v", own, copied, foci.ErrQuotaExceeded)
+	}
+	own, copied = p.write(t, l, p.large("photos", "over"), p.target.ID(), func(s *wire.Store) { s.Record = over.Record })
+	if wantFrom(t, copied, foci.TooLarge, p.target); own != nil {
+		t.Error(own)
+	}
 }
 
 func (p *forwardingPair) wantTrace(t *testing.T, l *mesh.Link) {
