@@ -103,7 +103,7 @@ func forwardsWithinQuota(t *testing.T, c *twoNetworks) {
 		t.Fatal(err)
 	}
 	b := usageBucket{conn.Session(ackAll), t}
-	b.store("fits", 1<<20)
+	c.wantSent(t, "put within the quota", 1, 1<<20, func() { b.store("fits", 1<<20) })
 	b.wantRefusal(b.put("too large", 2<<20, client.PutOptions{}))
 }
 
@@ -241,7 +241,7 @@ func TestForwarderWithAFullDisk(t *testing.T) {
 	full.Store(false)
 }
 
-// The layout changes while the forwarder receives the content, so all three requests arrive with an old epoch.
+// The layout changes while the forwarder receives the content.
 func TestForwardingDuringALayoutChange(t *testing.T) {
 	t.Parallel()
 	c := newTwoNetworks(t, nil)
@@ -251,6 +251,9 @@ func TestForwardingDuringALayoutChange(t *testing.T) {
 	held := c.holdForwarder(t, 1<<20, func() {
 		write = s.AppendAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), nil)
 	})
+	if n := peerclient.Peer(s.Client()).Txns().Counters.Forwarded; n != 2 {
+		t.Errorf("%d copies are being forwarded, want 2", n)
+	}
 	checked(c.Nodes[0].ChangeLayout(t.Context(), &layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}}, true))(t)
 	held.resume()
 	checked(write.Wait(t.Context()))(t)
