@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bench"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 	scaleCallers = 6
 	// scaleObject is the size of each object, which is also the size of a chunk of a larger object.
 	scaleObject = foci.MaxPayload
+	// scaleObjectsPerNode is large enough that few objects are read twice. Every read of an object prefers the
+	// same replica, so repeated reads of a small set would load the nodes unevenly.
+	scaleObjectsPerNode = 32
 	// The load runs for scaleWarmUp before the measured period of scalePeriod begins.
 	scaleWarmUp = 5 * time.Second
 	scalePeriod = 15 * time.Second
@@ -31,7 +35,7 @@ const (
 // nodes' links are the limit. It prints a table of docs/reference/performance.md.
 func TestScaling(t *testing.T) {
 	if !Full() {
-		t.Skip("it measures rates for three minutes and needs an idle machine: FOCI_LAB=full")
+		t.Skip("it measures rates for four minutes and needs an idle machine: FOCI_LAB=full")
 	}
 	type rates struct{ put, get float64 }
 	measured := map[int]rates{}
@@ -81,10 +85,25 @@ func measureScale(t *testing.T, nodes int) (put, get float64) {
 	content := randomBytes(scaleObject)
 	name := func(i int64) foci.Name { return foci.Name{Bucket: "films", Key: fmt.Sprint(i)} }
 	received, sent := func(b Bytes) int64 { return b.Received }, func(b Bytes) int64 { return b.Sent }
-	put, objects := k.saturate("put", sessions, received, func(ctx context.Context, s *client.Session, i int64) error {
+	store := func(ctx context.Context, s *client.Session, i int64) error {
 		_, err := s.Put(ctx, name(i), bytes.NewReader(content), scaleObject, client.PutOptions{})
 		return err
-	})
+	}
+	put, stored := k.saturate("put", sessions, received, store)
+
+	objects := int64(scaleObjectsPerNode * nodes)
+	for _, h := range k.hosts {
+		h.Link(l.lan).Unlimit()
+	}
+	fill := bench.Load{Count: objects - stored, Concurrency: 4, Ops: []bench.Op{{
+		Do: func(ctx context.Context, i int64) error { return store(ctx, sessions[0], stored+i) },
+	}}}
+	if r := fill.Run(t.Context())[0]; r.Errors > 0 {
+		t.Fatalf("storing the objects to read: %s", r.FirstErr)
+	}
+	for _, h := range k.hosts {
+		h.Link(l.lan).Limit(scaleMegabits)
+	}
 	get, _ = k.saturate("get", sessions, sent, func(ctx context.Context, s *client.Session, i int64) error {
 		o, err := s.Get(ctx, name(i%objects), client.GetOptions{})
 		if err != nil {
