@@ -17,8 +17,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// twoNetworks is a cluster of three nodes that use table 0 among themselves. Clients use table 1, on
-// which a tap stands before each node.
+// twoNetworks is a cluster of three nodes that use table 0 among themselves. Clients use table 1,
+// where they reach each node through a tap.
 type twoNetworks struct {
 	*cluster
 	taps       [3]tap

@@ -110,6 +110,6 @@ type PendingTxn struct {
 	Left     int           `json:"left"`  // remaining resends
 	Trace    foci.TraceID  `json:"trace"` // the ID to pass to [Client.Trace]
 
-	Forwarded bool `json:"forwarded"` // Forwarded reports that the node Via supplies the content, as the forwarder.
+	Forwarded bool `json:"forwarded"` // Forwarded reports that Via is a forwarder, which sends the content to Peer.
 	Copies    int  `json:"copies"`    // Copies is the number of replicas to which Peer forwards the content of this request.
 }

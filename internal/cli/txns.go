@@ -32,9 +32,9 @@ that the node tracks because another group may have missed a write to them.
 The second table shows, by class, the requests that each node has served since it started, with
 their median and 99th percentile latency.
 
-The third table appears if a process has sent content once, to a replica that forwards it. FORWARDED
-counts the requests to the other replicas, and FALLBACKS counts those that had to be resent without
-the forwarder.
+The third table appears if a process has used a forwarder: a replica that receives an upload and
+copies it to the other replicas. FORWARDED counts the requests that went through a forwarder, and
+FALLBACKS counts the forwarded requests that had to be resent without it.
 
 The last table groups the pending transactions by destination, class, route table and state. It
 shows their number, the age of the oldest, and the highest number of attempts. A parked transaction

@@ -83,12 +83,12 @@ foci.toml; every setting is optional:
   compress = "zstd"           # or lz4, or off: compresses bodies over 4KiB as long as that saves 10 %
   queue = "128MiB"            # backpressure: bytes of pending requests to one peer; more are refused
 
-  [txn]                       # transactions of the node's repairs and S3 gateway; clients use flags instead
+  [txn]                       # transactions of the node's own repairs; clients use flags instead
   stall = "2s"                # resend a request after this long without a response; the wait doubles, up to 8 times this value
   resends = 5                 # maximum number of resends; -1: none
   deadline = "30s"            # time limit for a whole transaction
-  forward = "auto"            # a gateway that stores nothing sends large content once, and one replica forwards it;
-                              # always: also small content and over loopback; never: send content to each replica
+  forward = "auto"            # the S3 gateway uploads to only one replica, which forwards to the others: always, never or auto;
+                              # auto forwards only large content, and not over loopback or if this node holds a replica
 
   [audit]                     # JSON lines for administrative changes, denials and share links
   dir = "/var/log/foci"       # holds the log files; default: audit in the node's directory

@@ -108,7 +108,7 @@ type Node struct {
 	Mesh    Mesh    `toml:"mesh,omitempty"`
 	Classes Classes `toml:"class,omitempty"`
 
-	// Txn configures the node's own transactions: its repairs, and the writes of its S3 gateway.
+	// Txn configures the transactions of the node's own repairs, and the forwarding mode of its S3 gateway.
 	Txn Txn `toml:"txn,omitempty"`
 
 	// Disk configures the detection of hung disks.

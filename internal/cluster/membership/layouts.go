@@ -140,8 +140,8 @@ func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	return l.Adopt(parsed)
 }
 
-// download requests a peer's encoded layout. If the request times out, the next request gets twice as
-// long. The caller holds fetching.
+// download requests a peer's encoded layout. If the request times out, the next request gets twice the
+// timeout. The caller holds fetching.
 func (l *layouts) download(from *mesh.Link) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, l.fetchTimeout)
 	defer cancel()

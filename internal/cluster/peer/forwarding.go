@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// forwarding returns the rules by which the process sends a payload once, through a forwarder. Tickets
-// are random, because several processes may use the same credential.
+// forwarding returns the forwarding configuration for the transaction machine. Tickets are random,
+// because several processes may use the same credential.
 func (p *Peer) forwarding() txn.ForwardConfig {
 	return txn.ForwardConfig{Mode: p.cfg.Forward, Peer: p.forwarderKind, Ticket: nonce}
 }

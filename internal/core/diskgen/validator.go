@@ -60,8 +60,8 @@ func (v *Validator) Add(gen wire.Generation) {
 // Founding reports whether the node had only new backends when it was started.
 func (v *Validator) Founding() bool { return v.founding }
 
-// IsRepeat reports whether a response contradicts nothing and equals the node's last response. Such a
-// response cannot change a verdict.
+// IsRepeat reports whether a response lists no conflicting generation and has the same Founding flag
+// as the node's last response. Such a response cannot change a verdict.
 func (v *Validator) IsRepeat(from foci.NodeID, r *wire.GenerationsReply) bool {
 	founding, responded := v.responded[from]
 	return responded && founding == r.Founding && len(r.Known) == 0

@@ -20,8 +20,9 @@ type Backend struct {
 // Gather fetches one page from all backends of one group.
 //
 // Keys are placed by their hash, so each backend holds about its share of any page. The first round
-// asks each backend for that share plus slack. The merged page ends where the first backend's keys
-// end. If the page is then too short, another round refills the backends that ended early.
+// asks each backend for that share plus slack. The merged page ends at the lowest key at which a
+// response was cut off. If the page is then too short, another round requests more keys from the
+// backends whose responses ended too early. Such a request is called a refill.
 //
 //  1. A refill starts where the backend's last response ended, so the joined responses have no gap.
 //  2. Every request is sent after the page was requested, and no key is kept for a later page.
@@ -64,11 +65,12 @@ func (w *Walk) Gather(q wire.List, backends []Backend) *Gather {
 		g.sources[i] = source{page: Page{Group: q.Group, Backend: b.ID, Owns: b.Owns}, density: max(b.Share, l.density[b.ID])}
 		densest = max(densest, g.sources[i].density)
 	}
-	// Entries past the end of the densest backend's largest response would be discarded.
+	// One response holds at most MaxListed keys, so the densest backend limits the size of the page.
 	entries := max(float64(q.Limit), min(w.wanted(l), wire.MaxListed/densest))
 	least := 0
 	if q.Delimiter != "" {
-		// Every backend may represent every common prefix. This minimum lists a few of them in one round.
+		// Every backend may return a key for every common prefix. With this minimum, a listing of only a
+		// few common prefixes takes one round.
 		least = min(int(q.Limit), max(fewKeys, wire.MaxListed/max(1, len(backends))))
 	}
 	for i := range g.sources {
@@ -108,7 +110,7 @@ const growth = 4
 
 // quota returns how many keys to request from a backend so that its response covers the given
 // number of entries. The backend's number of keys among those entries is binomially distributed.
-// The slack of 3.5 standard deviations and 3 keys is too small for fewer than 1 in 2,000 requests.
+// With a slack of 3.5 standard deviations and 3 keys, fewer than 1 in 2,000 requests need a refill.
 func quota(entries, density float64) int {
 	density = min(density, 1)
 	mean := entries * density
@@ -171,8 +173,9 @@ func (g *Gather) refills() (requests []wire.List) {
 	return requests
 }
 
-// observed estimates a backend's density from the covered entries, of which last is the highest. It
-// adds two standard errors, because the sample may be small.
+// observed estimates a backend's density from the entries that all backends have covered. The last
+// argument is the highest of those entries. The estimate includes two standard errors, because the
+// sample may be small.
 func (g *Gather) observed(s *source, last string, covered int) float64 {
 	own := float64(sort.Search(len(s.page.Keys), func(k int) bool { return g.entryOf(s.page.Keys[k].Key) > last }))
 	return max(s.density, (own+2*math.Sqrt(own))/float64(covered))
@@ -223,8 +226,8 @@ func (g *Gather) Pages() []Page {
 	return pages
 }
 
-// learn records what the merged pages in l.queue say about the next page. The count argument is the
-// number of items that the walk has produced so far.
+// learn records the statistics of the merged page in l.queue, which size the requests for the next
+// page. The count argument is the number of items that the walk has produced so far.
 func (l *level) learn(pages []Page, groups, count int) {
 	l.entries, l.countBefore, l.density, l.overlaps = 0, count, nil, false
 	for i := range l.queue {
@@ -248,12 +251,12 @@ func (l *level) learn(pages []Page, groups, count int) {
 // Hint holds the fraction of a page's entries that each backend returned. A Hint is never modified.
 type Hint map[foci.BackendID]float64
 
-// minOverlap is the number of a group's backends that must return the average entry before a [Hint]
-// is worth keeping. The slack of [quota] covers a smaller overlap.
+// minOverlap is the threshold for keeping a [Hint]. The overlap is the average number of a group's
+// backends that return the same entry. The slack of [quota] covers a smaller overlap.
 const minOverlap = 1.1
 
 // Hint returns the value of [Options.Hint] for a later listing. It returns nil unless the latest page
-// had common prefixes with keys on several backends, which take a second round without a hint.
+// had common prefixes with keys on several backends. Without a hint, such a page takes two rounds.
 func (w *Walk) Hint() Hint {
 	if !w.outer.overlaps {
 		return nil

@@ -13,7 +13,7 @@ import (
 type Page struct {
 	Group   foci.Group
 	Backend foci.BackendID
-	Owns    func(key string) bool // Owns is as in [Backend].
+	Owns    func(key string) bool // Owns is the backend's [Backend.Owns].
 	*wire.ListReply
 }
 
@@ -114,9 +114,9 @@ func fold(same []occurrence, groups int) entry {
 	return e
 }
 
-// ownersAgree reports whether the owner of a representative has returned it in every group. During
-// and after a rebalance, another backend may hold an outdated copy of the key. That copy must not
-// confirm the prefix, because the owner does not return its tombstone to contradict the copy.
+// ownersAgree reports whether a representative's owners in all groups have returned the key with the
+// same state. During and after a rebalance, another backend may hold an outdated copy of the key. That
+// copy must not confirm the prefix: the owner omits removed keys, so nothing would contradict the copy.
 func ownersAgree(same []occurrence, groups int) bool {
 	owned := slices.DeleteFunc(slices.Clone(same), func(o occurrence) bool { return o.page.Owns != nil && !o.page.Owns(o.Key) })
 	return len(owned) > 0 && fold(owned, groups).settled

@@ -44,11 +44,11 @@
 //
 // # Forwarding
 //
-// If [txn.Config] enables forwarding, the requests that store one payload share one transmission of
-// it. The shell sends an attempt that has a Ticket as the body of an upload, or as a copy request
-// if [Attempt.IsCopy] reports true. It reports the outcome of a copy request like that of a relayed
-// request. It calls [Machine.Uploaded] together with [Machine.Progress], so that a slow forwarder is
-// recognized.
+// If [txn.Config] enables forwarding, a payload is sent only once for all of its replicas, and the
+// attempts have a Ticket. The shell sends such an attempt as a copy request if [Attempt.IsCopy] reports
+// true, and otherwise as the upload to the forwarder. The shell reports the outcome of a copy request
+// like that of a relayed request. It calls [Machine.Uploaded] after each [Machine.Progress], so that
+// the machine can recognize a slow forwarder.
 //
 // # The outcome of an attempt
 //

@@ -64,8 +64,9 @@ func (m *Machine) askShared(o *Operation, asks []quorum.Ask) {
 	}
 }
 
-// patience returns how long an operation waits for a forwarder that shows no progress. Silence may
-// be noticed only after twice that time, and a fallback needs time before the deadline.
+// patience returns how long an operation waits for a forwarder that shows no progress. The result is
+// at most a quarter of the time until the deadline. Detecting the stall can take twice as long as the
+// result, and the fallback needs the remaining time.
 func (m *Machine) patience(o *Operation) time.Duration {
 	patience := min(cmp.Or(o.Stall, m.cfg.Txn.Stall), (o.Deadline-m.now)/4)
 	if o.Timeout.Length > 0 {
@@ -74,8 +75,8 @@ func (m *Machine) patience(o *Operation) time.Duration {
 	return patience
 }
 
-// fallbackAttempts is the number of attempts in which a copy request falls back: the copy request,
-// a Have request and the body.
+// fallbackAttempts is the number of attempts that a request needs if it falls back: the copy request,
+// a Have request, and the attempt with the body.
 const fallbackAttempts = 3
 
 // awaitsTurn reports whether a request of the operation waits for a send window or a forwarder.

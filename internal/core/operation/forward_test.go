@@ -13,7 +13,7 @@ import (
 
 func nameOf(node foci.NodeID) string { return string('a' + rune(node[0]) - 1) }
 
-// route sends a group's requests to its owner. Node a is the relay of the relayed nodes.
+// route sends a group's requests to its owner. Nodes that the story lists as relayed are reached through node a.
 func (s *player) route(to txn.Target, _ foci.Class) (txn.Path, error) {
 	owner := s.nodes["owners"][to.Group-1 : to.Group]
 	if strings.Contains(s.nodes["relayed"], owner) {

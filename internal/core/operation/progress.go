@@ -18,7 +18,7 @@ type watch struct {
 	stall  time.Duration // the smallest Op.Stall of the attempts' operations; 0 if none sets it
 }
 
-// lookWithin records that a watched attempt stalls after the given time, unless that time is 0.
+// lookWithin makes the watch poll often enough for the given stall time. It ignores a stall time of 0.
 func (w *watch) lookWithin(stall time.Duration) {
 	if stall > 0 && (w.stall == 0 || stall < w.stall) {
 		w.stall = stall

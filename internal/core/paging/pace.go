@@ -11,11 +11,11 @@ const (
 	minHedge = 500 * time.Millisecond
 	// maxHedge is the longest hedging delay for a fetch.
 	maxHedge = 2 * time.Second
-	// hedgesPerTimeout shortens the delay for a fetch with a short timeout. A response that trickles in
-	// is hedged after nine delays, which must leave time for another group.
+	// hedgesPerTimeout limits the delay to a fraction of the time until the deadline. A response that
+	// arrives slowly is hedged only after nine delays, and the next group needs the remaining time.
 	hedgesPerTimeout = 15
 	// sampleLife is how long the samples stay valid after the latest large fetch. Small fetches add no
-	// samples, so they would otherwise keep the delay of an overload that has ended.
+	// samples, so without an expiry they would keep using a long delay after an overload has ended.
 	sampleLife = time.Minute
 	// minSample is the smallest body whose transfer time depends more on bandwidth than on latency.
 	minSample = 1 << 20

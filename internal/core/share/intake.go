@@ -277,7 +277,8 @@ func (t *Ticket) precedes(u *Ticket, now time.Duration) bool {
 	) < 0
 }
 
-// urgency is 1 for a copy, and for any body that has let copies go first for long enough. Otherwise it is 0.
+// urgency returns 1 for a copy, and for a body that has waited for yieldFor at a backend with copies.
+// Otherwise it returns 0.
 func (t *Ticket) urgency(now time.Duration) int {
 	if t.Copy || t.lane.copies > 0 && now-t.since >= yieldFor {
 		return 1

@@ -71,7 +71,7 @@ type localBackend struct {
 }
 
 // verdict is the cached decision on whether a backend may take part in quorums. It stays valid until
-// the layout changes or another node responds with news.
+// the layout changes or another node's response differs from its previous response.
 type verdict struct {
 	layout *layout.Snapshot
 	diskgen.Verdict
@@ -218,7 +218,7 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 }
 
 // handleReply processes another node's response. Every node responds periodically, and computing a
-// verdict walks the whole layout, so a response that brings no news keeps the cached verdicts.
+// verdict walks the whole layout, so a repeated response keeps the cached verdicts.
 func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
 	l := r.cfg.Host.Layout()
 	r.mu.Lock()

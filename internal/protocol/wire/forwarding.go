@@ -58,6 +58,6 @@ func (c *Copy) Decode(r *codec.Reader) {
 	}
 }
 
-// needs lets the forwarder refuse a client that may not write, before the client uses any memory or
-// bandwidth. The target checks the client's rights again.
+// needs returns the rights that the Store needs. The forwarder can thus refuse a client that may not
+// write, before it spends memory or bandwidth on the copy. The target checks the rights again.
 func (c *Copy) needs() Need { return c.Store.needs() }

@@ -204,7 +204,7 @@ func appended(m codec.Message) []int {
 	return appendedLater(m)
 }
 
-// appendedLater is appended for the remaining messages.
+// appendedLater continues the function appended for the remaining messages.
 func appendedLater(m codec.Message) []int {
 	if m, ok := m.(*Relayed); ok && m.Buffered {
 		return []int{1}

@@ -24,8 +24,8 @@ const (
 	oldProtocolRate = 0.15
 )
 
-// ticket identifies an upload at its forwarder. The numbers of different processes collide on
-// purpose.
+// ticket identifies an upload at its forwarder. Different processes deliberately use the same
+// numbers, to test that the forwarder keeps their tickets apart.
 type ticket struct {
 	from        engine.Endpoint
 	incarnation foci.Incarnation

@@ -45,9 +45,9 @@ type bodyCopy struct {
 	sum uint32 // sum is the checksum of the bytes from the last ReadAt, or 0. Only the channel's writer uses it.
 }
 
-// Copy sends a request to another node, with the body of the request that the same requester has
-// marked with the same ticket. It passes back the target's reply or error. Copy does not block and
-// always answers the request.
+// Copy serves a copy request. It sends to.Head to the target, with the body that the same requester
+// uploads under to.Ticket, and passes back the target's reply or error. Copy does not block
+// and always answers the request.
 //
 // The target's errors pass through unchanged, with the target's name. The forwarder's own error is
 // Unreachable if any byte may have left this process, in which case the outcome is unknown. After any
@@ -188,7 +188,8 @@ func (c *bodyCopy) ReadAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// Sum returns the checksum with which the bytes of the last ReadAt arrived, if they are one block.
+// Sum returns the checksum of the bytes from the last ReadAt. The checksum is known only if those bytes
+// arrived as one block.
 func (c *bodyCopy) Sum() (sum uint32, known bool) { return c.sum, c.sum != 0 }
 
 // Close is called when the request to the target has ended.

@@ -51,7 +51,8 @@ const (
 	// an upload waits behind other long messages.
 	uploadTimeout = 10 * time.Second
 
-	// copyTimeout is how long an answered upload waits for its remaining copy requests.
+	// copyTimeout is how long the forwarder waits for missing copy requests after it has responded to
+	// the upload.
 	copyTimeout = 2 * time.Second
 )
 
@@ -80,7 +81,7 @@ type upload struct {
 	admitted  bool  // admitted reports whether the copies may start.
 	answered  bool  // answered reports whether the body's own request has its response.
 	overdue   bool  // overdue reports whether the wait for the announced copy requests has timed out.
-	closed    error // closed is why no further copy can use the body, or nil.
+	closed    error // closed is the error for copies that cannot use the body any longer, or nil.
 	retention share.Retention
 }
 
@@ -141,8 +142,8 @@ func (f *forwarder) giveSlot(slot *share.Part) {
 	}
 }
 
-// claim returns the upload of a request with a distribution, and makes the request the owner of its
-// ticket. The caller holds mu.
+// claim returns the upload of a request that was marked by [Incoming.Distribute], and makes the request
+// the owner of its ticket. The caller holds mu.
 func (f *forwarder) claim(in *Incoming) (*upload, error) {
 	u, err := f.find(in, in.distribution.ticket)
 	switch {
@@ -206,8 +207,8 @@ func (f *forwarder) advance(u *upload) {
 	}
 }
 
-// endUpload is called when a request with a distribution gets its response. A complete body stays
-// available to the copies, even if this node could not store it.
+// endUpload is called when a request that was marked by [Incoming.Distribute] gets its response. A
+// complete body stays available to the copies, even if this node could not store it.
 func (f *forwarder) endUpload(in *Incoming, stored bool) {
 	d := in.distribution
 	u := d.upload
@@ -242,13 +243,14 @@ func (u *upload) close(why error) {
 }
 
 var (
-	errNoMoreCopies = foci.Errorf(foci.Invalid, "the upload announced fewer copy requests than were sent")
+	errNoMoreCopies = foci.Errorf(foci.Invalid, "the client sent more copy requests than its upload announced")
 	errNoRetention  = busy("the forwarder has no memory left to keep the payload for this replica")
 	errNoUpload     = busy("the payload to forward did not reach the forwarder within " + uploadTimeout.String())
 	errLateCopy     = busy("the forwarder has discarded the payload, because the copy request came too late")
 )
 
-// settle acts on the state of an upload after a change. The caller holds mu, and settle releases it.
+// settle starts or stops the copies of an upload after its state has changed, and frees a body that no
+// copy needs. The caller holds mu, and settle releases it.
 func (f *forwarder) settle(u *upload) {
 	decisions := f.retain(u)
 	var start, stop []*bodyCopy
@@ -285,8 +287,8 @@ func (f *forwarder) settle(u *upload) {
 	}
 }
 
-// retain charges the body of an answered request while copies need it, and otherwise closes the upload.
-// The caller holds mu.
+// retain charges the body of an answered request to the requester while copies need it. It closes the
+// upload if no copy needs the body, or if the body does not fit. The caller holds mu.
 func (f *forwarder) retain(u *upload) (decisions []share.Decision) {
 	if !u.answered {
 		return nil

@@ -154,7 +154,7 @@ func TestVanishedClientFreesTheForwarder(t *testing.T) {
 	f.wantIdle(t)
 }
 
-// A ticket belongs to one principal, and neither side of a ticket waits for ever for the other.
+// A ticket belongs to one principal, and neither an upload nor a copy request waits forever for the other.
 func TestTicketsAreScopedAndExpire(t *testing.T) {
 	f, _, _, _ := trio(t, ample)
 	body := randomBody(1 << 20)
