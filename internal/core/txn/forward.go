@@ -17,8 +17,8 @@ import (
 //  2. The forwarder's own request, the lead, waits for the forwarder's send window as usual. Its
 //     first attempt carries the body, a ticket and the number of copy requests.
 //  3. At the same moment, the first attempt of each other request goes to the forwarder as a copy
-//     request, with the ticket and no body. The forwarder adds the body, sends the request to its
-//     replica and returns the replica's response.
+//     request, with the ticket and no body. The forwarder adds the body, sends the request to the
+//     target replica and returns that replica's response.
 //  4. A copy request that fails or stalls falls back: its later attempts are routed like any other.
 //
 // The invariants are:
@@ -43,8 +43,9 @@ const (
 	SelfPeer                       // the node is this process
 )
 
-// DefaultForwardSize is the default of [ForwardConfig.MinSize]. It is the smallest measured size at which
-// forwarding lowers the latency of a put through a client link of 1 Gbit/s. See TestForwardLatency in test/lab.
+// DefaultForwardSize is the default of [ForwardConfig.MinSize]. At this size, forwarding lowers the
+// latency of a put over a client link of 1 Gbit/s or less, and adds little latency on a faster link. See
+// TestForwardLatency in test/lab.
 const DefaultForwardSize = 128 << 10
 
 // ForwardConfig configures forwarding. Nothing is forwarded if Peer is nil.
@@ -84,7 +85,8 @@ type routed struct {
 	kind PeerKind
 }
 
-// MayForward reports whether a payload of the given size is worth a call of SubmitShared.
+// MayForward reports whether the mode allows a payload of the given size to be forwarded. If not, the
+// caller can use Submit instead of SubmitShared.
 func (m *Machine) MayForward(size int64) bool {
 	switch f := &m.cfg.Forward; {
 	case f.Peer == nil || f.Mode == foci.ForwardNever:
@@ -98,7 +100,7 @@ func (m *Machine) MayForward(size int64) bool {
 
 // SubmitShared is like Submit for mutations that carry the same payload to different replicas,
 // nearest replica first. It sends the payload through a forwarder if there is a suitable one. A
-// copy request falls back when it has seen no progress for the duration patience.
+// copy request falls back if it makes no progress for as long as the patience argument.
 //
 // SubmitShared stores the ID of each request in ids. A request that is not accepted gets the ID
 // zero, and a Finish effect with the error that Submit would return.
@@ -126,7 +128,8 @@ func (m *Machine) SubmitShared(out []Effect, now time.Duration, requests []Repli
 	return out
 }
 
-// beginUpload makes the requests that the lead's node can serve wait for the lead.
+// beginUpload turns the requests that the lead's node can forward into copy requests, which wait until
+// the lead is sent.
 func (m *Machine) beginUpload(lead *routed, all []routed, patience time.Duration) {
 	u := &upload{lead: lead.pending, forwarder: m.index[lead.path.Peer], patience: patience}
 	lead.upload = u
@@ -174,7 +177,7 @@ func (m *Machine) sendUpload(out []Effect, u *upload, lead Effect) []Effect {
 }
 
 // leaveUpload ends a request's part in its upload, if it has one. If a lead leaves before it was
-// sent, its copy requests are released.
+// sent, its copy requests fall back.
 func (m *Machine) leaveUpload(p *pending) {
 	u := p.upload
 	if u == nil {
@@ -275,7 +278,7 @@ func (m *Machine) copyFailed(p *pending, d *Delivery) (resend bool) {
 	return true
 }
 
-// mayBeForwarders reports whether forwarding can be the cause of a refusal. For example, the
+// mayBeForwarders reports whether the forwarder may have caused a refusal. For example, the
 // forwarder may have damaged the body, or the replica may not trust the forwarder.
 func mayBeForwarders(k foci.Kind) bool {
 	switch k {

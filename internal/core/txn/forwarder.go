@@ -6,8 +6,9 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// The first backoff of a forwarder, and the longest, in halves of [Config.Stall]. A refusal costs
-// one round trip, so the forwarder is soon tried again. Silence costs a whole stall time.
+// These constants are the initial and maximum backoffs of a forwarder, in units of half of
+// [Config.Stall]. A refusal costs only one round trip, so its backoff is short. A forwarder that does
+// not respond costs a whole stall time, so its backoff is longer.
 const (
 	afterRefusal      = 1
 	afterSilence      = 8
@@ -28,7 +29,7 @@ type forwarding struct {
 	asForwarder forwardBackoff
 	toTarget    map[foci.NodeID]forwardBackoff // toTarget holds the nodes to which the peer failed to copy.
 	silent      bool                           // silent reports that a payload stalled, and none was acknowledged since.
-	lagsUntil   time.Duration                  // lagsUntil is the end of the last backoff that began because the peer fell behind a forwarder.
+	lagsUntil   time.Duration                  // lagsUntil is the time until which the peer counts as slow, because a copy to it lagged.
 	uploaded    int64                          // uploaded is the peer's part of Machine.uploaded.
 	received    speed                          // received describes the last long payload that this process sent to the peer.
 	copied      speed                          // copied describes the first copy of the last long payload that the peer forwarded.
@@ -68,8 +69,9 @@ func (m *Machine) avoidPair(u *upload, p *pending, first time.Duration) {
 	f.toTarget[target] = m.nextBackoff(f.toTarget[target], first)
 }
 
-// avoidStraggler is like avoidPair for a node that has fallen behind the forwarder. The node could
-// then serve more replicas than the forwarder, but must not be preferred for that reason.
+// avoidStraggler is like avoidPair for a target that has fallen behind the forwarder, and also marks
+// the target as slow. During the backoff, the target can serve more replicas than the forwarder can, so
+// without the mark it would become the preferred forwarder.
 func (m *Machine) avoidStraggler(u *upload, p *pending, first time.Duration) {
 	m.avoidPair(u, p, first)
 	q := m.peers[p.peer]

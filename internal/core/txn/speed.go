@@ -7,7 +7,8 @@ import "time"
 
 const (
 	// slowFactor is how many times faster another replica must have been for a forwarder to count
-	// as slow. It exceeds the usual number of replicas, by which a fallback multiplies the bytes.
+	// as slow. A fallback sends the payload to each replica, so the factor exceeds the usual number
+	// of replicas.
 	slowFactor = 6
 	// rateLifetime is how long a peer's measured speed is trusted.
 	rateLifetime = time.Minute
@@ -113,13 +114,13 @@ func (m *Machine) Uploaded(now time.Duration, id ReplicaRequestID, more, total i
 
 // isSlow reports whether an upload that is making progress should fall back. There are three cases:
 //
-//  1. The upload is going to miss its deadline. In the first half of its time, the upload is assumed
-//     to get the whole bandwidth when the other payloads have ended.
-//  2. All payloads of this process together move much more slowly than one recent payload to another
-//     replica did.
-//  3. All payloads to the forwarder together move much more slowly than a payload to another replica
-//     that began after the upload and ended in this period. The margin is twice as large, because
-//     connections that compete for a link get unequal shares.
+//  1. The upload is going to miss its deadline. While more than half of its time remains, the estimate
+//     uses the total upload rate of this process, because the other payloads may end.
+//  2. The total upload rate of this process is much lower than the rate of a recent payload to another
+//     replica.
+//  3. The upload rate to the forwarder is much lower than the rate of a payload to another replica
+//     that began after the upload and ended in this period. The margin is twice as large as in case 2,
+//     because connections that compete for a link get unequal shares.
 func (m *Machine) isSlow(u *upload, sent int64) bool {
 	period, left := (m.now - u.pace.since).Seconds(), u.lead.deadline-m.now
 	totalRate := float64(m.uploaded-u.pace.total) / period
@@ -150,7 +151,7 @@ func (m *Machine) measure(p *pending, attempt uint32) {
 	if p.size <= longPayload {
 		return
 	}
-	if u := p.upload; p.isCopy() && !u.copied { // a later copy shows the speed of its replica
+	if u := p.upload; p.isCopy() && !u.copied { // only the first copy measures the forwarder; later copies measure their targets
 		u.copied, m.peers[u.forwarder].copied = true, speedOf(p.size, u.sentAt, m.now)
 	}
 	e := p.log.entry(attempt)

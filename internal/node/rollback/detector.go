@@ -71,7 +71,7 @@ type localBackend struct {
 }
 
 // verdict is the cached decision on whether a backend may take part in quorums. It stays valid until
-// the layout changes or another node's response differs from its previous response.
+// the layout changes or another node responds with new information.
 type verdict struct {
 	layout *layout.Snapshot
 	diskgen.Verdict
