@@ -163,7 +163,7 @@ func (m *Machine) woken(o *Operation) {
 // their own deadline and are never canceled here.
 func (m *Machine) cancelUnneeded(o *Operation, includeWrites bool) {
 	for _, l := range o.requests {
-		if !l.hint && (includeWrites || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id)) {
+		if !l.hint && (includeWrites || !l.mutation || m.txns.Parked(l.id) || m.txns.Behind(l.id) || !m.txns.Trail(l.id)) {
 			m.work = m.txns.Cancel(m.work, m.now, l.id)
 		}
 	}

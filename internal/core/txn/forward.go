@@ -316,3 +316,21 @@ func (m *Machine) AwaitsForwarder(id ReplicaRequestID) bool {
 	p := m.find(id)
 	return p != nil && p.isCopy()
 }
+
+// Trail reports whether a request may continue after its caller has the result, and then counts its
+// payload until the request finishes. It refuses only a copy request whose replica already trails by two
+// windows of payload. Copy requests use no send window, so without this limit one slow replica could
+// hold all of the client's payload memory.
+func (m *Machine) Trail(id ReplicaRequestID) bool {
+	p := m.find(id)
+	if p == nil || !p.isCopy() || p.trailsAt != noPeer {
+		return true
+	}
+	target := m.peers[p.peer]
+	if target.trailing >= farBehind*m.cfg.Window {
+		return false
+	}
+	target.trailing += p.size
+	p.trailsAt = p.peer
+	return true
+}

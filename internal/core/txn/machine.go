@@ -159,6 +159,9 @@ func (m *Machine) find(id ReplicaRequestID) *pending {
 // free frees the slot of a request.
 func (m *Machine) free(p *pending) {
 	m.leaveUpload(p)
+	if p.trailsAt != noPeer {
+		m.peers[p.trailsAt].trailing -= p.size
+	}
 	m.remove(p)
 	m.unlink(p)
 	m.leaveWindow(p)

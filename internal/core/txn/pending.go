@@ -45,6 +45,7 @@ type pending struct {
 	peer             uint16 // index of the node that serves the target
 	first            uint16 // index of the first hop: peer, or the relay
 	bodyAt           uint16 // index of the peer to which the full request was last sent
+	trailsAt         uint16 // index of the peer whose trailing bytes include this request, or noPeer
 	class            foci.Class
 	state            state
 	window           windowState
