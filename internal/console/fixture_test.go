@@ -53,12 +53,18 @@ func newClusterWith(t testing.TB, cfg testcluster.Config) *testCluster {
 // config returns the configuration of a console whose credential has the given rights.
 func (c *testCluster) config(t testing.TB, allowed string) Config {
 	t.Helper()
+	return c.configWith(t, allowed, client.Config{})
+}
+
+// configWith is like config, but takes the other settings of the console's client from cfg.
+func (c *testCluster) configWith(t testing.TB, allowed string, cfg client.Config) Config {
+	t.Helper()
 	r, err := rights.Parse(allowed)
 	if err != nil {
 		t.Fatal(err)
 	}
-	credential := authtest.File(t, authtest.Authority(t, clusterKey), "tester", allowed)
-	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Credential: credential})
+	cfg.Remotes, cfg.Credential = c.Addrs, authtest.File(t, authtest.Authority(t, clusterKey), "tester", allowed)
+	cl, err := client.Dial(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,13 +2,17 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestTransactionsPage(t *testing.T) {
@@ -30,6 +34,7 @@ func TestTransactionsPage(t *testing.T) {
 		// These rows appear only if the waterfall understands the steps that clients and nodes record.
 		f.await(t, "/transactions/trace?id="+id.String(), `<tr class="answered">`, `<tr class="stored">`, " to n3, class reg, group 3")
 	})
+	t.Run("a forwarded write", func(t *testing.T) { showsForwardedWrite(t, c) })
 	t.Run("a read-only credential traces a read", func(t *testing.T) {
 		reader := c.console(t, "*=r")
 		for _, name := range []string{"docs/" + object.Key, exampleObject} {
@@ -58,5 +63,31 @@ func TestTransactionsPage(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.await(t, "/transactions", "Recently delayed")
+	})
+}
+
+func showsForwardedWrite(t *testing.T, c *testCluster) {
+	f := open(t, c.configWith(t, "*=rw", client.Config{Forward: foci.ForwardAlways, Stall: patience}), &http.Transport{})
+	own, id := peerclient.Peer(f.client), foci.TraceID(4).Note()
+	testwait.True(t, patience, "the console is linked to every node", func() bool {
+		return own.Paths().IsUp(c.Nodes[0].ID()) && own.Paths().IsUp(c.Nodes[1].ID()) && own.Paths().IsUp(c.Nodes[2].ID())
+	})
+	s := f.client.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
+	if _, err := s.Put(client.WithTrace(t.Context(), id), foci.Name{Bucket: "docs", Key: "forwarded"}, strings.NewReader("x"), 1, client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	forwarded := own.Txns().Counters.Forwarded
+	trace := f.await(t, "/transactions/trace?id="+id.String(), " through forwarder n").Body
+	if badges := strings.Count(trace, "Forwarded</span>"); forwarded == 0 || badges != int(forwarded) {
+		t.Errorf("the trace has %d badges for %d forwarded requests:\n%s", badges, forwarded, trace)
+	}
+
+	// The column follows the column Done.
+	row := regexp.MustCompile(fmt.Sprintf(`>%s</bdi></th>\s*<td[^>]*>\d+</td><td[^>]*>%d<`, ownProcess, forwarded))
+	testwait.Until(t, patience, "the console's row counts the forwarded requests", func() error {
+		if page := f.await(t, "/transactions", `Done</th><th class="num wide-only">Forwarded</th>`).Body; !row.MatchString(page) {
+			return fmt.Errorf("the page does not match %v:\n%s", row, page)
+		}
+		return nil
 	})
 }
