@@ -34,7 +34,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 		return
 	}
 	if copies := in.Copies(); copies > 0 && m.Trace.Noted() {
-		rs.traces.Note(m.Trace, "this node is the forwarder, and expects %d copy requests", copies)
+		rs.traces.Note(m.Trace, "this node is the forwarder; copy requests expected: %d", copies)
 	}
 	in.CollectFor(b.ID(), func(err error) {
 		if err == nil {
