@@ -22,14 +22,16 @@ import (
 type twoNetworks struct {
 	*cluster
 	taps       [3]tap
+	armed      atomic.Bool // armed is true until one tap has stopped.
 	credential string
 }
 
 // tap is a TCP proxy that counts the bytes on their way to a node, and can interrupt them.
 type tap struct {
 	received atomic.Int64
-	holdAt   atomic.Int64 // holdAt is the value of received at which the tap stops passing bytes; 0 = never
+	holdAt   atomic.Int64 // holdAt is the value of received at which the tap stops passing bytes
 	holding  chan *tap    // holding receives the tap when it stops.
+	armed    *atomic.Bool // armed is shared by all taps, so that only one of them stops.
 	node     int
 
 	mu      sync.Mutex
@@ -39,13 +41,13 @@ type tap struct {
 }
 
 func newTwoNetworks(t *testing.T, change func(i int, cfg *node.Config)) *twoNetworks {
-	c, holding := &twoNetworks{}, make(chan *tap, 3)
+	c, holding := &twoNetworks{}, make(chan *tap, 1)
 	var listen [3]netip.AddrPort
 	c.cluster = newClusterIn(t, [][]foci.Table{{0, 1}, {0, 1}, {0, 1}}, 3, func(i int, cfg *node.Config) {
 		addrs := cfg.Layout.Nodes[i].Addrs
 		if !listen[i].IsValid() {
 			listen[i] = netip.MustParseAddrPort(testports.Addr(t))
-			c.taps[i].node, c.taps[i].holding = i, holding
+			c.taps[i].node, c.taps[i].holding, c.taps[i].armed = i, holding, &c.armed
 			c.taps[i].serve(t, addrs[1].HostPort(), listen[i].String())
 		}
 		cfg.Addresses = []route.Bind{{Addr: addrs[0]}, {Addr: addrs[1], Listen: listen[i]}}
@@ -75,7 +77,18 @@ func (c *twoNetworks) connect(t *testing.T, cfg client.Config) *client.Client {
 	conn := (&cluster{c.Cluster, t}).dialWith(cfg)
 	checked(conn.Nodes(t.Context()))(t)
 	soon(t, "the client is linked", func() bool { return linksUp(conn) == len(c.Nodes) })
+	c.awaitSameLayout(t)
 	return conn
+}
+
+// awaitSameLayout waits until all nodes have the same layout. A node refuses a request from a newer
+// layout, and the client would then send the content again.
+func (c *twoNetworks) awaitSameLayout(t *testing.T) {
+	t.Helper()
+	soon(t, "all nodes have the same layout", func() bool {
+		epoch := c.Nodes[0].Layout().Epoch
+		return c.Nodes[1].Layout().Epoch == epoch && c.Nodes[2].Layout().Epoch == epoch
+	})
 }
 
 // sentDuring returns how many bytes the nodes receive on table 1 while f runs.
@@ -119,12 +132,10 @@ func (c *twoNetworks) holdForwarder(t *testing.T, bytes int64, start func()) *ta
 	for i := range c.taps {
 		c.taps[i].holdAt.Store(c.taps[i].received.Load() + bytes)
 	}
+	c.armed.Store(true)
 	start()
 	select {
 	case held := <-c.taps[0].holding:
-		for i := range c.taps {
-			c.taps[i].holdAt.Store(0)
-		}
 		t.Cleanup(held.resume)
 		return held
 	case <-time.After(time.Minute):
@@ -173,7 +184,7 @@ func (p *tap) carry(from io.ReadCloser, to io.WriteCloser, toNode bool) {
 		n, err := from.Read(buf)
 		p.mu.Lock()
 		if toNode {
-			if total, at := p.received.Add(int64(n)), p.holdAt.Load(); at > 0 && total >= at && p.resumed == nil {
+			if total := p.received.Add(int64(n)); p.armed.Load() && total >= p.holdAt.Load() && p.armed.CompareAndSwap(true, false) {
 				p.resumed = make(chan struct{})
 				p.holding <- p
 			}

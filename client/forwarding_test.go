@@ -70,17 +70,9 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 			wantContent(t, s, "tiny", client.GetOptions{}, small[:size])
 		}
 	})
-	t.Run("rights", func(t *testing.T) {
-		for _, rights := range []string{name("").Bucket + "=r", "other=rw"} {
-			s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, rights)}).Session(client.SessionOptions{})
-			for _, content := range [][]byte{small, large} {
-				_, err := s.Put(t.Context(), name("denied"), bytes.NewReader(content), int64(len(content)), client.PutOptions{})
-				wantKind(t, foci.Denied, err)
-			}
-		}
-		// A credential that may only write is enough at every replica.
+	t.Run("write-only credential", func(t *testing.T) {
 		s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, name("").Bucket+"=w")}).Session(ackAll)
-		c.wantSent(t, "write-only credential", 1, len(small), func() { put(t, s, "allowed", small) })
+		c.wantSent(t, "put", 1, len(small), func() { put(t, s, "allowed", small) })
 	})
 	t.Run("trace", func(t *testing.T) {
 		conn, id := c.connect(t, forwardAlways), foci.TraceID(35).Note()
@@ -92,6 +84,16 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 	})
 	t.Run("encryption, versioning and object lock", func(t *testing.T) { forwardsProtectedContent(t, c) })
 	t.Run("quota", func(t *testing.T) { forwardsWithinQuota(t, c) })
+	// The bytes of a refused put may still arrive after its result, so no measurement follows this subtest.
+	t.Run("missing rights", func(t *testing.T) {
+		for _, rights := range []string{name("").Bucket + "=r", "other=rw"} {
+			s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, rights)}).Session(client.SessionOptions{})
+			for _, content := range [][]byte{small, large} {
+				_, err := s.Put(t.Context(), name("denied"), bytes.NewReader(content), int64(len(content)), client.PutOptions{})
+				wantKind(t, foci.Denied, err)
+			}
+		}
+	})
 }
 
 func forwardsWithinQuota(t *testing.T, c *twoNetworks) {
@@ -102,6 +104,7 @@ func forwardsWithinQuota(t *testing.T, c *twoNetworks) {
 	); err != nil {
 		t.Fatal(err)
 	}
+	c.awaitSameLayout(t)
 	b := usageBucket{conn.Session(ackAll), t}
 	c.wantSent(t, "put within the quota", 1, 1<<20, func() { b.store("fits", 1<<20) })
 	b.wantRefusal(b.put("too large", 2<<20, client.PutOptions{}))
@@ -113,6 +116,7 @@ func forwardsProtectedContent(t *testing.T, c *twoNetworks) {
 	if err := errors.Join(conn.CreateBucket(t.Context(), n.Bucket, client.BucketOptions{}), conn.SetBucket(t.Context(), n.Bucket, settings)); err != nil {
 		t.Fatal(err)
 	}
+	c.awaitSameLayout(t)
 	s, contents := conn.Session(ackAll), [][]byte{confidentialText("small", 1<<20), confidentialText("large", chunkedSize)}
 	var results []client.Result
 	for _, content := range contents {
@@ -174,6 +178,7 @@ func TestPendingCopiesAreShown(t *testing.T) {
 	t.Parallel()
 	c := newTwoNetworks(t, nil)
 	conn, content := c.connect(t, forwardAlways), random(foci.MaxPayload, 4)
+	put(t, conn.Session(ackAll), "first", nil) // A node refuses writes for a moment after it has started.
 	var write *client.Future[client.Result]
 	held := c.holdForwarder(t, 1<<20, func() {
 		write = conn.Session(ackAll).PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
@@ -214,11 +219,11 @@ func TestCloseWaitsForForwardedCopies(t *testing.T) {
 
 func TestForwarderWithAFullDisk(t *testing.T) {
 	t.Parallel()
-	var full atomic.Bool
+	var full [3]atomic.Bool
 	c := newTwoNetworks(t, func(i int, cfg *node.Config) {
 		// The disks are in memory, because writes to real segments bypass the injected errors.
 		cfg.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-			if i == 0 && full.Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, ".seg") {
+			if full[i].Load() && op.Kind == errorfs.OpFileWrite && strings.Contains(op.Path, ".seg") {
 				return errno.DiskFull
 			}
 			return nil
@@ -226,19 +231,26 @@ func TestForwarderWithAFullDisk(t *testing.T) {
 	})
 	s := c.connect(t, forwardAlways).Session(client.SessionOptions{})
 	put(t, s.With(ackAll), "first", nil)
-	before, content := c.records(), random(512<<10, 5)
-	full.Store(true)
-	var puts uint64
-	for ; c.Nodes[0].Mesh().Forwarder.Uploads < 3; puts++ {
-		if puts == 200 {
-			t.Fatal("the full node was never the forwarder")
+	want, content := c.records(), random(foci.MaxPayload, 5)
+	var write *client.Future[client.Result]
+	held := c.holdForwarder(t, 1<<20, func() {
+		write = s.PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
+	})
+	full[held.node].Store(true)
+	defer full[held.node].Store(false)
+	held.resume()
+	checked(write.Wait(t.Context()))(t)
+	for i := range want {
+		if i != held.node {
+			want[i]++
 		}
-		put(t, s, fmt.Sprint("key/", puts), content)
 	}
-	if got, want := c.records(), [3]uint64{before[0], before[1] + puts, before[2] + puts}; got != want {
+	if got := c.records(); got != want {
 		t.Errorf("the groups have %v records, want %v", got, want)
 	}
-	full.Store(false)
+	if k := peerclient.Peer(s.Client()).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks != 0 {
+		t.Errorf("%d copies were forwarded and %d fell back, want 2 and 0", k.Forwarded, k.ForwardFallbacks)
+	}
 }
 
 // The layout changes while the forwarder receives the content.

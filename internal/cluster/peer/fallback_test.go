@@ -40,6 +40,13 @@ func TestFallbackOutlivesTheCaller(t *testing.T) {
 		nodes := p.Layout().Nodes
 		return p.Paths().IsUp(nodes[0].ID) && p.Paths().IsUp(nodes[1].ID) && p.Paths().IsUp(nodes[2].ID)
 	})
+	// The operation runner learns of a link after the paths do. A response proves that the runner knows the link.
+	for group := range foci.Group(3) {
+		q := &wire.Query{Target: wire.Target{Epoch: 1, Group: group + 1}}
+		if _, _, err := p.Call(t.Context(), q, foci.Reg, p.Now()+time.Minute); err != nil {
+			t.Fatal(err)
+		}
+	}
 	content := bytes.Repeat([]byte{7}, 1<<20)
 	writeAndTakeBack(t, p, bytes.Clone(content))
 	closed := make(chan struct{})
