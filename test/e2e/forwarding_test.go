@@ -39,22 +39,34 @@ func (c *interruptedContent) ReadAt(p []byte, off int64) (int, error) {
 	return c.Reader.ReadAt(p, off)
 }
 
+// forwardingStall is longer than the default, so that a slow fsync does not cause a fallback.
+const forwardingStall = 20 * time.Second
+
 func dialForwarding(t *testing.T, c *process.Cluster) *client.Client {
 	t.Helper()
-	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Remotes(), Forward: foci.ForwardAlways, Timeout: patience})
+	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Remotes(), Forward: foci.ForwardAlways, Timeout: patience, Stall: forwardingStall})
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
 
-// nodesAreLinked reports whether the client and each of the three nodes have links to all other nodes.
-func nodesAreLinked(t *testing.T, conn *client.Client) bool {
-	all, err := conn.Mesh(t.Context())
+// awaitWritable waits until the client and the three nodes are linked, and every node accepts writes.
+func awaitWritable(t *testing.T, conn *client.Client) {
+	t.Helper()
+	testwait.True(t, patience, "the nodes are linked", func() bool {
+		all, err := conn.Mesh(t.Context())
+		must(t, err)
+		return linksToNodes(all) == 3+3*2
+	})
+	_, err := conn.Session(client.SessionOptions{Ack: foci.All}).Put(t.Context(), foci.Name{Bucket: "other", Key: "first"}, bytes.NewReader(nil), 0, client.PutOptions{})
 	must(t, err)
-	up := 0
+}
+
+// linksToNodes counts the links to storage nodes that are up.
+func linksToNodes(all []client.ProcessStatus[client.MeshStatus]) (up int) {
 	for _, p := range all {
 		if p.Is == nil {
-			return false
+			continue
 		}
 		for _, l := range p.Is.Links {
 			if l.Up && l.Peer.Role == foci.RoleData {
@@ -62,7 +74,7 @@ func nodesAreLinked(t *testing.T, conn *client.Client) bool {
 			}
 		}
 	}
-	return up == 3+3*2
+	return up
 }
 
 // recordsOf returns the number of records on each node that responds.
@@ -85,10 +97,8 @@ func TestForwarderIsKilledOrStopped(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		conn, n := dialForwarding(t, c), foci.Name{Bucket: "forwarded", Key: signal.String()}
-		testwait.True(t, patience, "the nodes are linked", func() bool { return nodesAreLinked(t, conn) })
+		awaitWritable(t, conn)
 		s := conn.Session(client.SessionOptions{})
-		_, err := s.With(client.SessionOptions{Ack: foci.All}).Put(t.Context(), foci.Name{Bucket: n.Bucket, Key: "first"}, bytes.NewReader(nil), 0, client.PutOptions{})
-		must(t, err)
 		before, hit := recordsOf(t, conn)[0], make(chan *process.Member, 1)
 		source := &interruptedContent{Reader: bytes.NewReader(content), interrupt: func() {
 			own := peerclient.Peer(conn)
@@ -96,6 +106,7 @@ func TestForwarderIsKilledOrStopped(t *testing.T) {
 				for i, member := range c.Nodes {
 					if p.Copies > 0 && own.Layout().NodeName(p.Peer) == fmt.Sprint("n", i+1) && syscall.Kill(member.PID(), signal) == nil {
 						hit <- member
+						return
 					}
 				}
 			}
@@ -138,7 +149,7 @@ func TestGatewayForwards(t *testing.T) {
 		must(t, n.Start(binary, patience))
 	}
 	gateway := fmt.Sprint("127.0.0.1:", port+4)
-	_, err = c.Join(binary, fmt.Sprintf("role = \"client\"\n[s3]\nlisten = %q\n[txn]\nforward = \"always\"\n", gateway), patience)
+	_, err = c.Join(binary, fmt.Sprintf("role = \"client\"\n[s3]\nlisten = %q\n[txn]\nforward = \"always\"\nstall = %q\n", gateway, forwardingStall), patience)
 	must(t, err)
 	pair, err := account.NewPair(account.Open, "tester", rights.Data())
 	must(t, err)
@@ -157,9 +168,11 @@ func TestGatewayForwards(t *testing.T) {
 		return response.Header, text
 	}
 	conn := dialForwarding(t, c)
-	testwait.True(t, patience, "the gateway has the layout, and all members are linked", func() bool {
+	awaitWritable(t, conn)
+	testwait.True(t, patience, "the gateway has the layout and a link to each node", func() bool {
 		guests, err := conn.Guests(t.Context())
-		return err == nil && len(guests) == 1 && guests[0].Node != nil && guests[0].Node.Epoch > 0 && nodesAreLinked(t, conn)
+		links, _ := conn.GuestMesh(t.Context())
+		return err == nil && len(guests) == 1 && guests[0].Node != nil && guests[0].Node.Epoch > 0 && linksToNodes(links) == 3
 	})
 	call("PUT", "/forwarded", nil)
 	content := make([]byte, 3*foci.MaxPayload)

@@ -27,7 +27,8 @@ func TestFirewallForgets(t *testing.T) {
 	c := l.ClusterOn("", hosts...)
 	c.Start()
 	c.AwaitFullyConnected(10 * time.Second)
-	cl := c.Dial()
+	// A channel opens on first use. Without forwarding, every put uses the same channels to all nodes.
+	cl := c.dialWith(client.Config{Remotes: []string{hosts[0].Remote(), hosts[1].Remote(), hosts[2].Remote()}, Forward: foci.ForwardNever})
 	s := cl.Session(client.SessionOptions{})
 	small, large := bytes.Repeat([]byte("s"), 1000), bytes.Repeat([]byte("l"), 6<<20)
 	exchange := func() time.Duration {

@@ -35,8 +35,33 @@ func (l *Lab) twoNetworks(groups int) *twoNetworks {
 	k.Cluster = l.ClusterIn([]int{0, 1}, "", hosts...)
 	k.client = l.Host("client", k.external)
 	k.Start()
-	k.AwaitFullyConnected(waitTimeout)
+	k.awaitReady(0)
 	return k
+}
+
+// awaitReady waits until the nodes reach each other through a route table, and every node takes part in
+// quorums. Before that, a copy may use another table, or be refused and fall back.
+func (c *Cluster) awaitReady(table foci.Table) {
+	c.lab.t.Helper()
+	c.lab.Eventually(waitTimeout, "the paths between the nodes are healthy", func() error {
+		for _, from := range c.hosts {
+			m, err := from.Metrics()
+			if err != nil {
+				return err
+			}
+			for _, to := range c.hosts {
+				if from != to && m[fmt.Sprintf(`foci_mesh_path_healthy{peer=%q,table="%d"}`, to.name, table)] != 1 {
+					return fmt.Errorf("the path from %s to %s in table %d is not healthy", from.name, to.name, table)
+				}
+			}
+		}
+		return nil
+	})
+	// The read needs a response from every group, and stores nothing.
+	out, err := c.CLI(c.hosts[0], "stat", "none/such", "--read", "all", "--timeout", waitTimeout.String())
+	if err == nil || !strings.Contains(err.Error(), "no such object") {
+		c.lab.t.Fatalf("reading a missing object from all groups: %v\n%s", err, out)
+	}
 }
 
 // externalRemote returns the address of a node on the external network.

@@ -110,11 +110,12 @@ type Size struct {
 	Memory     int64 // resident, bytes
 	Live       int64 // live heap at the last garbage collection, in bytes
 	Goroutines int
+	Channels   int // Channels counts the open channels in both directions.
 }
 
 // String formats the resource usage as readable text.
 func (s Size) String() string {
-	return fmt.Sprintf("%d MiB, %d goroutines", s.Memory>>20, s.Goroutines)
+	return fmt.Sprintf("%d MiB, %d goroutines, %d channels", s.Memory>>20, s.Goroutines, s.Channels)
 }
 
 // Sizes returns the resource usage of each running node, by name.
@@ -126,7 +127,10 @@ func (c *Cluster) Sizes() map[string]Size {
 		if err != nil {
 			c.lab.t.Fatal(err)
 		}
-		sizes[h.name] = Size{Memory: c.nodes[h].Memory(), Live: int64(m["go_memstats_next_gc_bytes"]) / 2, Goroutines: int(m["go_goroutines"])}
+		sizes[h.name] = Size{
+			Memory: c.nodes[h].Memory(), Live: int64(m["go_memstats_next_gc_bytes"]) / 2, Goroutines: int(m["go_goroutines"]),
+			Channels: int(m.sum("foci_mesh_link_channels") + m.sum("foci_mesh_incoming_channels")),
+		}
 	}
 	return sizes
 }
@@ -135,24 +139,44 @@ func (c *Cluster) Sizes() map[string]Size {
 // substantially.
 func (c *Cluster) NotGrown(before map[string]Size) {
 	c.lab.t.Helper()
-	const memory, goroutines = 32 << 20, 20
+	const memory = 32 << 20
 	for name, now := range c.Sizes() {
 		c.lab.t.Logf("%s: %v, then %v", name, before[name], now)
-		if now.Memory-before[name].Memory > memory || now.Goroutines-before[name].Goroutines > goroutines {
+		if now.Memory-before[name].Memory > memory {
 			c.lab.t.Errorf("%s has grown from %v to %v", name, before[name], now)
 		}
 	}
+	c.noGoroutinesLeaked(before)
 }
 
 // NothingKept fails the test if a node's live heap or goroutine count has grown substantially.
 // Unlike NotGrown, it ignores memory that a node used temporarily to catch up.
 func (c *Cluster) NothingKept(before map[string]Size) {
 	c.lab.t.Helper()
-	const live, goroutines = 64 << 20, 20 // a node that is catching up buffers up to 60 MiB of missing data
+	const live = 64 << 20 // a node that is catching up buffers up to 60 MiB of missing data
 	for name, now := range c.Sizes() {
 		c.lab.t.Logf("%s: %v, then %v; in use %d MiB, then %d MiB", name, before[name], now, before[name].Live>>20, now.Live>>20)
-		if now.Live-before[name].Live > live || now.Goroutines-before[name].Goroutines > goroutines {
-			c.lab.t.Errorf("the live heap or goroutine count of %s has grown: %d MiB, then %d MiB; %v, then %v", name, before[name].Live>>20, now.Live>>20, before[name], now)
+		if now.Live-before[name].Live > live {
+			c.lab.t.Errorf("the live heap of %s has grown: %d MiB, then %d MiB; %v, then %v", name, before[name].Live>>20, now.Live>>20, before[name], now)
 		}
 	}
+	c.noGoroutinesLeaked(before)
+}
+
+// noGoroutinesLeaked waits until no node has substantially more goroutines than before. The goroutines of
+// a repair end with that repair. A channel opens on first use and stays open, so the reader and the
+// writer of a new channel are no leak, unless there are more channels than the links can have.
+func (c *Cluster) noGoroutinesLeaked(before map[string]Size) {
+	c.lab.t.Helper()
+	const tolerance, perChannel, channelsPerLink = 20, 2, 13
+	links := 2*(len(c.hosts)-1) + 1 // to and from each other node, and from one client
+	c.lab.Eventually(waitTimeout, "the goroutines have ended", func() error {
+		for name, now := range c.Sizes() {
+			opened := max(min(now.Channels, links*channelsPerLink)-before[name].Channels, 0)
+			if now.Goroutines-before[name].Goroutines > tolerance+perChannel*opened {
+				return fmt.Errorf("%s has grown from %v to %v", name, before[name], now)
+			}
+		}
+		return nil
+	})
 }

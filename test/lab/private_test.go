@@ -13,11 +13,11 @@ func TestPublicAndPrivate(t *testing.T) {
 	l := New(t)
 	k := l.ClusterOf(l.Recipe("Public and private", 1)[0], "", nil)
 	k.Start()
-	k.AwaitFullyConnected(10 * time.Second)
+	k.awaitReady(0)
 	guest, srv3 := l.Host("guest", k.Net(2)), k.Host("srv3")
 	k.nodes[srv3].Stop()
 	before := k.Traffic(k.hosts...)
-	k.Bench(guest, k.Host("srv1"), 2, "put", "--size", "256KiB", "--count", "100", "--concurrency", "4")
+	k.Bench(guest, k.Host("srv1"), 2, "put", "--size", "256KiB", "--count", "100", "--concurrency", "4", "--stall", "20s") // A slow fsync must not cause a fallback.
 	const size = 100 * 256 << 10
 	// A forwarded copy counts twice in table 0: at the node that sends it and at the node that receives it.
 	if moved := k.Traffic(k.hosts...).Since(before); moved[2] < size || moved[0] < size {

@@ -24,7 +24,7 @@ func (c *cluster) forwardedPut(old release) (copies uint64) {
 		all, err := cl.Mesh(c.t.Context())
 		must(c.t, err)
 		for _, p := range all {
-			if p.Is == nil || linksUp(p.Is) < len(c.Nodes)-1 {
+			if p.Is == nil || linksUp(p.Is) < len(c.Nodes)-1 || p.Self && linksUp(p.Is) < len(c.Nodes) {
 				return false
 			}
 		}
@@ -44,7 +44,7 @@ func (c *cluster) forwardedPut(old release) (copies uint64) {
 
 func linksUp(mesh *client.MeshStatus) (n int) {
 	for _, l := range mesh.Links {
-		if l.Up {
+		if l.Up && l.Peer.Role == foci.RoleData {
 			n++
 		}
 	}
