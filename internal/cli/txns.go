@@ -23,7 +23,8 @@ func txnsCommand(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "txns",
 		Short: "Show pending transactions, resend counters and request latencies",
-		Long: `Show the transactions of every node and of this client, in up to four tables.
+		Long: `Show the transactions of every node and of this client, in up to four tables. A member that stores
+nothing, such as an S3 gateway, is listed by its ID.
 
 The first table counts the transactions that each process started itself. A node's own transactions
 are repairs and moves. EXPIRED counts transactions that reached their deadline. HINTS counts objects
@@ -71,6 +72,10 @@ func (a *app) watchTxns(ctx context.Context, cl *client.Client, watch bool, ever
 	for {
 		one, cancel := context.WithTimeout(ctx, timeout)
 		all, err := cl.Txns(one)
+		if err == nil {
+			guests, _ := cl.GuestTxns(one) // A member that does not respond in time has the error in its report.
+			all = append(all, guests...)
+		}
 		cancel()
 		if err == nil {
 			err = a.txns(all)

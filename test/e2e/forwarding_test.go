@@ -3,11 +3,13 @@ package e2e
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -191,11 +193,24 @@ func TestGatewayForwards(t *testing.T) {
 	if sent, size := bytesWritten(t, c.Nodes[3].PID())-before, 3<<20+2*len(content); sent < size || sent > size*3/2 {
 		t.Errorf("the gateway sent %d bytes for %d bytes of content", sent, size)
 	}
+	awaitForwardedInTxns(t, c)
 	for key, want := range map[string][]byte{"small": content[:3<<20], "large": content, "parts": content} {
 		if _, got := call("GET", "/forwarded/"+key, nil); !bytes.Equal(got, want) {
 			t.Errorf("%s has other content", key)
 		}
 	}
+}
+
+// awaitForwardedInTxns waits until foci txns counts forwarded requests, which only the gateway has sent.
+func awaitForwardedInTxns(t *testing.T, c *process.Cluster) {
+	t.Helper()
+	testwait.Until(t, patience, "foci txns shows the gateway's forwarded requests", func() error {
+		out, err := exec.CommandContext(t.Context(), binary, "txns", "--remote", c.Remotes()[0]).CombinedOutput()
+		if err != nil || !bytes.Contains(out, []byte("FORWARDED")) {
+			return errors.Join(err, fmt.Errorf("the output is:\n%s", out))
+		}
+		return nil
+	})
 }
 
 // bytesWritten returns how many bytes a process has passed to write system calls.
