@@ -78,7 +78,7 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 		conn, id := c.connect(t, forwardAlways), foci.TraceID(35).Note()
 		checked(conn.Session(ackAll).Put(client.WithTrace(t.Context(), id), name("traced"), bytes.NewReader(small), int64(len(small)), client.PutOptions{}))(t)
 		steps := fmt.Sprint(checked(conn.Trace(t.Context(), id))(t))
-		if strings.Count(steps, "which forwards 2 copies") != 1 || strings.Count(steps, "through forwarder") != 2 {
+		if strings.Count(steps, "which forwards 2 copies") != 1 || strings.Count(steps, "through forwarder node ") != 2 || strings.Count(steps, "came from a forwarder") != 2 {
 			t.Errorf("the trace does not show one forwarder and two copies:\n%s", steps)
 		}
 	})

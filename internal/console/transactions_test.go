@@ -77,7 +77,7 @@ func showsForwardedWrite(t *testing.T, c *testCluster) {
 		t.Fatal(err)
 	}
 	forwarded := own.Txns().Counters.Forwarded
-	trace := f.await(t, "/transactions/trace?id="+id.String(), " through forwarder n").Body
+	trace := f.await(t, "/transactions/trace?id="+id.String(), " through forwarder node n").Body
 	if badges := strings.Count(trace, "Forwarded</span>"); forwarded == 0 || badges != int(forwarded) {
 		t.Errorf("the trace has %d badges for %d forwarded requests:\n%s", badges, forwarded, trace)
 	}

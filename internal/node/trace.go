@@ -1,9 +1,11 @@
 package node
 
 import (
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/transport/handshake"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -19,6 +21,9 @@ func (rs *replicaService) traceArrival(in *mesh.Incoming, t *wire.Target) {
 }
 
 func sender(in *mesh.Incoming) string {
+	if in.Buffered {
+		return "a forwarder at " + strings.TrimSuffix(in.From.Addr, handshake.RelaySuffix)
+	}
 	if in.From.Node.IsZero() {
 		return "a client at " + in.From.Addr
 	}

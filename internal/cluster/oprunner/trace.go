@@ -22,7 +22,7 @@ func (r *Runner) traceAttempt(a *core.Attempt) {
 	by := ""
 	switch {
 	case a.IsCopy():
-		by = " through forwarder " + a.Relay.Short()
+		by = " through forwarder node " + a.Relay.Short()
 	case a.Copies == 1:
 		by = ", which forwards 1 copy"
 	case a.Copies > 1:

@@ -91,8 +91,8 @@ func TestForwardedRequestsNameTheirForwarder(t *testing.T) {
 			t.Fatalf("flow %d lacks %q: %+v", i, want, flows)
 		}
 	}
-	sent := "attempt 1 of store for group 1 to node " + n1.Short() + " through forwarder " + n2.Short() + ", class bulk"
-	if r := Draw([]client.TraceStep{{At: start, What: sent}}, names).Rows[0]; !r.Forwarded || r.Title != "store to n1 through forwarder n2, class bulk, group 1" {
+	sent := "attempt 1 of store for group 1 to node " + n1.Short() + " through forwarder node " + n2.Short() + ", class bulk"
+	if r := Draw([]client.TraceStep{{At: start, What: sent}}, names).Rows[0]; !r.Forwarded || r.Title != "store to n1 through forwarder node n2, class bulk, group 1" {
 		t.Errorf("row: %+v", r)
 	}
 }
