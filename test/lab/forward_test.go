@@ -104,16 +104,6 @@ func randomBytes(size int) []byte {
 	return b
 }
 
-// sum adds up the values of a metric for all labels.
-func (m Metrics) sum(name string) (total int64) {
-	for series, value := range m {
-		if series == name || strings.HasPrefix(series, name+"{") {
-			total += int64(value)
-		}
-	}
-	return total
-}
-
 // holds returns an error unless every node has exactly this many bytes of chunks.
 func (c *Cluster) holds(chunkBytes int64) error {
 	for _, h := range c.hosts {

@@ -13,6 +13,16 @@ import (
 // `foci_mesh_link_up{peer="b"}`.
 type Metrics map[string]float64
 
+// sum adds up the values of a metric for all labels.
+func (m Metrics) sum(name string) (total int64) {
+	for series, value := range m {
+		if series == name || strings.HasPrefix(series, name+"{") {
+			total += int64(value)
+		}
+	}
+	return total
+}
+
 // scraper disables keep-alives, so that it never reuses a connection that a fault broke.
 var scraper = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
