@@ -136,15 +136,16 @@ func TestDatacentersFarApart(t *testing.T) {
 	}
 }
 
-// TestLongObjectsFarApart: the content of a long object does not wait a round trip for each
-// window of credit, which were sixteen.
+// TestLongObjectsFarApart checks that 4 MiB of content do not wait one round trip for each of
+// their sixteen windows of credit. The round trip is long, so that CPU time is a small part of the
+// result even under the race detector.
 func TestLongObjectsFarApart(t *testing.T) {
-	const rtt = 50 * time.Millisecond
+	const rtt, limit = 200 * time.Millisecond, 12
 	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) { farFrom(t, cfg, i, rtt) })
 	s := c.dialWith(client.Config{}).Session(client.SessionOptions{Timeout: 20 * time.Second})
 	content := bytes.Repeat([]byte("content "), 4<<20/8)
 	puts, gets := time.Hour, time.Hour
-	for range 4 { // the fastest counts: others may use the machine
+	for i := 0; i < 4 && max(puts, gets) > limit*rtt; i++ { // The first transfers also open channels.
 		began := time.Now()
 		put(t, s, "far", content)
 		puts = min(puts, time.Since(began))
@@ -152,8 +153,9 @@ func TestLongObjectsFarApart(t *testing.T) {
 		get(t, s, "far", client.GetOptions{})
 		gets = min(gets, time.Since(began))
 	}
-	if puts > 10*rtt || gets > 10*rtt {
-		t.Errorf("a put takes %v and a get %v, want some round trips of %v", puts, gets, rtt)
+	t.Logf("a put takes %v and a get %v", puts, gets)
+	if max(puts, gets) > limit*rtt {
+		t.Errorf("a put or a get takes more than %d round trips of %v", limit, rtt)
 	}
 }
 
