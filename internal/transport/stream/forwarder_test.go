@@ -262,7 +262,10 @@ func TestCopyReportsProgress(t *testing.T) {
 	if pulses() == 0 {
 		t.Fatal("the copy has moved, but the requester sees no progress")
 	}
-	testwait.True(t, patience, "the progress reports stop", func() bool { return pulses() == pulses() })
+	testwait.True(t, patience, "the progress reports stop", func() bool {
+		before := pulses()
+		return pulses() == before
+	})
 }
 
 // Three nodes with little memory forward to each other, while clients keep their queues full.
