@@ -1,9 +1,6 @@
 package node
 
 import (
-	"time"
-
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -13,7 +10,7 @@ import (
 func (n *Node) forwardCopy(in *mesh.Incoming, m *wire.Copy) {
 	p := n.peer.Load()
 	if p == nil {
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is starting", RetryAfter: 20 * time.Millisecond})
+		in.Fail(errStarting)
 		return
 	}
 	p.Paths().Copy(in, m)

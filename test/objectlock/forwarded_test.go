@@ -22,7 +22,10 @@ func TestGatewayCannotRepairThroughAForwarder(t *testing.T) {
 	upload := wire.Distribute{Ticket: 1, Copies: 1, Head: q.Append(nil)}
 	q.Group = 2
 	copied := wire.Copy{Ticket: 1, Node: target, Head: q.Append(nil)}
-	testwait.True(t, patience, "the gateway reaches the forwarder", func() bool { return p.Paths().CanForward(forwarder) })
+	testwait.True(t, patience, "the gateway reaches the forwarder", func() bool {
+		l := p.Paths().Link(forwarder)
+		return l != nil && l.Up() && l.Peer().Protocol >= wire.ProtocolForwarding
+	})
 	l, outcome := p.Paths().Link(forwarder), make(chan error, 1)
 	c.must(l.Send(&mesh.Request{Class: foci.Reg, Method: wire.MethodCopy, Head: copied.Append(nil), Done: func(_ *mesh.Reply, err error) { outcome <- err }}))
 	_, err := l.Call(t.Context(), foci.Reg, wire.MethodDistribute, upload.Append(nil), q.Record.Payload)

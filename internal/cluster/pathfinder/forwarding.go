@@ -9,13 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
-// CanForward reports whether a node can act as a forwarder for this process: a channel to the node is
-// open, and the node speaks a protocol with forwarding.
-func (p *Paths) CanForward(node foci.NodeID) bool {
-	l := p.Link(node)
-	return l != nil && l.Up() && l.Peer().Protocol >= wire.ProtocolForwarding
-}
-
 // AsDistribute turns a store request into the request that uploads the payload to the forwarder.
 // The request is not resent on another channel, because a ticket can be used only once.
 func AsDistribute(q *mesh.Request, ticket uint64, copies int) {
@@ -88,9 +81,5 @@ func (p *Paths) copyHead(requester *mesh.Identity, head []byte) (wire.Method, []
 	if requester.Role == foci.RoleData && requester.Who().Member && p.cfg.Unlisted != nil && !p.cfg.Unlisted(requester.Node) {
 		return wire.MethodStore, append([]byte(nil), head...)
 	}
-	m := wire.Relayed{
-		Requester: requester.Principal, Rights: requester.Rights, Protocol: requester.Protocol,
-		Method: wire.MethodStore, Head: head, Buffered: true,
-	}
-	return wire.MethodRelayed, m.Append(make([]byte, 0, len(head)+256))
+	return wrapped(requester, wire.Relayed{Method: wire.MethodStore, Head: head, Buffered: true})
 }

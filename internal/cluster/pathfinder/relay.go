@@ -30,7 +30,7 @@ func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 	// Object lock trusts the writes of storage nodes, so no other member may write or add nodes under this node's identity.
 	trusted := method == wire.MethodStore || method == wire.MethodChange
 	if trusted && l.Peer().Protocol >= wire.ProtocolProtection && in.From.Principal.IsNode() && p.cfg.Unlisted != nil && p.cfg.Unlisted(in.From.Node) {
-		method, head = wrapped(&in.From, f)
+		method, head = wrapped(&in.From, wire.Relayed{Method: f.Method, Head: f.Head})
 	}
 	in.Relay(l, f.Class, method, head)
 }

@@ -20,13 +20,13 @@ func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, 
 	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {
 		return f.Method, f.Head
 	}
-	return wrapped(requester, f)
+	return wrapped(requester, wire.Relayed{Method: f.Method, Head: f.Head})
 }
 
-// wrapped returns a request together with the identity of its requester.
-func wrapped(requester *mesh.Identity, f *wire.Forward) (wire.Method, []byte) {
-	m := wire.Relayed{Requester: requester.Principal, Rights: requester.Rights, Protocol: requester.Protocol, Method: f.Method, Head: f.Head}
-	return wire.MethodRelayed, m.Append(make([]byte, 0, len(f.Head)+256))
+// wrapped adds the requester's identity to the request m, and encodes the result.
+func wrapped(requester *mesh.Identity, m wire.Relayed) (wire.Method, []byte) {
+	m.Requester, m.Rights, m.Protocol = requester.Principal, requester.Rights, requester.Protocol
+	return wire.MethodRelayed, m.Append(make([]byte, 0, len(m.Head)+256))
 }
 
 // Unwrap restores the original request from a relayed one. The request runs

@@ -13,6 +13,15 @@ import (
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
+// awaitThreeLinks waits until the peer has a link to each of its three replicas.
+func awaitThreeLinks(t *testing.T, p *peer.Peer) {
+	t.Helper()
+	testwait.True(t, time.Minute, "all links are up", func() bool {
+		nodes := p.Layout().Nodes
+		return p.Paths().IsUp(nodes[0].ID) && p.Paths().IsUp(nodes[1].ID) && p.Paths().IsUp(nodes[2].ID)
+	})
+}
+
 // The last copy fails after the caller has its result, has overwritten its content and has begun to close
 // the peer. The peer must still send the original content to that replica.
 func TestFallbackOutlivesTheCaller(t *testing.T) {
@@ -36,10 +45,7 @@ func TestFallbackOutlivesTheCaller(t *testing.T) {
 		return true
 	})
 	p := rs.connect(func(c *peer.Config) { c.Stall, c.Linger, c.Forward = time.Minute, time.Minute, foci.ForwardAlways })
-	testwait.True(t, time.Minute, "all links are up", func() bool {
-		nodes := p.Layout().Nodes
-		return p.Paths().IsUp(nodes[0].ID) && p.Paths().IsUp(nodes[1].ID) && p.Paths().IsUp(nodes[2].ID)
-	})
+	awaitThreeLinks(t, p)
 	// The operation runner learns of a link after the paths do. A response proves that the runner knows the link.
 	for group := range foci.Group(3) {
 		q := &wire.Query{Target: wire.Target{Epoch: 1, Group: group + 1}}

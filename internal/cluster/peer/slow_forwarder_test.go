@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -61,10 +60,7 @@ func TestSlowLinkToTheForwarder(t *testing.T) {
 		}
 	})
 	defer slowAddr.Store("")
-	testwait.True(t, time.Minute, "all links are up", func() bool {
-		nodes := p.Layout().Nodes
-		return p.Paths().IsUp(nodes[0].ID) && p.Paths().IsUp(nodes[1].ID) && p.Paths().IsUp(nodes[2].ID)
-	})
+	awaitThreeLinks(t, p)
 	content := make([]byte, 4<<20)
 	for i := range 9 {
 		throttling.Store(i == 8)
