@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"sync"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -64,6 +65,37 @@ type limitedConn struct {
 	first         []byte // bytes that await has read ahead
 	holdsSlot     bool   // the connection holds a slot of the cpuSlots semaphore
 	authenticated bool
+
+	closeOnce sync.Once
+	closed    chan struct{}
+}
+
+// Close closes the connection and ends any wait for a CPU slot. An evicted handshake thus frees its
+// memory at once, however many others are waiting.
+func (s *limitedConn) Close() error {
+	s.closeOnce.Do(func() { close(s.closed) })
+	return s.Conn.Close()
+}
+
+// takeSlot waits for a CPU slot. It fails if the connection is closed first.
+func (s *limitedConn) takeSlot() error {
+	select {
+	case s.cpuSlots <- struct{}{}:
+		s.holdsSlot = true
+		return nil
+	case <-s.closed:
+		return net.ErrClosed
+	}
+}
+
+// releaseSlot gives up the connection's CPU slot, and reports whether it held one.
+func (s *limitedConn) releaseSlot() bool {
+	if !s.holdsSlot {
+		return false
+	}
+	s.holdsSlot = false
+	<-s.cpuSlots
+	return true
 }
 
 // await waits for the first byte.
@@ -90,12 +122,14 @@ func (s *limitedConn) Read(p []byte) (int, error) {
 	if s.remaining == 0 {
 		return 0, foci.Errorf(foci.TooLarge, "an unauthenticated peer sent more than %d bytes", maxUnauthenticated)
 	}
-	if s.holdsSlot {
-		<-s.cpuSlots
-		defer func() { s.cpuSlots <- struct{}{} }()
-	}
+	heldSlot := s.releaseSlot()
 	n, err := s.Conn.Read(p[:min(len(p), s.remaining)])
 	s.remaining -= n
+	if heldSlot {
+		if err := s.takeSlot(); err != nil {
+			return 0, err
+		}
+	}
 	return n, err
 }
 
@@ -103,12 +137,10 @@ func (s *limitedConn) Read(p []byte) (int, error) {
 // CPU-heavy, so handshake holds a slot of the cpuSlots semaphore. tlsOK is false if TLS itself
 // failed.
 func (s *limitedConn) handshake(c auth.Conn) (cert *auth.PeerCertificate, tlsOK bool, err error) {
-	s.cpuSlots <- struct{}{}
-	s.holdsSlot = true
-	defer func() {
-		s.holdsSlot = false
-		<-s.cpuSlots
-	}()
+	if err := s.takeSlot(); err != nil {
+		return nil, false, err
+	}
+	defer s.releaseSlot()
 	if err := c.Handshake(); err != nil {
 		return nil, false, err
 	}
@@ -132,14 +164,14 @@ func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, er
 	if certs == nil {
 		return conn, nil, nil
 	}
-	s := &limitedConn{Conn: frame.UnderTLS(conn), cpuSlots: e.cpuSlots, remaining: maxUnauthenticated}
+	s := &limitedConn{Conn: frame.UnderTLS(conn), cpuSlots: e.cpuSlots, remaining: maxUnauthenticated, closed: make(chan struct{})}
 	if err := s.await(); err != nil {
 		return conn, nil, err
 	}
 	if s.first[0] == plainFirst {
 		return conn, nil, e.refusePlain(s)
 	}
-	defer e.inTLS.enter(conn)()
+	defer e.inTLS.enter(s)()
 	c := certs.Accept(s)
 	cert, tlsOK, err := s.handshake(c)
 	switch {

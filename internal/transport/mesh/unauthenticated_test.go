@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -80,20 +81,28 @@ func memory() int64 {
 	return int64(m.HeapAlloc + m.StackInuse)
 }
 
-// memoryOfEach makes as many connections as may be to a node of those credentials,
-// each of which says b, and returns what all take, divided by their number.
-func memoryOfEach(t *testing.T, creds *auth.Credentials, b []byte) int64 {
+// memoryOfEach opens the maximum number of unauthenticated connections to a node, and sends b on each.
+// It returns the node's memory per opened connection. If b starts a TLS handshake, set inTLS: the node
+// then keeps only a quarter of the connections.
+func memoryOfEach(t *testing.T, creds *auth.Credentials, b []byte, inTLS bool) int64 {
 	t.Helper()
-	nd := startNode(t, 1, func(c *Config) { c.Auth, c.Timing.Handshake = creds, time.Minute })
+	nd := startNode(t, 1, func(c *Config) { c.Auth, c.Timing.Handshake = creds, time.Hour })
 	s := silentPeers(t, nd.addr, 4096)
 	before := memory()
 	most := nd.cfg.Limits.Unauthenticated
 	for range most {
 		s.connect(b)
 	}
-	waitFor(t, "all to be known", func() bool { return int64(nd.handshakes.Unauthenticated())+nd.Stats().Refused == int64(most) })
+	kept := most
+	if inTLS {
+		kept = most / 4
+	}
+	testwait.True(t, time.Minute, "the connections to be accepted, and the surplus to be closed", func() bool {
+		return nd.handshakes.Unauthenticated() == kept && nd.Stats().Refused == int64(most-kept)
+	})
+	// From here on, memory only grows. Ending this wait early therefore cannot fail the test.
 	was, since := memory(), time.Now()
-	waitFor(t, "memory that stays for 50 ms: all have read what there is", func() bool {
+	testwait.True(t, time.Minute, "the node to read what was sent, so that its memory is steady", func() bool {
 		if now := memory(); now-was > 64<<10 || was-now > 64<<10 {
 			was, since = now, time.Now()
 		}
@@ -141,7 +150,7 @@ func TestUnauthenticatedMemory(t *testing.T) {
 		{"TLS: half of a long first message", certs, append([]byte{0x16, 3, 1, 0x40, 0, 1, 0, 0x3f, 0xfc}, make([]byte, 15<<10)...)},
 		{"TLS: its first message", certs, clientHello(t)},
 	} {
-		each := memoryOfEach(t, tc.creds, tc.says)
+		each := memoryOfEach(t, tc.creds, tc.says, tc.creds == certs && len(tc.says) > 0)
 		t.Logf("%-34s %6d bytes", tc.name, each)
 		if each > most {
 			t.Errorf("%s: %d bytes for each, want at most %d", tc.name, each, most)
@@ -174,6 +183,7 @@ func TestTenThousandUnauthenticated(t *testing.T) {
 					t.Fatalf("%d are kept", n)
 				}
 			}
+			waitFor(t, "the surplus to be closed", func() bool { return nd.Stats().Refused >= int64(all-nd.cfg.Limits.Unauthenticated) })
 			if grown := memory() - before; grown > int64(nd.cfg.Limits.Unauthenticated)*16<<10 {
 				t.Errorf("%d bytes for %d connections", grown, all)
 			}

@@ -1,0 +1,75 @@
+package handshake
+
+import (
+	"net"
+	"testing"
+	"testing/synctest"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// beginTLS starts an incoming TLS handshake and waits until it blocks. It returns a channel for the
+// result of Accept.
+func beginTLS(t *testing.T, e *Endpoint) <-chan error {
+	t.Helper()
+	ours, theirs := net.Pipe()
+	t.Cleanup(func() { _ = theirs.Close() })
+	result := make(chan error, 1)
+	go func() {
+		_, err := e.Accept(ours, 1)
+		result <- err
+	}()
+	if _, err := theirs.Write([]byte{recordHandshake}); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Wait()
+	return result
+}
+
+// takeAllSlots makes the CPU look busy with other handshakes until the test ends.
+func takeAllSlots(t *testing.T, e *Endpoint) {
+	for range cap(e.cpuSlots) {
+		e.cpuSlots <- struct{}{}
+	}
+	t.Cleanup(func() {
+		for range cap(e.cpuSlots) {
+			<-e.cpuSlots
+		}
+	})
+}
+
+// TestEvictedHandshakeEnds checks that an evicted handshake ends without waiting for a CPU slot.
+// Otherwise a flood of connections would pile up goroutines beyond the limit.
+func TestEvictedHandshakeEnds(t *testing.T) {
+	for name, started := range map[string]bool{"before its first slot": false, "after a read": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				creds, err := auth.WithKey(auth.Key{1}).For("test", foci.NodeID{}, foci.RoleTransport)
+				if err != nil {
+					t.Fatal(err)
+				}
+				e := New(Config{Auth: creds, Unauthenticated: tlsLimitDivisor}) // one TLS handshake at a time
+				if !started {
+					takeAllSlots(t, e)
+				}
+				oldest := beginTLS(t, e)
+				if started {
+					takeAllSlots(t, e)
+				}
+				beginTLS(t, e)
+				select {
+				case err := <-oldest:
+					if foci.KindOf(err) != foci.Denied {
+						t.Errorf("the evicted handshake returned %v, want a denial", err)
+					}
+				default:
+					t.Error("the evicted handshake is still running")
+				}
+				if taken := len(e.cpuSlots); taken != cap(e.cpuSlots) {
+					t.Errorf("%d of %d slots are taken: the evicted handshake released a slot that it did not hold", taken, cap(e.cpuSlots))
+				}
+			})
+		})
+	}
+}
