@@ -48,3 +48,28 @@ func TestEndedLegsAreForgotten(t *testing.T) {
 		t.Errorf("%d legs are kept, room for %d, %d effects", len(o.requests), cap(o.requests), len(m.work))
 	}
 }
+
+// A listing gives up its requests to the slowest group once a quorum has responded. Operators must not
+// see these requests as timeouts.
+func TestExpiredCountsOnlyTimeouts(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		timeout  ProgressTimeout
+		giveUpAt time.Duration
+		want     uint64
+	}{
+		{name: "long before the deadline", giveUpAt: time.Second},
+		{name: "context ends just before the deadline", giveUpAt: time.Minute - time.Microsecond, want: 1},
+		{name: "at the deadline", giveUpAt: time.Minute, want: 1},
+		{name: "at the progress timeout", timeout: ProgressTimeout{Length: time.Second, Ends: time.Second}, giveUpAt: time.Second, want: 1},
+	} {
+		node := foci.NodeID{1}
+		m := New(Config{Txn: txn.Config{Route: func(txn.Target, foci.Class) (txn.Path, error) { return txn.Path{Peer: node}, nil }}})
+		m.PeerUp(nil, 0, node)
+		_, o := m.Start(nil, 0, Op{Quorum: quorum.NewSingle(1, &wire.Buckets{}), Deadline: time.Minute, Timeout: c.timeout})
+		m.GiveUp(nil, c.giveUpAt, o)
+		if k := m.Counters(); !o.Answered() || k.Failed != 1 || k.Expired != c.want {
+			t.Errorf("%s: answered %v, %d failed, %d expired; want true, 1 and %d", c.name, o.Answered(), k.Failed, k.Expired, c.want)
+		}
+	}
+}

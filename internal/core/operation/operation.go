@@ -107,7 +107,7 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	}
 }
 
-// giveUp ends an operation whose deadline has passed. It ends the requests first, so
+// giveUp ends an operation that has timed out or lost its caller. It ends the requests first, so
 // that the error contains the outcome of each.
 func (m *Machine) giveUp(o *Operation) {
 	if o.answered {
@@ -117,10 +117,20 @@ func (m *Machine) giveUp(o *Operation) {
 	m.event(o, o.Quorum.Wake(math.MaxInt64))
 }
 
-// expire ends the open requests of an operation. The quorum machine gets the outcomes.
+// deadlineSlack is how long before an operation's end a GiveUp still counts as a timeout. The caller's
+// context has its own timer, which may fire slightly before the operation's deadline.
+const deadlineSlack = 10 * time.Millisecond
+
+// expire ends the open requests of an operation. The quorum machine gets the outcomes. The requests
+// count as expired only if the operation has run out of time, because callers also give up operations
+// whose results they do not need.
 func (m *Machine) expire(o *Operation) {
+	endRequest := m.txns.Expire
+	if m.now < o.end()-deadlineSlack {
+		endRequest = m.txns.GiveUp
+	}
 	for _, l := range slices.Clone(o.requests) {
-		m.work = m.txns.Expire(m.work, m.now, l.id)
+		m.work = endRequest(m.work, m.now, l.id)
 	}
 	m.drain()
 }

@@ -179,6 +179,15 @@ func (m *Machine) Expire(out []Effect, now time.Duration, id ReplicaRequestID) [
 	return out
 }
 
+// GiveUp ends a request with the same error as Expire, but does not count the request as expired.
+func (m *Machine) GiveUp(out []Effect, now time.Duration, id ReplicaRequestID) []Effect {
+	m.advance(now)
+	if p := m.find(id); p != nil {
+		return m.giveUp(out, p)
+	}
+	return out
+}
+
 // Close ends every request, in the order of submission. Later calls of Submit fail.
 func (m *Machine) Close(out []Effect, now time.Duration) []Effect {
 	m.advance(now)

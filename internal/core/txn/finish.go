@@ -72,6 +72,11 @@ func (m *Machine) explain(p *pending, kind foci.Kind) (msg, fix string) {
 // expire ends a request whose deadline has passed.
 func (m *Machine) expire(out []Effect, p *pending) []Effect {
 	m.stats.Expired++
+	return m.giveUp(out, p)
+}
+
+// giveUp ends a request with an error that says why the request has no response yet.
+func (m *Machine) giveUp(out []Effect, p *pending) []Effect {
 	if p.mayApply() {
 		return m.fail(out, p, foci.OutcomeUnknown, nil)
 	}
