@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"golang.org/x/sync/errgroup"
 )
 
 // content of some objects of all kinds, by key; nil: removed.
@@ -25,10 +26,15 @@ type content map[string][]byte
 func fill(t *testing.T, s *client.Session, objects int) content {
 	t.Helper()
 	all := content{}
+	var puts errgroup.Group // Concurrent puts share an fsync.
+	puts.SetLimit(32)
 	for i := range objects {
-		key := fmt.Sprintf("small/%d", i)
-		all[key] = fmt.Appendf(nil, "content %d", i)
-		put(t, s, key, all[key])
+		key, text := fmt.Sprintf("small/%d", i), fmt.Sprintf("content %d", i)
+		all[key] = []byte(text)
+		puts.Go(func() error { return failed(putIf(t, s, key, text, client.PutOptions{})) })
+	}
+	if err := puts.Wait(); err != nil {
+		t.Fatal(err)
 	}
 	all["large"] = random(9<<20, 3)
 	put(t, s, "large", all["large"])

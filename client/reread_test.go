@@ -96,9 +96,7 @@ type changing struct{ reads atomic.Int32 }
 
 func (c *changing) ReadAt(p []byte, _ int64) (int, error) {
 	n := byte(c.reads.Add(1))
-	for i := range p {
-		p[i] = n
-	}
+	copy(p, bytes.Repeat([]byte{n}, len(p)))
 	return len(p), nil
 }
 
@@ -140,9 +138,7 @@ func TestContentIsNotReadLater(t *testing.T) {
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	b := make([]byte, 9<<20)
 	for i := range 5 {
-		for k := range b {
-			b[k] = byte(i)
-		}
+		copy(b, bytes.Repeat([]byte{byte(i)}, len(b)))
 		if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(b), int64(len(b)), client.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
