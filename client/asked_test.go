@@ -5,7 +5,6 @@ import (
 	"context"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -36,7 +35,7 @@ func TestNodeClientAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer requester.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	link, err := requester.Dial(ctx, a, false)
 	if err != nil {

@@ -38,7 +38,7 @@ func TestAwait(t *testing.T) {
 			if v != put {
 				t.Fatalf("told of %v, want %v", v, put)
 			}
-		case <-time.After(15 * time.Second):
+		case <-time.After(patience):
 			t.Fatalf("change %d was not told", i)
 		}
 		next(put)

@@ -153,7 +153,7 @@ func TestBucketsAreCompared(t *testing.T) {
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	for bucket, groups := range map[string][]foci.Group{"pair": {1, 3}, "single": {2}} {
 		if err := conn.CreateBucket(t.Context(), bucket, client.BucketOptions{Groups: groups}); err != nil {
 			t.Fatal(err)
@@ -254,7 +254,7 @@ func TestUploadBeforeItsBucket(t *testing.T) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes = 3*time.Second, time.Millisecond, 1<<20
 	})
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	const size = 9 << 20
 	u := beginUpload(t, s, "large")
 	part := putPart(t, u, 1, random(size, 4))

@@ -64,7 +64,7 @@ func newTimed(t testing.TB, key bool) *timed {
 func (c *timed) setAll(ahead time.Duration) { c.all.Store(int64(ahead)) }
 
 func (c *timed) session() *client.Session {
-	return c.dialWith(client.Config{Credential: c.file}).Session(client.SessionOptions{Timeout: 10 * time.Second})
+	return c.dialWith(client.Config{Credential: c.file}).Session(client.SessionOptions{Timeout: patience})
 }
 
 // raw is a channel to a node, on which a test says what it likes.
@@ -93,7 +93,7 @@ func newRecord(n foci.Name, op record.Op, at time.Time, payload string) record.R
 // send gives a node a record as it is.
 func (c *timed) send(i int, l *mesh.Link, s wire.Store) error {
 	s.Target = wire.Target{Epoch: c.Layout.Epoch, Group: foci.Group(i + 1)}
-	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	_, err := l.Call(ctx, foci.Reg, wire.MethodStore, s.Append(nil), s.Record.Payload)
 	return err
@@ -180,7 +180,7 @@ func TestKeysAheadOfTheClocks(t *testing.T) {
 	if _, err := s.Append(t.Context(), n, nil, 0); err != nil { // by whichever quorum
 		t.Fatalf("append: %v", err)
 	}
-	all := c.dialWith(client.Config{Credential: c.file}).Session(client.SessionOptions{Timeout: 10 * time.Second, Read: foci.All})
+	all := c.dialWith(client.Config{Credential: c.file}).Session(client.SessionOptions{Timeout: patience, Read: foci.All})
 	if got := get(t, all, n.Key, client.GetOptions{}); string(got) != "of the future" {
 		t.Fatalf("got %q, want %q", got, "of the future")
 	}
@@ -227,7 +227,7 @@ func TestAWrongClockStopsItsNodeAlone(t *testing.T) {
 	}
 	c.ahead[1].Store(0)
 	soon(t, "it votes again", func() bool { return c.Nodes[1].Status().NotVoting == "" })
-	all := s.With(client.SessionOptions{Timeout: 10 * time.Second, Ack: foci.All, Read: foci.All})
+	all := s.With(client.SessionOptions{Timeout: patience, Ack: foci.All, Read: foci.All})
 	put(t, all, "key", []byte("after"))
 	if got := get(t, all, "key", client.GetOptions{}); string(got) != "after" {
 		t.Fatalf("got %q", got)

@@ -11,6 +11,16 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
+// patience limits an operation or a wait that must succeed. Only a failing test waits this long.
+const patience = 2 * time.Minute
+
+// briefly is for an operation that cannot succeed, and that waits until its timeout.
+var briefly = client.SessionOptions{Timeout: 300 * time.Millisecond}
+
+// neverGivesUp is for an operation that must be refused at once. If the client waited or retried
+// instead, the operation would outlast patience.
+var neverGivesUp = client.SessionOptions{Timeout: time.Hour, Stall: time.Hour}
+
 // cluster is a few nodes of a test.
 type cluster struct {
 	*testcluster.Cluster
@@ -65,7 +75,7 @@ func (c *cluster) dial(o client.SessionOptions) *client.Session {
 
 func (c *cluster) dialWith(cfg client.Config) *client.Client {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
 	if cfg.Logger = testcluster.Logger(); len(cfg.Remotes) == 0 {
 		cfg.Remotes = c.Addrs

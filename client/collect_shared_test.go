@@ -72,7 +72,7 @@ func TestCopyOfFreedContentFails(t *testing.T) {
 func TestCopyRacesWithDeletion(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, nil)
-	c.s = c.conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
 	content := random(foci.MaxPayload+1, 1)
 	for range 6 {
 		put(t, c.s, "source", content)
@@ -87,6 +87,9 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 		copying.Wait()
 		c.collect(client.CollectOptions{AbortUploads: true})
 		for i, err := range errs {
+			if foci.KindOf(err) == foci.OutcomeUnknown { // A stalled request was resent, and then refused.
+				err = failed(c.s.Stat(t.Context(), name(fmt.Sprint("copy", i))))
+			}
 			if err == nil {
 				c.has(fmt.Sprint("copy", i), content)
 			} else if !errors.Is(err, foci.NotFound) {
@@ -102,13 +105,15 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 // TestCopyOutlivesTheUploadAge: the sweep by age respects copies, and old content can be copied.
 func TestCopyOutlivesTheUploadAge(t *testing.T) {
 	t.Parallel()
-	c := newCollected(t, func(cfg *node.Config) { cfg.UploadAge = 3 * time.Second })
+	now, resume := pausedClock()
+	c := newCollected(t, func(cfg *node.Config) { cfg.UploadAge, cfg.Now = 3*time.Second, now })
 	early, late := random(twoChunks, 1), random(twoChunks, 2)
 	put(t, c.s, "early", early)
 	c.shares("early copy", "early")
 	c.remove("early")
 	put(t, c.s, "late", late)
 	putPart(t, beginUpload(t, c.s, "abandoned"), 1, random(3*twoChunks, 3))
+	resume()
 	c.awaitLogs(2*twoChunks, true) // the sweep has reached the newest upload
 	c.shares("late copy", "late")
 	c.remove("late")
@@ -173,7 +178,7 @@ func TestSharingWaitsForAllNodes(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, nil)
 	c.stop(2)
-	c.s = c.conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
 	content := random(twoChunks, 1)
 	put(t, c.s, "source", content)
 	if r, err := c.s.Copy(t.Context(), name("copy"), name("source"), client.CopyOptions{}); err != nil || r.Shared {

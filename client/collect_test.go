@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,7 +34,20 @@ func newCollected(t *testing.T, change func(*node.Config)) *collected {
 		}
 	})
 	conn := c.dialWith(client.Config{})
-	return &collected{c, t, conn, conn.Session(client.SessionOptions{Timeout: 20 * time.Second, Ack: foci.All})}
+	return &collected{c, t, conn, conn.Session(client.SessionOptions{Timeout: patience, Ack: foci.All})}
+}
+
+// pausedClock returns a clock for nodes that stands still until resume is called, and then shows the
+// real time. Until then, no upload is too old to be completed, however slow the machine is.
+func pausedClock() (now func() int64, resume func()) {
+	var resumed atomic.Bool
+	began := time.Now().UnixNano()
+	return func() int64 {
+		if resumed.Load() {
+			return time.Now().UnixNano()
+		}
+		return began
+	}, func() { resumed.Store(true) }
 }
 
 // collect runs a collection, and returns the sum of the nodes' reports.
@@ -66,7 +80,7 @@ func (c *collected) collectAll(o client.CollectOptions) client.CollectionReport 
 // awaitLogs waits until no node's log is much larger than the given number of bytes.
 func (c *collected) awaitLogs(size uint64, compact bool) {
 	c.t.Helper()
-	testwait.True(c.t, 40*time.Second, "the space returns", func() bool {
+	testwait.True(c.t, patience, "the space returns", func() bool {
 		all, err := c.conn.Compactions(c.t.Context(), compact)
 		for _, n := range all {
 			if n.Is == nil || (*n.Is)[0].Log > size+1<<20 {
@@ -116,7 +130,7 @@ func TestNothingIsFreedWhileAGroupIsDown(t *testing.T) {
 	c.collectAll(client.CollectOptions{})
 	put(t, c.s, "large", random(twoChunks, 2))
 	c.stop(2)
-	c.s = c.conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
 	c.remove("large")
 	for i := range 8 { // garbage, so that the segment with the head is compacted
 		put(t, c.s, "filler", random(100<<10, uint64(i)))

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -24,7 +23,7 @@ import (
 
 const confidential = "confidential "
 
-var markedWrites = client.SessionOptions{Encryption: client.Encryption{Key: client.DefaultKey}, Timeout: 20 * time.Second}
+var markedWrites = client.SessionOptions{Encryption: client.Encryption{Key: client.DefaultKey}, Timeout: patience}
 
 func confidentialText(label string, size int) []byte {
 	return bytes.Repeat([]byte(confidential+label), size/len(confidential)+1)[:size]

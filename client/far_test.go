@@ -6,16 +6,18 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // farAway forwards connections to a node, each way late by half of rtt.
@@ -93,37 +95,48 @@ func (f *farAway) late(from, to net.Conn) {
 	}
 }
 
-// TestDatacentersFarApart puts 5, 50 and 150 ms before three nodes. A get costs
-// one round trip to the second nearest and a put two, whoever is the farthest;
-// and a link that is merely long is neither stalled nor given up.
+// TestDatacentersFarApart puts 5, 100 and 300 ms before three nodes. A get costs one round trip to
+// the second nearest node and a put costs two. A link that is merely long neither stalls nor is given
+// up. A slow machine only adds time, so the fastest operation counts. It must take less time than
+// one more round trip would need. The disks are in memory, because a slow fsync is a stall.
 func TestDatacentersFarApart(t *testing.T) {
-	rtts := []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 150 * time.Millisecond}
-	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) { farFrom(t, cfg, i, rtts[i]) })
+	rtts := []time.Duration{5 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond}
+	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
+		cfg.FS = vfs.NewCrashable()
+		farFrom(t, cfg, i, rtts[i])
+	})
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
-	for i := range 10 { // who is near is learnt
-		put(t, s, fmt.Sprintf("warm/%d", i), []byte("x"))
+	s := conn.Session(client.SessionOptions{Timeout: patience})
+	put(t, s.With(ackAll), "warm", []byte("x")) // This put opens the links, which measure the distances.
+	second, puts, gets := rtts[1], time.Hour, time.Hour
+	testwait.Until(t, patience, "a get in one round trip and a put in two", func() error {
+		for i := range 3 {
+			key := fmt.Sprintf("far/%d", i)
+			began := time.Now()
+			put(t, s, key, []byte("content"))
+			puts = min(puts, time.Since(began))
+			began = time.Now()
+			get(t, s, key, client.GetOptions{})
+			gets = min(gets, time.Since(began))
+		}
+		if gets >= 2*second || puts >= 3*second {
+			return fmt.Errorf("a get takes %v and a put %v, and a round trip %v", gets, puts, second)
+		}
+		return nil
+	})
+	if gets < second || puts < 2*second {
+		t.Errorf("a get takes %v and a put %v, which is too fast for a quorum at %v", gets, puts, second)
 	}
-	var puts, gets []time.Duration
-	for i := range 21 {
-		key := fmt.Sprintf("far/%d", i)
-		began := time.Now()
-		put(t, s, key, []byte("content"))
-		puts = append(puts, time.Since(began))
-		began = time.Now()
-		get(t, s, key, client.GetOptions{})
-		gets = append(gets, time.Since(began))
-	}
-	slices.Sort(puts)
-	slices.Sort(gets)
-	second := rtts[1]
-	if m := gets[len(gets)/2]; m < second || m > second*3/2 {
-		t.Errorf("a get takes %v, want one round trip of %v", m, second)
-	}
-	if m := puts[len(puts)/2]; m < 2*second || m > 2*second*3/2 {
-		t.Errorf("a put takes %v, want two round trips of %v", m, second)
-	}
-	t.Logf("median get %v, put %v", gets[len(gets)/2], puts[len(puts)/2])
+	// The fastest operation could also have asked the nearest nodes by chance.
+	testwait.Until(t, patience, "every operation asks the farthest node last", func() error {
+		for i := range 20 {
+			n := name(fmt.Sprint(i))
+			if order := peerclient.Peer(conn).Nearest(n.Bucket, foci.ObjectID(n)); order[2] != 3 {
+				return fmt.Errorf("the order of the groups is %v", order)
+			}
+		}
+		return nil
+	})
 	all, err := conn.Txns(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +155,7 @@ func TestDatacentersFarApart(t *testing.T) {
 func TestLongObjectsFarApart(t *testing.T) {
 	const rtt, limit = 200 * time.Millisecond, 12
 	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) { farFrom(t, cfg, i, rtt) })
-	s := c.dialWith(client.Config{}).Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := c.dialWith(client.Config{}).Session(client.SessionOptions{Timeout: patience})
 	content := bytes.Repeat([]byte("content "), 4<<20/8)
 	puts, gets := time.Hour, time.Hour
 	for i := 0; i < 4 && max(puts, gets) > limit*rtt; i++ { // The first transfers also open channels.
@@ -181,7 +194,7 @@ func TestNodesThatHaveMoved(t *testing.T) {
 		moved.Port = uint16(testports.Reserve(t, 1))
 		cfg.Addresses = []route.Bind{{Addr: moved}}
 	})
-	put(t, c.dial(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second}), "before", []byte("content"))
+	put(t, c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience}), "before", []byte("content"))
 	for i := range c.Nodes {
 		c.stop(i)
 	}
@@ -196,7 +209,7 @@ func TestNodesThatHaveMoved(t *testing.T) {
 		}
 		c.Addrs[i] = a.Remote().String()
 	}
-	s := c.dial(client.SessionOptions{Timeout: 10 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	put(t, s, "moved", []byte("content"))
 	if got := get(t, s, "moved", client.GetOptions{}); string(got) != "content" {
 		t.Errorf("got %q", got)

@@ -52,7 +52,7 @@ func TestDiskFails(t *testing.T) {
 				}
 			})
 			conn := cl.dialWith(client.Config{})
-			s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+			s := conn.Session(client.SessionOptions{Timeout: patience})
 			put(t, s, "before", []byte("before"))
 			broken.Store(true)
 			var wg sync.WaitGroup
@@ -68,12 +68,16 @@ func TestDiskFails(t *testing.T) {
 					t.Errorf("%d: got %q", i, got)
 				}
 			}
-			nodes, err := conn.Nodes(t.Context())
-			if err != nil || !nodes[1].Up || nodes[1].Node.Backends[0].ReadOnly == "" {
-				t.Errorf("the node with the broken disk: %+v, %v", nodes[1], err)
-			}
-			all := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 3 * time.Second})
-			if _, err := all.Put(t.Context(), name("all"), strings.NewReader("x"), 1, client.PutOptions{}); err == nil {
+			// The puts have not waited for the broken node.
+			testwait.Until(t, patience, "the broken disk is reported", func() error {
+				nodes, err := conn.Nodes(t.Context())
+				if err == nil && (!nodes[1].Up || nodes[1].Node.Backends[0].ReadOnly == "") {
+					err = fmt.Errorf("the node's status is %+v", nodes[1])
+				}
+				return err
+			})
+			all := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
+			if _, err := all.With(client.SessionOptions{Timeout: 3 * time.Second}).Put(t.Context(), name("all"), strings.NewReader("x"), 1, client.PutOptions{}); err == nil {
 				t.Error("a put was acknowledged by all, one of which cannot write")
 			}
 			broken.Store(false)
@@ -123,7 +127,7 @@ type rot struct {
 
 func newRot(t *testing.T) *rot {
 	c := newCluster(t, 3, 3)
-	r := &rot{cluster: c, s: c.dial(client.SessionOptions{Ack: foci.All, Timeout: 5 * time.Second})}
+	r := &rot{cluster: c, s: c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})}
 	r.contents = map[string][]byte{"large": random(2*chunk+77, 1)}
 	for i := range 30 {
 		r.contents[fmt.Sprintf("o%d", i)] = random(200+i*4000, uint64(i+10)) // inline and not
@@ -233,7 +237,7 @@ func TestRepeatedGetFindsTheGoodCopy(t *testing.T) {
 	for _, level := range []foci.Level{foci.One, foci.Quorum} {
 		s := r.dial(client.SessionOptions{Read: level})
 		for _, key := range keys {
-			testwait.Until(t, 5*time.Second, fmt.Sprintf("%s is read at level %v", key, level), func() error {
+			testwait.Until(t, patience, fmt.Sprintf("%s is read at level %v", key, level), func() error {
 				obj, err := s.Get(t.Context(), name(key), client.GetOptions{})
 				if err != nil {
 					return err
@@ -357,7 +361,7 @@ func TestCloseEndsAll(t *testing.T) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Fatal("something goes on although the client is closed")
 	}
 	_, err := s.Put(t.Context(), name("late"), strings.NewReader("2"), 1, client.PutOptions{})
@@ -369,14 +373,14 @@ func TestCloseEndsAll(t *testing.T) {
 func TestOldVersionThatAGroupHoldsInPart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Timeout: 10 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	one := random(100<<10, 1) // too much to linger for a node that is away
 	for i := range 3 {
 		key := fmt.Sprint(i)
 		c.stop(i)
 		put(t, s, key, one)
 		c.start(i)
-		all := c.dial(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})
+		all := c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
 		old, err := appendTo(t.Context(), all, key, " and two")
 		if err != nil {
 			t.Fatal(err)

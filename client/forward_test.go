@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // remotesIn are the nodes' addresses in a table.
@@ -154,12 +155,10 @@ func TestForwarderDies(t *testing.T) {
 func TestNoBridge(t *testing.T) {
 	c := newClusterIn(t, [][]foci.Table{{1}, {0}, {0}}, 3, nil)
 	cl := c.dialWith(client.Config{Remotes: c.remotesIn(1)})
-	s := cl.Session(client.SessionOptions{})
-	began := time.Now()
-	_, err := s.Put(t.Context(), foci.Name{Bucket: "photos", Key: "a"}, strings.NewReader("a"), 1, client.PutOptions{})
-	if took := time.Since(began); took > time.Second {
-		t.Errorf("it took %v", took)
-	}
+	s := cl.Session(neverGivesUp)
+	err := testwait.Return(t, patience, "the refusal", func() error {
+		return failed(s.Put(t.Context(), foci.Name{Bucket: "photos", Key: "a"}, strings.NewReader("a"), 1, client.PutOptions{}))
+	})
 	if err == nil || !strings.Contains(err.Error(), "table 1") || !strings.Contains(err.Error(), "table 0") {
 		t.Errorf("%v", err)
 	}

@@ -28,7 +28,7 @@ func appendAsync(s *client.Session, ctx context.Context, key, text string, done 
 // with what its future says, and an acknowledged line is there once.
 func TestFuturesUnderResets(t *testing.T) {
 	c := newCluster(t, 3, 3)
-	s := c.dialWith(client.Config{Stall: 200 * time.Millisecond}).Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := c.dialWith(client.Config{Stall: 200 * time.Millisecond, Resends: 100}).Session(client.SessionOptions{Timeout: patience})
 	const keys, each = 20, 10
 	put(t, s, "warm", []byte("all links are there"))
 	calls := make([]atomic.Int32, keys*each)
@@ -122,7 +122,7 @@ func TestCallbacksMayCallTheClient(t *testing.T) {
 func TestWait(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
+	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "k", []byte("x"))
 	c.stop(1)
 	called := make(chan error, 1)
@@ -160,7 +160,7 @@ func pending(t *testing.T, s *client.Session) int {
 func TestCancelOfFutures(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: 30 * time.Second})
+	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "k", []byte("x"))
 	c.stop(1)
 	for _, how := range []string{"Cancel", "ctx"} {
@@ -199,7 +199,7 @@ func TestManyPending(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	const most = 5000
 	cl := c.dialWith(client.Config{Pending: most})
-	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: time.Minute})
+	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "k", []byte("x"))
 	c.stop(1)
 	before := runtime.NumGoroutine()

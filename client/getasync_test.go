@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -84,11 +83,17 @@ func TestGetAsyncEnds(t *testing.T) {
 		"timeout": {func(*client.Future[*client.Reader], context.CancelCauseFunc) {}, foci.NoQuorum},
 	} {
 		ctx, cancel := context.WithCancelCause(t.Context())
+		from := s
+		if what == "timeout" {
+			from = s.With(briefly)
+		}
 		futures := make([]*client.Future[*client.Reader], 100)
 		for i := range futures {
-			futures[i] = s.With(client.SessionOptions{Timeout: 700 * time.Millisecond}).GetAsync(ctx, name(fmt.Sprint(i)), client.GetOptions{}, nil)
+			futures[i] = from.GetAsync(ctx, name(fmt.Sprint(i)), client.GetOptions{}, nil)
 		}
-		soon(t, "all are sent", func() bool { return asked.Load() >= int64(len(futures)) })
+		if from == s { // A get may time out before it is sent.
+			soon(t, "all are sent", func() bool { return asked.Load() >= int64(len(futures)) })
+		}
 		asked.Store(0)
 		for _, f := range futures {
 			c.end(f, cancel)

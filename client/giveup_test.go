@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -16,7 +15,7 @@ func TestOldOwnerNeverReturns(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, 1)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	const objects = 40
 	for i := range objects {
 		put(t, s, fmt.Sprint(i), []byte("content"))

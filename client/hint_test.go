@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -37,7 +36,7 @@ func TestMissedWritesAreBrought(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	put(t, s, "before", []byte("before"))
 	c.stop(2)
 	const missed = 40
@@ -63,7 +62,7 @@ func TestMissedWritesAreBrought(t *testing.T) {
 		n, objects := hintsOf(t, conn)
 		return n == 0 && len(objects) == 3 && slices.Max(objects) == slices.Min(objects)
 	})
-	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: 10 * time.Second})
+	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: patience})
 	c.stop(0)
 	c.stop(1) // only the one that was away is left
 	for i := range missed {
@@ -86,7 +85,7 @@ func TestReplacedWhileAway(t *testing.T) {
 	const missed = 20
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	replace := func(with string) {
 		for i := range missed {
 			put(t, s, fmt.Sprintf("key/%d", i), []byte(with))
@@ -110,7 +109,7 @@ func TestReplacedWhileAway(t *testing.T) {
 	}
 	c.stop(0)
 	c.stop(1)
-	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: 10 * time.Second})
+	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: patience})
 	if got := get(t, one, "key/7", client.GetOptions{}); string(got) != "third" {
 		t.Errorf("got %q", got)
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"io"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -53,14 +52,14 @@ func liar(t *testing.T, answer func(in *mesh.Incoming)) *client.Session {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = m.Close() })
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	c, err := client.Dial(ctx, client.Config{Remotes: []string{addr + ":2"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	return c.Session(client.SessionOptions{Timeout: 5 * time.Second})
+	return c.Session(client.SessionOptions{Timeout: patience, Stall: patience})
 }
 
 // TestHostileListing: pages that are not what was asked for end a listing; they
@@ -119,7 +118,7 @@ func TestHostileManifest(t *testing.T) {
 				in.Fail(foci.Errorf(foci.Protocol, "method %d", in.Method))
 			}
 		})
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		obj, err := s.Get(ctx, foci.Name{Bucket: "bucket", Key: "k"}, client.GetOptions{})
 		if err == nil {
 			_, err = io.Copy(io.Discard, obj)

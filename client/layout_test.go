@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -17,7 +16,7 @@ import (
 func TestTwoOperators(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	all := fill(t, c.dial(client.SessionOptions{Timeout: 20 * time.Second}), 100)
+	all := fill(t, c.dial(client.SessionOptions{Timeout: patience}), 100)
 	operators := []*client.Client{c.dialWith(client.Config{}), c.dialWith(client.Config{})}
 	var both sync.WaitGroup
 	added := make([]int, len(operators))
@@ -43,7 +42,7 @@ func TestTwoOperators(t *testing.T) {
 	if want := 3 + added[0] + added[1]; len(l.Backends) != want || want < 6 {
 		t.Errorf("%d backends, want %d, at least 6", len(l.Backends), want)
 	}
-	all.check(t, operators[1].Session(client.SessionOptions{Timeout: 20 * time.Second}))
+	all.check(t, operators[1].Session(client.SessionOptions{Timeout: patience}))
 }
 
 // TestRefill: a node whose disk was replaced starts, and does not vote with the new one before
@@ -52,7 +51,7 @@ func TestRefill(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	all := fill(t, s, 100)
 	lost := c.Layout.Backends[0].ID
 	if _, err := conn.ChangeLayout(t.Context(), &client.LayoutChange{Refill: lost}); !errors.Is(err, foci.Invalid) {

@@ -27,9 +27,9 @@ func TestInsideAnotherProgram(t *testing.T) {
 	got := make(chan os.Signal, 4096)
 	signal.Notify(got, syscall.SIGUSR1, syscall.SIGALRM, syscall.SIGPIPE)
 	defer signal.Stop(got)
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs, Stall: 200 * time.Millisecond})
+	cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs, Stall: 200 * time.Millisecond, Resends: 100, Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
 	}

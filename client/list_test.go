@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -235,7 +234,7 @@ func TestListAfterWithinPrefix(t *testing.T) {
 func TestListingOfManyPages(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Timeout: 3 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	const n = 2300
 	var wg sync.WaitGroup
 	for w := range 100 {
@@ -264,7 +263,7 @@ func TestListingOfManyPages(t *testing.T) {
 	c.stop(2)
 	check(client.ListOptions{}, "00000", n+1)
 	c.stop(1)
-	if keys, err := tryList(s, "test-bucket", client.ListOptions{}); !errors.Is(err, foci.NoQuorum) || len(keys) > 0 {
+	if keys, err := tryList(s.With(briefly), "test-bucket", client.ListOptions{}); !errors.Is(err, foci.NoQuorum) || len(keys) > 0 {
 		t.Fatalf("without a quorum: %d keys, %v", len(keys), err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -17,7 +16,7 @@ import (
 func TestListedMetadata(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Timeout: 10 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	name := func(i int) foci.Name { return foci.Name{Bucket: "test-bucket", Key: fmt.Sprintf("%03d", i)} }
 	const n = 400
 	var wg sync.WaitGroup

@@ -20,8 +20,8 @@ import (
 func TestEmptiedDirectory(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second}), "before", []byte("all have it"))
+	s := conn.Session(client.SessionOptions{Timeout: patience})
+	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "before", []byte("all have it"))
 	// Else the emptied backend would not be reported, but wait for the node that is down.
 	soon(t, "the backend is remembered", func() bool { return c.remembered(2, 0) > 0 })
 	c.stop(2)
@@ -56,7 +56,7 @@ func TestOlderCopy(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "old", []byte("old"))
 	older := c.copyOf(2)
 	content := random(100<<10, 1)
@@ -74,7 +74,7 @@ func TestOlderCopy(t *testing.T) {
 		l := c.Nodes[2].Layout()
 		return strings.Contains(notReady(t, conn, 2), "was emptied or replaced") || len(l.Moves) == 0 && !l.Backends[2].Birth.IsZero()
 	})
-	quorum := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	quorum := conn.Session(client.SessionOptions{Timeout: patience})
 	if got := get(t, quorum, "new", client.GetOptions{}); !bytes.Equal(got, content) {
 		t.Errorf("got %d bytes", len(got))
 	}
@@ -93,7 +93,7 @@ func TestNewClusterWithoutOneNode(t *testing.T) {
 	}
 	c.start(0)
 	c.start(1)
-	s := c.dial(client.SessionOptions{Timeout: 10 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	put(t, s, "first", []byte("content"))
 	if got := get(t, s, "first", client.GetOptions{}); string(got) != "content" {
 		t.Errorf("got %q", got)

@@ -140,7 +140,7 @@ func work(t *testing.T, s *client.Session) (stop func()) {
 func TestBackendIsAdded(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Timeout: 20 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	all := fill(t, s, 300)
 	stop := work(t, s)
 	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}})
@@ -177,7 +177,7 @@ func TestBackendIsAdded(t *testing.T) {
 func TestMoveWithoutOneNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Timeout: 20 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}})
 	c.stop(2)
 	all := fill(t, s, 300)
@@ -209,7 +209,7 @@ func TestMoveWithoutOneNode(t *testing.T) {
 // TestLostBackendIsFilled: a node whose directory was emptied gets everything back.
 func TestLostBackendIsFilled(t *testing.T) {
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Timeout: 20 * time.Second})
+	s := c.dial(client.SessionOptions{Timeout: patience})
 	all := fill(t, s, 300)
 	c.stop(0)
 	empty(t, c.Dir(0))
@@ -232,7 +232,7 @@ func TestRemovedStaysRemoved(t *testing.T) {
 		cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = time.Millisecond, 64<<10, 5
 	})
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	all := fill(t, s, 300)
 	c.stop(2)
 	for i := range 100 {

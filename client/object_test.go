@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -143,7 +142,7 @@ func TestOpenPins(t *testing.T) {
 func TestOpenOutlivesHolders(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 5 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	c.stop(2)
 	content := random(300<<10, 1)
 	put(t, s, "k", content)
@@ -291,7 +290,7 @@ func TestOpenNeverMixes(t *testing.T) {
 			l.mu.Lock()
 			change(l)
 			l.mu.Unlock()
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			for range 50 {
 				off := rand.IntN(len(content) - 20)
 				got := make([]byte, 20)

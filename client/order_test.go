@@ -58,7 +58,7 @@ func TestTurnsEnd(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{})
 	s := cl.Session(client.SessionOptions{Timeout: 300 * time.Millisecond})
-	put(t, s, "k", []byte("x"))
+	put(t, s.With(client.SessionOptions{Timeout: patience}), "k", []byte("x"))
 	c.stop(1)
 	c.stop(2)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -175,29 +175,32 @@ func TestLevels(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{})
 	at := func(ack, read foci.Level) *client.Session {
-		return cl.Session(client.SessionOptions{Ack: ack, Read: read, Timeout: time.Second})
+		return cl.Session(client.SessionOptions{Ack: ack, Read: read, Timeout: patience})
 	}
 	one, quorum, all := at(foci.One, foci.One), at(foci.Quorum, foci.Quorum), at(foci.All, foci.All)
 	put(t, all, "k", []byte("all"))
-	try := func(s *client.Session, writes, reads bool) {
+	try := func(s *client.Session, works bool) {
 		t.Helper()
+		if !works {
+			s = s.With(briefly)
+		}
 		_, err := s.Put(t.Context(), name("k"), strings.NewReader("new"), 3, client.PutOptions{})
-		if k := foci.KindOf(err); (err == nil) != writes || err != nil && k != foci.OutcomeUnknown && k != foci.NoQuorum {
-			t.Errorf("put: %v, want success: %v", err, writes)
+		if k := foci.KindOf(err); (err == nil) != works || err != nil && k != foci.OutcomeUnknown && k != foci.NoQuorum {
+			t.Errorf("put: %v, want success: %v", err, works)
 		}
 		obj, err := s.Get(t.Context(), name("k"), client.GetOptions{})
-		if (err == nil) != reads || err != nil && foci.KindOf(err) != foci.NoQuorum {
-			t.Errorf("get: %v, want success: %v", err, reads)
+		if (err == nil) != works || err != nil && foci.KindOf(err) != foci.NoQuorum {
+			t.Errorf("get: %v, want success: %v", err, works)
 		}
 		if err == nil {
 			_ = obj.Close()
 		}
 	}
 	c.stop(2)
-	try(one, true, true)
-	try(quorum, true, true)
-	try(all, false, false)
+	try(one, true)
+	try(quorum, true)
+	try(all, false)
 	c.stop(1)
-	try(one, true, true)
-	try(quorum, false, false)
+	try(one, true)
+	try(quorum, false)
 }

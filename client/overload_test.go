@@ -62,7 +62,7 @@ func TestOverloadWaitsAtTheClients(t *testing.T) {
 	c, disk := newStoppableNode(t)
 	var sessions []*client.Session
 	for range 3 {
-		sessions = append(sessions, c.dial(client.SessionOptions{Stall: time.Minute}))
+		sessions = append(sessions, c.dial(client.SessionOptions{Timeout: patience, Stall: patience}))
 		put(t, sessions[len(sessions)-1], "first", []byte("x"))
 	}
 	content, idle := random(foci.MaxPayload, 1), c.Nodes[0].Mesh().Serving
@@ -137,7 +137,7 @@ func TestUpdateWaitsBehindLongWrites(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			testwait.True(t, 20*time.Second, "the long write", func() bool { return s.TransferRuns(key) })
+			testwait.True(t, patience, "the long write", func() bool { return s.TransferRuns(key) })
 
 			if _, err := update(t.Context(), s.With(client.SessionOptions{Timeout: time.Millisecond})); foci.KindOf(err) != foci.Busy {
 				t.Errorf("with a timeout that is set: %v, want busy", err)

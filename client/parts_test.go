@@ -215,8 +215,8 @@ func TestUploadAbort(t *testing.T) {
 	}
 }
 
-// storing is a session with a node that takes what take says it does; mu is held
-// while that is called.
+// storing returns a session with a node that passes each record to take, while mu is held. If take
+// returns false, the node responds with an error that leaves the outcome unknown.
 func storing(t *testing.T, mu *sync.Mutex, take func(r *record.Record) bool) *client.Session {
 	t.Helper()
 	return liar(t, func(in *mesh.Incoming) {
@@ -229,10 +229,12 @@ func storing(t *testing.T, mu *sync.Mutex, take func(r *record.Record) bool) *cl
 			in.Collect(func(error) {
 				mu.Lock()
 				defer mu.Unlock()
-				if m.Record.Payload = slices.Clone(in.Body); take(&m.Record) {
-					r := wire.StoreReply{Epoch: 1}
-					in.Reply(r.Append(nil), nil)
+				if m.Record.Payload = slices.Clone(in.Body); !take(&m.Record) {
+					in.Fail(foci.Errorf(foci.Internal, "the disk failed during the write"))
+					return
 				}
+				r := wire.StoreReply{Epoch: 1}
+				in.Reply(r.Append(nil), nil)
 			})
 		default:
 			in.Fail(foci.Errorf(foci.Protocol, "method %d", in.Method))
@@ -339,7 +341,7 @@ func TestCompleteAgain(t *testing.T) {
 		head.Meta, head.Payload = bytes.Clone(r.Meta), bytes.Clone(r.Payload)
 		heads = append(heads, head)
 		return len(heads) > 2
-	}).With(client.SessionOptions{Timeout: 300 * time.Millisecond, Resends: client.Off})
+	})
 	u := beginUpload(t, s, "k")
 	putPart(t, u, 1, random(5<<20, 1))
 	calls := 0

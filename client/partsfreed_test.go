@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -26,7 +25,7 @@ func TestCompleteKeepsItsParts(t *testing.T) {
 			return heads != 2 // the first of "unknown outcome"
 		}
 		return stored.take(r)
-	}).With(client.SessionOptions{Timeout: 300 * time.Millisecond, Resends: client.Off})
+	})
 	for _, c := range []struct {
 		what     string
 		complete func(u *client.Upload, old client.Part) error
@@ -74,7 +73,7 @@ func TestCompleteFreesTheRest(t *testing.T) {
 			return freed > 1
 		}
 		return true
-	}).With(client.SessionOptions{Timeout: 300 * time.Millisecond, Resends: client.Off})
+	})
 	u := beginUpload(t, s, "k")
 	putPart(t, u, 1, []byte("old"))
 	putPart(t, u, 1, []byte("new"))

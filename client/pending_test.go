@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -18,7 +17,7 @@ func TestMemoryOfPending(t *testing.T) {
 	}
 	c := newCluster(t, 3, 3)
 	const puts = 20_000
-	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: time.Minute})
+	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "first", []byte("x"))
 	c.stop(1)
 	before := heap()

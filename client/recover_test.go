@@ -63,7 +63,7 @@ func TestTwoLayoutsOfOneEpoch(t *testing.T) {
 	if _, err := conn.RecoverLayout(t.Context(), c.Layout.Nodes[1].ID, false, "test"); err != nil {
 		t.Fatal(err)
 	}
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 20 * time.Second}), "key", []byte("content"))
+	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
 	l, err := conn.Layout(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +91,7 @@ func TestNobodyHasTheLayout(t *testing.T) {
 		return conn
 	}
 	conn := dial()
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 20 * time.Second}), "key", []byte("content"))
+	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
 	if _, err := conn.ChangeLayout(t.Context(), &client.LayoutChange{Weights: map[foci.BackendID]uint32{c.Layout.Backends[0].ID: 50}}); err != nil {
 		t.Fatal(err)
 	}
@@ -120,5 +120,5 @@ func TestNobodyHasTheLayout(t *testing.T) {
 	if _, err := conn.RecoverLayout(t.Context(), c.Layout.Nodes[1].ID, false, "test"); err != nil {
 		t.Fatal(err)
 	}
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 20 * time.Second}), "key", []byte("content"))
+	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
 }

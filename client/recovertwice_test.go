@@ -101,7 +101,7 @@ func TestRecoveryWithoutAnAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 20 * time.Second}), "key", []byte("content"))
+	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
 	for _, i := range []int{1, 2} {
 		if err := c.Stop(i); err != nil {
 			t.Fatal(err)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -19,7 +18,7 @@ func TestRemotesInTheirOrder(t *testing.T) {
 	for _, order := range [][]foci.Table{{1, 0}, {0, 1}} {
 		remotes := []string{c.remotesIn(order[0])[0], c.remotesIn(order[1])[1]}
 		cl := c.dialWith(client.Config{Remotes: remotes})
-		testwait.Until(t, 10*time.Second, "the table of the first remote is used, and the other known", func() error {
+		testwait.Until(t, patience, "the table of the first remote is used, and the other known", func() error {
 			for _, r := range cl.Routes() {
 				if len(r.Tables) != 2 {
 					return fmt.Errorf("%s has tables %+v", r.Name, r.Tables)

@@ -47,7 +47,7 @@ func TestCredentialIsRenewed(t *testing.T) {
 		if err := os.WriteFile(path, old, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs, Credential: path, Logger: testcluster.Logger()})
 		cancel()
 		if err != nil {
@@ -144,7 +144,7 @@ func TestRotationReachesOpenChannels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	within := time.NewTimer(10 * time.Second)
+	within := time.NewTimer(patience)
 	defer within.Stop()
 	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()

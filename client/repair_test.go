@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -26,7 +25,7 @@ func TestReplicasAreCompared(t *testing.T) {
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	const keys = 60
 	for i := range keys {
 		put(t, s, fmt.Sprint("old/", i), []byte("old"))
@@ -59,7 +58,7 @@ func TestAskedComparisonWaitsForHints(t *testing.T) {
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	put(t, s, "before", []byte("before"))
 	c.stop(2)
 	var eg errgroup.Group
@@ -197,7 +196,7 @@ func TestBadRecordsAreReplaced(t *testing.T) {
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery, cfg.ScrubRate = -1, 1<<40 })
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	content := []byte("content that rots")
 	put(t, s, "rots", content)
 	spoil(t, c.Dir(0), content)
@@ -223,7 +222,7 @@ func TestBadRecordsAreReplaced(t *testing.T) {
 	soon(t, "it is replaced", func() bool { return damaged() == 0 })
 	c.stop(1)
 	c.stop(2)
-	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: 10 * time.Second})
+	one := conn.Session(client.SessionOptions{Read: foci.One, Timeout: patience})
 	if got := get(t, one, "rots", client.GetOptions{}); !bytes.Equal(got, content) {
 		t.Errorf("got %q", got)
 	}

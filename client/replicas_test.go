@@ -9,16 +9,21 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
 )
 
 // TestErrorsSayWhatEachReplicaDid: with two of three nodes down, the error of
 // every kind of operation names both, and why they are not reached.
 func TestErrorsSayWhatEachReplicaDid(t *testing.T) {
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{})
-	put(t, s, "x", []byte("1"))
+	s := c.dial(client.SessionOptions{Ask: client.AskAll}) // The hedging delay could outlast the deadline.
+	put(t, s.With(ackAll), "x", []byte("1"))
 	c.stop(1)
 	c.stop(2)
+	soon(t, "the client has noticed both failures", func() bool {
+		paths := peerclient.Peer(s.Client()).Paths()
+		return !paths.IsUp(c.Layout.Nodes[1].ID) && !paths.IsUp(c.Layout.Nodes[2].ID)
+	})
 	for what, do := range map[string]func(context.Context) error{
 		"stat": func(ctx context.Context) error { _, err := s.Stat(ctx, name("x")); return err },
 		"put": func(ctx context.Context) error {
@@ -51,7 +56,7 @@ func TestErrorsSayWhatEachReplicaDid(t *testing.T) {
 				t.Errorf("%s: %q is not in %s", what, want, text)
 			}
 		}
-		if strings.Count(text, "connection refused") < 2 && strings.Count(text, "shutting down") < 2 {
+		if strings.Count(text, "connection refused")+strings.Count(text, "shutting down") < 2 {
 			t.Errorf("%s: no reason for each in %s", what, text)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -23,7 +22,7 @@ import (
 // acknowledged with the right bytes.
 func TestContentIsReadAgain(t *testing.T) {
 	c := newCluster(t, 3, 3)
-	s := c.dialWith(client.Config{MaxHeld: 1 << 20}).Session(client.SessionOptions{Ack: foci.All, Timeout: time.Minute})
+	s := c.dialWith(client.Config{MaxHeld: 1 << 20}).Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "first", []byte("so that all links are there"))
 	const puts, size = 32, 512 << 10
 	dir := t.TempDir()
@@ -68,7 +67,7 @@ func awaitParked(t *testing.T, s *client.Session, replicaRequests int, before ui
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // this process alone answers
-	testwait.Until(t, 40*time.Second, fmt.Sprintf("%d legs to wait", replicaRequests), func() error {
+	testwait.Until(t, patience, fmt.Sprintf("%d legs to wait", replicaRequests), func() error {
 		all, _ := s.Client().Txns(ctx)
 		is := all[0].Is
 		waiting := len(is.Pending) + is.More
@@ -115,7 +114,7 @@ func (b *broken) ReadAt(p []byte, _ int64) (int, error) {
 // stored nowhere, and the error says so; so with content that cannot be.
 func TestContentThatChanges(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{Timeout: 10 * time.Second})
+	s := newCluster(t, 3, 3).dial(client.SessionOptions{Timeout: patience})
 	for _, size := range []int64{100 << 10, 9 << 20} {
 		once := &broken{}
 		once.left.Store(size)

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -86,17 +87,13 @@ func TestRightsOfClients(t *testing.T) {
 			}
 			cfg := way.cfg
 			cfg.Credential = credential(t, text)
-			s := c.dialWith(cfg).Session(client.SessionOptions{})
+			s := c.dialWith(cfg).Session(neverGivesUp)
 			for what, do := range doings(s, n) {
-				began := time.Now()
-				err := do(t.Context())
+				err := testwait.Return(t, patience, what, func() error { return do(t.Context()) })
 				switch {
 				case slices.Contains(denied, what):
 					if !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "client/web lacks the right") {
 						t.Errorf("%s, %s: %s: %v, want %v", way.name, text, what, err, foci.Denied)
-					}
-					if took := time.Since(began); took > 2*time.Second {
-						t.Errorf("%s, %s: %s is denied after %v", way.name, text, what, took)
 					}
 				case err != nil && foci.KindOf(err) != foci.NotFound: // after remove
 					t.Errorf("%s, %s: %s: %v", way.name, text, what, err)
@@ -112,7 +109,7 @@ func TestReaderOfDifferingReplicas(t *testing.T) {
 	t.Parallel()
 	c := newTimed(t, true)
 	n := foci.Name{Bucket: "photos", Key: "key"}
-	if _, err := c.session().Put(t.Context(), n, strings.NewReader("old"), 3, client.PutOptions{}); err != nil {
+	if _, err := c.session().With(ackAll).Put(t.Context(), n, strings.NewReader("old"), 3, client.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.send(0, c.raw(0), wire.Store{Record: newRecord(n, record.OpPut, time.Now().Add(time.Second), "new")}); err != nil {

@@ -22,7 +22,7 @@ var visits = flag.Int("visits", 200, "how many transport clients come and go")
 // soon waits for a state that no event tells of.
 func soon(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	testwait.True(t, 20*time.Second, what, is)
+	testwait.True(t, patience, what, is)
 }
 
 // members are the ids of those that a node has in its table.
@@ -65,7 +65,7 @@ func TestClientOfMemberThatStoresNothing(t *testing.T) {
 	m, addr := joinTo(t, c)
 	defer m.Close()
 	remote, _, _ := strings.Cut(addr, ":2-0")
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cl, err := client.Dial(ctx, client.Config{Remotes: []string{remote}, Stay: true, Logger: testcluster.Logger()})
 	if err != nil {
@@ -142,19 +142,21 @@ func said(c *cluster) (told, compared uint64) {
 	return told, compared
 }
 
-// settled waits until the nodes have told each other all that there was.
+// settled waits until the nodes have told each other all that there was. Gossip waits up to 20 ms. A
+// pause of the process can use up one such interval, so settled requires ten quiet intervals in a row.
 func settled(t *testing.T, c *cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {
 		soon(t, "the nodes know each other", func() bool { return len(n.Members()) == len(c.Nodes) })
-	}
-	for last := ^uint64(0); ; {
-		told, _ := said(c)
-		if told == last {
-			return
+		for _, other := range c.Nodes {
+			soon(t, "the nodes are linked", func() bool { return n == other || linkUp(n, other.ID()) })
 		}
-		last = told
-		time.Sleep(200 * time.Millisecond) // ten times as long as what is told may wait
+	}
+	for quiet, last := 0, uint64(0); quiet < 10; quiet++ {
+		time.Sleep(20 * time.Millisecond)
+		if told, _ := said(c); told != last {
+			quiet, last = -1, told
+		}
 	}
 }
 
@@ -171,7 +173,7 @@ func TestTransportClientsAreNobodysBusiness(t *testing.T) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs[i%3 : i%3+1], Stay: i%4 == 0})
 			if err != nil {
@@ -237,7 +239,7 @@ func TestStay(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	settled(t, c)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs[1:2], Stay: true})
 	if err != nil {

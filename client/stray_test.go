@@ -27,7 +27,7 @@ func (c *cluster) leftBehind(conn *client.Client, groups ...foci.Group) {
 	writer := c.dialWith(client.Config{})
 	c.stop(1)
 	c.stop(2)
-	one := writer.Session(client.SessionOptions{Ack: foci.One, Read: foci.One, Timeout: 10 * time.Second})
+	one := writer.Session(client.SessionOptions{Ack: foci.One, Read: foci.One, Timeout: patience})
 	if _, err := one.Put(t.Context(), moved, bytes.NewReader([]byte("left")), 4, client.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestLeftBehindStaysAway(t *testing.T) {
 	})
 	conn := c.dialWith(client.Config{})
 	c.leftBehind(conn, 3)
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	if _, err := s.Put(t.Context(), moved, bytes.NewReader([]byte("newer")), 5, client.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestLeftBehindStaysAway(t *testing.T) {
 		}
 		return conn.CreateBucket(t.Context(), moved.Bucket, client.BucketOptions{Groups: []foci.Group{1, 2, 3}}) == nil
 	})
-	all := conn.Session(client.SessionOptions{Read: foci.All, Timeout: 10 * time.Second})
+	all := conn.Session(client.SessionOptions{Read: foci.All, Timeout: patience})
 	if _, err := all.Get(t.Context(), moved, client.GetOptions{}); !errors.Is(err, foci.NotFound) {
 		t.Errorf("a removed object is back: %v", err)
 	}

@@ -20,7 +20,7 @@ func TestTombstonesAreDestroyed(t *testing.T) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5
 	})
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	const objects = 20
 	for i := range objects {
 		put(t, s, fmt.Sprint(i), []byte("content"))

@@ -3,7 +3,6 @@ package client_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -15,7 +14,7 @@ func TestTrace(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	c.stop(2)
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	id := foci.TraceID(0xabcdef0123456789).Note()
 	if _, err := s.Put(client.WithTrace(t.Context(), id), name("traced"), strings.NewReader("x"), 1, client.PutOptions{}); err != nil {
 		t.Fatal(err)

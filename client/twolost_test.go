@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -17,7 +16,7 @@ func TestTwoOfThreeDisksAreLost(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
-	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: 20 * time.Second}), "key", []byte("content"))
+	put(t, conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), "key", []byte("content"))
 	for i := range 2 {
 		dir := c.Nodes[i].Status().Backends[0].Dir
 		c.stop(i)
@@ -40,7 +39,7 @@ func TestTwoOfThreeDisksAreLost(t *testing.T) {
 		}
 	}
 	c.settled()
-	s := conn.Session(client.SessionOptions{Timeout: 10 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	c.stop(2)
 	if got, err := read(t.Context(), s, "key"); err != nil || !bytes.Equal(got, []byte("content")) {
 		t.Errorf("got %q, %v", got, err)

@@ -19,12 +19,13 @@ func TestUnnamedChunksAreFreed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("so many bytes take long under the race detector")
 	}
+	now, resume := pausedClock()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.HistoryVersions = 3*time.Second, time.Millisecond, 1
-		cfg.SegmentBytes = 1 << 20
+		cfg.SegmentBytes, cfg.Now = 1<<20, now
 	})
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	const size = 9 << 20
 	kept, earlier := random(size, 1), random(size, 2)
 	put(t, s, "kept", kept)
@@ -41,6 +42,7 @@ func TestUnnamedChunksAreFreed(t *testing.T) {
 	given := beginUpload(t, s, "given up")
 	part := putPart(t, given, 1, random(size, 4))
 
+	resume()
 	soon(t, "only what is named takes space", func() bool {
 		all, err := conn.Compactions(t.Context(), true)
 		if err != nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -26,7 +25,7 @@ func TestSizes(t *testing.T) {
 		{0, 0}, {1, 0}, {64 << 10, 0}, {64<<10 + 1, 0}, {chunk - 1, 0}, {chunk, 0}, {chunk + 1, 2}, {2 * chunk, 2}, {2*chunk + 1, 3},
 	} {
 		for _, told := range []int64{int64(c.size), -1} {
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			want := all[:c.size]
 			// A reader that gives a byte short of what is asked for, and io.EOF with the last one.
 			r, err := s.Put(ctx, name("sized"), iotest.DataErrReader(bytes.NewReader(want)), told, client.PutOptions{})

@@ -119,7 +119,7 @@ func TestQuotaSpansBackends(t *testing.T) {
 	b.store("full", 1000)
 	for i := range 12 { // the keys are on all backends
 		key := fmt.Sprint("key-", i)
-		testwait.Until(t, 20*time.Second, "a refusal of "+key, func() error {
+		testwait.Until(t, patience, "a refusal of "+key, func() error {
 			if err := b.put(key, 1, client.PutOptions{}); err != nil {
 				b.wantRefusal(err)
 				return nil
@@ -130,7 +130,7 @@ func TestQuotaSpansBackends(t *testing.T) {
 	}
 	b.remove("full")
 	for i := range 12 {
-		testwait.Until(t, 20*time.Second, "a put after the remove", func() error { return b.put(fmt.Sprint("key-", i), 1, client.PutOptions{}) })
+		testwait.Until(t, patience, "a put after the remove", func() error { return b.put(fmt.Sprint("key-", i), 1, client.PutOptions{}) })
 	}
 }
 
@@ -150,7 +150,7 @@ func TestQuotaDoesNotStopRepair(t *testing.T) {
 	}
 	c.start(2)
 	all := c.dial(client.SessionOptions{Read: foci.All})
-	testwait.Until(t, 20*time.Second, "a read that repairs all groups", func() error {
+	testwait.Until(t, patience, "a read that repairs all groups", func() error {
 		_, err := all.Stat(t.Context(), b.name("a"))
 		return err
 	})
@@ -186,7 +186,7 @@ func TestUsageAfterAMove(t *testing.T) {
 		b.store(fmt.Sprint("key-", i), 10)
 	}
 	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[0].ID, Group: 1}}})
-	testwait.Until(t, 20*time.Second, "the exact usage", func() error {
+	testwait.Until(t, patience, "the exact usage", func() error {
 		if u, err := b.Usage(t.Context(), "counted"); err != nil || u != (client.Usage{Objects: 100, Bytes: 1000}) {
 			return fmt.Errorf("usage %+v, %w", u, err)
 		}

@@ -20,7 +20,7 @@ type keptVersions map[string]map[client.VersionID][]byte
 func startVersioned(t *testing.T, c *cluster) *client.Session {
 	t.Helper()
 	conn := c.dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: 20 * time.Second})
+	s := conn.Session(client.SessionOptions{Timeout: patience})
 	if err := conn.CreateBucket(t.Context(), name("").Bucket, client.BucketOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func TestClientIsWokenWhenANodeIsBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if err := p.Ready(ctx); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 // body is refused, so none is sent twice.
 func TestLongPutsAreSentOnce(t *testing.T) {
 	conn := newCluster(t, 1, 1).dialWith(client.Config{})
-	s := conn.Session(client.SessionOptions{Timeout: time.Minute, Stall: time.Minute})
+	s := conn.Session(client.SessionOptions{Timeout: patience, Stall: time.Minute})
 	resent := func() (n uint64) {
 		all, err := conn.Txns(t.Context())
 		if err != nil {
