@@ -59,3 +59,19 @@ func TestRateOf(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 }
+
+// A pause of the process can use up the time of a measurement before its callers start.
+func TestCallersRunAtLeastOnce(t *testing.T) {
+	for range 20 {
+		if took, err := runCallers(64, 0, func() error { return nil }); err != nil || len(took) < 64 {
+			t.Fatalf("64 callers made %d calls: %v", len(took), err)
+		}
+	}
+	p := Probe{Size: 100, Callers: 4, Time: time.Nanosecond}
+	if r, err := p.Net(t.Context()); err != nil || r.PerSecond <= 0 {
+		t.Errorf("network rate %+v, %v", r, err)
+	}
+	if took, err := timePings(0, func() error { return nil }); err != nil || len(took) == 0 {
+		t.Errorf("%d pings, %v", len(took), err)
+	}
+}

@@ -69,8 +69,8 @@ func (p *meshPair) call(ctx context.Context, class foci.Class, head, body []byte
 	return err
 }
 
-// runCallers runs do repeatedly in n goroutines for d. It returns how long each call took,
-// sorted, and the first error.
+// runCallers runs do repeatedly in n goroutines for d, and at least once in each. It returns how
+// long each call took, sorted, and the first error.
 func runCallers(n int, d time.Duration, do func() error) (took []time.Duration, failed error) {
 	var stop atomic.Bool
 	time.AfterFunc(d, func() { stop.Store(true) })
@@ -79,7 +79,7 @@ func runCallers(n int, d time.Duration, do func() error) (took []time.Duration, 
 	var all sync.WaitGroup
 	for i := range n {
 		all.Go(func() {
-			for !stop.Load() {
+			for len(each[i]) == 0 || !stop.Load() {
 				began := time.Now()
 				if err := do(); err != nil {
 					errs[i] = err

@@ -63,7 +63,7 @@ func meshIsolation(ctx context.Context, d time.Duration) ([]Row, error) {
 
 // timePings sends sequential pings, one millisecond apart, for d. It returns the sorted latencies.
 func timePings(d time.Duration, ping func() error) (took []time.Duration, err error) {
-	for end := time.Now().Add(d); time.Now().Before(end); {
+	for end := time.Now().Add(d); len(took) == 0 || time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 		began := time.Now()
 		if err := ping(); err != nil {
