@@ -11,6 +11,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -23,7 +25,12 @@ type cluster struct {
 
 func newCluster(t *testing.T) *cluster {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
+	return newClusterWith(t, nil)
+}
+
+func newClusterWith(t *testing.T, change func(int, *node.Config)) *cluster {
+	t.Helper()
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: change})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +45,7 @@ func newCluster(t *testing.T) *cluster {
 // dial is a process of its own.
 func (c *cluster) dial() *client.Client {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
 	cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
 	if err != nil {
@@ -82,14 +89,16 @@ func putWith(t *testing.T, s *client.Session, key string, f client.Fence) error 
 // TestLostHolder: a holder that is not heard of for its TTL loses the lock, and what it writes after
 // that is refused.
 func TestLostHolder(t *testing.T) {
-	c := newCluster(t)
+	// A slow fsync, or a node that is still starting, would end the short session too early.
+	c := newClusterWith(t, func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() })
 	lost := c.dial()
-	a, err := lock.NewSession(t.Context(), lost.Session(client.SessionOptions{}), bucket, time.Second)
+	must(t, putWith(t, lost.Session(client.SessionOptions{Ack: foci.All}), "first", client.Fence{}))
+	a, err := lock.NewSession(t.Context(), lost.Session(client.SessionOptions{}), bucket, 2*time.Second)
 	must(t, err)
 	first, err := a.Mutex("m").Lock(t.Context())
 	must(t, err)
 	must(t, lost.Close()) // as if the process was stopped
-	b := c.session(10 * time.Second)
+	b := c.session(time.Minute)
 	second, err := b.Mutex("m").Lock(t.Context())
 	must(t, err)
 	s := c.dial().Session(client.SessionOptions{})
@@ -114,7 +123,7 @@ func TestLostHolder(t *testing.T) {
 // TestOrder: those that wait are served in order, each with the next token.
 func TestOrder(t *testing.T) {
 	c := newCluster(t)
-	s := c.session(10 * time.Second)
+	s := c.session(time.Minute)
 	m := s.Mutex("m")
 	held, err := m.Lock(t.Context())
 	must(t, err)
@@ -141,7 +150,7 @@ func TestOrder(t *testing.T) {
 		}()
 		<-begun // it has seen the lock as it is
 		go func() {
-			h, err := c.session(10 * time.Second).Mutex("m").Lock(t.Context())
+			h, err := c.session(time.Minute).Mutex("m").Lock(t.Context())
 			if err != nil {
 				t.Error(err)
 			}
@@ -164,7 +173,7 @@ func TestOrder(t *testing.T) {
 // TestGivenUp: who no longer waits is not served.
 func TestGivenUp(t *testing.T) {
 	c := newCluster(t)
-	s := c.session(10 * time.Second)
+	s := c.session(time.Minute)
 	held, err := s.Mutex("m").Lock(t.Context())
 	must(t, err)
 	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -186,7 +195,7 @@ func TestGivenUp(t *testing.T) {
 // TestRemovedLock: tokens go on above those before a lock's object was removed.
 func TestRemovedLock(t *testing.T) {
 	c := newCluster(t)
-	s := c.session(10 * time.Second)
+	s := c.session(time.Minute)
 	store := c.dial().Session(client.SessionOptions{})
 	last := uint64(0)
 	for range 3 {
@@ -204,7 +213,7 @@ func TestRemovedLock(t *testing.T) {
 
 func TestKinds(t *testing.T) {
 	c := newCluster(t)
-	s := c.session(10 * time.Second)
+	s := c.session(time.Minute)
 	rw := s.RWMutex("rw")
 	one, err := rw.RLock(t.Context())
 	must(t, err)

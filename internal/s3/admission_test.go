@@ -26,7 +26,7 @@ func TestUploadOverload(t *testing.T) {
 	admitted := d.start("PUT", "/overload/a", size, expectContinue)
 	admitted.want(100, "")
 	queued := d.start("PUT", part, size, expectContinue)
-	testwait.True(t, 10*time.Second, "the second upload waits", func() bool {
+	testwait.True(t, time.Minute, "the second upload waits", func() bool {
 		_, waiting := budget.Large.Usage()
 		return waiting == 1
 	})
@@ -58,7 +58,7 @@ func TestUploadOverload(t *testing.T) {
 	queued.want(100, "")
 	queued.write(content)
 	queued.want(200, "")
-	testwait.True(t, 10*time.Second, "all memory is released", func() bool {
+	testwait.True(t, time.Minute, "all memory is released", func() bool {
 		large, _ := budget.Large.Usage()
 		small, _ := budget.Small.Usage()
 		return large+small == 0

@@ -237,6 +237,7 @@ func TestLockChangesAreAudited(t *testing.T) {
 	d.want(d.do("PUT", version+"&legal-hold", holdXML("OFF")), 200, "")
 	d.want(d.do("DELETE", version, ""), 403, isLocked)
 	d.want(d.do("DELETE", version, "", bypass), 204, "")
+	d.check(d.s.Close()) // A change is logged after its response.
 	log.Close()
 	for file, wants := range map[string][]string{
 		"changes.log": {

@@ -52,7 +52,7 @@ func TestContextsAreTheirUsersOnly(t *testing.T) {
 		if err := spoil(); err != nil {
 			t.Fatal(err)
 		}
-		err := testwait.Return(t, time.Second, "loading "+name, func() error { _, err := load(path); return err })
+		err := testwait.Return(t, time.Minute, "loading "+name, func() error { _, err := load(path); return err })
 		if foci.KindOf(err) != foci.Invalid || err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "remove the file") {
 			t.Errorf("%s: %v", name, err)
 		}

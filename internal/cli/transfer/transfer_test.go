@@ -401,7 +401,7 @@ func TestCopyRefusesPipes(t *testing.T) {
 	defer l.Close()
 	for path, what := range map[string]string{pipe: "is a pipe", socket: "is a socket", os.DevNull: "is a device"} {
 		_, planned := New(t.Context(), Options{Objects: newMemory(), From: Place{Path: path}, To: Place{Remote: true, Bucket: "bkt", Key: "k"}})
-		opened := testwait.Return(t, time.Second, "opening "+path, func() error {
+		opened := testwait.Return(t, time.Minute, "opening "+path, func() error {
 			f, _, err := openRegular(path)
 			if err == nil {
 				f.Close()

@@ -43,6 +43,12 @@ type fixture struct {
 
 func mountBucket(t *testing.T, nodes int, o Options) *fixture {
 	t.Helper()
+	return mountWithTimeout(t, nodes, o, patience)
+}
+
+// mountWithTimeout is like mountBucket. The mount repeats an operation after the given timeout.
+func mountWithTimeout(t *testing.T, nodes int, o Options, timeout time.Duration) *fixture {
+	t.Helper()
 	dev, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
 		t.Skipf("this test needs FUSE: %v", err)
@@ -56,7 +62,7 @@ func mountBucket(t *testing.T, nodes int, o Options) *fixture {
 	f.check(err)
 	t.Cleanup(func() { f.check(f.client.Close()) })
 	f.session = f.client.Session(client.SessionOptions{})
-	f.Mounted, err = Mount(f.session.With(client.SessionOptions{Timeout: 300 * time.Millisecond}), bucket, f.dir, o)
+	f.Mounted, err = Mount(f.session.With(client.SessionOptions{Timeout: timeout}), bucket, f.dir, o)
 	f.check(err)
 	t.Cleanup(func() {
 		// MNT_FORCE also ends the copies of the mount that the namespaces of other tests may hold.
@@ -303,7 +309,7 @@ func TestReadAheadIsBounded(t *testing.T) {
 }
 
 func TestCallsWaitForAQuorum(t *testing.T) {
-	f := mountBucket(t, 3, Options{AttrTimeout: -1})
+	f := mountWithTimeout(t, 3, Options{AttrTimeout: -1}, 300*time.Millisecond)
 	want := randomBytes(4, 1<<20)
 	f.put("video", want)
 	r, err := os.Open(f.path("video"))
