@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -43,7 +42,7 @@ func putAtOnce(t *testing.T, c *cluster, key string) []client.VersionID {
 	t.Helper()
 	writers, ids := make([]*client.Session, 32), make([]client.VersionID, 32)
 	for i := range writers {
-		writers[i] = c.dial(client.SessionOptions{Timeout: time.Minute})
+		writers[i] = c.dial(client.SessionOptions{Timeout: patience})
 	}
 	var eg errgroup.Group
 	for i, w := range writers {
