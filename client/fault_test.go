@@ -68,14 +68,7 @@ func TestDiskFails(t *testing.T) {
 					t.Errorf("%d: got %q", i, got)
 				}
 			}
-			// The puts have not waited for the broken node.
-			testwait.Until(t, patience, "the broken disk is reported", func() error {
-				nodes, err := conn.Nodes(t.Context())
-				if err == nil && (!nodes[1].Up || nodes[1].Node.Backends[0].ReadOnly == "") {
-					err = fmt.Errorf("the node's status is %+v", nodes[1])
-				}
-				return err
-			})
+			awaitReadOnly(t, conn, 1) // The puts have not waited for the broken node.
 			all := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 			if _, err := all.With(client.SessionOptions{Timeout: 3 * time.Second}).Put(t.Context(), name("all"), strings.NewReader("x"), 1, client.PutOptions{}); err == nil {
 				t.Error("a put was acknowledged by all, one of which cannot write")
@@ -86,6 +79,18 @@ func TestDiskFails(t *testing.T) {
 			put(t, all, "all", []byte("again"))
 		})
 	}
+}
+
+// awaitReadOnly waits until node i is up and reports that its backend accepts no writes.
+func awaitReadOnly(t *testing.T, conn *client.Client, i int) {
+	t.Helper()
+	testwait.Until(t, patience, "the broken disk is reported", func() error {
+		nodes, err := conn.Nodes(t.Context())
+		if err == nil && (!nodes[i].Up || nodes[i].Node.Backends[0].ReadOnly == "") {
+			err = fmt.Errorf("the node's status is %+v", nodes[i])
+		}
+		return err
+	})
 }
 
 // segments are the files that hold a node's records.
