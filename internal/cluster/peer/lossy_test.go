@@ -32,9 +32,9 @@ func TestSecondDial(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	p, err := New(Config{Layout: new(layout.Holder), Seeds: []route.Remote{seed}, Mesh: mesh.Config{
-		Role: foci.RoleTransport,
+		Role:   foci.RoleTransport,
+		Timing: mesh.Timing{Handshake: time.Hour}, // the first dial does not fail during the test
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			if dials.Add(1) == 1 {
 				return stuck, nil
@@ -46,13 +46,10 @@ func TestSecondDial(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	testwait.Until(t, 10*time.Second, "a link", func() error {
+	testwait.Until(t, 20*time.Second, "a link", func() error {
 		if l := p.mesh.Peer(foci.NodeID{1}); l == nil || !l.Up() {
 			return foci.Unreachable
 		}
 		return nil
 	})
-	if took := time.Since(began); took > 4*time.Second {
-		t.Errorf("the link took %v: the first dial fails after 5 s", took)
-	}
 }

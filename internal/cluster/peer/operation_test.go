@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -40,24 +41,26 @@ func TestWriteEnds(t *testing.T) {
 }
 
 func TestDeadline(t *testing.T) {
-	for _, c := range []struct {
-		silent wire.Method
-		want   foci.Kind
-	}{{wire.MethodQuery, foci.NoQuorum}, {wire.MethodStore, foci.OutcomeUnknown}} {
-		var held sync.Map
-		rs := newReplicas(t, 3, silent(c.silent, &held))
-		p := rs.connect(nil)
-		began := time.Now()
-		r := write(t, p, "k", []byte("content"), 200*time.Millisecond, nil)
-		if err := r.result(t); !errors.Is(err, c.want) || time.Since(began) < 200*time.Millisecond {
-			t.Errorf("silent to %d: %v after %v", c.silent, err, time.Since(began))
+	conntest.InBubble(t, func(t *testing.T) {
+		for _, c := range []struct {
+			silent wire.Method
+			want   foci.Kind
+		}{{wire.MethodQuery, foci.NoQuorum}, {wire.MethodStore, foci.OutcomeUnknown}} {
+			var held sync.Map
+			rs := newPipedReplicas(t, 3, silent(c.silent, &held))
+			p := rs.connect(nil)
+			began := time.Now()
+			r := write(t, p, "k", []byte("content"), 200*time.Millisecond, nil)
+			if err := r.result(t); !errors.Is(err, c.want) || time.Since(began) < 200*time.Millisecond {
+				t.Errorf("silent to %d: %v after %v", c.silent, err, time.Since(began))
+			}
+			wait(t, "idle", r.idle)
+			if n := len(p.Txns().Pending); n > 0 {
+				t.Errorf("%d legs are pending", n)
+			}
+			held.Range(func(in, _ any) bool { in.(*mesh.Incoming).Fail(foci.Errorf(foci.Busy, "late")); return true })
 		}
-		wait(t, "idle", r.idle)
-		if n := len(p.Txns().Pending); n > 0 {
-			t.Errorf("%d legs are pending", n)
-		}
-		held.Range(func(in, _ any) bool { in.(*mesh.Incoming).Fail(foci.Errorf(foci.Busy, "late")); return true })
-	}
+	})
 }
 
 func TestGiveUp(t *testing.T) {
@@ -173,31 +176,33 @@ func TestCloseWhileRunning(t *testing.T) {
 // TestCloseLetsLegsEnd: a write that was acknowledged by two of three still
 // reaches the third when its client leaves.
 func TestCloseLetsLegsEnd(t *testing.T) {
-	var rs *replicas
-	rs = newReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
-		if in.Method == wire.MethodStore && r == 2 {
-			time.AfterFunc(300*time.Millisecond, func() { rs.store(in) })
-			return true
+	conntest.InBubble(t, func(t *testing.T) {
+		var rs *replicas
+		rs = newPipedReplicas(t, 3, func(r int, in *mesh.Incoming) bool {
+			if in.Method == wire.MethodStore && r == 2 {
+				time.AfterFunc(300*time.Millisecond, func() { rs.store(in) })
+				return true
+			}
+			return false
+		})
+		p := rs.connect(nil)
+		for i := range 3 { // more than one, so that an earlier quiet moment does not count
+			r := write(t, p, fmt.Sprint(i), []byte("content"), 10*time.Second, nil)
+			if err := r.result(t); err != nil {
+				t.Fatal(err)
+			}
+			if i < 2 {
+				wait(t, "idle", r.idle)
+				continue
+			}
+			if err := p.Close(); err != nil {
+				t.Fatal(err)
+			}
+			if v, _ := r.w.Result(); rs.stored[v] != 3 {
+				t.Errorf("%d replicas have it, want 3", rs.stored[v])
+			}
 		}
-		return false
 	})
-	p := rs.connect(nil)
-	for i := range 3 { // more than one, so that an earlier quiet moment does not count
-		r := write(t, p, fmt.Sprint(i), []byte("content"), 10*time.Second, nil)
-		if err := r.result(t); err != nil {
-			t.Fatal(err)
-		}
-		if i < 2 {
-			wait(t, "idle", r.idle)
-			continue
-		}
-		if err := p.Close(); err != nil {
-			t.Fatal(err)
-		}
-		if v, _ := r.w.Result(); rs.stored[v] != 3 {
-			t.Errorf("%d replicas have it, want 3", rs.stored[v])
-		}
-	}
 }
 
 // TestStaleLayout: replicas that work by a newer layout give it, and the

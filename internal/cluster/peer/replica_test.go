@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -32,6 +33,7 @@ type replicas struct {
 	layout atomic.Pointer[layout.Layout]
 	meshes []*mesh.Mesh
 	addrs  []string
+	dial   func(ctx context.Context, network, addr string) (net.Conn, error) // nil = TCP
 
 	// serve answers instead of the replica when it returns true. It may be nil.
 	serve  func(r int, in *mesh.Incoming) bool
@@ -44,9 +46,24 @@ type replicas struct {
 
 func newReplicas(t testing.TB, n int, serve func(r int, in *mesh.Incoming) bool) *replicas {
 	t.Helper()
+	rs := planReplicas(t, n, testports.Reserve(t, n), serve)
+	rs.meshes = make([]*mesh.Mesh, n)
+	for i := range n {
+		rs.start(i)
+	}
+	t.Cleanup(func() {
+		for i := range n {
+			rs.stop(i)
+		}
+	})
+	return rs
+}
+
+// planReplicas creates the layout of n replicas with consecutive ports. It starts nothing.
+func planReplicas(t testing.TB, n, port int, serve func(r int, in *mesh.Incoming) bool) *replicas {
+	t.Helper()
 	rs := &replicas{t: t, serve: serve, counts: map[wire.Method]int{}, stored: map[foci.Version]int{}}
 	p := &layout.Plan{Cluster: "test"}
-	port := testports.Reserve(t, n)
 	for i := range n {
 		rs.addrs = append(rs.addrs, fmt.Sprintf("127.0.0.1:%d", port+i))
 		a, err := route.ParseAddress(rs.addrs[i] + ":2-0")
@@ -60,15 +77,6 @@ func newReplicas(t testing.TB, n int, serve func(r int, in *mesh.Incoming) bool)
 		t.Fatal(err)
 	}
 	rs.layout.Store(l)
-	rs.meshes = make([]*mesh.Mesh, n)
-	for i := range n {
-		rs.start(i)
-	}
-	t.Cleanup(func() {
-		for i := range n {
-			rs.stop(i)
-		}
-	})
 	return rs
 }
 
@@ -186,7 +194,7 @@ func (rs *replicas) connect(change func(*peer.Config)) *peer.Peer {
 
 func (rs *replicas) join(change func(*peer.Config)) *peer.Peer {
 	rs.t.Helper()
-	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport}, Layout: new(layout.Holder)}
+	cfg := peer.Config{Mesh: mesh.Config{Role: foci.RoleTransport, Dial: rs.dial}, Layout: new(layout.Holder)}
 	for _, a := range rs.addrs {
 		cfg.Seeds = append(cfg.Seeds, remote(rs.t, a))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -37,14 +38,12 @@ func (c slowConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// slowly slows down the connections to piped replicas, and sets a short stall time.
 func slowly(c *peer.Config) {
 	c.Stall = 250 * time.Millisecond
+	dial := c.Mesh.Dial
 	c.Mesh.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		if err == nil {
-			// The kernel must not take at once what is to leave slowly.
-			err = conn.(*net.TCPConn).SetWriteBuffer(slowPiece)
-		}
+		conn, err := dial(ctx, network, addr)
 		return slowConn{conn}, err
 	}
 }
@@ -52,78 +51,84 @@ func slowly(c *peer.Config) {
 // TestSlowBodyIsSentOnce: a body that takes far longer to leave than the stall
 // time is neither asked about nor sent again as long as it moves.
 func TestSlowBodyIsSentOnce(t *testing.T) {
-	rs := newReplicas(t, 1, nil)
-	p := rs.connect(slowly)
-	began := time.Now()
-	r := write(t, p, "k", make([]byte, 3<<20), 30*time.Second, nil)
-	if err := r.result(t); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(began); took < 4*250*time.Millisecond {
-		t.Fatalf("it took %v: not slow enough to say anything", took)
-	}
-	if n, have := rs.count(wire.MethodStore), rs.count(wire.MethodHave); n != 1 || have != 0 {
-		t.Errorf("it was sent %d times and asked about %d times", n, have)
-	}
+	conntest.InBubble(t, func(t *testing.T) {
+		rs := newPipedReplicas(t, 1, nil)
+		p := rs.connect(slowly)
+		began := time.Now()
+		r := write(t, p, "k", make([]byte, 3<<20), 30*time.Second, nil)
+		if err := r.result(t); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took < 4*250*time.Millisecond {
+			t.Fatalf("it took %v: not slow enough to say anything", took)
+		}
+		if n, have := rs.count(wire.MethodStore), rs.count(wire.MethodHave); n != 1 || have != 0 {
+			t.Errorf("it was sent %d times and asked about %d times", n, have)
+		}
+	})
 }
 
 // TestSlowAnswerIsAskedForOnce is the same for a body that comes.
 func TestSlowAnswerIsAskedForOnce(t *testing.T) {
-	body := make([]byte, 3<<20)
-	entry := record.Entry{Op: record.OpChunk, Version: foci.Version{Time: 5, Nonce: 5}, Size: uint64(len(body)), Length: uint32(len(body))}
-	entry.Hash = record.ContentHash(entry.Op, false, nil, body)
-	rs := newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
-		if in.Method != wire.MethodFetch {
-			return false
+	conntest.InBubble(t, func(t *testing.T) {
+		body := make([]byte, 3<<20)
+		entry := record.Entry{Op: record.OpChunk, Version: foci.Version{Time: 5, Nonce: 5}, Size: uint64(len(body)), Length: uint32(len(body))}
+		entry.Hash = record.ContentHash(entry.Op, false, nil, body)
+		rs := newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+			if in.Method != wire.MethodFetch {
+				return false
+			}
+			r := wire.FetchReply{Epoch: 1, Entries: []wire.FetchedEntry{{Entry: entry, Bytes: entry.Length}}}
+			in.Reply(r.Append(nil), body)
+			return true
+		})
+		p := rs.connect(slowly)
+		began := time.Now()
+		f := &wire.Fetch{Target: wire.Target{Epoch: 1, Group: 1}, From: entry.Version, MaxBytes: uint32(len(body))}
+		_, got, err := p.Call(t.Context(), f, foci.Bulk, p.Now()+30*time.Second)
+		if err != nil || len(got) != len(body) {
+			t.Fatalf("%d bytes, %v", len(got), err)
 		}
-		r := wire.FetchReply{Epoch: 1, Entries: []wire.FetchedEntry{{Entry: entry, Bytes: entry.Length}}}
-		in.Reply(r.Append(nil), body)
-		return true
+		if took := time.Since(began); took < 4*250*time.Millisecond {
+			t.Fatalf("it took %v: not slow enough to say anything", took)
+		}
+		if n := rs.count(wire.MethodFetch); n != 1 {
+			t.Errorf("it was asked for %d times", n)
+		}
 	})
-	p := rs.connect(slowly)
-	began := time.Now()
-	f := &wire.Fetch{Target: wire.Target{Epoch: 1, Group: 1}, From: entry.Version, MaxBytes: uint32(len(body))}
-	_, got, err := p.Call(t.Context(), f, foci.Bulk, p.Now()+30*time.Second)
-	if err != nil || len(got) != len(body) {
-		t.Fatalf("%d bytes, %v", len(got), err)
-	}
-	if took := time.Since(began); took < 4*250*time.Millisecond {
-		t.Fatalf("it took %v: not slow enough to say anything", took)
-	}
-	if n := rs.count(wire.MethodFetch); n != 1 {
-		t.Errorf("it was asked for %d times", n)
-	}
 }
 
 // TestStalledBodyIsAskedAbout: one that has left and is not answered is asked
 // about, and not sent again while it is being stored.
 func TestStalledBodyIsAskedAbout(t *testing.T) {
-	var rs *replicas
-	asked := make(chan struct{})
-	rs = newReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
-		switch in.Method {
-		case wire.MethodStore:
-			go func() {
-				<-asked // a slow disk
-				rs.store(in)
-			}()
-			return true
-		case wire.MethodHave:
-			r := wire.HaveReply{Epoch: 1, State: wire.HaveInProgress}
-			in.Reply(r.Append(nil), nil)
-			if rs.count(wire.MethodHave) == 3 {
-				close(asked)
+	conntest.InBubble(t, func(t *testing.T) {
+		var rs *replicas
+		asked := make(chan struct{})
+		rs = newPipedReplicas(t, 1, func(_ int, in *mesh.Incoming) bool {
+			switch in.Method {
+			case wire.MethodStore:
+				go func() {
+					<-asked // a slow disk
+					rs.store(in)
+				}()
+				return true
+			case wire.MethodHave:
+				r := wire.HaveReply{Epoch: 1, State: wire.HaveInProgress}
+				in.Reply(r.Append(nil), nil)
+				if rs.count(wire.MethodHave) == 3 {
+					close(asked)
+				}
+				return true
 			}
-			return true
+			return false
+		})
+		p := rs.connect(func(c *peer.Config) { c.Stall = 20 * time.Millisecond })
+		r := write(t, p, "k", make([]byte, 1<<20), 30*time.Second, nil)
+		if err := r.result(t); err != nil {
+			t.Fatal(err)
 		}
-		return false
+		if n := rs.count(wire.MethodStore); n != 1 {
+			t.Errorf("it was sent %d times", n)
+		}
 	})
-	p := rs.connect(func(c *peer.Config) { c.Stall = 20 * time.Millisecond })
-	r := write(t, p, "k", make([]byte, 1<<20), 30*time.Second, nil)
-	if err := r.result(t); err != nil {
-		t.Fatal(err)
-	}
-	if n := rs.count(wire.MethodStore); n != 1 {
-		t.Errorf("it was sent %d times", n)
-	}
 }
