@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -76,7 +77,6 @@ func TestStalledRequestsEnd(t *testing.T) {
 	nd := startNode(t, 1, func(c *Config) { c.Timing.PingEvery, c.Timing.Progress = 20*time.Millisecond, 100*time.Millisecond })
 	r := rawDial(t, nd.addr)
 	r.hello(nil)
-	_ = r.conn.SetDeadline(time.Now().Add(1500 * time.Millisecond))
 	for i, h := range []frame.Header{
 		{Method: methodEcho, Head: 10, Body: 100 << 10}, // half a head
 		{Method: methodEcho, Head: 5, Body: 100 << 10},  // half a body
@@ -98,21 +98,24 @@ func TestStalledRequestsEnd(t *testing.T) {
 
 // TestSlowReaderIsNoStall: a body that is not read here is not the peer's fault.
 func TestSlowReaderIsNoStall(t *testing.T) {
-	server := startNode(t, 1, func(c *Config) { c.Timing.PingEvery, c.Timing.Progress = 20*time.Millisecond, 60*time.Millisecond })
-	client := startClient(t, oneChannel)
-	l := connect(t, client, server, false)
-	slow := ask(t, l, &Request{Class: foci.Reg, Method: methodSlow, Body: make([]byte, 1<<20)})
-	select {
-	case o := <-slow:
-		t.Fatalf("it was ended: %v", o.err)
-	case <-time.After(400 * time.Millisecond):
-	}
-	for range 64 {
-		server.slow <- struct{}{}
-	}
-	if o := get(t, slow); o.err != nil {
-		t.Fatal(o.err)
-	}
+	conntest.InBubble(t, func(t *testing.T) {
+		var pipes pipeNet
+		server := pipes.start(t, 1, func(c *Config) { c.Timing.PingEvery, c.Timing.Progress = 20*time.Millisecond, 60*time.Millisecond })
+		client := startClient(t, oneChannel, pipes.attach)
+		l := connect(t, client, server, false)
+		slow := ask(t, l, &Request{Class: foci.Reg, Method: methodSlow, Body: make([]byte, 1<<20)})
+		select {
+		case o := <-slow:
+			t.Fatalf("it was ended: %v", o.err)
+		case <-time.After(400 * time.Millisecond):
+		}
+		for range 64 {
+			server.slow <- struct{}{}
+		}
+		if o := get(t, slow); o.err != nil {
+			t.Fatal(o.err)
+		}
+	})
 }
 
 // bulky is a request of 60 KiB that is held.

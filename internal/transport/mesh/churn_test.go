@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // heard is what OnPeer said last of each peer.
@@ -37,7 +38,7 @@ func TestChurn(t *testing.T) {
 	client := startClient(t, func(cfg *Config) { cfg.Dial, cfg.Observer = c.dial, PeerFunc(h.note) })
 	servers := make([]*node, peers)
 	for i := range servers {
-		servers[i] = startNode(t, byte(i+1))
+		servers[i] = startNode(t, byte(i+1), func(cfg *Config) { cfg.Listen[0].Addr = testports.Addr(t) })
 	}
 	for round := range rounds {
 		churn(t, client, servers, &c)

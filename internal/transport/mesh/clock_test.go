@@ -15,8 +15,8 @@ func TestClockOffset(t *testing.T) {
 		nd := startNode(t, 1, often, func(c *Config) { c.Now = func() int64 { return time.Now().Add(off).UnixNano() } })
 		cl := startClient(t, often)
 		l := connect(t, cl, nd, true)
-		waitFor(t, "the clock is known", func() bool { _, known := l.ClockOffset(); return known })
-		o, _ := l.ClockOffset()
+		o, known := l.ClockOffset()
+		waitFor(t, "the clock is known", func() bool { o, known = l.ClockOffset(); return known })
 		if d := (o.By - off).Abs(); d > o.Bound+time.Millisecond || o.Bound <= 0 || o.Bound > 2*time.Second {
 			t.Errorf("a clock that is %v off is measured as %v", off, o)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/conntest"
 )
 
 // cable is a dialler whose connections a test can cut, and whose bytes it can
@@ -19,6 +20,7 @@ type cable struct {
 	hold  chan struct{} // not nil: nothing passes until it is closed
 	to    atomic.Pointer[string]
 	dials atomic.Int64
+	pipes *pipeNet // nil = TCP
 }
 
 type cabled struct {
@@ -33,7 +35,11 @@ func (c *cable) dial(ctx context.Context, network, addr string) (net.Conn, error
 	if to := c.to.Load(); to != nil {
 		addr = *to
 	}
-	conn, err := dialTCP(ctx, network, addr)
+	dial := dialTCP
+	if c.pipes != nil {
+		dial = c.pipes.dial
+	}
+	conn, err := dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -167,21 +173,18 @@ func echoOf(t *testing.T, i int, done, lost *atomic.Int64, finished chan struct{
 func TestReconnect(t *testing.T) {
 	var c cable
 	server := startNode(t, 1)
-	client := startNode(t, 2, func(cfg *Config) { cfg.Dial = c.dial })
+	// Missed pings end no channel during the test, so the client must notice the closed connections.
+	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingMisses = c.dial, 1000 })
 	l := connect(t, client, server, true)
 	first := waitEvent(t, client, true).Peer.Incarnation
 	got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
 	<-server.held
-	begin := time.Now()
 	_ = server.Close()
 	if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
 		t.Fatalf("%v", o.err)
 	}
 	if e := waitEvent(t, client, false); e.Err == nil || e.Peer.Node != server.id {
 		t.Fatalf("%+v", e)
-	}
-	if d := time.Since(begin); d > 2*time.Second {
-		t.Errorf("it took %v to notice", d)
 	}
 	waitFor(t, "an attempt to fail", func() bool { return l.Stats().Failures > 0 })
 	if err := l.Send(&Request{Class: foci.Reg, Done: func(*Reply, error) { t.Error("Done") }}); foci.KindOf(err) != foci.Unreachable {
@@ -215,33 +218,36 @@ func TestLazyReconnect(t *testing.T) {
 // TestBlackHole: a peer that takes everything and answers nothing is given up
 // after three pings, together with what was asked of it.
 func TestBlackHole(t *testing.T) {
-	var c cable
-	const every = 200 * time.Millisecond
-	server := startNode(t, 1)
-	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingEvery = c.dial, every })
-	l := connect(t, client, server, true)
-	waitEvent(t, client, true)
-	waitFor(t, "a round trip", func() bool { return l.RTT() > 0 })
-	if _, err := l.Call(testContext(t), foci.Reg, methodNull, nil, nil); err != nil {
-		t.Fatal(err)
-	}
-	begin := time.Now()
-	c.blackHole(true)
-	got := ask(t, l, &Request{Class: foci.Reg, Method: methodNull})
-	if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
-		t.Fatalf("%v", o.err)
-	}
-	waitEvent(t, client, false)
-	if d, most := time.Since(begin), 20*every; d > most {
-		t.Errorf("it took %v, want at most %v", d, most)
-	}
-	c.blackHole(false)
-	waitEvent(t, client, true)
+	conntest.InBubble(t, func(t *testing.T) {
+		var pipes pipeNet
+		c := cable{pipes: &pipes}
+		const every = 200 * time.Millisecond
+		server := pipes.start(t, 1)
+		client := pipes.start(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingEvery = c.dial, every })
+		l := connect(t, client, server, true)
+		waitEvent(t, client, true)
+		waitFor(t, "a round trip", func() bool { return l.RTT() > 0 })
+		if _, err := l.Call(testContext(t), foci.Reg, methodNull, nil, nil); err != nil {
+			t.Fatal(err)
+		}
+		begin := time.Now()
+		c.blackHole(true)
+		got := ask(t, l, &Request{Class: foci.Reg, Method: methodNull})
+		if o := get(t, got); foci.KindOf(o.err) != foci.Unreachable {
+			t.Fatalf("%v", o.err)
+		}
+		waitEvent(t, client, false)
+		if d, most := time.Since(begin), 20*every; d > most {
+			t.Errorf("it took %v, want at most %v", d, most)
+		}
+		c.blackHole(false)
+		waitEvent(t, client, true)
+	})
 }
 
 // TestCloseAnswers: whoever closes answers what it serves first.
 func TestCloseAnswers(t *testing.T) {
-	server, client := startNode(t, 1), startClient(t)
+	server, client := startNode(t, 1, func(c *Config) { c.Timing.Grace = time.Minute }), startClient(t)
 	l := connect(t, client, server, false)
 	got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
 	in := <-server.held

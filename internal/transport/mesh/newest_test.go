@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"bytes"
 	"net"
 	"os"
 	"path/filepath"
@@ -146,7 +145,6 @@ func TestRemovedKeyProvesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := rawConn(t, creds.Certificates().Dial(conn).Conn)
-		defer r.conn.Close()
 		r.send(frame.Header{Type: frame.Hello}, helloOf(func(h *handshake.Hello) {
 			h.Auth, h.Node, h.Incarnation, h.Role = auth.StepTLS, nodeID(2), inc, foci.RoleData
 		}))
@@ -159,14 +157,10 @@ func TestRemovedKeyProvesNothing(t *testing.T) {
 	if err := dial(twoKeys(t, 1), now+23*3_600_000); err != nil {
 		t.Fatal(err)
 	}
-	before := nd.cfg.Auth.Certificates().Digest()
 	put(fresh)
-	waitFor(t, "the key to be removed", func() bool { return !bytes.Equal(nd.cfg.Auth.Certificates().Digest(), before) })
-	judged := time.NewTicker(5 * nd.cfg.Timing.Revalidate) // the next look at what is believed
-	<-judged.C
-	judged.Stop()
-	later.Store(int64(time.Minute) + int64(time.Second))
+	// The node closes this channel after it has stopped trusting the recorded incarnations.
 	waitFor(t, "the thief's channel to be closed", func() bool { return !nd.hasChannel(nodeID(2), now+23*3_600_000) })
+	later.Store(int64(time.Minute) + int64(time.Second))
 	if err := dial(twoKeys(t, 2), now); err != nil {
 		t.Errorf("the true node: %v", err)
 	}

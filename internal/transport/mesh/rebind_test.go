@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/transport/interfaces"
 )
 
@@ -11,7 +12,7 @@ import (
 // channel that it had accepted goes on, and new ones are refused meanwhile.
 func TestListenersFollowInterfaces(t *testing.T) {
 	server := startNode(t, 1, func(c *Config) {
-		c.Listen = []Listener{{Addr: "127.0.0.1:0", Table: 0}, {Addr: "127.0.0.1:0", Table: 1}}
+		c.Listen = []Listener{{Addr: "127.0.0.1:0", Table: 0}, {Addr: testports.Addr(t), Table: 1}}
 	})
 	client := startClient(t)
 	at := server.Addrs()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
@@ -156,88 +157,88 @@ func TestLinkedLosesAll(t *testing.T) {
 
 // TestStates: a peer that is killed is suspected within 100 ms, and then down.
 func TestStates(t *testing.T) {
-	server, client := startNode(t, 1), startNode(t, 2)
-	l := connect(t, client, server, true)
-	if e := <-client.events; e.State != link.Up {
-		t.Fatalf("%+v", e)
-	}
-	waitFor(t, "ping and state", func() bool { // no dial is under way then
-		return openOf(l, foci.Ping) == 1 && l.open[foci.State].Load() != nil && openOf(l, foci.State) == 1
+	conntest.InBubble(t, func(t *testing.T) {
+		var pipes pipeNet
+		server, client := pipes.start(t, 1), pipes.start(t, 2)
+		l := connect(t, client, server, true)
+		if e := <-client.events; e.State != link.Up {
+			t.Fatalf("%+v", e)
+		}
+		waitFor(t, "ping and state", func() bool { // no dial is under way then
+			return openOf(l, foci.Ping) == 1 && l.open[foci.State].Load() != nil && openOf(l, foci.State) == 1
+		})
+		began := time.Now()
+		pipes.unlisten(server.addr)
+		for _, ch := range server.accepted() {
+			_ = ch.Conn.Close()
+		}
+		if e := <-client.events; e.State != link.Suspect || e.Err == nil || e.Up {
+			t.Fatalf("%+v", e)
+		}
+		if d := time.Since(began); d > 100*time.Millisecond {
+			t.Errorf("it took %v to suspect it", d)
+		}
+		if e := <-client.events; e.State != link.Down || e.Err == nil {
+			t.Fatalf("%+v", e)
+		}
+		if d := time.Since(began); d > 2*time.Second {
+			t.Errorf("it took %v to give it up", d)
+		}
+		if l.State() != link.Down || l.Stats().OneWay {
+			t.Errorf("%+v", l.Stats())
+		}
+		// It has a way to us, and that is shown.
+		_ = connect(t, server, client, false)
+		waitFor(t, "one way only", func() bool { return l.Stats().OneWay })
 	})
-	server.mu.Lock()
-	began := time.Now()
-	for _, ln := range server.listeners {
-		_ = ln.Close()
-	}
-	for ch := range server.inbound {
-		_ = ch.Conn.Close()
-	}
-	server.mu.Unlock()
-	if e := <-client.events; e.State != link.Suspect || e.Err == nil || e.Up {
-		t.Fatalf("%+v", e)
-	}
-	if d := time.Since(began); d > 100*time.Millisecond {
-		t.Errorf("it took %v to suspect it", d)
-	}
-	if e := <-client.events; e.State != link.Down || e.Err == nil {
-		t.Fatalf("%+v", e)
-	}
-	if d := time.Since(began); d > 2*time.Second {
-		t.Errorf("it took %v to give it up", d)
-	}
-	if l.State() != link.Down || l.Stats().OneWay {
-		t.Errorf("%+v", l.Stats())
-	}
-	// It has a way to us, and that is shown.
-	_ = connect(t, server, client, false)
-	waitFor(t, "one way only", func() bool { return l.Stats().OneWay })
 }
 
 // TestTwoTables: a peer that is reached by two tables has a ping channel by each
 // and the class that prefers one goes by it. When packets vanish on that table
 // what was on it moves to the other, and the peer stays up.
 func TestTwoTables(t *testing.T) {
-	server := startNode(t, 1, func(cfg *Config) {
-		cfg.Listen = []Listener{{Addr: "127.0.0.1:0", Table: 0}, {Addr: "127.0.0.1:0", Table: 1}}
-	})
-	zero, one := server.Addrs()[0].String(), server.Addrs()[1].String()
-	var by [2]cable
-	client := startNode(t, 2, func(cfg *Config) {
-		cfg.Timing.PingEvery = 100 * time.Millisecond
-		cfg.Timing.Handshake = 200 * time.Millisecond
-		cfg.Classes[foci.Recovery].Tables = foci.TablesInOrder(1, 0)
-		cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr == one {
-				return by[1].dial(ctx, network, addr)
+	conntest.InBubble(t, func(t *testing.T) {
+		var pipes pipeNet
+		server := pipes.start(t, 1)
+		zero, one := server.addr, pipes.listen(server, 1)
+		by := [2]cable{{pipes: &pipes}, {pipes: &pipes}}
+		client := pipes.start(t, 2, func(cfg *Config) {
+			cfg.Timing.PingEvery = 100 * time.Millisecond
+			cfg.Timing.Handshake = 200 * time.Millisecond
+			cfg.Classes[foci.Recovery].Tables = foci.TablesInOrder(1, 0)
+			cfg.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr == one {
+					return by[1].dial(ctx, network, addr)
+				}
+				return by[0].dial(ctx, network, addr)
 			}
-			return by[0].dial(ctx, network, addr)
+		})
+		addrs := at(zero, one)
+		addrs[1].Table = 1
+		l, err := client.AddPeer(Peer{Node: server.id, Addrs: addrs, Eager: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, "a ping channel by each table", func() bool { return openOf(l, foci.Ping) == 2 })
+		held := ask(t, l, &Request{Class: foci.Recovery, Method: methodHold})
+		if in := <-server.held; in.From.Table != 1 {
+			t.Fatalf("it came by table %d", in.From.Table)
+		}
+		by[1].blackHole(true)
+		in := <-server.held // again
+		if in.From.Table != 0 || !l.Up() || l.Stats().Moved != 1 {
+			t.Errorf("it came again by table %d, the peer is %v", in.From.Table, l.State())
+		}
+		in.Reply(nil, nil)
+		if o := get(t, held); o.err != nil {
+			t.Fatal(o.err)
+		}
+		by[1].blackHole(false)
+		waitFor(t, "the second table again", func() bool { return openOf(l, foci.Ping) == 2 })
+		for len(client.events) > 0 {
+			if e := <-client.events; !e.Up {
+				t.Errorf("%+v", e)
+			}
 		}
 	})
-	addrs := at(zero, one)
-	addrs[1].Table = 1
-	l, err := client.AddPeer(Peer{Node: server.id, Addrs: addrs, Eager: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "a ping channel by each table", func() bool { return openOf(l, foci.Ping) == 2 })
-	held := ask(t, l, &Request{Class: foci.Recovery, Method: methodHold})
-	if in := <-server.held; in.From.Table != 1 {
-		t.Fatalf("it came by table %d", in.From.Table)
-	}
-	by[1].blackHole(true)
-	in := <-server.held // again
-	if in.From.Table != 0 || !l.Up() || l.Stats().Moved != 1 {
-		t.Errorf("it came again by table %d, the peer is %v", in.From.Table, l.State())
-	}
-	in.Reply(nil, nil)
-	if o := get(t, held); o.err != nil {
-		t.Fatal(o.err)
-	}
-	by[1].blackHole(false)
-	waitFor(t, "the second table again", func() bool { return openOf(l, foci.Ping) == 2 })
-	for len(client.events) > 0 {
-		if e := <-client.events; !e.Up {
-			t.Errorf("%+v", e)
-		}
-	}
 }
