@@ -230,26 +230,38 @@ func (n *node) next() *layout.Layout {
 // change changes the layout from a node until it has succeeded, and returns the epoch.
 func (c *cluster) change(n *node) foci.Epoch {
 	c.Helper()
-	var next *layout.Layout
+	return c.commit(n, func(*layout.Layout) {}).Epoch
+}
+
+// commit proposes an edit until it is committed exactly once, and returns the new layout. An election can
+// leave the outcome of a proposal unknown, so commit marks its change in the layout's history.
+func (c *cluster) commit(n *node, edit func(*layout.Layout)) (committed *layout.Layout) {
+	c.Helper()
+	mark, unknown := fmt.Sprint("change ", rand.Uint64()), false
 	testwait.Until(c, long, "a change of the layout", func() error {
-		next = n.next()
-		return n.k.Propose(context.Background(), next.Epoch-1, next)
+		committed = n.layout.Load().Clone()
+		if unknown && slices.ContainsFunc(committed.History, func(e layout.Event) bool { return e.Why == mark }) {
+			return nil
+		}
+		committed.Epoch++
+		committed.Record(time.Now(), mark)
+		edit(committed)
+		err := n.k.Propose(context.Background(), committed.Epoch-1, committed)
+		unknown = unknown || foci.KindOf(err) == foci.OutcomeUnknown
+		return err
 	})
-	return next.Epoch
+	return committed
 }
 
 // move commits a layout that makes some nodes the keepers,
 // and spreads it.
 func (c *cluster) move(from *node, nodes ...*node) {
 	c.Helper()
-	var next *layout.Layout
-	testwait.Until(c, long, "a change of the keepers", func() error {
-		next = from.next()
-		next.Keepers = nil
+	next := c.commit(from, func(l *layout.Layout) {
+		l.Keepers = nil
 		for _, n := range nodes {
-			next.Keepers = append(next.Keepers, n.id)
+			l.Keepers = append(l.Keepers, n.id)
 		}
-		return from.k.Propose(context.Background(), next.Epoch-1, next)
 	})
 	for _, n := range c.nodes {
 		n.layout.Adopt(snapshotOf(c, next))

@@ -31,10 +31,13 @@ func TestChangesFromEveryNode(t *testing.T) {
 		if got := c.nodes[0].layout.Epoch(); got != foci.Epoch(size+1) {
 			t.Errorf("%d nodes: epoch %d after %d changes", size, got, size)
 		}
-		s := c.nodes[size-1].k.Status(context.Background())
-		if s.Leader.IsZero() || s.Trouble != "" || s.Index == 0 || len(s.Keepers) != len(c.nodes[0].layout.Load().KeeperIDs()) {
-			t.Errorf("%d nodes: status %+v", size, s)
-		}
+		testwait.Until(t, long, "the status names a leader and all keepers", func() error { // an election may be running
+			s := c.nodes[size-1].k.Status(context.Background())
+			if s.Leader.IsZero() || s.Trouble != "" || s.Index == 0 || len(s.Keepers) != len(c.nodes[0].layout.Load().KeeperIDs()) {
+				return fmt.Errorf("%d nodes: status %+v", size, s)
+			}
+			return nil
+		})
 	}
 }
 
@@ -276,10 +279,16 @@ func TestKeeperCannotLeave(t *testing.T) {
 	c.adopt(c.change(c.nodes[3]), c.nodes[:3]...)
 	next := c.nodes[0].next()
 	next.Nodes, next.Backends = next.Nodes[1:], next.Backends[1:]
-	err := c.nodes[3].k.Propose(context.Background(), next.Epoch-1, next)
-	if foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "still one of the keepers") {
-		t.Errorf("a layout without a keeper's node: %v", err)
-	}
+	testwait.Until(t, long, "a leader refuses a layout without a keeper's node", func() error { // an election may be running
+		err := c.nodes[3].k.Propose(context.Background(), next.Epoch-1, next)
+		if err == nil {
+			t.Fatal("a layout without a keeper's node was committed")
+		}
+		if foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "still one of the keepers") {
+			return err
+		}
+		return nil
+	})
 }
 
 // A keeper whose disk fails is cut off; its node and the other keepers go on.
@@ -308,6 +317,11 @@ func TestDiskFull(t *testing.T) {
 	c := newCluster(t, planned(t, 1))
 	n := c.nodes[0]
 	c.change(n)
+	// If the new leader's own barrier found the disk full, Raft would not even queue the change.
+	testwait.True(t, long, "the leader has committed its barrier", func() bool {
+		s := n.k.server.Load()
+		return s.caughtUpTerm.Load() == s.raft.Load().CurrentTerm()
+	})
 	full := error(syscall.ENOSPC)
 	n.fault.Store(&full)
 	next := n.next()
@@ -316,7 +330,9 @@ func TestDiskFull(t *testing.T) {
 	}
 	n.fault.Store(nil)
 	c.adopt(next.Epoch, n) // it was in the log's queue
-	c.change(n)
+	if err := n.k.Propose(context.Background(), next.Epoch, n.next()); err != nil {
+		t.Errorf("a change after space was freed: %v", err)
+	}
 	n.fault.Store(&full)
 	k, waiting := n.k, n.next()
 	go func() { _ = k.Propose(context.Background(), waiting.Epoch-1, waiting) }()
