@@ -66,6 +66,8 @@ func TestClientTellsNoRoutes(t *testing.T) {
 // questions to other nodes; what a member says does.
 func TestClientEpochsAreIgnored(t *testing.T) {
 	p, _ := watched(t)
+	// A waiter starts no search, but keeps a search running until the test looks for it.
+	p.layouts.add(layoutWaiter{epoch: 99, deadline: time.Hour})
 	ask := questions(t, p, foci.NodeID{})
 	for _, c := range []struct {
 		method wire.Method

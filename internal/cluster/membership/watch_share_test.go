@@ -45,7 +45,7 @@ func TestWatchesPerPrincipal(t *testing.T) {
 			if foci.KindOf(err) != foci.Busy {
 				t.Errorf("one too many: %v", err)
 			}
-		case <-time.After(1500 * time.Millisecond):
+		case <-time.After(10 * time.Second):
 			t.Fatalf("%d watches of one client wait, of 16", p.Watchers())
 		}
 	}

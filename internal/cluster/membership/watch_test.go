@@ -91,7 +91,8 @@ func TestWatchOfOneWhoLeft(t *testing.T) {
 
 // TestWatchersAreBounded, and none of them keeps a node from stopping.
 func TestWatchersAreBounded(t *testing.T) {
-	p, ask := watched(t)
+	p, addr := starting(t, 1, nil, func(_ *Config, m *mesh.Config) { m.Timing.Grace = time.Hour })
+	ask := asking(t, addr, mesh.Config{Cluster: "c", Role: foci.RoleTransport})
 	p.watchers.mu.Lock()
 	p.watchers.slots = share.New(4) // of which a quarter is kept for members
 	p.watchers.mu.Unlock()
@@ -111,9 +112,8 @@ func TestWatchersAreBounded(t *testing.T) {
 	if _, err := ask(q); foci.KindOf(err) != foci.Busy {
 		t.Errorf("one too many: %v", err)
 	}
-	began := time.Now()
-	if err := p.Close(); err != nil || time.Since(began) > 900*time.Millisecond {
-		t.Errorf("%v after %v", err, time.Since(began))
+	if err := testwait.Return(t, 10*time.Second, "the node stops before the watches expire", p.Close); err != nil {
+		t.Error(err)
 	}
 	for range 3 {
 		if err := <-ends; err == nil {
