@@ -25,7 +25,7 @@ func TestOpenWaitsForNoCompaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	late := time.AfterFunc(5*time.Second, merging.Unlock)
+	late := time.AfterFunc(time.Minute, merging.Unlock)
 	again := openTest(t, testOptions(merging.onMerges(fs.Clone(disk.Crash{}))))
 	defer again.Close()
 	defer x.Close()

@@ -22,7 +22,11 @@ func randomID(rng *rand.Rand) (id foci.ID) {
 // TestFilter: every id that was added is found, also after the filter has grown, and
 // of those that were not nearly none.
 func TestFilter(t *testing.T) {
-	const seed, ids = 3, 300_000
+	const seed = 3
+	ids := 300_000
+	if testing.Short() { // the race detector makes the filter very slow
+		ids = firstIDs + 1000
+	}
 	f := newIDFilter(maxFilter)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for range ids {
@@ -111,13 +115,17 @@ func TestFilterHasAllIDs(t *testing.T) {
 			return r.SetObject(&ids[len(ids)-1], foci.Name{}, single(record.OpPut, 1))
 		})
 	}
+	batch, o := 500, testOptions(disk)
+	if testing.Short() { // the race detector makes lookups very slow
+		batch, o.MemTableBytes = batch/8, o.MemTableBytes/8
+	}
 	for range 3 {
-		x := openTest(t, testOptions(disk))
-		for range 500 {
+		x := openTest(t, o)
+		for range batch {
 			add(x)
 		}
 		testwait.True(t, 20*time.Second, "the ids to be collected", func() bool { return x.ids.state.Load().ready })
-		for range 500 {
+		for range batch {
 			add(x)
 		}
 		for i := range ids {

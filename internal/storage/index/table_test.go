@@ -174,20 +174,21 @@ func TestTablesAreBounded(t *testing.T) {
 		ended <- nil
 	}()
 	last, since := int64(-1), time.Now()
-	testwait.True(t, 20*time.Second, "the tables to be full", func() bool {
+	testwait.True(t, 20*time.Second, "the tables to be full, and all committed rows to be found", func() bool {
 		if n := taken.Load(); n != last {
 			last, since = n, time.Now()
 		}
-		return last > 0 && time.Since(since) > 100*time.Millisecond
+		x.mu.RLock()
+		full := x.frozen != nil && x.active.bytes >= x.limit
+		x.mu.RUnlock()
+		// The quiet time only gives a commit that does not wait the chance to exceed the limit.
+		return full && time.Since(since) > 100*time.Millisecond && hints(t, x) == int(last)
 	})
 	x.mu.RLock()
 	bytes := x.active.bytes + x.frozen.bytes
 	x.mu.RUnlock()
 	if most := 2*x.limit + 512; bytes < 2*x.limit || bytes > most {
 		t.Errorf("the tables hold %d bytes, want %d to %d", bytes, 2*x.limit, most)
-	}
-	if n := hints(t, x); n != int(last) {
-		t.Errorf("%d rows are found, want %d", n, last)
 	}
 	g.Unlock()
 	if err := <-ended; err != nil || hints(t, x) != 5000 {
@@ -296,7 +297,8 @@ func TestSpillsWaitForCompaction(t *testing.T) {
 		if n := done.Load(); n != last {
 			last, since = n, time.Now()
 		}
-		return last > 0 && time.Since(since) > 300*time.Millisecond
+		// The quiet time only gives a spill that does not wait the chance to exceed the limit.
+		return time.Since(since) > 300*time.Millisecond && pebbleOf(x).Metrics().Levels[0].Sublevels >= maxSublevels
 	})
 	if n := pebbleOf(x).Metrics().Levels[0].Sublevels; n != maxSublevels {
 		t.Errorf("Pebble has %d tables that are not merged, want %d", n, maxSublevels)

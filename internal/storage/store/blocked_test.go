@@ -81,18 +81,11 @@ func blockedAfter(t *testing.T, fs vfs.FS, records int, prepare func(*Backend)) 
 	o.MaxBatchRecords = 60
 	b = open(t, o)
 	prepare(b)
+	noError(t, b.index.Flush()) // both tables are empty, and no spill is running
 	d.held.Store(true)
-	var sets atomic.Int64
-	stop := make(chan struct{})
-	go fillMemory(b, &sets, stop)
-	last, since := int64(-1), time.Now()
-	testwait.True(t, 20*time.Second, "the index to be full: nothing enters it for a while", func() bool {
-		if n := sets.Load(); n != last {
-			last, since = n, time.Now()
-		}
-		return time.Since(since) > 50*time.Millisecond
-	})
-	close(stop)
+	for table := range byte(2) { // the spill of the first table waits for the disk
+		noError(t, testwait.Return(t, storetest.Patience, "a table of the index is filled", func() error { return fillTable(b, table, o.MemTableBytes) }))
+	}
 	heard = make(chan error, records)
 	for i := range records {
 		b.Put(&wire.Store{Record: small(i)}, func(_ bool, err error) { heard <- err })
@@ -103,16 +96,16 @@ func blockedAfter(t *testing.T, fs vfs.FS, records int, prepare func(*Backend)) 
 	return b, d, heard
 }
 
-// refusedSoon fails unless so many records are refused within a second.
+// refusedSoon fails unless so many records are refused without waiting for the disk.
 func refusedSoon(t *testing.T, heard chan error, records int) {
 	t.Helper()
-	late := time.After(time.Second)
+	late := time.After(storetest.Patience)
 	for i := range records {
 		select {
 		case err := <-heard:
 			wantKind(t, err, foci.ReadOnly)
 		case <-late:
-			t.Fatalf("%d of %d records are answered within a second", i, records)
+			t.Fatalf("%d of %d records are answered", i, records)
 		}
 	}
 }
@@ -231,19 +224,15 @@ func TestQuickCommitIsNotRefused(t *testing.T) {
 	closeIt(t, b)
 }
 
-// fillMemory fills what the index has in memory, until that waits for the disk.
-func fillMemory(b *Backend, sets *atomic.Int64, stop chan struct{}) {
-	for value := make([]byte, 1000); ; sets.Add(1) {
-		select {
-		case <-stop:
-			return
-		default:
-			id := foci.ID{}
-			binary.LittleEndian.PutUint64(id[:], uint64(sets.Load()))
-			rows := b.index.NewRows()
-			if rows.SetHint(foci.MaxGroups, &id, value) != nil || rows.Commit() != nil {
-				return // the index was given up
-			}
+// fillTable commits at least size bytes of rows at once. The keys depend on the table's number.
+func fillTable(b *Backend, table byte, size int64) error {
+	rows, value := b.index.NewRows(), make([]byte, 1000)
+	for i := range size/int64(len(value)) + 1 {
+		id := foci.ID{8: table}
+		binary.LittleEndian.PutUint64(id[:], uint64(i))
+		if err := rows.SetHint(foci.MaxGroups, &id, value); err != nil {
+			return err
 		}
 	}
+	return rows.Commit()
 }

@@ -168,7 +168,11 @@ func TestNoRecordsWithoutANote(t *testing.T) {
 		stores(t, b, m, newRecord(0, 100))
 		broken.Store(true)
 		taken := 1
-		for began := time.Now(); time.Since(began) < 3*segment.EndBehind; taken++ {
+		// An overdue sync starts with one put and fails a later put, so a few puts must follow any pause.
+		for began, overdue := time.Now(), 0; overdue < 4; taken++ {
+			if time.Since(began) > 2*segment.EndBehind {
+				overdue++
+			}
 			if _, err := storetest.Put(b, newRecord(taken, 100)); err != nil {
 				wantKind(t, err, foci.ReadOnly)
 				break
