@@ -71,6 +71,9 @@ func newTimed(t *testing.T, clocks ...time.Duration) *timed {
 			Now: func() int64 { return time.Now().UnixNano() + c.ahead[i].Load() },
 		}))
 	}
+	for _, n := range c.nodes {
+		awaitQuorum(t, n)
+	}
 	return c
 }
 

@@ -44,7 +44,7 @@ func knows(n, other *node.Node) bool {
 	for _, m := range n.Members() {
 		inTable = inTable || m.Node == other.ID()
 	}
-	return inTable && linked(n, other.ID())
+	return inTable && linked(n, other.ID()) && n.Peer().Paths().IsUp(other.ID()) // paths learn of a link a moment later
 }
 
 func linked(n *node.Node, id foci.NodeID) bool {
@@ -70,6 +70,15 @@ func whole(t testing.TB, all ...*node.Node) {
 				soon(t, fmt.Sprintf("%v knows %v", a.ID().Short(), b.ID().Short()), func() bool { return knows(a, b) })
 			}
 		}
+	}
+}
+
+// awaitQuorum waits until a node's backends take part in quorums. A new directory responds with Busy until
+// the other nodes have confirmed that it replaces no earlier one.
+func awaitQuorum(t testing.TB, n *node.Node) {
+	t.Helper()
+	for _, b := range n.Status().Backends {
+		soon(t, "a new backend takes part in quorums", func() bool { return n.InQuorum(b.ID) })
 	}
 }
 

@@ -58,6 +58,7 @@ func (g *guarded) second(t *testing.T) *node.Node {
 		Auth: auth.WithKey(auth.Key{1}),
 	})
 	whole(t, g.node, other)
+	awaitQuorum(t, other)
 	return other
 }
 

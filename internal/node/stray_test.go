@@ -30,6 +30,7 @@ func divided(t *testing.T) (g *guarded, other *node.Node) {
 		Auth: auth.WithKey(auth.Key{1}),
 	})
 	whole(t, g.node, other)
+	awaitQuorum(t, other)
 	g.become(t, "*=rw,admin", 2)
 	g.allowed(t, g.store("photos", "key"))
 	return g, other

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -194,15 +195,10 @@ func pair(t *testing.T) *node.Node {
 	t.Helper()
 	p := &layout.Plan{Cluster: "metrics"}
 	for i, name := range []string{"a", "b"} {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		addr, err := route.ParseAddress(testports.Addr(t) + ":2-0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		addr, err := route.ParseAddress(fmt.Sprintf("127.0.0.1:%d:2-0", ln.Addr().(*net.TCPAddr).Port))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ln.Close()
 		p.Nodes = append(p.Nodes, layout.PlanNode{Name: name, Addrs: []route.Address{addr}, Backends: []layout.PlanBackend{{Group: foci.Group(i + 1)}}})
 	}
 	l, err := layout.Init(p, rand.Reader)

@@ -29,11 +29,14 @@ func backend(t *testing.T, id byte) *store.Backend {
 	return b
 }
 
+// hourAgo is the origin of the version times that storeIn is given.
+var hourAgo = time.Now().Add(-time.Hour).UnixNano()
+
 func storeIn(t *testing.T, b *store.Backend, key string, r record.Record) {
 	t.Helper()
 	r.Name = foci.Name{Bucket: "bucket", Key: key}
 	r.ID = foci.ObjectID(r.Name)
-	r.Version.Time += time.Now().Add(-time.Hour).Truncate(time.Hour).UnixNano()
+	r.Version.Time += hourAgo
 	r.Seal()
 	stored := make(chan error, 1)
 	b.Put(&wire.Store{Record: r}, func(_ bool, err error) { stored <- err })
