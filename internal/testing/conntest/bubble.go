@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // InBubble runs a test of the transport on the fake clock of [synctest], so that a pause of the machine
@@ -15,5 +16,9 @@ func InBubble(t *testing.T, test func(*testing.T)) {
 	emptyPools := func() { runtime.GC(); runtime.GC() }
 	emptyPools()
 	defer emptyPools()
-	synctest.Test(t, test)
+	synctest.Test(t, func(t *testing.T) {
+		// The fake clock stops when the test ends, and a goroutine that still sleeps then causes a panic.
+		t.Cleanup(func() { <-time.After(time.Minute) })
+		test(t)
+	})
 }
