@@ -58,8 +58,8 @@ func putAtOnce(t *testing.T, c *cluster, key string) []client.VersionID {
 	return ids
 }
 
+// TestConcurrentPutsAllSucceed does not run in parallel, because its writers would take the CPU from other tests.
 func TestConcurrentPutsAllSucceed(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	keepVersions(t, s, client.VersioningEnabled)

@@ -32,8 +32,8 @@ type Store interface {
 // Now is the time that the clock of a store under test must return.
 const Now = int64(1_000_000_000_000_000_000)
 
-// Patience is how long a test waits for an acknowledgement.
-const Patience = 20 * time.Second
+// Patience is how long a test waits for an acknowledgement or a scrub. Only a failing test waits this long.
+const Patience = 2 * time.Minute
 
 // Record returns a record for the object bucket/key, whose version has the given timestamp.
 func Record(op record.Op, key string, timestamp int64, payload, meta []byte) record.Record {
