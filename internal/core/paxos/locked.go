@@ -32,12 +32,25 @@ func (p *Proposer) endApplied(now time.Duration, id, at foci.Version) quorum.Out
 	case v != id: // The header of the next version should have stated the fact, but it may be forged.
 		id, at = v, v
 	}
-	w := quorum.NewRepeat(p.cfg, record.Keep{ID: id, At: at}.Record(c.ID, c.Name))
-	return p.Begin(now, w, func(time.Duration) quorum.Out {
-		if _, err := w.Result(); err != nil {
+	return p.storeKeep(now, record.Keep{ID: id, At: at}.Record(c.ID, c.Name), 1)
+}
+
+// storeKeep stores a Keep fact on a quorum, and ends the change.
+//
+// A replica that lacks the version refuses the fact if it has promised a newer ballot, and the write then waits
+// only briefly for the other groups. The fact is sent again in that case, because the replicas that hold the
+// version accept the fact, and so does every replica that has stored the newer ballot's record.
+func (p *Proposer) storeKeep(now time.Duration, fact record.Record, attempt int) quorum.Out {
+	w := quorum.NewRepeat(p.cfg, fact)
+	return p.Begin(now, w, func(now time.Duration) quorum.Out {
+		switch _, err := w.Result(); {
+		case err == nil:
+			return p.End()
+		case w.Outbid() && attempt < maxAttempts && now < p.cfg.Deadline:
+			return p.storeKeep(now, fact, attempt+1)
+		default:
 			p.version = foci.Version{}
 			return p.fail(err)
 		}
-		return p.End()
 	})
 }
