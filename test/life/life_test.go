@@ -111,7 +111,7 @@ func list(t *testing.T, name string) []string {
 // file: what runs beside it (pings, exchanges of routes) is not in all runs.
 func operations(t *testing.T) map[string]map[string]int {
 	t.Helper()
-	const runs = 8
+	const runs = 16 // At least one run must be free of heartbeats, also on a slow machine.
 	bin, out := filepath.Join(t.TempDir(), "one"), t.TempDir()
 	command(t, "go", "build", "-cover", "-covermode=atomic", "-coverpkg=../../...", "-o", bin, "./one")
 	command(t, bin, "-out", out, "-runs", strconv.Itoa(runs))

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -88,7 +89,7 @@ func start(dir string) (nodes []*node.Node, remotes []string, err error) {
 		return nil, nil, err
 	}
 	for _, p := range plan.Nodes {
-		n, err := node.New(node.Config{Cluster: plan.Cluster, Name: p.Name, Dir: filepath.Join(dir, p.Name), Layout: l, Role: foci.RoleData})
+		n, err := node.New(node.Config{Cluster: plan.Cluster, Name: p.Name, Dir: filepath.Join(dir, p.Name), Layout: l, Role: foci.RoleData, FS: unsynced{vfs.OS()}})
 		if err != nil {
 			return nodes, nil, err
 		}
@@ -132,8 +133,9 @@ func counted(name string, i int, op func() error) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	if err := coverage.WriteMetaDir(dir); err != nil {
+	// The counters come first, because they also count the background work until they are written.
+	if err := coverage.WriteCountersDir(dir); err != nil {
 		return err
 	}
-	return coverage.WriteCountersDir(dir)
+	return coverage.WriteMetaDir(dir)
 }
