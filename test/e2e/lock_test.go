@@ -20,11 +20,11 @@ type holder struct {
 	fence string
 }
 
-func hold(t *testing.T, c *cluster, name string) *holder {
+func hold(t *testing.T, c *cluster, name, ttl string) *holder {
 	t.Helper()
 	// The script blocks in wait, because dash misses a signal that arrives just before its read blocks.
 	const script = `trap "exit 9" TERM; exec 3<&0; cat <&3 >/dev/null & echo $FOCI_FENCE; wait`
-	h := &holder{cmd: exec.Command(binary, "lock", name, "--ttl", "2s", "--", "sh", "-c", script)}
+	h := &holder{cmd: exec.Command(binary, "lock", name, "--ttl", ttl, "--", "sh", "-c", script)}
 	h.cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
 	out, err := h.cmd.StdoutPipe()
 	must(t, err)
@@ -47,7 +47,7 @@ func hold(t *testing.T, c *cluster, name string) *holder {
 // stopped one stores after that is refused.
 func TestLockOfTheDead(t *testing.T) {
 	c := startCluster(t)
-	ends := hold(t, c, "jobs/ends")
+	ends := hold(t, c, "jobs/ends", "1m")
 	must(t, ends.cmd.Process.Signal(syscall.SIGTERM)) // the command gets it, and decides
 	if _ = ends.cmd.Wait(); ends.cmd.ProcessState.ExitCode() != 9 {
 		t.Fatalf("status %d, want that of the command", ends.cmd.ProcessState.ExitCode())
@@ -57,13 +57,13 @@ func TestLockOfTheDead(t *testing.T) {
 	}
 	for i, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
 		name := []string{"jobs/killed", "jobs/stopped"}[i]
-		first := hold(t, c, name)
+		first := hold(t, c, name, "2s")
 		if first.fence != name+":1" {
 			t.Fatal(first.fence)
 		}
 		must(t, first.cmd.Process.Signal(sig))
 		began := time.Now()
-		second := hold(t, c, name)
+		second := hold(t, c, name, "1m")
 		if second.fence != name+":2" || time.Since(began) < time.Second {
 			t.Fatalf("%s after %v", second.fence, time.Since(began))
 		}
