@@ -17,6 +17,11 @@ import (
 // longestDelay is how long a fault may hold up another mount. The lease has its default of 10 s.
 const longestDelay = 15 * time.Second
 
+// longestStepsWithoutNode is how long two writers may take for 16 steps each after a node has died. In the
+// short run, these steps compete for the CPU with the start of all other tests. The limit stays below the
+// client's timeout of 30 s, so a wait for the dead node exceeds it.
+var longestStepsWithoutNode = sized(25*time.Second, longestDelay)
+
 // TestKillMount kills a mount under load. The other mount must continue, and must find a prefix
 // of the dead mount's changes that includes everything that was fsynced.
 func TestKillMount(t *testing.T) {
@@ -62,7 +67,7 @@ func TestKillNode(t *testing.T) {
 		node.Kill()
 		r.onA.advance(16) // includes an fsync that started after the fault
 		r.onB.advance(16)
-		r.continued(began)
+		r.continued(began, longestStepsWithoutNode)
 		r.a.c.check()
 		must(r.t, node.Start(binary, patience))
 		r.onA.advance(16)
@@ -138,16 +143,16 @@ func (r *round) takeOver(faultTime time.Time) {
 		}
 		return errors.Join(err, lock.Close())
 	}))
-	r.continued(faultTime)
+	r.continued(faultTime, longestDelay)
 	r.onB.advance(8)
 	must(r.t, r.onB.stop())
 }
 
-func (r *round) continued(faultTime time.Time) {
+func (r *round) continued(faultTime time.Time, limit time.Duration) {
 	r.t.Helper()
 	delay := time.Since(faultTime).Round(time.Millisecond)
-	if r.delays = append(r.delays, delay); delay > longestDelay {
-		r.t.Errorf("round %d: work continued after %v, want at most %v", r.number, delay, longestDelay)
+	if r.delays = append(r.delays, delay); delay > limit {
+		r.t.Errorf("round %d: work continued after %v, want at most %v", r.number, delay, limit)
 	}
 }
 
