@@ -192,10 +192,9 @@ let refreshes = 0;
 /** Replaces the listing with the server's current rendering of it. */
 async function refreshListing() {
   const refresh = ++refreshes;
-  const text = await fetch(location.href).then(
-    (response) => response.text(),
-    () => "", // The page's banner reports a lost connection.
-  );
+  const text = await fetch(location.href)
+    .then((response) => response.text())
+    .catch(() => ""); // The page's banner reports a lost connection.
   const fresh = new DOMParser().parseFromString(text, "text/html").getElementById("listing");
   if (fresh && refresh === refreshes) document.getElementById("listing")?.replaceWith(fresh);
 }
