@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // TestAwait: each change of an object is told soon, while a node is down.
@@ -38,7 +39,7 @@ func TestAwait(t *testing.T) {
 			if v != put {
 				t.Fatalf("told of %v, want %v", v, put)
 			}
-		case <-time.After(patience):
+		case <-time.After(wire.MaxAwait * 3 / 4): // After MaxAwait, the client asks again and finds the change anyway.
 			t.Fatalf("change %d was not told", i)
 		}
 		next(put)

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -23,6 +24,13 @@ var visits = flag.Int("visits", 200, "how many transport clients come and go")
 func soon(t testing.TB, what string, is func() bool) {
 	t.Helper()
 	testwait.True(t, patience, what, is)
+}
+
+// beforeWatchExpires waits for the effect of an event that must end a watch early. The wait is no longer
+// than the shortest watch, because a watch that expires has the same effect.
+func beforeWatchExpires(t testing.TB, what string, is func() bool) {
+	t.Helper()
+	testwait.True(t, wire.MaxWatch*2/3, what, is)
 }
 
 // members are the ids of those that a node has in its table.
@@ -199,7 +207,7 @@ func TestTransportClientsAreNobodysBusiness(t *testing.T) {
 		if len(n.Members()) != 3 || len(n.Mesh().Links) != 2 {
 			t.Errorf("node %d knows %d members and has %d links", i, len(n.Members()), len(n.Mesh().Links))
 		}
-		soon(t, "nobody watches any more", func() bool { return n.Watchers() == 0 })
+		beforeWatchExpires(t, "nobody watches any more", func() bool { return n.Watchers() == 0 })
 	}
 	t.Logf("%d clients in %v: %d messages between nodes about them", *visits, time.Since(began), told2-told)
 }
@@ -224,7 +232,7 @@ func TestClientHearsOfChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer m.Close()
-	soon(t, "the client hears of it", func() bool {
+	beforeWatchExpires(t, "the client hears of it", func() bool {
 		for _, r := range cl.Routes() {
 			if len(r.Addrs) == 1 && r.Addrs[0].Addr == addr && r.ToldBy != "" {
 				return true

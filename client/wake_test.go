@@ -54,6 +54,6 @@ func TestClientIsWokenWhenANodeIsBack(t *testing.T) {
 	time.Sleep(100 * time.Millisecond) // so that the attempt that follows at once fails
 	c.start(other)
 	began := time.Now()
-	soon(t, "it is back", func() bool { return p.At(id) != "" })
+	beforeWatchExpires(t, "it is back", func() bool { return p.At(id) != "" })
 	t.Logf("back after %v", time.Since(began))
 }
