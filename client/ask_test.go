@@ -11,7 +11,7 @@ import (
 
 // TestAskAll counts the version queries of a read: two of three groups are enough, and a session
 // with AskAll asks all of them. The object does not exist, so no request for content is counted. A
-// late response causes one more query, so the cheapest read counts.
+// late response causes an extra query, so the test checks the read that sent the fewest queries.
 func TestAskAll(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})

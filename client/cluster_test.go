@@ -14,7 +14,7 @@ import (
 // patience limits an operation or a wait that must succeed. Only a failing test waits this long.
 const patience = 2 * time.Minute
 
-// briefly is for an operation that cannot succeed, and that waits until its timeout.
+// briefly sets a short timeout, for operations that are expected to time out.
 var briefly = client.SessionOptions{Timeout: 300 * time.Millisecond}
 
 // neverGivesUp is for an operation that must be refused at once. If the client waited or retried

@@ -37,8 +37,8 @@ func newCollected(t *testing.T, change func(*node.Config)) *collected {
 	return &collected{c, t, conn, conn.Session(client.SessionOptions{Timeout: patience, Ack: foci.All})}
 }
 
-// pausedClock returns a clock for nodes that stands still until resume is called, and then shows the
-// real time. Until then, no upload is too old to be completed, however slow the machine is.
+// pausedClock returns a node clock that is stopped until resume is called, and then shows the real
+// time. While the clock is stopped, uploads do not become too old to complete, even on a slow machine.
 func pausedClock() (now func() int64, resume func()) {
 	var resumed atomic.Bool
 	began := time.Now().UnixNano()

@@ -95,10 +95,11 @@ func (f *farAway) late(from, to net.Conn) {
 	}
 }
 
-// TestDatacentersFarApart puts 5, 100 and 300 ms before three nodes. A get costs one round trip to
-// the second nearest node and a put costs two. A link that is merely long neither stalls nor is given
-// up. A slow machine only adds time, so the fastest operation counts. It must take less time than
-// one more round trip would need. The disks are in memory, because a slow fsync is a stall.
+// TestDatacentersFarApart uses three nodes with round-trip times of 5, 100 and 300 ms. A get costs one
+// round trip to the second nearest node and a put costs two. High latency alone must not cause a stall
+// or close a link. A slow machine can only add time, so the test checks the fastest get and the fastest
+// put. Each must exceed its expected time by less than one round trip. The disks are in memory, because
+// a slow fsync would count as a stall.
 func TestDatacentersFarApart(t *testing.T) {
 	rtts := []time.Duration{5 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond}
 	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
@@ -127,7 +128,7 @@ func TestDatacentersFarApart(t *testing.T) {
 	if gets < second || puts < 2*second {
 		t.Errorf("a get takes %v and a put %v, which is too fast for a quorum at %v", gets, puts, second)
 	}
-	// The fastest operation could also have asked the nearest nodes by chance.
+	// The fastest operation may have chosen the nearest nodes by chance, so check the order as well.
 	testwait.Until(t, patience, "every operation asks the farthest node last", func() error {
 		for i := range 20 {
 			n := name(fmt.Sprint(i))

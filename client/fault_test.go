@@ -68,7 +68,7 @@ func TestDiskFails(t *testing.T) {
 					t.Errorf("%d: got %q", i, got)
 				}
 			}
-			awaitReadOnly(t, conn, 1) // The puts have not waited for the broken node.
+			awaitReadOnly(t, conn, 1) // The puts may return before the broken node notices its disk error.
 			all := conn.Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 			if _, err := all.With(client.SessionOptions{Timeout: 3 * time.Second}).Put(t.Context(), name("all"), strings.NewReader("x"), 1, client.PutOptions{}); err == nil {
 				t.Error("a put was acknowledged by all, one of which cannot write")

@@ -215,8 +215,8 @@ func TestUploadAbort(t *testing.T) {
 	}
 }
 
-// storing returns a session with a node that passes each record to take, while mu is held. If take
-// returns false, the node responds with an error that leaves the outcome unknown.
+// storing returns a session with a fake node. The node calls take for each record while holding mu.
+// If take returns false, the node responds with an error that leaves the outcome unknown.
 func storing(t *testing.T, mu *sync.Mutex, take func(r *record.Record) bool) *client.Session {
 	t.Helper()
 	return liar(t, func(in *mesh.Incoming) {

@@ -16,7 +16,7 @@ import (
 // every kind of operation names both, and why they are not reached.
 func TestErrorsSayWhatEachReplicaDid(t *testing.T) {
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{Ask: client.AskAll}) // The hedging delay could outlast the deadline.
+	s := c.dial(client.SessionOptions{Ask: client.AskAll}) // A hedged request might not be sent before the deadline.
 	put(t, s.With(ackAll), "x", []byte("1"))
 	c.stop(1)
 	c.stop(2)

@@ -150,8 +150,8 @@ func said(c *cluster) (told, compared uint64) {
 	return told, compared
 }
 
-// settled waits until the nodes have told each other all that there was. Gossip waits up to 20 ms. A
-// pause of the process can use up one such interval, so settled requires ten quiet intervals in a row.
+// settled waits until the nodes have no more gossip to send. Gossip waits up to 20 ms. One interval of
+// 20 ms can pass while the process is paused, so settled requires ten intervals in a row without gossip.
 func settled(t *testing.T, c *cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {

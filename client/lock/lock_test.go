@@ -89,7 +89,8 @@ func putWith(t *testing.T, s *client.Session, key string, f client.Fence) error 
 // TestLostHolder: a holder that is not heard of for its TTL loses the lock, and what it writes after
 // that is refused.
 func TestLostHolder(t *testing.T) {
-	// A slow fsync, or a node that is still starting, would end the short session too early.
+	// The disks are in memory, and the first put waits for all nodes. Otherwise a slow fsync or a node
+	// that is still starting could make the 2 s session expire too early.
 	c := newClusterWith(t, func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() })
 	lost := c.dial()
 	must(t, putWith(t, lost.Session(client.SessionOptions{Ack: foci.All}), "first", client.Fence{}))

@@ -22,7 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// soon bounds how long a command that is told to end may go on, on the fake clock of synctest.
+// soon is how long a command may keep running after it is canceled, measured on the fake clock of synctest.
 const soon = time.Second
 
 // TestStuckCommandIsAbandoned: a command that waits for standard input, without

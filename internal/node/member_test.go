@@ -44,7 +44,7 @@ func knows(n, other *node.Node) bool {
 	for _, m := range n.Members() {
 		inTable = inTable || m.Node == other.ID()
 	}
-	return inTable && linked(n, other.ID()) && n.Peer().Paths().IsUp(other.ID()) // paths learn of a link a moment later
+	return inTable && linked(n, other.ID()) && n.Peer().Paths().IsUp(other.ID()) // The path table is updated shortly after the link.
 }
 
 func linked(n *node.Node, id foci.NodeID) bool {
@@ -73,8 +73,8 @@ func whole(t testing.TB, all ...*node.Node) {
 	}
 }
 
-// awaitQuorum waits until a node's backends take part in quorums. A new directory responds with Busy until
-// the other nodes have confirmed that it replaces no earlier one.
+// awaitQuorum waits until a node's backends take part in quorums. A backend with a new data directory responds
+// with Busy until the other nodes have confirmed that the directory does not replace an earlier directory.
 func awaitQuorum(t testing.TB, n *node.Node) {
 	t.Helper()
 	for _, b := range n.Status().Backends {

@@ -50,9 +50,10 @@ type stuck struct {
 	stdout *os.File           // nil: discarded
 }
 
-// endsWithin returns how soon a command must have ended after its signal. A stuck command uses 700 ms of the
-// promised second, so only the full run, which has the machine to itself, applies that limit. The other
-// limit is still below the grace period of a server and the default timeout of an operation.
+// endsWithin returns the time within which a command must exit after a signal. The guarantee is one second,
+// and a stuck command takes 700 ms. That margin is too small for a busy machine, so only FOCI_E2E=full
+// enforces one second. Other runs allow 5 s, which is still less than a server's grace period and an
+// operation's default timeout.
 func endsWithin() time.Duration {
 	if full() {
 		return time.Second

@@ -17,9 +17,9 @@ import (
 // longestDelay is how long a fault may hold up another mount. The lease has its default of 10 s.
 const longestDelay = 15 * time.Second
 
-// longestStepsWithoutNode is how long two writers may take for 16 steps each after a node has died. In the
-// short run, these steps compete for the CPU with the start of all other tests. The limit stays below the
-// client's timeout of 30 s, so a wait for the dead node exceeds it.
+// longestStepsWithoutNode is how long two writers may take for 16 steps each after a node has died. With
+// FOCI_FS=ci, all other tests start at the same time and compete for the CPU. The limit is below the client's
+// timeout of 30 s, so the test fails if a writer waits for the dead node.
 var longestStepsWithoutNode = sized(25*time.Second, longestDelay)
 
 // TestKillMount kills a mount under load. The other mount must continue, and must find a prefix

@@ -85,7 +85,7 @@ func (e *echoClient) callers(ctx context.Context, size, callers int) int64 {
 			frame := binary.LittleEndian.AppendUint32(make([]byte, 0, frameHead+size), uint32(size))
 			frame = frame[:frameHead+size]
 			back := make(chan struct{}, 1)
-			for counts[i] == 0 || ctx.Err() == nil { // The first request runs however short the time is.
+			for counts[i] == 0 || ctx.Err() == nil { // Each caller sends at least one request, even if ctx has ended.
 				if !e.send(frame, back) {
 					return
 				}

@@ -60,7 +60,7 @@ func TestRateOf(t *testing.T) {
 	}
 }
 
-// A pause of the process can use up the time of a measurement before its callers start.
+// If the process is paused, a measurement can reach its time limit before its callers start.
 func TestCallersRunAtLeastOnce(t *testing.T) {
 	for range 20 {
 		if took, err := runCallers(64, 0, func() error { return nil }); err != nil || len(took) < 64 {

@@ -69,8 +69,8 @@ func (p *meshPair) call(ctx context.Context, class foci.Class, head, body []byte
 	return err
 }
 
-// runCallers runs do repeatedly in n goroutines for d, and at least once in each. It returns how
-// long each call took, sorted, and the first error.
+// runCallers calls do repeatedly in n goroutines for the duration d. Each goroutine makes at least
+// one call. runCallers returns the sorted latencies of the calls, and the first error.
 func runCallers(n int, d time.Duration, do func() error) (took []time.Duration, failed error) {
 	var stop atomic.Bool
 	time.AfterFunc(d, func() { stop.Store(true) })

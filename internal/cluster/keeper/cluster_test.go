@@ -233,8 +233,9 @@ func (c *cluster) change(n *node) foci.Epoch {
 	return c.commit(n, func(*layout.Layout) {}).Epoch
 }
 
-// commit proposes an edit until it is committed exactly once, and returns the new layout. An election can
-// leave the outcome of a proposal unknown, so commit marks its change in the layout's history.
+// commit proposes an edit until it is committed, and returns the new layout. An election can leave the
+// outcome of a proposal unknown. To avoid applying the edit twice, commit adds a marker to the layout's
+// history, and looks for that marker before it retries.
 func (c *cluster) commit(n *node, edit func(*layout.Layout)) (committed *layout.Layout) {
 	c.Helper()
 	mark, unknown := fmt.Sprint("change ", rand.Uint64()), false

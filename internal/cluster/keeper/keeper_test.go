@@ -317,7 +317,7 @@ func TestDiskFull(t *testing.T) {
 	c := newCluster(t, planned(t, 1))
 	n := c.nodes[0]
 	c.change(n)
-	// If the new leader's own barrier found the disk full, Raft would not even queue the change.
+	// A new leader writes a Raft barrier. If the disk is full before that write, Raft does not queue the change.
 	testwait.True(t, long, "the leader has committed its barrier", func() bool {
 		s := n.k.server.Load()
 		return s.caughtUpTerm.Load() == s.raft.Load().CurrentTerm()

@@ -66,7 +66,7 @@ func TestClientTellsNoRoutes(t *testing.T) {
 // questions to other nodes; what a member says does.
 func TestClientEpochsAreIgnored(t *testing.T) {
 	p, _ := watched(t)
-	// A waiter starts no search, but keeps a search running until the test looks for it.
+	// This waiter does not start a layout search. It keeps any search running, so that the test can observe it.
 	p.layouts.add(layoutWaiter{epoch: 99, deadline: time.Hour})
 	ask := questions(t, p, foci.NodeID{})
 	for _, c := range []struct {

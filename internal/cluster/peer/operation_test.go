@@ -186,7 +186,7 @@ func TestCloseLetsLegsEnd(t *testing.T) {
 			return false
 		})
 		p := rs.connect(nil)
-		for i := range 3 { // more than one, so that an earlier quiet moment does not count
+		for i := range 3 { // Close must wait for the last write, although earlier writes have gone idle.
 			r := write(t, p, fmt.Sprint(i), []byte("content"), 10*time.Second, nil)
 			if err := r.result(t); err != nil {
 				t.Fatal(err)

@@ -196,7 +196,7 @@ func TestResendGoesByAnotherChannel(t *testing.T) {
 			if in.Method == wire.MethodQuery {
 				channels <- in.From.Addr
 			}
-			return in.Method == wire.MethodQuery // and never answers
+			return in.Method == wire.MethodQuery // Queries get no response.
 		})
 		p := rs.connect(func(cfg *peer.Config) { cfg.Stall, cfg.Resends = 100*time.Millisecond, resends })
 		q := &wire.Query{Target: wire.Target{Epoch: 1, Group: 1}}

@@ -107,8 +107,8 @@ func (m *Machine) event(o *Operation, q quorum.Out) {
 	}
 }
 
-// giveUp ends an operation that has timed out or lost its caller. It ends the requests first, so
-// that the error contains the outcome of each.
+// giveUp ends an operation because it has timed out, its caller has given up, or the machine is closed.
+// It ends the requests first, so that the error contains the outcome of each.
 func (m *Machine) giveUp(o *Operation) {
 	if o.answered {
 		return
@@ -117,8 +117,8 @@ func (m *Machine) giveUp(o *Operation) {
 	m.event(o, o.Quorum.Wake(math.MaxInt64))
 }
 
-// deadlineSlack is how long before an operation's end a GiveUp still counts as a timeout. The caller's
-// context has its own timer, which may fire slightly before the operation's deadline.
+// deadlineSlack is the margin within which a GiveUp before the deadline still counts as a timeout. The
+// caller's context has its own timer, which may fire slightly before the operation's deadline.
 const deadlineSlack = 10 * time.Millisecond
 
 // expire ends the open requests of an operation. The quorum machine gets the outcomes. The requests

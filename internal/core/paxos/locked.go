@@ -37,9 +37,9 @@ func (p *Proposer) endApplied(now time.Duration, id, at foci.Version) quorum.Out
 
 // storeKeep stores a Keep fact on a quorum, and ends the change.
 //
-// A replica that lacks the version refuses the fact if it has promised a newer ballot, and the write then waits
-// only briefly for the other groups. The fact is sent again in that case, because the replicas that hold the
-// version accept the fact, and so does every replica that has stored the newer ballot's record.
+// A replica refuses the fact if the replica lacks the version and has promised a newer ballot. The write then
+// waits only briefly for the other groups, and may fail. In that case storeKeep retries. A retry can succeed,
+// because a replica accepts the fact if it holds either the version or the newer ballot's record.
 func (p *Proposer) storeKeep(now time.Duration, fact record.Record, attempt int) quorum.Out {
 	w := quorum.NewRepeat(p.cfg, fact)
 	return p.Begin(now, w, func(now time.Duration) quorum.Out {

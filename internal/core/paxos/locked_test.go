@@ -12,7 +12,7 @@ import (
 )
 
 // putWithRefusedKeep puts a version into a bucket with object lock. Group 1 refuses the version's Keep fact the
-// given number of times, as a replica does that lacks the version and has promised a newer ballot. Group 3 never
+// given number of times, like a replica that lacks the version and has promised a newer ballot. Group 3 never
 // responds. The function returns how often group 1 received the fact.
 func putWithRefusedKeep(refusals int) (sent int, err error) {
 	p := New(quorum.Config{

@@ -46,7 +46,7 @@ func mountBucket(t *testing.T, nodes int, o Options) *fixture {
 	return mountWithTimeout(t, nodes, o, patience)
 }
 
-// mountWithTimeout is like mountBucket. The mount repeats an operation after the given timeout.
+// mountWithTimeout is like mountBucket, but sets the timeout after which the mount retries an operation.
 func mountWithTimeout(t *testing.T, nodes int, o Options, timeout time.Duration) *fixture {
 	t.Helper()
 	dev, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)

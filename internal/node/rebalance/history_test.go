@@ -29,7 +29,7 @@ func backend(t *testing.T, id byte) *store.Backend {
 	return b
 }
 
-// hourAgo is the origin of the version times that storeIn is given.
+// hourAgo is the base time that storeIn adds to the version time of each record.
 var hourAgo = time.Now().Add(-time.Hour).UnixNano()
 
 func storeIn(t *testing.T, b *store.Backend, key string, r record.Record) {

@@ -181,7 +181,7 @@ func TestTablesAreBounded(t *testing.T) {
 		x.mu.RLock()
 		full := x.frozen != nil && x.active.bytes >= x.limit
 		x.mu.RUnlock()
-		// The quiet time only gives a commit that does not wait the chance to exceed the limit.
+		// If commits fail to block, the 100 ms give them time to exceed the limit.
 		return full && time.Since(since) > 100*time.Millisecond && hints(t, x) == int(last)
 	})
 	x.mu.RLock()
@@ -297,7 +297,7 @@ func TestSpillsWaitForCompaction(t *testing.T) {
 		if n := done.Load(); n != last {
 			last, since = n, time.Now()
 		}
-		// The quiet time only gives a spill that does not wait the chance to exceed the limit.
+		// If spills fail to block, the 300 ms give them time to exceed the limit.
 		return time.Since(since) > 300*time.Millisecond && pebbleOf(x).Metrics().Levels[0].Sublevels >= maxSublevels
 	})
 	if n := pebbleOf(x).Metrics().Levels[0].Sublevels; n != maxSublevels {

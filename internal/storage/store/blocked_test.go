@@ -96,7 +96,7 @@ func blockedAfter(t *testing.T, fs vfs.FS, records int, prepare func(*Backend)) 
 	return b, d, heard
 }
 
-// refusedSoon fails unless so many records are refused without waiting for the disk.
+// refusedSoon fails the test unless the given number of records are refused without waiting for the disk.
 func refusedSoon(t *testing.T, heard chan error, records int) {
 	t.Helper()
 	late := time.After(storetest.Patience)

@@ -168,7 +168,8 @@ func TestNoRecordsWithoutANote(t *testing.T) {
 		stores(t, b, m, newRecord(0, 100))
 		broken.Store(true)
 		taken := 1
-		// An overdue sync starts with one put and fails a later put, so a few puts must follow any pause.
+		// One put starts the overdue sync of the note, and only a later put sees its error. The loop therefore
+		// allows four more puts after the sync is overdue, even if the process was paused.
 		for began, overdue := time.Now(), 0; overdue < 4; taken++ {
 			if time.Since(began) > 2*segment.EndBehind {
 				overdue++

@@ -71,7 +71,7 @@ type limitedConn struct {
 }
 
 // Close closes the connection and ends any wait for a CPU slot. An evicted handshake thus frees its
-// memory at once, however many others are waiting.
+// memory immediately, even if many other handshakes are waiting for a slot.
 func (s *limitedConn) Close() error {
 	s.closeOnce.Do(func() { close(s.closed) })
 	return s.Conn.Close()

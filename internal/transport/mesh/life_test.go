@@ -173,7 +173,7 @@ func echoOf(t *testing.T, i int, done, lost *atomic.Int64, finished chan struct{
 func TestReconnect(t *testing.T) {
 	var c cable
 	server := startNode(t, 1)
-	// Missed pings end no channel during the test, so the client must notice the closed connections.
+	// PingMisses is too high for missed pings to close a channel, so the client must detect the closed connections.
 	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingMisses = c.dial, 1000 })
 	l := connect(t, client, server, true)
 	first := waitEvent(t, client, true).Peer.Incarnation

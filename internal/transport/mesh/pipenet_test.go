@@ -15,7 +15,7 @@ import (
 // pipeNet connects nodes through pipes, for tests that run in conntest.InBubble.
 type pipeNet struct {
 	mu        sync.Mutex
-	listeners map[string]func(net.Conn) bool // each serves a connection, unless its node is closed
+	listeners map[string]func(net.Conn) bool // listeners holds the accept function for each address.
 }
 
 // start starts a node that dials through the pipes and has a listener in route table 0.
@@ -26,8 +26,8 @@ func (p *pipeNet) start(t *testing.T, n byte, change ...func(*Config)) *node {
 	return nd
 }
 
-// attach makes a process dial through the pipes. It also replaces the incarnation, which is derived from
-// the real clock and would be far ahead of the fake clock.
+// attach makes a process dial through the pipes. It also sets the incarnation to 1, because the default
+// is derived from the real clock and would be far ahead of the fake clock.
 func (p *pipeNet) attach(c *Config) { c.Listen, c.Dial, c.Incarnation = nil, p.dial, 1 }
 
 // listen gives a node a listener in a route table, and returns the listener's address.

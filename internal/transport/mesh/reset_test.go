@@ -164,7 +164,7 @@ func TestStates(t *testing.T) {
 		if e := <-client.events; e.State != link.Up {
 			t.Fatalf("%+v", e)
 		}
-		waitFor(t, "ping and state", func() bool { // no dial is under way then
+		waitFor(t, "ping and state", func() bool { // Once both channels are open, no dial is in progress.
 			return openOf(l, foci.Ping) == 1 && l.open[foci.State].Load() != nil && openOf(l, foci.State) == 1
 		})
 		began := time.Now()
@@ -187,7 +187,7 @@ func TestStates(t *testing.T) {
 		if l.State() != link.Down || l.Stats().OneWay {
 			t.Errorf("%+v", l.Stats())
 		}
-		// It has a way to us, and that is shown.
+		// The server can still dial the client, so the client's link reports OneWay.
 		_ = connect(t, server, client, false)
 		waitFor(t, "one way only", func() bool { return l.Stats().OneWay })
 	})
@@ -225,7 +225,7 @@ func TestTwoTables(t *testing.T) {
 			t.Fatalf("it came by table %d", in.From.Table)
 		}
 		by[1].blackHole(true)
-		in := <-server.held // again
+		in := <-server.held // The request is resent.
 		if in.From.Table != 0 || !l.Up() || l.Stats().Moved != 1 {
 			t.Errorf("it came again by table %d, the peer is %v", in.From.Table, l.State())
 		}

@@ -100,7 +100,8 @@ func memoryOfEach(t *testing.T, creds *auth.Credentials, b []byte, inTLS bool) i
 	testwait.True(t, time.Minute, "the connections to be accepted, and the surplus to be closed", func() bool {
 		return nd.handshakes.Unauthenticated() == kept && nd.Stats().Refused == int64(most-kept)
 	})
-	// From here on, memory only grows. Ending this wait early therefore cannot fail the test.
+	// The node's memory can only grow from here. If this wait ends early, the result is too low, which
+	// cannot fail the test.
 	was, since := memory(), time.Now()
 	testwait.True(t, time.Minute, "the node to read what was sent, so that its memory is steady", func() bool {
 		if now := memory(); now-was > 64<<10 || was-now > 64<<10 {

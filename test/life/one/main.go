@@ -133,7 +133,7 @@ func counted(name string, i int, op func() error) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	// The counters come first, because they also count the background work until they are written.
+	// Write the counters first, because background work keeps incrementing them until they are written.
 	if err := coverage.WriteCountersDir(dir); err != nil {
 		return err
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// unsynced is a file system that skips the fsyncs of files. On a busy disk, every put would last long enough
-// to include a heartbeat, and the heartbeat's code would count as part of the put.
+// unsynced is a file system that skips the fsyncs of files. With fsyncs on a busy disk, every put would
+// overlap a heartbeat, and the heartbeat's code would count as part of the put.
 type unsynced struct{ vfs.FS }
 
 func (u unsynced) Create(name string, category pebblevfs.DiskWriteCategory) (vfs.File, error) {
