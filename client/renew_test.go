@@ -144,7 +144,7 @@ func TestRotationReachesOpenChannels(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	within := time.NewTimer(patience)
+	within := time.NewTimer(30 * time.Second) // the documented limit
 	defer within.Stop()
 	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()

@@ -20,10 +20,11 @@ import (
 
 var visits = flag.Int("visits", 200, "how many transport clients come and go")
 
-// soon waits for a state that no event tells of.
+// soon waits for a condition. The wait is shorter than a minute, because the nodes compare their replicas
+// and report their logs once a minute. That periodic work would hide a missing event.
 func soon(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	testwait.True(t, patience, what, is)
+	testwait.True(t, 45*time.Second, what, is)
 }
 
 // beforeWatchExpires waits for the effect of an event that must end a watch early. The wait is no longer

@@ -169,7 +169,7 @@ func (m *Machine) woken(o *Operation) {
 
 // cancelUnneeded cancels the requests that are not needed once the result is returned: queries, and writes to
 // a node that is unreachable or far behind. Such a node gets a hint instead (hinted handoff).
-// If the includeWrites argument is true, settle cancels the other writes too. Requests that store hints have
+// If the includeWrites argument is true, it cancels the other writes too. Requests that store hints have
 // their own deadline and are never canceled here.
 func (m *Machine) cancelUnneeded(o *Operation, includeWrites bool) {
 	for _, l := range o.requests {
