@@ -14,6 +14,13 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
+// awaitLinks waits until the two nodes of a cluster reach each other, so that a recovery sees both.
+func awaitLinks(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+	a, b := c.Nodes[0], c.Nodes[1]
+	soon(t, "the nodes are linked", func() bool { return a.Peer().Paths().IsUp(b.ID()) && b.Peer().Paths().IsUp(a.ID()) })
+}
+
 // TestTwoLayoutsOfOneEpoch: keepers that were put back from an older copy have made another
 // layout of an epoch that other nodes know. The nodes that notice stop, until an administrator has
 // chosen.
@@ -49,6 +56,7 @@ func TestTwoLayoutsOfOneEpoch(t *testing.T) {
 			t.Error("a node votes after a restart")
 		}
 	}
+	awaitLinks(t, c)
 	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs})
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +121,7 @@ func TestNobodyHasTheLayout(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	awaitLinks(t, c)
 	conn = dial()
 	if _, err := conn.RecoverLayout(t.Context(), foci.NodeID{}, false, "test"); !errors.Is(err, foci.Invalid) || !strings.Contains(err.Error(), "has used a layout of epoch 2 that the node has lost") {
 		t.Errorf("a recovery without a choice: %v", err)

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -25,7 +24,6 @@ const (
 	maintainEvery = 3 * time.Second
 	claimRetry    = 2 * time.Second
 	maxClaimRetry = time.Minute
-	maxShown      = 8 // nodes listed in one error message
 )
 
 // layoutService changes and adopts layouts. It runs the node's keeper and serves the layout changes
@@ -176,73 +174,6 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 		return nil, err
 	}
 	return describeChange(next), nil
-}
-
-// recoverKeepers replaces the keepers when a majority of them does not respond. It starts a new
-// lineage (a new history of layouts) from this node's layout. If commit is false, recoverKeepers only
-// reports the plan.
-func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	refuse := func(kind foci.Kind, msg, fix string) error {
-		return &foci.Error{Kind: kind, Op: "recover", Where: "the keepers", Msg: msg, Fix: fix}
-	}
-	if commit { // concurrent recoveries would start two lineages
-		if !ls.recovering.CompareAndSwap(false, true) {
-			return nil, refuse(foci.Busy, "another request is already recovering the keepers", "run foci layout history to see the result")
-		}
-		defer ls.recovering.Store(false)
-	}
-	o, err := ls.keeper.Load().Outlook(ctx)
-	if err != nil {
-		return nil, err
-	}
-	l := ls.layout.Load()
-	if o.Works {
-		return nil, refuse(foci.Denied, "a majority of the keepers responds: there is nothing to recover", "if changes fail, see why with foci layout show")
-	}
-	for _, a := range o.Diverged {
-		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && ls.guard.divergence() == nil {
-			ls.fetchLayout()
-			return nil, refuse(foci.Busy, "node "+ls.nameOf(a.Node)+" has a newer layout, which this node is fetching", "try again")
-		}
-	}
-	others, known := ls.otherLayouts(l, o)
-	if len(others) > 0 && !q.Recover.Chosen {
-		return nil, refuse(foci.Invalid, known, "use --from NODE to choose the layout to keep: pick the one under which most objects were last written")
-	}
-	base, err := ls.withAllKeys(ctx, l.Layout, o)
-	if err != nil {
-		return nil, err
-	}
-	next, err := base.Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, others, rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	next.Record(time.Now(), q.Why)
-	if commit {
-		event.Of(ls.log, event.Layout).Warn("the keepers are recovered: a new layout history (lineage) starts from this node's layout", "base", l.Epoch, "epoch", next.Epoch, "silent", len(o.Unreachable))
-		if err := ls.peer.Load().Adopt(next); err != nil {
-			return nil, err
-		}
-	}
-	done := describeChange(next)
-	done.Recovery = &status.Recovery{From: ls.self, Base: l.Epoch, Keepers: next.Keepers, Silent: o.Unreachable}
-	return done, nil
-}
-
-// otherLayouts identifies the layouts of the diverged nodes, and describes them together with l.
-func (ls *layoutService) otherLayouts(l *layout.Snapshot, o *keeper.Outlook) (others []layout.Ended, known string) {
-	known = fmt.Sprintf("node %s uses the layout of epoch %d", ls.nameOf(ls.self), l.Epoch)
-	for i, a := range o.Diverged {
-		others = append(others, a.Ended)
-		switch {
-		case i >= maxShown:
-		case a.Lost:
-			known += fmt.Sprintf(", a backend of node %s has used a layout of epoch %d that the node has lost", ls.nameOf(a.Node), a.Epoch)
-		default:
-			known += fmt.Sprintf(", node %s uses a different layout of epoch %d", ls.nameOf(a.Node), a.Epoch)
-		}
-	}
-	return others, known
 }
 
 // describeChange describes the range transfers that the new layout starts.

@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/keeper"
+)
+
+// TestRecoveryWaitsForLinks checks that a recovery treats a node as lost only if the node stays unreachable.
+func TestRecoveryWaitsForLinks(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		linkAfter time.Duration // when the other node becomes reachable
+		works     bool          // the keepers work without that node
+		wantWait  time.Duration
+		wantLost  int
+	}{
+		{name: "all nodes respond"},
+		{name: "a link comes up late", linkAfter: time.Second, wantWait: time.Second},
+		{name: "a node is lost", linkAfter: time.Hour, wantWait: lostAfter, wantLost: 1},
+		{name: "no recovery is needed", linkAfter: time.Hour, works: true, wantLost: 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			o, err := settledOutlook(t.Context(), func(context.Context) (*keeper.Outlook, error) {
+				if time.Since(began) < c.linkAfter {
+					return &keeper.Outlook{Works: c.works, Unreachable: []foci.NodeID{{2}}}, nil
+				}
+				return &keeper.Outlook{}, nil
+			})
+			if waited := time.Since(began); err != nil || len(o.Unreachable) != c.wantLost || waited != c.wantWait {
+				t.Errorf("%s: got %+v, %v after %v; want %d lost nodes after %v", c.name, o, err, waited, c.wantLost, c.wantWait)
+			}
+		})
+	}
+}
+
+// TestCanceledRecoveryLosesNoNode checks that a query that ends early, as at shutdown, starts no recovery.
+func TestCanceledRecoveryLosesNoNode(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	o, err := settledOutlook(ctx, func(context.Context) (*keeper.Outlook, error) {
+		cancel()
+		return &keeper.Outlook{Unreachable: []foci.NodeID{{2}}}, nil
+	})
+	if err == nil {
+		t.Errorf("got %+v, want an error", o)
+	}
+}
