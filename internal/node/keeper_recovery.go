@@ -16,7 +16,7 @@ import (
 
 const (
 	lostAfter    = 2 * time.Second        // how long a node must be unreachable before a recovery proceeds without it
-	outlookPause = 100 * time.Millisecond // pause between the queries during that time
+	outlookPause = 100 * time.Millisecond // delay between queries for unreachable nodes
 	maxShown     = 8                      // nodes listed in one error message
 )
 
@@ -88,17 +88,28 @@ func (ls *layoutService) otherLayouts(l *layout.Snapshot, o *keeper.Outlook) (ot
 }
 
 // settledOutlook queries the nodes until all of them respond, the keepers work, or lostAfter has passed.
-// One query is not enough: just after a restart, a running node may have no link yet. A recovery would then
-// discard that node's layout, and cannot be undone.
+// One query is not enough: just after a restart, a running node may have no link yet. A recovery without
+// that node would permanently discard its layout. For the same reason, settledOutlook fails with Busy if a node
+// responds to an earlier query but not to the last one.
 func settledOutlook(ctx context.Context, query func(context.Context) (*keeper.Outlook, error)) (*keeper.Outlook, error) {
+	responded := map[foci.NodeID]bool{}
 	for end := time.Now().Add(lostAfter); ; {
 		last := !time.Now().Before(end)
 		o, err := query(ctx)
 		if err == nil && ctx.Err() != nil { // A canceled query reports every other node as unreachable.
 			return nil, foci.Errorf(foci.Unreachable, "the nodes could not be queried, so nothing was changed: %w", ctx.Err())
 		}
-		if err != nil || o.Works || len(o.Unreachable) == 0 || last {
+		if err != nil || o.Works || len(o.Unreachable) == 0 {
 			return o, err
+		}
+		if last {
+			if slices.ContainsFunc(o.Unreachable, func(id foci.NodeID) bool { return responded[id] }) {
+				return nil, &foci.Error{Kind: foci.Busy, Msg: "a node stopped responding during the check, so nothing was changed", Fix: "try again"}
+			}
+			return o, nil
+		}
+		for _, id := range o.Up {
+			responded[id] = true
 		}
 		time.Sleep(outlookPause)
 	}

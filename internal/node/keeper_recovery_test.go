@@ -39,7 +39,7 @@ func TestRecoveryWaitsForLinks(t *testing.T) {
 	}
 }
 
-// TestCanceledRecoveryLosesNoNode checks that a query that ends early, as at shutdown, starts no recovery.
+// TestCanceledRecoveryLosesNoNode checks that a recovery fails if its query is canceled, for example at shutdown.
 func TestCanceledRecoveryLosesNoNode(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -50,4 +50,20 @@ func TestCanceledRecoveryLosesNoNode(t *testing.T) {
 	if err == nil {
 		t.Errorf("got %+v, want an error", o)
 	}
+}
+
+// TestRecoveryRemembersResponses checks that a node that misses only the later queries does not count as lost.
+func TestRecoveryRemembersResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lost, flapping := foci.NodeID{2}, foci.NodeID{3}
+		next := &keeper.Outlook{Up: []foci.NodeID{flapping}, Unreachable: []foci.NodeID{lost}}
+		o, err := settledOutlook(t.Context(), func(context.Context) (*keeper.Outlook, error) {
+			now := next
+			next = &keeper.Outlook{Unreachable: []foci.NodeID{lost, flapping}}
+			return now, nil
+		})
+		if foci.KindOf(err) != foci.Busy {
+			t.Errorf("got %+v, %v; want Busy", o, err)
+		}
+	})
 }
