@@ -125,7 +125,7 @@ func operations(t *testing.T) map[string]map[string]int {
 		}
 		all[op] = map[string]int{}
 		for b, n := range blocks {
-			if n == runs && !strings.HasPrefix(b.file, "test/") {
+			if n == runs && !strings.HasPrefix(b.file, "test/") && !strings.HasPrefix(b.file, "internal/testing/") {
 				all[op][b.file] += b.statements
 			}
 		}

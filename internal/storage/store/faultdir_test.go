@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -46,37 +44,8 @@ func (w *warnings) WithAttrs([]slog.Attr) slog.Handler { return w }
 
 func (w *warnings) WithGroup(string) slog.Handler { return w }
 
-// unsynced is a file system that syncs nothing: faults are no crashes.
-type unsynced struct{ vfs.FS }
-
-type unsyncedFile struct{ vfs.File }
-
-func (unsyncedFile) Sync() error                { return nil }
-func (unsyncedFile) SyncData() error            { return nil }
-func (unsyncedFile) SyncTo(int64) (bool, error) { return false, nil }
-func wrap(f vfs.File, err error) (vfs.File, error) {
-	if err != nil {
-		return nil, err
-	}
-	return unsyncedFile{f}, nil
-}
-
-func (u unsynced) Create(name string, c pebblevfs.DiskWriteCategory) (vfs.File, error) {
-	return wrap(u.FS.Create(name, c))
-}
-
-func (u unsynced) OpenReadWrite(name string, c pebblevfs.DiskWriteCategory, o ...pebblevfs.OpenOption) (vfs.File, error) {
-	return wrap(u.FS.OpenReadWrite(name, c, o...))
-}
-
-func (u unsynced) ReuseForWrite(old, name string, c pebblevfs.DiskWriteCategory) (vfs.File, error) {
-	return wrap(u.FS.ReuseForWrite(old, name, c))
-}
-
-func (u unsynced) OpenDir(name string) (vfs.File, error) { return wrap(u.FS.OpenDir(name)) }
-
 func (d *faultDir) options() Options {
-	o := testOptions(unsynced{vfs.OS()})
+	o := testOptions(storetest.Unsynced(vfs.OS())) // These tests inject faults, not crashes.
 	o.Dir, o.SegmentBytes = d.path, 2*minSegmentBytes
 	o.Logger = slog.New(d.log)
 	return o

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -89,7 +90,8 @@ func start(dir string) (nodes []*node.Node, remotes []string, err error) {
 		return nil, nil, err
 	}
 	for _, p := range plan.Nodes {
-		n, err := node.New(node.Config{Cluster: plan.Cluster, Name: p.Name, Dir: filepath.Join(dir, p.Name), Layout: l, Role: foci.RoleData, FS: unsynced{vfs.OS()}})
+		// With fsyncs on a busy disk, every put would overlap a heartbeat, whose code would count as part of the put.
+		n, err := node.New(node.Config{Cluster: plan.Cluster, Name: p.Name, Dir: filepath.Join(dir, p.Name), Layout: l, Role: foci.RoleData, FS: storetest.Unsynced(vfs.OS())})
 		if err != nil {
 			return nodes, nil, err
 		}
