@@ -5,14 +5,14 @@
 // the git history and downloads apidiff, so it runs only with FOCI_APIDIFF=1.
 //
 // TestSurface checks everything else that scripts and configuration depend on. The surface
-// of a source tree is a sorted list with one line for each command, flag, exit code, JSON
-// field, configuration key, environment variable, metric and metric label:
+// of a source tree is a sorted list with one line for each command, flag, flag default, exit code,
+// JSON field, configuration key, environment variable, metric, metric label and HTTP route:
 //
 //	command foci bucket create
 //	flag foci put --timeout VALUE
 //	json foci stat .size number
 //
-// Commands, flags, exit codes and metrics are reported by the running program, which is
+// Commands, flags, exit codes, metrics and routes are reported by the running program, which is
 // built with the files of testdata/probe added. JSON fields, configuration keys and
 // environment variables are found in the type-checked source, so that rare outputs and
 // omitted fields are covered too.

@@ -12,8 +12,8 @@ import (
 
 var record = flag.Bool("record", false, "record the surface of each release that has no file in testdata/surface")
 
-// TestSurface fails if a command, flag, exit code, JSON field, configuration key,
-// environment variable or metric of a release is missing from the working tree.
+// TestSurface fails if a command, flag, flag default, exit code, JSON field, configuration key,
+// environment variable, metric or HTTP route of a release is missing from the working tree.
 func TestSurface(t *testing.T) {
 	current := surface(t, workingTree)
 	for _, commit := range releases(t) {
@@ -30,7 +30,7 @@ func TestSurface(t *testing.T) {
 // stopped finding one kind of entry.
 func TestRecordsAreComplete(t *testing.T) {
 	for _, commit := range releases(t) {
-		lost := missing([]string{
+		want := []string{
 			"command foci bucket create",
 			"flag foci put --timeout VALUE",
 			"flag foci put -R = --remote",
@@ -47,8 +47,16 @@ func TestRecordsAreComplete(t *testing.T) {
 			"env FOCI_FENCE set",
 			"metric foci_backend_bytes gauge",
 			"metric foci_backend_bytes label group",
-		}, recorded(t, commit))
-		if len(lost) > 0 {
+		}
+		if commit != "4d0204f6" && commit != "725c9d01" { // These two records have no defaults or routes.
+			want = append(want,
+				`default foci lock --ttl "10s"`,
+				"route console POST /buckets/upload",
+				"route metrics GET /readyz",
+				"route s3 GET /BUCKET?versions = ListObjectVersions",
+			)
+		}
+		if lost := missing(want, recorded(t, commit)); len(lost) > 0 {
 			t.Errorf("the record of %s lacks:\n%s", commit, strings.Join(lost, "\n"))
 		}
 	}
@@ -120,6 +128,9 @@ func probe(t *testing.T, tree string) string {
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
 		abs(tree, "internal/cli/zz_probe.go"):          abs("testdata/probe/cli.go.txt"),
 		abs(tree, "internal/node/metrics/zz_probe.go"): abs("testdata/probe/metrics.go.txt"),
+		abs(tree, "internal/cli/zz_routes.go"):         abs("testdata/probe/routes.go.txt"),
+		abs(tree, "internal/console/zz_probe.go"):      abs("testdata/probe/console.go.txt"),
+		abs(tree, "internal/s3/zz_probe.go"):           abs("testdata/probe/s3.go.txt"),
 	}})
 	if err != nil {
 		t.Fatal(err)
