@@ -44,8 +44,10 @@ an error. With --version, the command copies one version of one object.
 
 ` + atHelp + `
 
-If SRC itself is a symbolic link, the link is followed. Links, pipes and devices below SRC are
-skipped and counted. A downloaded file appears under its name only once it is complete.
+If SRC or DST itself is a symbolic link, the link is followed. Links, pipes and devices below SRC are
+skipped and counted. Links below DST are never followed: a file replaces a link of the same name, and
+a file whose folder is a link is refused. A downloaded file appears under its name only once it is
+complete.
 
 The exit status is 3 if a prefix has no keys. A key that would escape the target folder, or that is
 not a valid file name, is an error. The other files are still copied, and the exit status is 1.

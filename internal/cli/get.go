@@ -22,7 +22,7 @@ func getCommand(a *app) *cobra.Command {
 		Use:   "get KEY",
 		Short: "Download an object to standard output or a file",
 		Long: `Write the object KEY (bucket/key) to standard output, or with -o to a file. The file appears under
-its name only once it is complete.
+its name only once it is complete. If -o names a symbolic link, the link's target is written.
 
 With --version or --at, the command reads an earlier version. It fails if the retained history does
 not reach back that far.

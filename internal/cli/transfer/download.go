@@ -99,7 +99,7 @@ func copiedDespite(problems ...error) error {
 func (o *Options) download(target *os.Root) action {
 	return func(ctx context.Context, j job) (int64, error) {
 		dir := path.Dir(j.path)
-		if err := target.MkdirAll(dir, 0o755); err != nil || j.folder {
+		if err := makeFolders(target, dir); err != nil || j.folder {
 			return 0, err
 		}
 		content, err := o.Objects.Open(ctx, j.name)
@@ -132,7 +132,7 @@ func (o *Options) download(target *os.Root) action {
 	}
 }
 
-// downloadOne copies one object to the file that the user named.
+// downloadOne copies one object to the file or into the folder that the user named.
 func (o *Options) downloadOne(ctx context.Context, j job) (int64, error) {
 	content, err := o.Objects.Open(ctx, j.name)
 	if err != nil {
@@ -147,7 +147,12 @@ func (o *Options) downloadOne(ctx context.Context, j job) (int64, error) {
 			return 0, foci.Errorf(foci.Invalid, "%s: cannot create the folder: %w", o.To.Path, vfs.Cause(err))
 		}
 	}
-	old, _ := os.Stat(j.path) // old is nil for a new file.
+	if j.path == o.To.Path { // The user named the file, not its folder.
+		if j.path, err = followLinks(j.path); err != nil {
+			return 0, err
+		}
+	}
+	old, _ := os.Lstat(j.path) // old is nil for a new file.
 	a, ignored := o.attributesFor(content, old)
 	var refused error
 	f, commit, err := create(j.path, old, a, &refused)

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -65,25 +64,29 @@ func notRegular(path string, mode os.FileMode) error {
 // Create opens a temporary file that will replace path. Call commit with the result of writing:
 // commit closes the file and renames it to path, or removes it after an error. An existing pipe
 // or device is written in place. A new file gets the permissions that the umask allows, and a
-// replaced file keeps its permissions.
+// replaced file keeps its permissions. If path is a symbolic link, Create writes to the link's target.
 func Create(path string) (f *os.File, commit func(error) error, err error) {
-	old, _ := os.Stat(path)             // old is nil for a new file.
+	if path, err = followLinks(path); err != nil {
+		return nil, nil, err
+	}
+	old, _ := os.Lstat(path)            // old is nil for a new file.
 	a, _ := attributes{}.replacing(old) // Without a mode, nothing is withheld.
 	return create(path, old, a, new(error))
 }
 
-// create is like [Create]. The argument old describes the existing file at path, or is nil. Commit sets
+// create is like [Create], but replaces a symbolic link instead of following it.
+// The argument old describes the existing file at path, or is nil. Commit sets
 // the attributes a on a regular file. If the file system refuses them, commit keeps the file and stores
 // the error in *refused.
 func create(path string, old os.FileInfo, a attributes, refused *error) (f *os.File, commit func(error) error, err error) {
-	if old != nil && !old.Mode().IsRegular() {
-		if old.IsDir() {
-			return nil, nil, badArgument("%s: is a folder, want a file", path)
-		}
-		f, err := os.OpenFile(path, os.O_WRONLY, 0)
-		return f, func(err error) error { return errors.Join(err, f.Close()) }, err
+	switch {
+	case old == nil:
+	case old.IsDir():
+		return nil, nil, badArgument("%s: is a folder, want a file", path)
+	case descriptorOf(path) >= 0, old.Mode().Type()&^os.ModeSymlink != 0:
+		return openInPlace(path)
 	}
-	part := filepath.Join(filepath.Dir(path), partName())
+	part := sibling(path, partName())
 	if f, err = os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, a.createMode()); err != nil {
 		return nil, nil, foci.Errorf(foci.Invalid, "%s: cannot create a file in its folder: %w", path, vfs.Cause(err))
 	}

@@ -44,6 +44,11 @@ func (o Options) planSource(ctx context.Context, from Place, name string) (*Copy
 		o.Recursive = err == nil && info.IsDir()
 	}
 	if o.Recursive {
+		if !folder.Remote {
+			if err := refuseLink(workingFolder{}, filepath.Join(folder.Path, name)); err != nil {
+				return new(Copy), err
+			}
+		}
 		o.To, o.Filter.root = folder.join(name+"/"), name+"/" // Patterns see the path in the target folder.
 		one, err := New(ctx, o)
 		if foci.KindOf(err) != foci.NotFound || !from.Remote || from.Key == from.Prefix() {
