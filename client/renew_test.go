@@ -163,3 +163,21 @@ func TestRotationReachesOpenChannels(t *testing.T) {
 		}
 	}
 }
+
+// A node renews each principal at most once per second. A short-lived client with a second copy of a due
+// credential must wait for its turn.
+func TestEveryShortLivedClientRenews(t *testing.T) {
+	t.Parallel()
+	key := auth.Key{1}
+	c := newClusterWith(t, 1, 1, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) })
+	due := checked(checked(key.Authority())(t).Client("web", rights.Data(), time.Now().AddDate(0, 0, -75)))(t)
+	for i := range 3 {
+		path := filepath.Join(t.TempDir(), "web.credential")
+		checked(0, os.WriteFile(path, due, 0o600))(t)
+		cl := checked(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Credential: path, Logger: testcluster.Logger()}))(t)
+		checked(0, cl.Close())(t)
+		if bytes.Equal(checked(os.ReadFile(path))(t), due) {
+			t.Errorf("copy %d was not renewed", i)
+		}
+	}
+}

@@ -142,7 +142,7 @@ func (p *Peer) prefer(tables []foci.Table) {
 func (p *Peer) Close() error {
 	if p.ctx.Err() == nil {
 		p.ops.Linger()
-		p.renewal.Settle()
+		p.renewal.Settle(p.mesh.Peers)
 		if p.cfg.Mesh.Role == foci.RoleClient {
 			p.Members.Leave()
 		}

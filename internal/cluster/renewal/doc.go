@@ -4,6 +4,6 @@
 // A [Renewal] decides when to renew; package auth owns the certificates. The
 // Renewal asks connected nodes in turn until one signs.
 //
-// The caller runs [Renewal.Run] on one goroutine. There is no mutex. During a renewal, Run holds a
-// channel that acts as a lock, so that [Renewal.Settle] can wait for the renewal to end.
+// The caller runs [Renewal.Run] on one goroutine. There is no mutex. A channel acts as a lock,
+// so that Run and [Renewal.Settle] never renew at the same time.
 package renewal

@@ -2,6 +2,7 @@ package renewal
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -19,9 +20,11 @@ const (
 	maxPause       = 10 * time.Minute
 	requestTimeout = 5 * time.Second // timeout for one node's response
 	maxSigners     = 8               // maximum number of nodes tried per renewal
-	// settleTimeout is how long Settle waits for a running renewal. The wait lets
+	// settleTimeout is how long Settle waits for a renewal. The wait lets
 	// even a command that finishes in milliseconds renew its certificate.
-	settleTimeout = time.Second
+	settleTimeout = 3 * time.Second
+	// minBusyPause is the shortest wait after a node's rate limit has refused a renewal.
+	minBusyPause = 10 * time.Millisecond
 )
 
 // Renewal renews the certificate of this process. Without certificates it does
@@ -66,13 +69,39 @@ func (r *Renewal) Check() {
 	}
 }
 
-// Settle waits up to settleTimeout for a renewal that has begun.
-func (r *Renewal) Settle() {
+// Settle finishes a renewal that has begun, and renews the certificate if it is still due. Call it before
+// the process closes its links. It waits for the nodes for at most settleTimeout.
+func (r *Renewal) Settle(links func() []*mesh.Link) {
+	if r.certs == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	defer cancel()
+	for {
+		limited, ok := errors.AsType[*foci.Error](r.renewIfDue(ctx, links))
+		if !ok || limited.Kind != foci.Busy {
+			return // After any other failure, the next start tries again.
+		}
+		select {
+		case <-time.After(max(limited.RetryAfter, minBusyPause)):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renewIfDue waits for a concurrent renewal, and then renews the certificate if it is due.
+func (r *Renewal) renewIfDue(ctx context.Context, links func() []*mesh.Link) error {
 	select {
 	case r.renewing <- struct{}{}:
-		<-r.renewing
-	case <-time.After(settleTimeout):
+		defer func() { <-r.renewing }()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
+	if !r.certs.Due() {
+		return nil
+	}
+	return r.renew(ctx, links())
 }
 
 // Run renews the certificate whenever it is due, until ctx ends. It asks nodes over the
@@ -98,10 +127,7 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 			continue
 		}
 		last = time.Now()
-		r.renewing <- struct{}{}
-		err := r.renew(ctx, links())
-		<-r.renewing
-		switch {
+		switch err := r.renewIfDue(ctx, links); {
 		case err == nil:
 			pause = minPause
 		case ctx.Err() == nil:

@@ -39,3 +39,22 @@ func TestLooksDoNotPutOffTheNextAttempt(t *testing.T) {
 		}
 	})
 }
+
+// A short command may end before Run has checked the certificate, or after an attempt that came before
+// the first link. In both cases, the process must try to renew the certificate before it exits.
+func TestSettleRenewsDueCertificate(t *testing.T) {
+	ca := authtest.Authority(t, auth.Key{1})
+	r := New(authtest.Client(t, ca, "web", "*=rw").Certificates(), slog.New(slog.DiscardHandler))
+	attempts := 0
+	links := func() []*mesh.Link {
+		attempts++
+		return nil
+	}
+	if r.Settle(links); attempts != 0 {
+		t.Errorf("%d attempts for a certificate that is not due", attempts)
+	}
+	r.Observe([]byte("another."))
+	if r.Settle(links); attempts != 1 {
+		t.Errorf("%d attempts for a due certificate, want 1", attempts)
+	}
+}
