@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -132,7 +131,8 @@ func (s *Session) Remove(ctx context.Context, n foci.Name) (foci.Version, error)
 // put or void is ordered either before or after it.
 //
 // In a versioned bucket, v is a version ID. Void then works as [Session.DeleteVersion] and returns v.
-// It fails with Invalid if v is an append from before versioning was enabled.
+// It fails with Invalid if v may be an append from before versioning was enabled, because deleting
+// that ID would delete the whole [NullVersion].
 //
 // Void requires the rights to read and to write. Older releases do not support voids; see
 // docs/operations/upgrade.md.
@@ -150,15 +150,12 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 			return res.Version, err
 		}
 	}
-	// The null version takes its ID from the last append, but holds the whole content.
-	if c, err := s.current(ctx, n); err != nil || c.ID == v && !c.State.BaseOp.IsVersioned() && appends(&c.State) > 0 {
-		return foci.Version{}, annotate("void", n, cmp.Or[error](err, errVoidAppend))
+	if err := s.refuseAppend(ctx, n, v); err != nil {
+		return foci.Version{}, annotate("void", n, err)
 	}
 	deleted, err := s.DeleteVersion(ctx, n, VersionID(v.String()))
 	return deleted.Cursor, err
 }
-
-var errVoidAppend = &foci.Error{Kind: foci.Invalid, Msg: "an append cannot be deleted on its own in a versioned bucket", Fix: "put the content without the append, or delete the version null to delete the whole content"}
 
 // PutAsync starts a [Session.Put] and returns without waiting for its result. Content of up to 4
 // MiB is read before PutAsync returns. Larger content, and content of unknown size, is read on a

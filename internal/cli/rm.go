@@ -42,7 +42,8 @@ history until its retention ends.
 
 With --version, one version of one object is deleted permanently. If it was the current version, the
 previous version becomes current, or the object is removed if there is none. In an unversioned
-bucket, removing a put also removes the appends that build on it.
+bucket, removing a put also removes the appends that build on it. In a versioned bucket, an append
+cannot be deleted on its own; --version null deletes all content from before versioning.
 
 With --if-version, one object is removed only if it still has that version, which foci stat prints.
 With --fence, it is removed only if it has not seen a newer token of that lock. See foci lock.

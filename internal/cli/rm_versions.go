@@ -31,12 +31,29 @@ func (a *app) removeVersion(ctx context.Context, r *remoteFlags, name foci.Name,
 			}
 			return a.printRemoval(removeResult{Key: name.String(), Version: v.String()})
 		}
-		v, err := s.DeleteVersion(ctx, name, cmp.Or(of.VersionID, client.VersionID(of.Version.String())))
+		v, err := deleteVersion(ctx, s, name, of)
 		if err != nil {
 			return err
 		}
 		return a.printRemoval(removeResult{Key: name.String(), Version: v.Cursor.String(), VersionID: v.ID, DeleteMarker: v.DeleteMarker})
 	})
+}
+
+// deleteVersion deletes the null version, or a version in a versioned bucket. It deletes by ID with Void,
+// which refuses the ID of an append.
+func deleteVersion(ctx context.Context, s *client.Session, name foci.Name, of client.OpenOptions) (client.ObjectVersion, error) {
+	if of.VersionID != "" {
+		return s.DeleteVersion(ctx, name, of.VersionID)
+	}
+	id := client.VersionID(of.Version.String())
+	v, err := s.StatVersion(ctx, name, id)
+	if foci.KindOf(err) == foci.NotFound { // An interrupted deletion may have to be finished.
+		return s.DeleteVersion(ctx, name, id)
+	}
+	if err == nil {
+		_, err = s.Void(ctx, name, of.Version)
+	}
+	return v, err
 }
 
 // purgeResult is the output of foci rm --versions --json for one key or prefix.

@@ -33,6 +33,17 @@ func (v *Version) describe(e record.Entry, meta []byte) (err error) {
 	return err
 }
 
+// MayBeAppend reports whether v is a null version whose ID may also identify an append. Unversioned
+// content takes its ID from its last transaction. The record that converted the content says whether
+// the content had appends, but a later record of the same version does not.
+func (v *Version) MayBeAppend() bool {
+	if !v.Header.Null || v.Entry.Op == record.OpMarker || v.Entry.Version == v.ID {
+		return false
+	}
+	l, err := record.LineageOf(v.rawMeta)
+	return err != nil || l.Of.Newest != v.ID || l.Of.Several
+}
+
 // Current is the state of an object as a quorum holds it.
 type Current struct {
 	State record.ReplicaState
