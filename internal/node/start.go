@@ -113,15 +113,19 @@ func (n *Node) identify() error {
 	if err != nil {
 		return err
 	}
-	claimed, err := n.pickID(l)
+	var named *layout.Node
+	if l != nil && n.cfg.Name != "" {
+		named = n.layout.Load().NodeNamed(n.cfg.Name)
+	}
 	switch {
-	case err != nil && !found:
-		return err
 	case !found:
-		id = identity.Identity{Cluster: n.cfg.Cluster, Node: claimed}
-	case err == nil && n.cfg.Name != "" && claimed != id.Node:
+		id = identity.Identity{Cluster: n.cfg.Cluster}
+		if id.Node, err = n.pickID(l, named); err != nil {
+			return err
+		}
+	case named != nil && named.ID != id.Node:
 		return &foci.Error{
-			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("this is the directory of node %v, but the layout lists %s as node %v", id.Node, n.cfg.Name, claimed),
+			Kind: foci.Denied, Where: n.cfg.Dir, Msg: fmt.Sprintf("this is the directory of node %v, but the layout lists %s as node %v", id.Node, n.cfg.Name, named.ID),
 			Fix: "start the node with its own directory",
 		}
 	}
@@ -214,23 +218,29 @@ func (n *Node) newestLayout() (*layout.Layout, error) {
 	return newest, nil
 }
 
-// pickID picks the node's ID at its first start. If a name is configured, the ID is the one that the
-// layout lists for that name. Otherwise the ID comes from the certificate, or is random. A node that
-// is not in the layout owns no data.
-func (n *Node) pickID(l *layout.Layout) (foci.NodeID, error) {
+// pickID picks the node's ID at its first start. named is the layout's entry for the configured name, or
+// nil. Without such an entry, the ID comes from the certificate or is random, and the node owns no data
+// until it is added to the layout.
+func (n *Node) pickID(l *layout.Layout, named *layout.Node) (foci.NodeID, error) {
 	switch {
-	case n.cfg.Name == "" && n.cfg.Auth.Certificates() != nil:
-		return n.cfg.Auth.Certificates().Name().Node, nil
+	case named != nil:
+		return named.ID, nil
 	case n.cfg.Name == "":
-		id, err := foci.NewUUID(rand.Reader)
-		return foci.NodeID(id), err
 	case l == nil:
 		return foci.NodeID{}, &foci.Error{Kind: foci.Invalid, Where: fmt.Sprintf("node %q", n.cfg.Name), Msg: "the node's ID cannot be determined without a layout", Fix: n.layoutRemedy()}
+	case len(n.cfg.Seeds) == 0:
+		return foci.NodeID{}, &foci.Error{
+			Kind: foci.Invalid, Msg: fmt.Sprintf("node %q is not in the layout of epoch %d", n.cfg.Name, l.Epoch),
+			Fix: "correct the name, or give --seed and --addr to join as a new node",
+		}
+	default:
+		n.log.Warn("the layout does not list this name, so the node joins as a new member and stores nothing until foci node add adds it", "name", n.cfg.Name, "epoch", l.Epoch)
 	}
-	if named := n.layout.Load().NodeNamed(n.cfg.Name); named != nil {
-		return named.ID, nil
+	if certificates := n.cfg.Auth.Certificates(); certificates != nil {
+		return certificates.Name().Node, nil
 	}
-	return foci.NodeID{}, foci.Errorf(foci.Invalid, "node %q is not in the layout of epoch %d", n.cfg.Name, l.Epoch)
+	id, err := foci.NewUUID(rand.Reader)
+	return foci.NodeID(id), err
 }
 
 // layoutRemedy returns the advice that tells the operator how to provide a missing layout.

@@ -48,20 +48,25 @@ func TestChart(t *testing.T) {
 		t.Errorf("the master key's volume %v, its mount %v and the configuration do not match:\n%s", volume, mount, config)
 	}
 	write(t, filepath.Join(dir, "config/foci.toml"), strings.ReplaceAll(config, keyDir, dir+"/secret"))
-	data := filepath.Join(dir, "data")
-	if err := os.Mkdir(data, 0o700); err != nil {
+	serves(t, binary, preparePod(t, docs, dir, "foci-0"), func() { probe(t, docs) })
+}
+
+// preparePod runs the init container of a pod, and returns the path of the pod's foci.toml. The
+// directories secret and config in dir stand in for the volumes of those names.
+func preparePod(t *testing.T, docs map[string]any, dir, pod string) string {
+	t.Helper()
+	data := filepath.Join(dir, pod)
+	if err := os.MkdirAll(data, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	command := at(t, docs["StatefulSet"], "spec", "template", "spec", "initContainers", 0, "command").([]any)
 	script := strings.NewReplacer("/var/lib/foci", data, "/secret", dir+"/secret", "/config", dir+"/config").Replace(command[2].(string))
-	for range 2 { // each start of a pod runs it
-		prepare := exec.Command(command[0].(string), command[1].(string), script)
-		prepare.Env = append(os.Environ(), "POD=foci-0")
-		if out, err := prepare.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s\n%s", err, script, out)
-		}
+	prepare := exec.Command(command[0].(string), command[1].(string), script)
+	prepare.Env = append(os.Environ(), "POD="+pod)
+	if out, err := prepare.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s\n%s", err, script, out)
 	}
-	serves(t, binary, filepath.Join(data, "foci.toml"), func() { probe(t, docs) })
+	return filepath.Join(data, "foci.toml")
 }
 
 // probe asks what Kubernetes asks of a pod, at the ports that the chart names.

@@ -87,10 +87,12 @@ func serves(t *testing.T, binary, config string, meanwhile ...func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer func() {
+		if err := s.Stop(20 * time.Second); err != nil {
+			t.Error(err)
+		}
+	}()
 	for _, do := range meanwhile {
 		do()
-	}
-	if err := s.Stop(20 * time.Second); err != nil {
-		t.Error(err)
 	}
 }

@@ -48,3 +48,11 @@ func TestUnitReloadSendsHangupWithoutPath(t *testing.T) {
 		t.Errorf("the service ended with %v, want SIGHUP", err)
 	}
 }
+
+// A node that joins a running cluster starts without layout.json, and a node with certificates has no
+// cluster.key. A failed condition would make systemd skip the start without an error.
+func TestUnitStartsWithoutLayout(t *testing.T) {
+	if condition := regexp.MustCompile(`(?m)^(Condition|Assert).*/var/lib/foci/.*`).FindString(read(t, unitFile)); condition != "" {
+		t.Errorf("the unit has the line %s", condition)
+	}
+}
