@@ -35,7 +35,7 @@ func (l *limitFlags) add(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&l.dir, "dir", ".", "directory in which to measure the disk limit, ideally on the cluster's disk")
 	f.IntVar(&l.files, "files", 0, "number of files written concurrently for the disk limit; 0 means one per replica if all nodes are on this machine, otherwise 1")
-	f.DurationVar(&l.time, "limit-time", l.time, "time spent measuring each limit, before and after each load; 0 skips the limits")
+	durationVar(f, &l.time, "limit-time", l.time, "time spent measuring each limit, before and after each load; 0 skips the limits")
 }
 
 func (l *limitFlags) validate() error {
@@ -187,7 +187,7 @@ the baseline. No cluster is needed.
 			return a.print(rows, func() error { return a.printMeshBench(rows) })
 		},
 	}
-	c.Flags().DurationVar(&each, "time", 2*time.Second, "time spent measuring each row")
+	durationVar(c.Flags(), &each, "time", 2*time.Second, "time spent measuring each row")
 	return c
 }
 

@@ -54,7 +54,7 @@ foci-bench.
 	}
 	f := c.Flags()
 	f.IntVar(&o.Runs, "runs", 1, "number of runs; the reported figures are medians")
-	f.DurationVar(&o.Time, "time", 8*time.Second, "maximum time for each load")
+	durationVar(f, &o.Time, "time", 8*time.Second, "maximum time for each load")
 	f.Int64Var(&o.Count, "count", 0, "maximum number of operations for each load; 0 uses the load's default")
 	limits.add(c)
 	remote.add(a, c)

@@ -80,7 +80,7 @@ func benchS3Command(a *app) *cobra.Command {
 	f.StringVar(&o.Endpoint, "endpoint", "", "URL of a node that serves S3 (default $AWS_ENDPOINT_URL, else http://127.0.0.1:9000)")
 	f.IntVar(&o.Callers, "concurrency", 16, "number of concurrent operations")
 	f.IntVar(&o.Runs, "runs", 1, "number of runs; the reported figures are medians")
-	f.DurationVar(&o.Time, "time", 8*time.Second, "maximum time for each load")
+	durationVar(f, &o.Time, "time", 8*time.Second, "maximum time for each load")
 	f.Int64Var(&o.Count, "count", 0, "maximum number of operations for each load; 0 uses the load's default")
 	f.Int64Var(&keys, "list", 0, "measure listings of this many keys")
 	f.Var(&large, "large", "measure the upload and download of one object of this size")

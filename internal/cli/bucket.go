@@ -98,7 +98,7 @@ func bucketCreate(a *app) *cobra.Command {
 	f := c.Flags()
 	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
 	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
-	f.DurationVar(&keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
+	durationVar(f, &keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
 	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
 	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
 	encrypt.addDefault(c)

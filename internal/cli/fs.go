@@ -65,8 +65,8 @@ func fsCreate(a *app) *cobra.Command {
 	f := c.Flags()
 	groups := f.UintSlice("groups", nil, "groups that store the file system, such as 1,2,3 (default: the layout's default groups)")
 	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
-	f.DurationVar(&o.TTL, "lease-ttl", volume.DefaultTTL, "time without a heartbeat after which a mount counts as dead")
-	f.DurationVar(&o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
+	durationVar(f, &o.TTL, "lease-ttl", volume.DefaultTTL, "time without a heartbeat after which a mount counts as dead")
+	durationVar(f, &o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := bucketName(args[0])
 		if err != nil {

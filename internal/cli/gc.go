@@ -55,7 +55,7 @@ not be freed. This command needs an administrator credential.
 			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return a.gc(ctx, cl, &s) })
 		},
 	}
-	c.Flags().DurationVar(&s.abortAge, "abort-uploads", 0, "abort the unfinished uploads that are older than `AGE`, such as 24h")
+	durationVar(c.Flags(), &s.abortAge, "abort-uploads", 0, "abort the unfinished uploads that are older than `AGE`, such as 24h")
 	c.Flags().BoolVar(&s.awaitRetention, "wait", false, "wait until the retention of recently deleted objects has passed")
 	s.add(a, c)
 	return c

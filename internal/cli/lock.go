@@ -55,8 +55,8 @@ has written an object, the object rejects the older token.
 		},
 	}
 	r.add(a, c)
-	c.Flags().DurationVar(&l.ttl, "ttl", 10*time.Second, "time without a heartbeat from this process after which another can take the lock, 1s to 1h")
-	c.Flags().DurationVar(&l.wait, "wait", 0, "maximum time to wait for the lock (default: no limit)")
+	durationVar(c.Flags(), &l.ttl, "ttl", 10*time.Second, "time without a heartbeat from this process after which another can take the lock, 1s to 1h")
+	durationVar(c.Flags(), &l.wait, "wait", 0, "maximum time to wait for the lock (default: no limit)")
 	return c
 }
 

@@ -85,7 +85,7 @@ func mountCommand(a *app) *cobra.Command {
 	f.BoolVar(&m.cfg.ReadOnly, "read-only", false, "refuse all changes; a read-only credential is then enough")
 	f.BoolVar(&m.cfg.AllowOther, "allow-other", false, "let other users access the mount, as far as the permissions of each file allow")
 	f.BoolVar(&m.background, "background", false, "keep running in the background, and return when the mount is ready")
-	f.DurationVar(&m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
+	durationVar(f, &m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
 	f.Var(&m.maxDirty, "max-dirty", "written data that may wait in memory before writers block (default 64MiB)")
 	f.Lookup("max-dirty").DefValue = "0" // This keeps pflag from printing a second default.

@@ -80,8 +80,8 @@ func (r *remoteFlags) add(a *app, c *cobra.Command) {
 	if r.timeoutPerOperation {
 		timeout = "time limit for each operation"
 	}
-	f.DurationVar(&r.timeout, "timeout", defaultTimeout, timeout)
-	f.DurationVar(&r.stall, "stall", defaultStall, "time to wait for a response before resending a request; the wait doubles with each resend, up to 8 times this value")
+	durationVar(f, &r.timeout, "timeout", defaultTimeout, timeout)
+	durationVar(f, &r.stall, "stall", defaultStall, "time to wait for a response before resending a request; the wait doubles with each resend, up to 8 times this value")
 	f.IntVar(&r.resends, "resends", defaultResends, "number of times to resend a request that gets no response; 0 disables resends")
 	f.StringVar(&r.forward, "forward", "", "upload content to only one replica, which forwards it to the others: always, never or auto; auto forwards only large content, and not over loopback (default: $FOCI_FORWARD, or auto)")
 	_ = c.RegisterFlagCompletionFunc("forward", cobra.FixedCompletions([]string{"auto", "always", "never"}, cobra.ShellCompDirectiveNoFileComp))

@@ -1,13 +1,12 @@
 package cli
 
 import (
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/sharelink"
 )
 
@@ -79,14 +78,9 @@ func shareOptions(c *cobra.Command, expires, version, endpoint string) (o client
 	return o, nil
 }
 
-// parseExpiry parses a Go duration or a whole number of days.
+// parseExpiry parses the value of --expires.
 func parseExpiry(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
-	if number, ok := strings.CutSuffix(text, "d"); ok {
-		var days uint64
-		days, err = strconv.ParseUint(number, 10, 16)
-		d = time.Duration(days) * 24 * time.Hour
-	}
+	d, err := display.ParseDuration(text)
 	if err != nil {
 		return 0, usagef("--expires %.80q: want a duration like 30m, 12h or 7d, and at most 7 days", text)
 	}

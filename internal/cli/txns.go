@@ -62,7 +62,7 @@ waits until the node has responded to earlier large requests. See docs/concepts/
 		},
 	}
 	c.Flags().BoolVar(&r.timeoutPerOperation, "watch", false, "print the report repeatedly until interrupted")
-	c.Flags().DurationVar(&every, "every", 2*time.Second, "interval between reports with --watch")
+	durationVar(c.Flags(), &every, "every", 2*time.Second, "interval between reports with --watch")
 	r.add(a, c)
 	return c
 }

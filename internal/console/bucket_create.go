@@ -81,8 +81,8 @@ func (f *bucketForm) placement() (o client.BucketOptions) {
 	}
 	o.Retention = &client.Retention{Versions: int(f.number("versions", 32)), Age: bucketadmin.DefaultAge}
 	if age != "" {
-		if o.Retention.Age, err = time.ParseDuration(age); err != nil {
-			f.refuse("age", invalidf("%.40q: want a duration in s, m or h, such as 90m or 720h", age))
+		if o.Retention.Age, err = display.ParseDuration(age); err != nil {
+			f.refuse("age", err)
 			return o
 		}
 	}

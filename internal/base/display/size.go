@@ -5,11 +5,12 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/foci-store/foci"
 )
 
-// Size is a number of bytes, written as 512, 4KiB, 1.5MiB or 1GiB. Flags, settings and forms use it.
+// Size is a number of bytes, written as 512, 4KiB, 1.5MiB or 256MB. Flags, settings and forms use it.
 type Size int64
 
 var sizeUnits = []struct {
@@ -42,20 +43,22 @@ func (b Size) String() string {
 	return strconv.FormatInt(int64(b), 10) + "B"
 }
 
-// Set parses a size from a flag.
+// sizeFactors maps the units that Set accepts, in lower case, to their bytes.
+var sizeFactors = map[string]float64{
+	"": 1, "b": 1,
+	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
+	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
+}
+
+// Set parses a size, and rounds it to whole bytes. The unit may be in any letter case.
 func (b *Size) Set(s string) error {
-	number, factor := s, int64(1)
-	for _, u := range sizeUnits {
-		if n, ok := strings.CutSuffix(s, u.name); ok {
-			number, factor = n, u.bytes
-			break
-		}
+	number := strings.TrimRightFunc(s, unicode.IsLetter)
+	factor, known := sizeFactors[strings.ToLower(s[len(number):])]
+	v, err := strconv.ParseFloat(strings.TrimSuffix(number, " "), 64)
+	if !known || err != nil || v < 0 || v*factor >= math.MaxInt64 || math.IsNaN(v) {
+		return foci.Errorf(foci.Invalid, "size %q: want a number of bytes, optionally followed by KiB, MiB, GiB, TiB, KB, MB, GB or TB", s)
 	}
-	v, err := strconv.ParseFloat(number, 64)
-	if err != nil || v < 0 || v*float64(factor) >= math.MaxInt64 || math.IsNaN(v) {
-		return foci.Errorf(foci.Invalid, "size %q: want a number of bytes, optionally followed by KiB, MiB, GiB or TiB", s)
-	}
-	*b = Size(v * float64(factor))
+	*b = Size(math.Round(v * factor))
 	return nil
 }
 

@@ -15,7 +15,13 @@ func TestByteSize(t *testing.T) {
 			t.Errorf("%s printed as %s reads as %d: %v", in, got, back, err)
 		}
 	}
-	for _, in := range []string{"", "x", "-1", "1KB", "KiB", "9e30", "NaN", "Inf", "9000000TiB"} {
+	for in, want := range map[string]Size{"1kB": 1000, "256MB": 256_000_000, "8.2 mb": 8_200_000, "2TB": 2e12, "1gib": 1 << 30} {
+		var got Size
+		if err := got.Set(in); err != nil || got != want {
+			t.Errorf("%s is %d (%v), want %d", in, got, err, want)
+		}
+	}
+	for _, in := range []string{"", "x", "-1", "1K", "KiB", "9e30", "NaN", "Inf", "9000000TiB"} {
 		var got Size
 		if err := got.Set(in); err == nil {
 			t.Errorf("%q reads as %d", in, got)

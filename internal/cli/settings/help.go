@@ -12,6 +12,10 @@ change.
 The node's directory holds its identity and the layout.json from foci init. A node without a layout owns
 no data.
 
+A duration is written like 500ms, 2s, 12h or 30d. A size is written like 256MiB or 256MB, where a MiB
+has 1,048,576 bytes and a MB has 1,000,000. An address without a family and a table, such as
+10.0.0.17:1025, is in route table 0.
+
   # Run the node that a configuration file describes.
   foci serve --config /etc/foci.toml
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/core/route"
@@ -24,7 +25,8 @@ type Node struct {
 	Cluster string `toml:"cluster,omitempty"`
 
 	// Name is the node's name in the layout. On its first start, the node takes its identity from
-	// that entry. A node without a name is not in the layout and owns no data.
+	// that entry. If the layout lacks the name, a node with seeds joins as a new member. Such a
+	// node, like one without a name, owns no data until foci node add adds it.
 	Name string `toml:"name,omitempty"`
 
 	// Dir is the directory that holds the node's identity and its copy of the layout. A relative
@@ -211,14 +213,11 @@ type Txn struct {
 // Duration is a duration that the configuration file gives as text, such as "1.5s".
 type Duration time.Duration
 
-// UnmarshalText parses the format of [time.ParseDuration].
+// UnmarshalText parses the format of [display.ParseDuration].
 func (d *Duration) UnmarshalText(text []byte) error {
-	v, err := time.ParseDuration(string(text))
-	if err != nil {
-		return foci.Errorf(foci.Invalid, "%.80q: want a duration like \"2s\" or \"500ms\"", text)
-	}
+	v, err := display.ParseDuration(string(text))
 	*d = Duration(v)
-	return nil
+	return err
 }
 
 // MarshalText formats d like [time.Duration.String].

@@ -135,7 +135,7 @@ func TestConfigRules(t *testing.T) {
 	addr := []Address{{Addr: "10.0.0.1:1025:2-0"}}
 	for want, c := range map[string]Node{
 		"role":                            {Addresses: addr, Role: "transport"},
-		"host:port:family-table":          {Addresses: []Address{{Addr: "10.0.0.1:1025"}}},
+		"host:port:family-table":          {Addresses: []Address{{Addr: "10.0.0.1"}}},
 		"listed twice":                    {Addresses: append(addr, addr...)},
 		"stores nothing":                  {Addresses: addr, Role: "client", Backends: []Backend{{Dir: "x"}}},
 		"has no dir":                      {Addresses: addr, Backends: []Backend{{}}},

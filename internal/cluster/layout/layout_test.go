@@ -116,7 +116,7 @@ func TestParsePlanNamesTheLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"cluster = \"c\"\n\nclutser = 1\n":                   `line 3: unknown key "clutser"`,
 		"cluster = \"c\"\n[[node]]\nadr = []\n":              `line 3: unknown key "node.adr"`,
-		"cluster = \"c\"\n[[node]]\naddr = [\"a:1:2\"]\n":    "route table number is missing",
+		"cluster = \"c\"\n[[node]]\naddr = [\"a\"]\n":        "port is missing",
 		"cluster = \"c\"\n[[node]\n":                         "line 2",
 		"cluster = \"c\"\ndefault_groups = [-1]\n":           "nodes file",
 		"cluster = \"" + strings.Repeat("x", MaxSize) + "\"": "want at most",
@@ -268,7 +268,7 @@ var breakages = map[string]func(m map[string]any){
 	"bad node id":           func(m map[string]any) { first(m, "nodes")["id"] = "x" },
 	"bad node name":         func(m map[string]any) { first(m, "nodes")["name"] = "../a" },
 	"no address":            func(m map[string]any) { first(m, "nodes")["addrs"] = nil },
-	"bad address":           func(m map[string]any) { first(m, "nodes")["addrs"] = []any{"10.0.0.1:1025"} },
+	"bad address":           func(m map[string]any) { first(m, "nodes")["addrs"] = []any{"10.0.0.1"} },
 	"another's address":     func(m map[string]any) { first(m, "nodes")["addrs"] = []any{"10.0.0.2:1025:2-0"} },
 	"no backends":           func(m map[string]any) { m["backends"] = []any{} },
 	"backend twice":         func(m map[string]any) { m["backends"] = append(m["backends"].([]any), first(m, "backends")) },

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -76,18 +77,24 @@ func (a *Address) UnmarshalText(t []byte) (err error) {
 // ParseAddress parses host:port:family-table, like 10.0.0.17:1025:2-0 or [fd00::17]:1025:10-2. The
 // host is an IP address of that family, or a DNS name that resolves to such an address. Other
 // processes dial the address, so the host must not be the unspecified address or have a zone.
+//
+// The table defaults to 0. Without a table, the family may also be omitted; it is then IPv6 for an IPv6
+// address, and IPv4 for any other host.
 func ParseAddress(s string) (Address, error) {
-	refuse := parseError("address", s, "host:port:family-table, like 10.0.0.17:1025:2-0")
+	refuse := parseError("address", s, "host:port or host:port:family-table, like 10.0.0.17:1025:2-0")
 	if len(s) > MaxAddressText {
 		return Address{}, refuse("the text has %d bytes, but the limit is %d", len(s), MaxAddressText)
 	}
 	host, port, rest, ok := splitHostPort(s)
 	if !ok {
-		return Address{}, refuse("the host, port or family is missing")
+		if host, port, _, ok = splitHostPort(s + ":"); !ok {
+			return Address{}, refuse("the host or the port is missing")
+		}
+		rest = strconv.Itoa(int(cmp.Or(familyOf(host), IPv4)))
 	}
 	family, table, ok := strings.Cut(rest, "-")
 	if !ok {
-		return Address{}, refuse("the route table number is missing")
+		table = "0"
 	}
 	a := Address{}
 	var err error
