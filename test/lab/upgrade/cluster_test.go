@@ -50,6 +50,9 @@ func newCluster(t *testing.T, r release, keys string) *cluster {
 		c.credential = filepath.Join(keys, "admin.credential")
 		settings += "[retention]\nage = \"24h\"\n" // the history must outlast the test
 	}
+	if r.has >= protection {
+		settings += fmt.Sprintf("[encryption]\nmaster_key_file = %q\n", filepath.Join(keys, "master.key"))
+	}
 	var err error
 	c.Cluster, err = process.NewCluster(r.binary, t.TempDir(), port, nodes, settings)
 	must(t, err)

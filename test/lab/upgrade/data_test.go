@@ -23,12 +23,13 @@ const (
 
 // data is what a release has stored, and how the release itself described it.
 type data struct {
-	has     features
-	content map[string][]byte // by bucket/key; nil for a removed object
-	seen    map[string]string // see observe
-	part    []byte            // text of the first part of an upload that the Go client left open
-	fences  [2]string         // of two holders of a lock, in order
-	gateway *gatewayData
+	has       features
+	content   map[string][]byte // by bucket/key; nil for a removed object
+	seen      map[string]string // see observe
+	part      []byte            // text of the first part of an upload that the Go client left open
+	fences    [2]string         // of two holders of a lock, in order
+	gateway   *gatewayData
+	protected *protectedData
 }
 
 // random returns content that depends only on its size.
@@ -91,6 +92,9 @@ func store(c *cluster, r release) *data {
 		change("put", "papers/draft", 34)
 		change("put", "papers/draft", 35)
 		d.gateway = storeByS3(c, r.binary)
+	}
+	if r.has >= protection {
+		d.protected = storeProtected(c, r.binary)
 	}
 	d.seen = d.observe(c, r.binary)
 	return d
@@ -166,6 +170,9 @@ func (d *data) compare(c *cluster, binary string) {
 			c.t.Errorf("%s:\n got %s\nwant %s", what, got[what], d.seen[what])
 		}
 	}
+	if d.has >= protection {
+		d.protected.compare(c, binary)
+	}
 	s, done := c.session()
 	defer done()
 	info, err := s.Stat(c.t.Context(), foci.Name{Bucket: bucket, Key: "go-metadata"})
@@ -209,6 +216,9 @@ func (d *data) resume(c *cluster, binary string) {
 	c.run(binary, random(42), "put", bucket+"/fenced", "--fence", fence)
 	reads("fenced", random(42))
 	d.gateway.completeUpload(c)
+	if d.has >= protection {
+		d.protected.resume(c, binary)
+	}
 }
 
 func (c *cluster) token(fence string) uint64 {

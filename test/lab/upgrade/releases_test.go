@@ -18,6 +18,7 @@ var releases = []struct {
 	{"5ae06f981fa566642f00ff7a5c3c657728addcc4", protocol2},
 	{"4d0204f609e3630ab9ebd7d659a879e2c2916c88", s3},
 	{"725c9d01ad1d3e46f7b7c27fe1ff04748ac43736", fileSystems},
+	{"a5f9a8e051ad526eeb29f160bcb2deb86766a794", protection},
 }
 
 // features names what a release supports. Each value includes the earlier ones.
@@ -28,6 +29,7 @@ const (
 	protocol2                   // protocol 2, [retention], removal of one version, uploads in parts
 	s3                          // S3, users, conditional puts, locks, created buckets, backups
 	fileSystems                 // protocol 4, versioning, quotas, shared copies, file systems
+	protection                  // protocol 6, encryption, object lock, forwarding
 )
 
 // release is a release that has been built.
@@ -44,6 +46,7 @@ func TestReleases(t *testing.T) {
 	}
 	current, err := process.Build(t.TempDir())
 	must(t, err)
+	tree := withPrograms(t, release{has: protection, binary: current}, "../../..")
 	built := make([]release, len(releases))
 	for i, r := range releases {
 		built[i] = buildRelease(t, r.commit, r.has)
@@ -57,6 +60,9 @@ func TestReleases(t *testing.T) {
 		}
 		if old.has < fileSystems { // To save time, "mixed" covers the clean stop of later releases.
 			run("stopped", func(t *testing.T) { opensData(t, old, current, (*cluster).stop) })
+		}
+		if old.has == tree.has { // The release must also open everything that this tree stores.
+			run("downgrade", func(t *testing.T) { opensData(t, tree, old.binary, (*cluster).Kill) })
 		}
 		run("killed", func(t *testing.T) { opensData(t, old, current, (*cluster).Kill) })
 		if old.has < protocol2 {
@@ -88,18 +94,33 @@ func buildRelease(t *testing.T, commit string, has features) release {
 	if why != "" {
 		t.Fatalf("%s; the test needs a clone with the full history", why)
 	}
-	source := "testdata/writer_5ae06f98.go"
-	if has < protocol2 {
-		source = "testdata/writer_2a03f4d1.go"
+	return withPrograms(t, release{has: has, binary: binary}, filepath.Join(dir, "src")) // BuildAt has put the module in src.
+}
+
+// filesSuffix is added to the path of a binary to name the program that uses the same build's file systems.
+const filesSuffix = "-files"
+
+// withPrograms builds the programs in testdata against the module of a release.
+func withPrograms(t *testing.T, r release, module string) release {
+	t.Helper()
+	build := func(source, program string) {
+		text, err := os.ReadFile(source)
+		must(t, err)
+		must(t, os.WriteFile(program+".go", text, 0o600))
+		cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", program, program+".go")
+		cmd.Dir = module
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("building %s in %s: %v\n%s", source, module, err, out)
+		}
 	}
-	text, err := os.ReadFile(source)
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "writer.go"), text, 0o600))
-	r := release{has: has, binary: binary, writer: filepath.Join(dir, "writer")}
-	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", r.writer, filepath.Join(dir, "writer.go"))
-	build.Dir = filepath.Join(dir, "src") // where BuildAt has put the release's module
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building %s at commit %s: %v\n%s", source, commit, err, out)
+	r.writer = r.binary + "-writer"
+	if r.has < protocol2 {
+		build("testdata/writer_2a03f4d1.go", r.writer)
+	} else {
+		build("testdata/writer_5ae06f98.go", r.writer)
+	}
+	if r.has >= protection {
+		build("testdata/files_a5f9a8e0.go", r.binary+filesSuffix)
 	}
 	return r
 }
@@ -135,7 +156,7 @@ func opensData(t *testing.T, old release, current string, end func(*cluster)) {
 func runsMixed(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	d := store(c, old)
-	if copies := c.forwardedPut(old); copies != 0 {
+	if copies := c.forwardedPut(old); (copies != 0) != (old.has >= protection) {
 		t.Errorf("the nodes of the release were asked to forward %d copies", copies)
 	}
 	for i, n := range c.Nodes {
@@ -171,7 +192,7 @@ func restoresBackup(t *testing.T, old release, current string) {
 	c.run(old.binary, nil, "backup", backup)
 	c.Kill()
 
-	restored := newCluster(t, release{has: s3, binary: current}, c.keys)
+	restored := newCluster(t, release{has: old.has, binary: current}, c.keys)
 	restored.restored = true
 	restored.start(current)
 	restored.run(current, nil, "backup", "--verify", backup)

@@ -1,0 +1,87 @@
+package upgrade
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// protectedData is the encrypted objects, locked versions and file systems that a release has stored.
+type protectedData struct {
+	locks map[string]string // locks holds the output of foci retention by object name.
+	trees map[string]string // trees holds the description of each file system's files.
+}
+
+// encrypted lists the encrypted objects and their sizes.
+var encrypted = map[string]int{"sealed/small": 70, "sealed/large": large, "other/secret": 71, "locked/compliance": large + 3}
+
+// files runs the program from testdata that uses the package focifs of the given build.
+func (c *cluster) files(binary string, args ...string) string {
+	c.t.Helper()
+	return string(c.run(binary+filesSuffix, nil, append([]string{c.Remotes()[0], c.credential}, args...)...))
+}
+
+func storeProtected(c *cluster, binary string) *protectedData {
+	p := &protectedData{locks: map[string]string{}, trees: map[string]string{}}
+	c.run(binary, nil, "bucket", "create", "sealed", "--encrypt")
+	c.run(binary, nil, "bucket", "create", "locked", "--object-lock")
+	for name, size := range encrypted {
+		args := []string{"put", name}
+		if !strings.HasPrefix(name, "sealed/") {
+			args = append(args, "--encrypt")
+		}
+		c.run(binary, random(size), args...)
+	}
+	for name, flags := range map[string][]string{
+		"locked/compliance": {"--mode", "compliance", "--until", "in 90 days"},
+		"locked/governance": {"--mode", "governance", "--until", "in 30 days"},
+		"locked/held":       {"--legal-hold", "on"},
+	} {
+		if encrypted[name] == 0 {
+			c.run(binary, random(72), "put", name)
+		}
+		c.run(binary, nil, slices.Concat([]string{"retention", name}, flags)...)
+		p.locks[name] = string(c.run(binary, nil, "retention", name, "--json"))
+	}
+	for name, flags := range map[string][]string{"home": nil, "records": {"--encrypt"}} {
+		c.run(binary, nil, slices.Concat([]string{"fs", "create", name, "--lease-ttl", "4s"}, flags)...)
+		p.trees[name] = c.files(binary, name, "old")
+	}
+	return p
+}
+
+// compare fails unless a build reads the data unchanged, and the locks still prevent deletions.
+func (p *protectedData) compare(c *cluster, binary string) {
+	c.t.Helper()
+	for name, size := range encrypted {
+		if got := c.run(binary, nil, "get", name); !bytes.Equal(got, random(size)) {
+			c.t.Errorf("%s has %s, want %s", name, digest(got), digest(random(size)))
+		}
+		if out := string(c.run(binary, nil, "stat", name)); !strings.Contains(out, "master key default") {
+			c.t.Errorf("%s is not encrypted:\n%s", name, out)
+		}
+	}
+	for name, want := range p.locks {
+		if got := string(c.run(binary, nil, "retention", name, "--json")); got != want {
+			c.t.Errorf("the lock of %s is %s, want %s", name, got, want)
+		}
+		if o := c.try(binary, nil, "rm", name, "--versions", "--yes"); o.status == 0 || !bytes.Contains(o.stderr, []byte("object lock kept")) {
+			c.t.Errorf("deleting the versions of %s: exit status %d, %s", name, o.status, o.stderr)
+		}
+	}
+	for name, want := range p.trees {
+		if got := c.files(binary, name); got != want {
+			c.t.Errorf("the file system %s has\n%swant\n%s", name, got, want)
+		}
+	}
+}
+
+// resume checks the file systems, and then adds files to them.
+func (p *protectedData) resume(c *cluster, binary string) {
+	for name := range p.trees {
+		c.run(binary, nil, "fs", "check", name)
+		if got := c.files(binary, name, "new"); strings.Count(got, "/journaled") != 2 {
+			c.t.Errorf("the file system %s lacks an old or a new file:\n%s", name, got)
+		}
+	}
+}
