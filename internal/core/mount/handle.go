@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -14,8 +15,7 @@ type Handle struct {
 	// lossesAtClose is the value when a close last reported a loss.
 	losses, lossesAtClose uint64
 
-	wrote  bool
-	owners []lockOwner // owners lists the lock owners that have taken locks through the handle.
+	wrote bool
 }
 
 // Ino returns the handle's inode number.
@@ -27,6 +27,7 @@ type openFile struct {
 	openedAt  time.Duration // openedAt is when the last Open began.
 	changedIn uint64        // changedIn is the slot of the last change.
 	locks     []fsformat.Lock
+	origins   lockOrigins
 	kept      bool  // kept reports that Inode.Keeper names this session.
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
 }
@@ -189,7 +190,7 @@ func (c *Call) awaitEarlierChanges() {
 func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	defer c.finish(&err)
 	c.require(h.file != nil, EBADF)
-	c.dropLocks(h, lockOwner{id: owner})
+	c.dropOwnerLocks(h, owner)
 	if h.wrote {
 		if errno := c.reportLossAtClose(h); errno != 0 {
 			return errno
@@ -217,9 +218,7 @@ func (c *Call) Release(h *Handle) error {
 
 func (c *Call) cleanUp(h *Handle) (err error) {
 	defer c.finish(&err)
-	for len(h.owners) > 0 {
-		c.dropLocks(h, h.owners[0])
-	}
+	c.dropLocks(h, slices.Clone(h.file.origins[h])...)
 	if f := h.file; f.kept && f.handles == 1 && c.m.working() {
 		c.unlocking = true
 		c.enterToChange()

@@ -31,10 +31,25 @@ type Lock struct {
 // maxLocks is the number of locks that one file may have.
 const maxLocks = 4096
 
-// lockOwner identifies a holder of locks within the session.
-type lockOwner struct {
-	id    uint64
-	flock bool
+// lockOrigins assigns each locked range of a file to the handle through which its owner last locked the range.
+// The owner ID alone does not say which locks end with a handle, because the kernel may give the ID of a closed
+// file to a new file before it releases the closed file's handle.
+type lockOrigins map[*Handle][]fsformat.Lock
+
+func (o *lockOrigins) add(h *Handle, l fsformat.Lock) {
+	if *o == nil {
+		*o = lockOrigins{}
+	}
+	o.remove(l)
+	(*o)[h] = withLock((*o)[h], l)
+}
+
+func (o *lockOrigins) remove(r fsformat.Lock) {
+	for h, locks := range *o {
+		if (*o)[h] = withoutRange(locks, r); len((*o)[h]) == 0 {
+			delete(*o, h)
+		}
+	}
 }
 
 // lockWait is the state of a call that waits for a lock. The call tries again after a pause, or as soon as
@@ -72,13 +87,14 @@ func (c *Call) conflict(locks []fsformat.Lock, want fsformat.Lock) (fsformat.Loc
 	return fsformat.Lock{}, false
 }
 
-// withoutRange returns the locks without the part of the owner's locks that lies in the range of r.
-func withoutRange(locks []fsformat.Lock, r fsformat.Lock) (rest []fsformat.Lock) {
-	for _, l := range locks {
-		if !sameOwner(l, r) || l.End < r.Start || r.End < l.Start {
-			rest = append(rest, l)
+// withoutRange returns the locks without the part of the owner's locks that lies in the range of r. It reuses
+// the memory of locks.
+func withoutRange(locks []fsformat.Lock, r fsformat.Lock) []fsformat.Lock {
+	for i, l := range slices.Backward(locks) {
+		if l.End < r.Start || r.End < l.Start || !sameOwner(l, r) {
 			continue
 		}
+		rest := make([]fsformat.Lock, 0, 2)
 		if before := l; l.Start < r.Start {
 			before.End = r.Start - 1
 			rest = append(rest, before)
@@ -87,8 +103,9 @@ func withoutRange(locks []fsformat.Lock, r fsformat.Lock) (rest []fsformat.Lock)
 			after.Start = r.End + 1
 			rest = append(rest, after)
 		}
+		locks = slices.Replace(locks, i, i+1, rest...)
 	}
-	return rest
+	return locks
 }
 
 // withLock returns the locks with want added, and merged with its owner's adjacent locks of the same type.
@@ -141,12 +158,12 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 	n := c.leaseNode(h.ino)
 	locks := n.locks()
 	if l.Type == Unlock {
-		c.saveLocks(h, n, withoutRange(locks, want))
+		c.unlock(h, n, locks, want)
 		return c.attr(n), nil
 	}
 	if _, found := c.conflict(locks, want); found {
 		if l.Flock {
-			c.saveLocks(h, n, withoutRange(locks, want))
+			c.unlock(h, n, locks, want)
 		}
 		c.require(wait, EAGAIN)
 		c.lockWait = lockWait{attempts: c.lockWait.attempts + 1, until: m.now + m.backoff(c.lockWait.attempts), unlocks: m.unlocks}
@@ -155,9 +172,7 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 	}
 	c.require(len(locks) < maxLocks, ENOLCK)
 	c.saveLocks(h, n, withLock(locks, want))
-	if owner := (lockOwner{l.Owner, l.Flock}); !slices.Contains(h.owners, owner) {
-		h.owners = append(h.owners, owner)
-	}
+	h.file.origins.add(h, want)
 	return c.attr(n), nil
 }
 
@@ -181,17 +196,33 @@ func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error)
 	return conflict, true, nil
 }
 
-// dropLocks releases all locks that an owner has on the handle's file. It needs no lease if there are none.
-func (c *Call) dropLocks(h *Handle, owner lockOwner) {
-	all := fsformat.Lock{Session: c.m.id, Owner: owner.id, End: math.MaxUint64, Flock: owner.flock}
-	if c.m.working() && slices.ContainsFunc(h.file.locks, func(l fsformat.Lock) bool { return sameOwner(l, all) }) {
-		c.unlocking = true
-		c.enterToChange()
-		if n := c.tryLeaseNode(h.ino); n != nil {
-			c.saveLocks(h, n, withoutRange(n.locks(), all))
-		} else {
-			h.file.locks = nil
-		}
+// unlock stores a file's locks without the given ranges of their owners.
+func (c *Call) unlock(h *Handle, n *node, locks []fsformat.Lock, ranges ...fsformat.Lock) {
+	for _, r := range ranges {
+		locks = withoutRange(locks, r)
+		h.file.origins.remove(r)
 	}
-	h.owners = slices.DeleteFunc(h.owners, func(o lockOwner) bool { return o == owner })
+	c.saveLocks(h, n, locks)
+}
+
+// dropOwnerLocks releases all fcntl locks that an owner has on the handle's file.
+func (c *Call) dropOwnerLocks(h *Handle, owner uint64) {
+	all := fsformat.Lock{Session: c.m.id, Owner: owner, End: math.MaxUint64}
+	if slices.ContainsFunc(h.file.locks, func(l fsformat.Lock) bool { return sameOwner(l, all) }) {
+		c.dropLocks(h, all)
+	}
+}
+
+// dropLocks releases locked ranges of the handle's file for a close. It needs no lease if there are none.
+func (c *Call) dropLocks(h *Handle, ranges ...fsformat.Lock) {
+	if !c.m.working() || len(ranges) == 0 || len(h.file.locks) == 0 {
+		return
+	}
+	c.unlocking = true
+	c.enterToChange()
+	if n := c.tryLeaseNode(h.ino); n != nil {
+		c.unlock(h, n, n.locks(), ranges...)
+	} else {
+		h.file.locks, h.file.origins = nil, nil
+	}
 }
