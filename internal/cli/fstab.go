@@ -9,12 +9,14 @@ import (
 )
 
 // helpers maps the names under which mount(8) and umount(8) run this program to their main functions. In
-// /etc/fstab the type is foci or fuse.foci, and in the kernel's mount table it is fuse.foci.
+// /etc/fstab the type is foci or fuse.foci, and in the kernel's mount table it is fuse.foci. A mount also runs
+// this program as its guard.
 var helpers = map[string]func(*app, []string) int{
 	"mount.foci":       mountHelper,
 	"mount.fuse.foci":  mountHelper,
 	"umount.foci":      unmountHelper,
 	"umount.fuse.foci": unmountHelper,
+	mounting.GuardName: guardHelper,
 }
 
 // The exit statuses of mount(8), which passes on the status of its helper.
@@ -22,6 +24,14 @@ const (
 	helperUsage  = 1
 	helperFailed = 32
 )
+
+// guardHelper aborts the FUSE connection of its parent process when that process dies.
+func guardHelper(*app, []string) int {
+	if mounting.RunGuard() != nil {
+		return helperFailed
+	}
+	return 0
+}
 
 // mountHelper runs foci mount --background for mount(8).
 func mountHelper(a *app, args []string) int {

@@ -15,6 +15,9 @@ func umountCommand(a *app) *cobra.Command {
 		Long: `Store all changes of a mount, unmount it, and wait until its process has ended its session. Without a
 quorum, the command waits. It also removes a stale mount, whose process has died.
 
+With --force, calls that wait on the mount fail, even without a quorum. If the mount does not
+respond for 5 seconds, the command aborts its connection to the kernel.
+
   # Unmount
   foci umount /mnt/home
   # Unmount although programs still have files open

@@ -65,8 +65,9 @@ func TestUmountWaitsForTheSessionToEnd(t *testing.T) {
 func TestStoppingABusyMount(t *testing.T) {
 	m := start(t)
 	for name, stop := range map[string]func(*daemon){
-		"SIGTERM": func(d *daemon) { d.signal(syscall.SIGTERM) },
-		"--force": func(*daemon) { m.foci("umount", "--force", "mnt") },
+		"SIGTERM":                      func(d *daemon) { d.signal(syscall.SIGTERM) },
+		"--force":                      func(*daemon) { m.foci("umount", "--force", "mnt") },
+		"SIGTERM after a lazy unmount": func(d *daemon) { m.check(unix.Unmount(m.dir, unix.MNT_DETACH)); d.signal(syscall.SIGTERM) },
 	} {
 		d := m.mount("home")
 		f, err := os.Create(m.dir + "/" + name)

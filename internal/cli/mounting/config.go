@@ -23,6 +23,9 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
+// GuardName is the program name under which the main function must call [RunGuard].
+const GuardName = "fuse-guard"
+
 // KernelOptions lists the options that can be passed to the kernel.
 var KernelOptions = []string{"suid", "nosuid", "dev", "nodev", "exec", "noexec"}
 
@@ -40,7 +43,8 @@ type Ready struct {
 
 // UnmountOptions choose what [Unmount] does if programs still use the mount. By default it fails.
 type UnmountOptions struct {
-	// Force stops the mount process. The process stores all changes, and open files then fail.
+	// Force stops the mount process. The process stores all changes, and open files then fail. If the mount
+	// does not respond, its connection is aborted.
 	Force bool
 	// Lazy removes the mount point and waits for nothing. The process stores the changes and exits when
 	// the last file is closed.

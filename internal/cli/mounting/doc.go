@@ -13,8 +13,9 @@
 // so the kernel alone decides who may unmount or send a signal.
 //
 // The process never accesses its own mount once it serves. A thread that waits for a FUSE request
-// cannot be killed, and would keep a dying process and its mount alive.
+// cannot be killed, and would keep a dying process and its mount alive. Cache invalidations cannot
+// avoid such a wait, so a guard process aborts the connection when the mount process dies.
 //
-// Goroutines: one waits for the FUSE server to end, one accepts status connections, and one watches
-// each of those connections. statusServer.mu is never held with another lock.
+// Goroutines: one waits for the FUSE server to end, one waits for the guard, one accepts status
+// connections, and one watches each of those connections. statusServer.mu is never held with another lock.
 package mounting

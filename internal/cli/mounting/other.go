@@ -38,6 +38,9 @@ func (*Mount) Run(context.Context, <-chan os.Signal) error { return errUnsupport
 // Unmount fails on this system.
 func Unmount(context.Context, string, UnmountOptions) (string, error) { return "", errUnsupported }
 
+// RunGuard fails on this system.
+func RunGuard() error { return errUnsupported }
+
 // Spawn fails on this system.
 func Spawn(context.Context, []string, io.Writer) (Ready, error) { return Ready{}, errUnsupported }
 

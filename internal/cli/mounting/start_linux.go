@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/signal"
 	"runtime/debug"
 	"strconv"
 	"sync/atomic"
@@ -38,8 +39,13 @@ type Mount struct {
 	status  *statusServer
 	metrics *metrics.Server // metrics is nil if no metrics are served.
 
-	operations latency.Keyed[operation]
-	writes     atomic.Uint64 // writes counts the kernel's write requests.
+	fileSystem *fusefs.Mounted // fileSystem is nil for an ordinary bucket.
+	guard      *guard          // guard is nil if it could not be started.
+	forced     chan os.Signal  // forced receives forceSignal.
+
+	operations   latency.Keyed[operation]
+	writes       atomic.Uint64 // writes counts the kernel's write requests.
+	failedWrites atomic.Uint64
 }
 
 // operation is a kind of request from the kernel, and its result.
@@ -51,7 +57,7 @@ type operation struct {
 // Start mounts a file system or an ordinary bucket, and returns when the mount serves requests. The
 // caller must then call [Mount.Run].
 func Start(ctx context.Context, c *client.Client, cfg Config) (*Mount, error) {
-	m := &Mount{cfg: cfg, client: c, ended: make(chan struct{})}
+	m := &Mount{cfg: cfg, client: c, ended: make(chan struct{}), forced: make(chan os.Signal, 1)}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(baseMemory + cfg.CacheBytes + cfg.MaxDirty)
 	}
@@ -96,7 +102,7 @@ func (m *Mount) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// serve starts the metrics, the FUSE server and the status socket.
+// serve starts the metrics, the FUSE server, the guard and the status socket.
 func (m *Mount) serve() (err error) {
 	cfg := &m.cfg
 	if cfg.Metrics != "" {
@@ -121,16 +127,27 @@ func (m *Mount) serve() (err error) {
 		return errors.Join(err, removeMount(cfg.Dir, true))
 	}
 	m.device = table.at(cfg.Dir).device
+	signal.Notify(m.forced, forceSignal)
 	m.status = serveStatus(m.device, cfg.Logger)
+	if e := table.at(cfg.Dir); e.fsType == fsType && e.source == cfg.Bucket { // The mount may already be gone.
+		if m.guard, err = startGuard(e); err != nil {
+			cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
+		}
+	}
 	return nil
 }
 
 func (m *Mount) mount() (*fuse.Server, error) {
 	cfg := &m.cfg
 	if m.volume != nil {
-		return fusefs.Mount(m.volume, cfg.Dir, fusefs.Options{
+		f, err := fusefs.Mount(m.volume, cfg.Dir, fusefs.Options{
 			Name: cfg.Bucket, ReadOnly: cfg.ReadOnly, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
 		})
+		if err != nil {
+			return nil, err
+		}
+		m.fileSystem = f
+		return f.Server, nil
 	}
 	b, err := bucketfs.Mount(m.client.Session(client.SessionOptions{}), cfg.Bucket, cfg.Dir, bucketfs.Options{
 		AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
@@ -165,7 +182,9 @@ func (m *Mount) Ready() Ready {
 
 func (m *Mount) observe(op string, d time.Duration, errno syscall.Errno) {
 	if op == "write" {
-		m.writes.Add(1)
+		if m.writes.Add(1); errno != 0 {
+			m.failedWrites.Add(1)
+		}
 	}
 	if m.cfg.Metrics != "" {
 		m.operations.Observe(operation{op, errno}, d)

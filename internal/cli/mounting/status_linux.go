@@ -2,6 +2,7 @@ package mounting
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"log/slog"
@@ -145,22 +146,26 @@ type watcher struct {
 	pid  int // pid is zero if the process is in another PID namespace.
 }
 
-// watch connects to the process behind a mount. It returns nil if that process has died, is stopping,
-// belongs to another user or is in another network namespace.
-func watch(e mountEntry) *watcher {
+// watch connects to the process behind a mount. It fails if that process has died, is stopping, belongs to
+// another user, is in another network namespace or does not respond by the deadline, which may be zero.
+func watch(e mountEntry, deadline time.Time) (*watcher, error) {
 	c, err := net.DialUnix("unix", nil, statusAddress(e.device))
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	w := &watcher{conn: c, in: bufio.NewReader(io.LimitReader(c, 2*maxStatusText))}
 	var trusted bool
+	var status byte
 	if w.pid, trusted = peerOf(c, e.owner); trusted {
-		if b, _ := w.in.ReadByte(); b == statusServing {
-			return w
-		}
+		_ = c.SetReadDeadline(deadline) // The connection is open.
+		status, err = w.in.ReadByte()
+		_ = c.SetReadDeadline(time.Time{})
 	}
-	_ = c.Close()
-	return nil
+	if status != statusServing {
+		_ = c.Close()
+		return nil, cmp.Or(err, errors.New("the status socket does not belong to the mount"))
+	}
+	return w, nil
 }
 
 // stopsWithin reports whether the process begins to stop, or dies, within d.

@@ -15,14 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
-const (
-	// quorumPatience is how long the cluster may take to respond before it counts as unavailable.
-	quorumPatience = 2 * time.Second
-	// The kernel has written its dirty pages when no write has arrived for drainQuiet. A program that
-	// keeps writing delays the end by at most drainLimit.
-	drainQuiet = 200 * time.Millisecond
-	drainLimit = 2 * time.Second
-)
+// quorumPatience is how long the cluster may take to respond before it counts as unavailable.
+const quorumPatience = 2 * time.Second
 
 // Run serves until the file system is unmounted, ctx ends or a signal arrives. It then removes the
 // mount, stores all changes and ends the session. An error means that changes may be lost, or that the
@@ -92,48 +86,45 @@ func (m *Mount) hasQuorum(ctx context.Context) bool {
 	return err == nil
 }
 
-// remove takes the mount out of the mount table. If programs still use it, their calls fail once the
-// session has ended.
+// remove takes the mount out of the mount table and ends the connection. If programs still use the mount, their
+// calls fail, including the calls that wait for the cluster.
 func (m *Mount) remove(ctx context.Context) error {
-	select {
-	case <-m.ended:
-		return nil // Another mount may already have the same device number.
-	default:
+	table, inUse, err := m.listed()
+	if inUse = inUse && (table.elsewhere(table.at(m.cfg.Dir)) || removeMount(m.cfg.Dir, false) != nil); inUse {
+		m.cfg.Logger.Warn("the mount is in use, and its open files will fail", "dir", m.cfg.Dir)
 	}
-	dir := m.cfg.Dir
-	table, err := readMountTable()
-	if err != nil || m.device == "" || table.at(dir).device != m.device {
-		return err // The mount has been detached, moved or covered.
+	// Even without a mount point here, files can be open after a lazy unmount or in another mount namespace.
+	var drainErr error
+	if !m.hasEnded() {
+		drainErr = m.drainKernel(ctx)
 	}
-	if !table.elsewhere(table.at(dir)) && removeMount(dir, false) == nil {
-		return nil
+	if inUse {
+		table, inUse, err = m.listed()
 	}
-	m.cfg.Logger.Warn("the mount is in use, and its open files will fail", "dir", dir)
-	if !m.cfg.ReadOnly {
-		m.drainKernel(ctx)
+	if inUse && abortMount(table.at(m.cfg.Dir)) != nil {
+		err = removeMount(m.cfg.Dir, true) // The calls fail when the session has ended.
 	}
-	return removeMount(dir, true)
+	if m.guard != nil {
+		err = errors.Join(err, m.guard.stop())
+	}
+	return errors.Join(drainErr, err)
 }
 
-// drainKernel makes the kernel hand over the pages that programs have changed through mmap. The call to
-// syncfs runs in another process, because this process must not wait for its own mount.
-func (m *Mount) drainKernel(ctx context.Context) {
-	done := make(chan error, 1)
-	go func() { done <- exec.Command("sync", "-f", m.cfg.Dir).Run() }()
-	select {
-	case <-ctx.Done():
-		return
-	case err := <-done:
-		if err != nil {
-			m.cfg.Logger.Warn("sync -f failed, so changes through mmap that were not followed by msync may be lost", "err", err)
-		}
+// listed reports whether the mount is still at its mount point, and has not been detached, moved or covered.
+func (m *Mount) listed() (mountTable, bool, error) {
+	if m.device == "" || m.hasEnded() { // Another mount may already have the same device number.
+		return nil, false, nil
 	}
-	// For FUSE, syncfs starts the writes but does not always wait for them.
-	for start := time.Now(); time.Since(start) < drainLimit; {
-		before := m.writes.Load()
-		if time.Sleep(drainQuiet); m.writes.Load() == before {
-			return
-		}
+	table, err := readMountTable()
+	return table, table.at(m.cfg.Dir).device == m.device, err
+}
+
+func (m *Mount) hasEnded() bool {
+	select {
+	case <-m.ended:
+		return true
+	default:
+		return false
 	}
 }
 

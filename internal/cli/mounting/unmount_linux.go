@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -30,22 +29,14 @@ func Unmount(ctx context.Context, dir string, o UnmountOptions) (note string, er
 	if o.Lazy {
 		return "", removeMount(e.dir, true)
 	}
-	u := unmounting{entry: e, force: o.Force, process: watch(e)}
-	if u.process != nil {
+	if o.Force {
+		return unmountByForce(ctx, e, table.elsewhere(e))
+	}
+	u := unmounting{entry: e}
+	if u.process, err = watch(e, time.Time{}); err == nil {
 		defer u.process.conn.Close()
 	}
-	if o.Force && u.process != nil && u.process.pid != 0 {
-		return "", u.stopProcess()
-	}
-	flushErr := u.flush()
-	if ctx.Err() != nil {
-		return "", foci.Errorf(foci.Canceled, "%s is still mounted: %w", e.dir, context.Cause(ctx))
-	}
-	if u.process == nil && isStale(e.dir) {
-		return "removed a stale mount; its process had died, so changes after the last fsync may be lost", removeMount(e.dir, true)
-	}
-	note, err = u.remove(table.elsewhere(e))
-	return note, errors.Join(flushErr, err)
+	return u.finish(ctx, u.flushAndProbe(), table.elsewhere(e))
 }
 
 // unmounting is the state of one call to Unmount.
@@ -55,12 +46,26 @@ type unmounting struct {
 	process *watcher // process is nil if the mount process cannot be reached.
 }
 
-// stopProcess makes the mount process unmount, and waits for it.
-func (u *unmounting) stopProcess() error {
-	if err := syscall.Kill(u.process.pid, syscall.SIGTERM); err != nil {
-		return fmt.Errorf("cannot stop the mount process %d: %w", u.process.pid, err)
+// flushResult is the result of the steps that need a response from the mount.
+type flushResult struct {
+	err   error
+	stale bool // stale reports that the mount process has died.
+}
+
+func (u *unmounting) flushAndProbe() flushResult {
+	return flushResult{u.flush(), u.process == nil && isStale(u.entry.dir)}
+}
+
+// finish unmounts after the flush.
+func (u *unmounting) finish(ctx context.Context, flushed flushResult, mountedElsewhere bool) (note string, err error) {
+	if ctx.Err() != nil {
+		return "", foci.Errorf(foci.Canceled, "%s is still mounted: %w", u.entry.dir, context.Cause(ctx))
 	}
-	return u.process.result()
+	if flushed.stale {
+		return "removed a stale mount; its process had died, so changes after the last fsync may be lost", removeMount(u.entry.dir, true)
+	}
+	note, err = u.remove(mountedElsewhere)
+	return note, errors.Join(flushed.err, err)
 }
 
 // flush stores all changes while the mount still exists. An fsync covers all earlier operations of a
@@ -87,6 +92,8 @@ func (u *unmounting) flush() error {
 func (u *unmounting) remove(mountedElsewhere bool) (note string, err error) {
 	dir := u.entry.dir
 	switch err := removeMount(dir, false); {
+	case err == errBusy && u.force && u.entry.readOnly && abortMount(u.entry) == nil:
+		return "", nil // Nothing can be lost, and no flush has shown that the cluster responds.
 	case err == errBusy && u.force:
 		return "the mount process keeps running until the last open file is closed", removeMount(dir, true)
 	case err == errBusy:

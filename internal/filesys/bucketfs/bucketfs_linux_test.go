@@ -39,6 +39,8 @@ type fixture struct {
 	client  *client.Client
 	session *client.Session
 	dir     string
+
+	unmounted bool // unmounted reports that the test has removed the mount itself.
 }
 
 func mountBucket(t *testing.T, nodes int, o Options) *fixture {
@@ -66,7 +68,7 @@ func mountWithTimeout(t *testing.T, nodes int, o Options, timeout time.Duration)
 	f.check(err)
 	t.Cleanup(func() {
 		// MNT_FORCE also ends the copies of the mount that the namespaces of other tests may hold.
-		if syscall.Unmount(f.dir, syscall.MNT_FORCE|syscall.MNT_DETACH) != nil {
+		if !f.unmounted && syscall.Unmount(f.dir, syscall.MNT_FORCE|syscall.MNT_DETACH) != nil {
 			testwait.Until(t, patience, "the unmount", f.Unmount)
 		}
 		f.Wait()

@@ -60,7 +60,7 @@ func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *
 // readDir passes entries to add until add returns false or the page ends. The kernel may use only a
 // part of a reply, and its next request then still finds its offset in the same page.
 func (fs *fileSystem) readDir(cancel <-chan struct{}, in *fuse.ReadIn, add func(fuse.DirEntry, *entry, time.Time) bool) fuse.Status {
-	return fs.serve("readdir", cancel, func(ctx context.Context) error {
+	return fs.serve("readdir", cancel, in.Pid, func(ctx context.Context) error {
 		d := fs.dirs.get(in.Fh)
 		d.mu.Lock()
 		defer d.mu.Unlock()

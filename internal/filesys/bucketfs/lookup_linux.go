@@ -21,7 +21,7 @@ const (
 
 // Lookup finds a name in a directory.
 func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
-	return fs.serve("lookup", cancel, func(ctx context.Context) error {
+	return fs.serve("lookup", cancel, in.Pid, func(ctx context.Context) error {
 		if len(name) > maxName {
 			return syscall.ENAMETOOLONG
 		}

@@ -70,6 +70,7 @@ func (m *Mounted) Stats() Stats {
 // read-only.
 type fileSystem struct {
 	fuse.RawFileSystem
+	server  *fuse.Server
 	session *client.Session
 	bucket  string
 	opts    Options
@@ -131,12 +132,15 @@ func newFileSystem(s *client.Session, bucket string, o Options) *fileSystem {
 	return fs
 }
 
+// Init runs before the first request.
+func (fs *fileSystem) Init(server *fuse.Server) { fs.server = server }
+
 // OnUnmount ends all background work.
 func (fs *fileSystem) OnUnmount() { fs.stop() }
 
 // StatFs reports the bucket's usage, and no free space.
-func (fs *fileSystem) StatFs(cancel <-chan struct{}, _ *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
-	return fs.serve("statfs", cancel, func(ctx context.Context) error {
+func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	return fs.serve("statfs", cancel, in.Pid, func(ctx context.Context) error {
 		ctx, stop := context.WithTimeout(ctx, usageTimeout)
 		defer stop()
 		if u, err := fs.session.Usage(ctx, fs.bucket); err == nil {

@@ -13,7 +13,7 @@ import (
 
 // Open opens the version of an object that an inode stands for.
 func (fs *fileSystem) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	return fs.serve("open", cancel, func(ctx context.Context) error {
+	return fs.serve("open", cancel, in.Pid, func(ctx context.Context) error {
 		e := fs.inodes.get(in.NodeId)
 		f, err := fs.openVersion(ctx, e, client.OpenOptions{})
 		// The kernel repeats an open only once after ESTALE. The lookup before the repetition began during

@@ -49,7 +49,7 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) { fs.files.
 func (fs *fileSystem) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	f, off := fs.files.get(in.Fh), int64(in.Offset)
 	buf = buf[:min(int64(len(buf)), int64(in.Size), max(f.size-off, 0))]
-	if status := fs.serve("read", cancel, func(ctx context.Context) error { return f.read(ctx, buf, off) }); !status.Ok() {
+	if status := fs.serve("read", cancel, in.Pid, func(ctx context.Context) error { return f.read(ctx, buf, off) }); !status.Ok() {
 		return nil, status
 	}
 	return fuse.ReadResultData(buf), fuse.OK

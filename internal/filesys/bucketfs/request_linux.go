@@ -9,26 +9,27 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/filesys/fusecall"
 )
 
 const (
-	// interruptAfter is how long an operation runs before a signal can interrupt it. Few programs
-	// expect EINTR from a file, so only an operation that waits for the cluster returns it.
-	interruptAfter = 500 * time.Millisecond
 	// The delay between attempts doubles from minRetryDelay to maxRetryDelay.
 	minRetryDelay = 20 * time.Millisecond
 	maxRetryDelay = time.Second
 )
 
-// serve runs one operation with a context that ends when the kernel interrupts the operation.
-func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, do func(context.Context) error) fuse.Status {
+// serve runs one operation with a context that ends when the calling thread abandons the operation.
+func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, thread uint32, do func(context.Context) error) fuse.Status {
 	start := time.Now()
 	ctx, cancel := context.WithCancel(fs.ctx)
 	defer cancel()
-	defer time.AfterFunc(interruptAfter, func() {
+	// The delay saves fast operations a goroutine.
+	defer time.AfterFunc(fusecall.SignalPoll, func() {
 		select {
 		case <-interrupt:
-			cancel()
+			if fusecall.AwaitAbandoned(fs.server, thread, ctx.Done()) {
+				cancel()
+			}
 		case <-ctx.Done():
 		}
 	}).Stop()

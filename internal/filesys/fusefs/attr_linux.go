@@ -195,7 +195,7 @@ func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fus
 	// The kernel tells a FUSE server about an unmount only afterwards, and never about syncfs. The last
 	// request of umount(8) is statfs, so this is the only chance to make that command wait for the flush.
 	// umount ignores the result, so a loss is left for the next fsync or the end of the mount to report.
-	if !fs.readOnly && r.caller.status().field("Name") == "umount" {
+	if !fs.readOnly && r.caller.status().Field("Name") == "umount" {
 		if err := r.do((*mount.Call).Drain); err != nil {
 			fs.logger.Error("could not flush before unmounting", "error", err)
 			return r.end(err)

@@ -2,16 +2,12 @@ package fusefs
 
 import (
 	"syscall"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/core/mount"
 )
-
-// appendPatience is how long a synchronous append continues after a signal that the caller handles.
-const appendPatience = time.Minute
 
 func (fs *fileSystem) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	r := fs.begin("read", cancel, &in.InHeader)
@@ -78,14 +74,7 @@ func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
 	if !direct || in.Flags&syscall.O_DSYNC == 0 {
 		return nil
 	}
-	if !appending {
-		return r.sync(h.Handle)
-	}
-	r.patience = appendPatience
-	if err = r.sync(h.Handle); interrupted(err) {
-		return mount.EIO // After EINTR the caller would append the data a second time.
-	}
-	return err
+	return r.sync(h.Handle)
 }
 
 func (r *request) sync(h *mount.Handle) error {

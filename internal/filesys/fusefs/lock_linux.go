@@ -100,7 +100,7 @@ func (fs *fileSystem) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status 
 	r := fs.begin("setlkw", cancel, &in.InHeader)
 	l := lockOf(in)
 	if l.Type != mount.Unlock {
-		r.patience = 0 // Programs expect a signal to end this wait, and the kernel honors SA_RESTART for it.
+		r.interruptible = true // Programs expect a signal to end this wait, and the kernel honors SA_RESTART for it.
 	}
 	return r.end(r.setLock(fs.handles.get(in.Fh), l, true))
 }

@@ -52,7 +52,7 @@ type fileSystem struct {
 
 // Mount mounts v at dir with the type fuse.foci, and returns when the mount serves requests. To end the
 // mount, call the server's Unmount and Wait methods, and then close the volume.
-func Mount(v *volume.Volume, dir string, o Options) (*fuse.Server, error) {
+func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -73,7 +73,7 @@ func Mount(v *volume.Volume, dir string, o Options) (*fuse.Server, error) {
 	if err := raiseReadAhead(dir); err != nil {
 		o.Logger.Debug("the kernel keeps its default read-ahead", "error", err)
 	}
-	return server, nil
+	return &Mounted{server, fs}, nil
 }
 
 // mountFlags maps the options that mount(2) takes as flags and that go-fuse does not translate.

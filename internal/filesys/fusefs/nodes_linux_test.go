@@ -68,17 +68,3 @@ func TestPath(t *testing.T) {
 		want("removed")
 	})
 }
-
-func TestPendingSignal(t *testing.T) {
-	for status, want := range map[procStatus]signalKind{
-		"":                                       handledSignal,
-		"SigPnd:\t00400000\n":                    routineSignal,
-		"SigPnd:\t00400000\nShdPnd:\t00000002\n": handledSignal,
-		"SigPnd:\t00010000\nShdPnd:\t00000002\nSigBlk:\t00000002\n": routineSignal,
-		"SigPnd:\t00400100\n": fatalSignal,
-	} {
-		if got := status.pendingSignal(); got != want {
-			t.Errorf("%q: got %d, want %d", status, got, want)
-		}
-	}
-}

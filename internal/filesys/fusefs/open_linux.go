@@ -27,6 +27,7 @@ type handle struct {
 	file   *openFile
 	reader *volume.Reader // reader is nil unless reads is set.
 	reads  bool           // reads reports that the handle is a readable file, which can use the page cache.
+	writes bool           // writes reports that the handle is open for writing.
 	direct bool           // direct reports that writes bypass the page cache.
 
 	dropping atomic.Bool // dropping reports that the open has told the kernel to drop the file's pages.
@@ -81,6 +82,7 @@ func (fs *fileSystem) newHandle(opened *mount.Handle, a *mount.Attr, flags uint3
 	h := &handle{
 		Handle: opened,
 		reads:  readable(flags) && !a.Ino.IsDir(),
+		writes: writable(flags),
 		direct: writable(flags) && (!readable(flags) || flags&syscall.O_APPEND != 0),
 	}
 	if h.reads {

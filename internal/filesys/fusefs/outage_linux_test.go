@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -19,29 +20,28 @@ import (
 func TestSignalsWithoutQuorum(t *testing.T) {
 	c := newCluster(t)
 	m := c.mount()
-	f, g := open(t, m.path("f"), os.O_CREATE|os.O_WRONLY), open(t, m.path("g"), os.O_CREATE|os.O_WRONLY|unix.O_DSYNC)
+	f, g := open(t, m.path("f"), os.O_CREATE|os.O_WRONLY), open(t, m.path("g"), os.O_CREATE|os.O_WRONLY|os.O_APPEND|unix.O_DSYNC)
 	must(t, f.Sync())
 	must(t, c.Stop(0))
 
-	routine := start(func() error { _, err := unix.Write(int(g.Fd()), []byte("synchronous")); return err })
-	handled := start(func() error {
+	appending := start(func() error { _, err := unix.Write(int(g.Fd()), []byte("synchronous")); return err })
+	syncing := start(func() error {
 		if _, err := f.WriteString("buffered"); err != nil {
 			return err
 		}
-		return unix.Fsync(int(f.Fd()))
+		return unix.Fdatasync(int(f.Fd()))
 	})
-	handled.signalUntil(t, unix.SIGALRM, "fsync to be interrupted", func() bool {
-		for _, s := range []unix.Signal{unix.SIGURG, unix.SIGCHLD} {
-			must(t, unix.Tgkill(os.Getpid(), routine.thread, s))
-		}
-		return handled.returned()
+	outageEnds := time.Now().Add(2 * time.Second)
+	syncing.signalUntil(t, unix.SIGALRM, "the end of the outage", func() bool {
+		must(t, unix.Tgkill(os.Getpid(), appending.thread, unix.SIGUSR1))
+		return time.Now().After(outageEnds)
 	})
-	if routine.returned() {
-		t.Errorf("a synchronous write without a quorum returned %v after routine signals", <-routine.result)
+	if appending.returned() || syncing.returned() {
+		t.Error("a call returned without a quorum after a signal that the process handles")
 	}
 	must(t, c.Start(0))
-	wantErrno(t, "fsync after SIGALRM", <-handled.result, unix.EINTR)
-	must(t, testwait.Receive(t, patience, "the write to continue", routine.result))
+	must(t, testwait.Receive(t, patience, "fdatasync to continue", syncing.result))
+	must(t, testwait.Receive(t, patience, "the append to continue", appending.result))
 	other := c.mount()
 	wantContent(t, other.path("f"), "buffered")
 	wantContent(t, other.path("g"), "synchronous")
@@ -103,6 +103,13 @@ func TestUmountCommandWaitsForFlush(t *testing.T) {
 }
 
 func TestKillWithoutQuorum(t *testing.T) {
+	// The kernel does not turn SIGABRT into SIGKILL, because SIGABRT dumps core.
+	for _, s := range []unix.Signal{unix.SIGKILL, unix.SIGABRT} {
+		t.Run(unix.SignalName(s), func(t *testing.T) { killWithoutQuorum(t, s) })
+	}
+}
+
+func killWithoutQuorum(t *testing.T, s unix.Signal) {
 	c := newCluster(t)
 	m := c.mount()
 	f := open(t, m.path("f"), os.O_CREATE|os.O_WRONLY|os.O_APPEND|unix.O_DSYNC)
@@ -111,16 +118,16 @@ func TestKillWithoutQuorum(t *testing.T) {
 	defer func() { must(t, c.Start(0)) }()
 
 	cmd := exec.Command("echo", "line")
-	cmd.Stdout = f
+	cmd.Stdout, cmd.Dir = f, t.TempDir()
 	must(t, cmd.Start())
 	testwait.True(t, patience, "the write to reach the volume", func() bool { return unflushed(m) })
-	must(t, cmd.Process.Kill())
+	must(t, cmd.Process.Signal(s))
 	if err := testwait.Return(t, patience, "the process to end", cmd.Wait); err == nil {
 		t.Error("a synchronous write succeeded without a quorum")
 	}
 }
 
-func TestInterruptedCloseStillUnlocks(t *testing.T) {
+func TestSignalDoesNotInterruptClose(t *testing.T) {
 	c := newCluster(t)
 	a, b := c.mount(), c.mount()
 	holder, waiter := open(t, a.path("f"), os.O_CREATE|os.O_RDWR), open(t, b.path("f"), os.O_RDWR)
@@ -132,8 +139,9 @@ func TestInterruptedCloseStillUnlocks(t *testing.T) {
 	must(t, c.Stop(0))
 
 	closing := start(func() error { return unix.Close(second) })
-	closing.signalUntil(t, unix.SIGALRM, "close to be interrupted", closing.returned)
+	outageEnds := time.Now().Add(2 * time.Second)
+	closing.signalUntil(t, unix.SIGALRM, "the end of the outage", func() bool { return time.Now().After(outageEnds) })
 	must(t, c.Start(0))
-	wantErrno(t, "close", <-closing.result, unix.EINTR)
+	must(t, testwait.Receive(t, patience, "close to continue", closing.result))
 	must(t, testwait.Return(t, patience, "the lock", func() error { return lockRange(waiter, unix.F_SETLKW, unix.F_WRLCK, 0, 0) }))
 }

@@ -8,15 +8,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/fusecall"
 	"github.com/foci-store/foci/internal/filesys/volume"
-)
-
-const (
-	// signalPoll is how often an interrupted request checks its caller's signals.
-	signalPoll = 50 * time.Millisecond
-	// usualPatience is how long a request continues after a signal that the caller handles. Few programs
-	// expect EINTR from a file system, and most waits are much shorter.
-	usualPatience = time.Second
 )
 
 // request is one request of the kernel.
@@ -27,13 +20,12 @@ type request struct {
 	caller caller
 	ino    mount.Ino // ino is the inode or directory that the request addresses.
 	start  time.Time
-	// patience is how long the request continues after a signal that does not kill the caller. With zero,
-	// even a routine signal ends the request.
-	patience time.Duration
+	// interruptible reports that any signal ends the request, and not only a signal that ends the process.
+	interruptible bool
 }
 
 func (fs *fileSystem) begin(op string, cancel <-chan struct{}, h *fuse.InHeader) request {
-	r := request{fs: fs, op: op, cancel: cancel, caller: caller(h.Caller), ino: mount.Ino(h.NodeId), patience: usualPatience}
+	r := request{fs: fs, op: op, cancel: cancel, caller: caller(h.Caller), ino: mount.Ino(h.NodeId)}
 	if fs.observe != nil {
 		r.start = time.Now()
 	}
@@ -58,38 +50,27 @@ func (r *request) do(f func(c *mount.Call) error) error {
 }
 
 // wait calls run, which must be repeatable. The kernel reports every signal as an interrupt, so wait calls
-// run again after an interrupt. That second call is aborted only if the signal is fatal or the request's
-// patience runs out.
+// run again after an interrupt. That second call is aborted only if the request is interruptible or its caller
+// has abandoned it.
 func (r *request) wait(run func(cancel <-chan struct{}) error) error {
 	err := run(r.cancel)
 	if !interrupted(err) {
 		return err
 	}
-	abort, done := make(chan struct{}), make(chan struct{})
-	defer close(done)
-	go watchSignals(r.caller, r.patience, abort, done)
-	return run(abort)
-}
-
-// watchSignals closes abort when a request should fail with EINTR. It returns when done is closed.
-func watchSignals(c caller, patience time.Duration, abort chan<- struct{}, done <-chan struct{}) {
-	ticker := time.NewTicker(signalPoll)
-	defer ticker.Stop()
-	for waited := time.Duration(0); ; {
-		select {
-		case <-done:
-			return
-		case <-ticker.C:
-		}
-		pending := c.pendingSignal()
-		if pending != routineSignal {
-			waited += signalPoll
-		}
-		if pending == fatalSignal || waited >= patience {
-			close(abort)
-			return
-		}
+	abort := make(chan struct{})
+	if r.interruptible {
+		// The delay lets a request finish if it only needs a response from a healthy cluster.
+		defer time.AfterFunc(fusecall.SignalPoll, func() { close(abort) }).Stop()
+		return run(abort)
 	}
+	server, thread, done := r.fs.server, r.caller.Pid, make(chan struct{})
+	defer close(done)
+	go func() {
+		if fusecall.AwaitAbandoned(server, thread, done) {
+			close(abort)
+		}
+	}()
+	return run(abort)
 }
 
 func interrupted(err error) bool { return err != nil && volume.Errno(err) == syscall.EINTR }

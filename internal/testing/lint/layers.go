@@ -65,6 +65,7 @@ var layers = []layer{
 	{"client", 16},
 
 	{"internal/filesys/volume", 17},
+	{"internal/filesys/fusecall", 17},
 	{"internal/filesys", 18},
 
 	{"internal/s3/s3err", 1},

@@ -29,7 +29,8 @@ var openers = []opener{
 			"internal/cli/localcluster", // creates the cluster directory for foci up
 			"internal/cli/transfer",     // reads and writes the user's files for foci cp
 			"internal/cli/mounting",     // checks the mount point and /dev/fuse, and reads the mount table
-			"internal/filesys/fusefs",   // reads the status of calling threads in /proc, and sets the read-ahead in /sys
+			"internal/filesys/fusefs",   // sets the read-ahead in /sys
+			"internal/filesys/fusecall", // reads the status of calling threads in /proc
 			"examples",                  // the user's own files
 			"test",                      // drives whole processes
 			"internal/testing/lint",     // reads the source tree

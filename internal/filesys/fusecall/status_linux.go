@@ -1,0 +1,58 @@
+package fusecall
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+// Status is the content of a thread's status file in /proc.
+type Status string
+
+// StatusOf returns the status of the thread with the ID from a request's header. The status is empty if the
+// thread is hidden or outside this process's PID namespace.
+func StatusOf(thread uint32) Status {
+	if procIsForeign() {
+		return ""
+	}
+	return readStatus(strconv.FormatUint(uint64(thread), 10))
+}
+
+// procIsForeign reports whether /proc belongs to an outer PID namespace, where the same IDs name other threads.
+var procIsForeign = sync.OnceValue(func() bool { return len(strings.Fields(readStatus("self").Field("NSpid"))) > 1 })
+
+func readStatus(thread string) Status {
+	text, _ := os.ReadFile("/proc/" + thread + "/status")
+	return Status(text)
+}
+
+// Field returns the value of a line, or "" if there is no such line.
+func (s Status) Field(name string) string {
+	for line := range strings.Lines(string(s)) {
+		if key, value, _ := strings.Cut(line, ":"); key == name {
+			return strings.TrimSpace(value)
+		}
+	}
+	return ""
+}
+
+func (s Status) signals(name string) uint64 {
+	set, _ := strconv.ParseUint(s.Field(name), 16, 64)
+	return set
+}
+
+// harmlessSignals holds the signals whose default action does not end a process.
+const harmlessSignals = 1<<(syscall.SIGCHLD-1) | 1<<(syscall.SIGURG-1) | 1<<(syscall.SIGWINCH-1) | 1<<(syscall.SIGCONT-1) |
+	1<<(syscall.SIGSTOP-1) | 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTIN-1) | 1<<(syscall.SIGTTOU-1)
+
+// dying reports whether a pending signal ends the process as soon as the thread's system call returns. The
+// kernel turns most such signals into SIGKILL, but not a signal that dumps core or follows another signal.
+func (s Status) dying() bool {
+	fatal := ^(s.signals("SigBlk") | s.signals("SigIgn") | s.signals("SigCgt") | harmlessSignals)
+	if tracer, _ := strconv.Atoi(s.Field("TracerPid")); tracer != 0 {
+		fatal = 1 << (syscall.SIGKILL - 1) // A debugger can discard every other signal.
+	}
+	return (s.signals("SigPnd")|s.signals("ShdPnd"))&fatal != 0
+}
