@@ -80,17 +80,18 @@ func (c *cluster) check() {
 // mount is a mount point and the foci mount process that serves it.
 type mount struct {
 	*process.Mounted
-	c   *cluster
-	log *os.File
+	c     *cluster
+	log   *os.File
+	flags []string
 }
 
 // mount mounts the file system in a new directory until the test ends.
-func (c *cluster) mount() *mount {
+func (c *cluster) mount(flags ...string) *mount {
 	t := c.t
 	t.Helper()
 	dir, err := os.MkdirTemp(c.dir, "mnt")
 	must(t, err)
-	m := &mount{c: c}
+	m := &mount{c: c, flags: flags}
 	m.log, err = os.Create(dir + ".log")
 	must(t, err)
 	t.Cleanup(func() {
@@ -109,7 +110,7 @@ func (c *cluster) mount() *mount {
 func (m *mount) start(dir string) {
 	t := m.c.t
 	t.Helper()
-	cmd := m.c.command("mount", "home", dir)
+	cmd := m.c.command(append([]string{"mount", "home", dir}, m.flags...)...)
 	cmd.Stdout, cmd.Stderr = m.log, m.log
 	mounted, err := process.Mount(cmd, dir, patience)
 	must(t, err)
