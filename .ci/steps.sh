@@ -173,6 +173,17 @@ need_nginx() {
   return $status
 }
 
+# need_postgres installs PostgreSQL without the default database cluster, so that no server starts.
+need_postgres() {
+  ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null && command -v apt-get >/dev/null || return 0
+  local settings=/etc/postgresql-common/createcluster.d/foci-ci.conf status=0
+  mkdir -p "${settings%/*}" && echo 'create_main_cluster = false' >"$settings" && apt_install postgresql || status=1
+  rm -f "$settings"
+  # Without a cluster, the unit runs no process. The machine may have no systemd.
+  systemctl disable --now postgresql.service >/dev/null 2>&1 || true
+  return $status
+}
+
 # need_minio copies the release of MinIO that TestDifferential needs out of conda-forge's package, if
 # micromamba is available.
 need_minio() {
@@ -192,7 +203,7 @@ tools() {
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
     stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 npm=npm || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
-  need_nginx && need_minio || return 1
+  need_nginx && need_postgres && need_minio || return 1
   if [ "${1:-}" = helm ] && ! command -v helm >/dev/null; then
     go install helm.sh/helm/v3/cmd/helm@v3.22.2 && PATH=$PATH:$(go env GOPATH)/bin
   fi

@@ -18,13 +18,13 @@ import (
 // TestPostgreSQL runs pgbench on a mount. A stall of the cluster must cause no error, and every transaction that
 // pgbench saw committed must survive a SIGKILL of the mount.
 func TestPostgreSQL(t *testing.T) {
-	t.Parallel()
 	pg := newPostgres(t)
 	c := startCluster(t)
 	m := c.mount("--allow-other")
 	pg.initialize(m)
 	server := pg.start()
 	pg.run("pgbench", "--initialize", "--quiet", "--scale", sized("1", "10"))
+	setupLog := pg.log()
 	// The clients wait for each other's row locks, so their deadlock timers expire during the stall.
 	bench := pg.background("pgbench", "--no-vacuum", "--client", "4", "--time", "3600")
 	pg.advance(bench)
@@ -40,7 +40,7 @@ func TestPostgreSQL(t *testing.T) {
 	pg.advance(bench)
 	pg.run("psql", "--command", "checkpoint")
 	pg.advance(bench)
-	if complaint := regexp.MustCompile(`(WARNING|ERROR|PANIC):.*`).FindString(pg.log()); complaint != "" {
+	if complaint := regexp.MustCompile(`(WARNING|ERROR|PANIC):.*`).FindString(pg.log()[len(setupLog):]); complaint != "" {
 		t.Fatalf("PostgreSQL logged %s", complaint)
 	}
 

@@ -123,7 +123,6 @@ func TestForceAbortsAStoppedMount(t *testing.T) {
 	m.run("sh", "-c", "printf written >mnt/file")
 	d.signal(syscall.SIGSTOP)
 	m.expect(0, "its connection was aborted", binary, "umount", "--force", "mnt")
-	d.signal(syscall.SIGCONT)
 	d.wantExit(0)
 	m.mount("home")
 	m.expect(0, "written", "cat", "mnt/file")

@@ -2,9 +2,7 @@ package mounting
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"syscall"
 	"time"
 
@@ -21,12 +19,12 @@ const (
 
 // unmountByForce ends a mount that may be in use or may not respond.
 func unmountByForce(ctx context.Context, e mountEntry, mountedElsewhere bool) (note string, err error) {
-	u := unmounting{entry: e, force: true}
-	if u.process, err = watch(e, time.Now().Add(forcePatience)); errors.Is(err, os.ErrDeadlineExceeded) {
-		return u.abort()
-	}
+	u := unmounting{entry: e, force: true, process: watch(e, time.Now().Add(forcePatience))}
 	if u.process != nil {
 		defer u.process.conn.Close()
+		if u.process.silent {
+			return u.abort()
+		}
 		if u.process.pid != 0 {
 			return u.stopProcess()
 		}
@@ -63,5 +61,10 @@ func (u *unmounting) abort() (note string, err error) {
 	if table.at(u.entry.dir) != u.entry { // The directory may now show another file system.
 		return "", foci.Errorf(foci.OutcomeUnknown, "the mount at %s did not respond, and another process has removed or covered it (see the log of the mount)", u.entry.dir)
 	}
-	return "the mount did not respond, so its connection was aborted; changes after the last fsync may be lost", abortMount(u.entry)
+	err = abortMount(u.entry)
+	if u.process != nil && u.process.pid != 0 {
+		// A stopped process can still store its changes, and must free its status address for the next mount.
+		_ = syscall.Kill(u.process.pid, syscall.SIGCONT) // The process may have exited.
+	}
+	return "the mount did not respond, so its connection was aborted; changes after the last fsync may be lost", err
 }

@@ -2,7 +2,6 @@ package mounting
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"io"
 	"log/slog"
@@ -141,17 +140,18 @@ func peerOf(c *net.UnixConn, owner int) (pid int, trusted bool) {
 
 // watcher is a connection to the status socket of a mount.
 type watcher struct {
-	conn *net.UnixConn
-	in   *bufio.Reader
-	pid  int // pid is zero if the process is in another PID namespace.
+	conn   *net.UnixConn
+	in     *bufio.Reader
+	pid    int  // pid is zero if the process is in another PID namespace.
+	silent bool // silent reports that the process did not respond by the deadline.
 }
 
-// watch connects to the process behind a mount. It fails if that process has died, is stopping, belongs to
-// another user, is in another network namespace or does not respond by the deadline, which may be zero.
-func watch(e mountEntry, deadline time.Time) (*watcher, error) {
+// watch connects to the process behind a mount. It returns nil if that process has died, is stopping,
+// belongs to another user or is in another network namespace. The deadline may be zero.
+func watch(e mountEntry, deadline time.Time) *watcher {
 	c, err := net.DialUnix("unix", nil, statusAddress(e.device))
 	if err != nil {
-		return nil, err
+		return nil
 	}
 	w := &watcher{conn: c, in: bufio.NewReader(io.LimitReader(c, 2*maxStatusText))}
 	var trusted bool
@@ -161,11 +161,11 @@ func watch(e mountEntry, deadline time.Time) (*watcher, error) {
 		status, err = w.in.ReadByte()
 		_ = c.SetReadDeadline(time.Time{})
 	}
-	if status != statusServing {
+	if w.silent = errors.Is(err, os.ErrDeadlineExceeded); status != statusServing && !w.silent {
 		_ = c.Close()
-		return nil, cmp.Or(err, errors.New("the status socket does not belong to the mount"))
+		return nil
 	}
-	return w, nil
+	return w
 }
 
 // stopsWithin reports whether the process begins to stop, or dies, within d.

@@ -32,8 +32,8 @@ func Unmount(ctx context.Context, dir string, o UnmountOptions) (note string, er
 	if o.Force {
 		return unmountByForce(ctx, e, table.elsewhere(e))
 	}
-	u := unmounting{entry: e}
-	if u.process, err = watch(e, time.Time{}); err == nil {
+	u := unmounting{entry: e, process: watch(e, time.Time{})}
+	if u.process != nil {
 		defer u.process.conn.Close()
 	}
 	return u.finish(ctx, u.flushAndProbe(), table.elsewhere(e))
