@@ -151,6 +151,18 @@ func TestOrdinaryUser(t *testing.T) {
 	m.expect(0, "meow", "cat", "mnt/2026/cat.jpg")
 	d.signal(syscall.SIGTERM)
 	d.wantExit(0)
+
+	// An ordinary user can abort a connection only through fusectl. EBUSY means that it is already mounted.
+	const connections = "/sys/fs/fuse/connections"
+	if err := unix.Mount("none", connections, "fusectl", 0, ""); err != unix.EBUSY {
+		m.check(err)
+		defer unix.Unmount(connections, unix.MNT_DETACH)
+	}
+	d = m.mount("home")
+	d.guard()
+	d.signal(syscall.SIGSTOP)
+	m.expect(0, "its connection was aborted", binary, "umount", "--force", "mnt")
+	d.wantExit(0)
 }
 
 func TestFstab(t *testing.T) {
