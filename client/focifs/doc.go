@@ -24,13 +24,14 @@
 //
 // # Consistency
 //
-// Calls that open, change, rename or remove an existing file see all operations that any mount
+// Calls that create, open, change, rename or remove a file see all operations that any mount
 // completed earlier, along the whole path. The following may be up to Options.AttrTimeout old:
 //
 //   - The results of Stat, Lstat, ReadLink, GetXattr and ListXattr.
 //   - The data that a read of an open file returns, unless the file is locked.
-//   - The path to the directory in which a file, directory or symbolic link is created. If another
-//     mount has just renamed that directory, the new name appears in the renamed directory.
+//
+// If the file system has other mounts, removals and renames wait until 1.25 s after [Open], so that
+// those mounts can stop trusting their cached names.
 //
 // Changes are stored in the background, and are durable after [File.Sync], [FS.Sync] or [FS.Close].
 // If the program dies, it loses only its most recent changes.

@@ -58,7 +58,7 @@ func (f *File) open(perm fs.FileMode) (created bool, err error) {
 		return err
 	}
 	if f.flag&os.O_CREATE != 0 && !f.fs.volume.ReadOnly() {
-		if err := f.fs.resolve(cached, create, &w); !dependsOnPath(err) {
+		if err := f.fs.resolve(currentNames, create, &w); err != mount.EEXIST {
 			return true, err
 		}
 	}

@@ -101,11 +101,12 @@ func (w *walk) run(c *mount.Call) (err error) {
 func isSymlink(a *mount.Attr) bool { return a.Mode&fsformat.ModeType == fsformat.ModeSymlink }
 
 // freshness says whether the paths of an operation may be resolved from the cache.
-type freshness bool
+type freshness uint8
 
 const (
-	cached freshness = false
-	fresh  freshness = true
+	cached       freshness = iota // names and attributes may be as old as the attribute timeout
+	currentNames                  // names are current, which costs no request if there is no other mount
+	fresh                         // names and attributes are current
 )
 
 // resolve resolves paths and then runs an operation on the results.
@@ -131,14 +132,6 @@ func (f *FS) resolve(want freshness, op func(c *mount.Call) error, walks ...*wal
 	return err
 }
 
-// dependsOnPath reports whether a creation that failed on a cached path might succeed on the current one.
-//
-// A creation tries the cached path first, as the kernel does for a mount. Revalidating the path would
-// add a round trip to every new file.
-func dependsOnPath(err error) bool {
-	return err == mount.ENOENT || err == mount.EEXIST || err == mount.ENOTDIR || err == syscall.ELOOP
-}
-
 // resolution is the progress of resolve across the attempts of one call.
 //
 // Revalidating a path element by element would take a round trip for each. A fresh resolution
@@ -155,7 +148,9 @@ func (r *resolution) step(c *mount.Call) error {
 	if r.done {
 		return nil
 	}
-	if r.want == fresh && !r.guessed {
+	if r.want == currentNames && c.Alone() {
+		c.CurrentNames()
+	} else if r.want != cached && !r.guessed {
 		if r.runAll(c) == mount.ErrWait {
 			return mount.ErrWait
 		}

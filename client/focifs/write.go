@@ -40,10 +40,7 @@ func (f *FS) create(name string, node mount.NewNode) error {
 		_, err := c.Create(w.dir, w.name, node)
 		return err
 	}
-	if err := f.resolve(cached, create, &w); !dependsOnPath(err) {
-		return err
-	}
-	return f.resolve(fresh, create, &w)
+	return f.resolve(currentNames, create, &w)
 }
 
 // Mkdir creates a directory.

@@ -19,6 +19,8 @@ type Call struct {
 	m     *Machine
 	start time.Duration
 	since time.Duration // since is the oldest page.validAt that the call accepts.
+	// namesSince is a further bound on the directory pages that Lookup accepts.
+	namesSince time.Duration
 	// losses is the value of lossReport.count when the call began.
 	losses uint64
 
@@ -56,7 +58,10 @@ type abort struct{ err error }
 // Begin starts a call.
 func (m *Machine) Begin() *Call {
 	m.now++
-	return &Call{m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, losses: m.loss.count, staleLink: -1, progress: progress{generation: m.generation}}
+	return &Call{
+		m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, namesSince: longAgo,
+		losses: m.loss.count, staleLink: -1, progress: progress{generation: m.generation},
+	}
 }
 
 // Fresh makes the call see every operation that completed before Begin, regardless of the attribute timeout.

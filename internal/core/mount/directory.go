@@ -135,7 +135,7 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 	c.enter()
 	c.checkName(name)
 	for {
-		at := c.locate(dir, name, c.readRecent)
+		at := c.locate(dir, name, func(id fsformat.PageID) *page { return c.read(id, max(c.since, c.namesSince)) })
 		fresh := at.page.held() || at.page.validAt >= c.start
 		if !at.exists() {
 			if fresh {
@@ -151,9 +151,7 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 		case n.Nlink == 0 && !fresh:
 			c.Fresh()
 		default:
-			a = c.attr(n)
-			a.Valid = min(a.Valid, c.m.cacheTime(at.page))
-			return a, nil
+			return c.namedAttr(n, at.page), nil
 		}
 	}
 }

@@ -15,6 +15,7 @@ type Handle struct {
 	// lossesAtClose is the value when a close last reported a loss.
 	losses, lossesAtClose uint64
 
+	hold  *Call // hold pins the lease between the parts of an append.
 	wrote bool
 }
 
@@ -134,6 +135,21 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	c.enter()
 	c.Fresh()
 	c.prefetch(ino.Page(), c.since)
+	c.checkPath(path)
+	n := c.readNode(ino)
+	return c.newHandle(ino), c.attr(n), nil
+}
+
+// CheckPath fails with ESTALE if a step of a path was out of date when the call began.
+func (c *Call) CheckPath(path []Link) (err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.Fresh()
+	c.checkPath(path)
+	return nil
+}
+
+func (c *Call) checkPath(path []Link) {
 	for _, l := range path {
 		c.require(l.Dir.IsDir(), ENOTDIR)
 		c.prefetch(c.m.cachedLeaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
@@ -143,11 +159,9 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 		c.require(c.locate(l.Dir, l.Name, c.readRecent).Ino == l.Ino, ESTALE)
 	}
 	c.staleLink = -1
-	n := c.readNode(ino)
-	return c.newHandle(ino), c.attr(n), nil
 }
 
-// StaleLink returns the index of the step that made Open fail with ESTALE, or -1.
+// StaleLink returns the index of the step that made Open or CheckPath fail with ESTALE, or -1.
 func (c *Call) StaleLink() int { return c.staleLink }
 
 // Sync waits until all changes that the mount has made so far are durable. The handle may be nil.

@@ -22,17 +22,17 @@ const maxLinks = math.MaxInt32
 // Create adds a file of any type, or a directory.
 func (c *Call) Create(dir Ino, name string, spec NewNode) (a Attr, err error) {
 	defer c.finish(&err)
-	return c.attr(c.create(dir, name, spec)), nil
+	return c.create(dir, name, spec), nil
 }
 
 // CreateFile creates a file and opens it.
 func (c *Call) CreateFile(dir Ino, name string, spec NewNode) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
-	n := c.create(dir, name, spec)
-	return c.newHandle(n.ino), c.attr(n), nil
+	a = c.create(dir, name, spec)
+	return c.newHandle(a.Ino), a, nil
 }
 
-func (c *Call) create(dirIno Ino, name string, spec NewNode) *node {
+func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
 	c.enterToChange()
 	c.checkName(name)
 	c.require(fsformat.ValidMode(spec.Mode), EINVAL)
@@ -67,7 +67,7 @@ func (c *Call) create(dirIno Ino, name string, spec NewNode) *node {
 	}
 	c.setEntry(dir, at, fsformat.Entry{Ino: n.ino, Mode: fileType})
 	c.m.splitIfFull(at.page)
-	return n
+	return c.namedAttr(n, at.page)
 }
 
 // Link adds a name for an existing file.
@@ -88,7 +88,7 @@ func (c *Call) Link(ino, dirIno Ino, name string) (a Attr, err error) {
 	c.touch(n)
 	c.setEntry(dir, at, fsformat.Entry{Ino: ino, Mode: n.Mode & fsformat.ModeType})
 	c.m.splitIfFull(at.page)
-	return c.attr(n), nil
+	return c.namedAttr(n, at.page), nil
 }
 
 // Unlink removes a name of a file.
@@ -101,6 +101,7 @@ func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 	defer c.finish(&err)
 	c.enterToChange()
 	c.checkName(name)
+	c.awaitNameLeases()
 	dir := c.leaseDir(dirIno)
 	at := c.locate(dirIno, name, c.lease)
 	c.require(at.exists(), ENOENT)

@@ -28,6 +28,9 @@ type Attr struct {
 	// was cached under another stamp must be dropped.
 	Stamp uint64
 	Valid time.Duration // Valid is how much longer the result may be cached.
+	// NameValid is how much longer the name that the call has found or created is certain to refer to the inode,
+	// unless this mount changes the name.
+	NameValid time.Duration
 }
 
 // AttrChange lists the attributes to set. A nil field stays as it is.

@@ -24,6 +24,7 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 	c.require(flags <= Exchange, EINVAL)
 	c.checkName(fromName)
 	c.checkName(toName)
+	c.awaitNameLeases()
 	fromDir := c.leaseDir(fromIno)
 	from := c.locate(fromIno, fromName, c.lease)
 	c.require(from.exists(), ENOENT)

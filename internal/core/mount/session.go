@@ -32,6 +32,7 @@ type session struct {
 	defragmenter
 	janitor
 	freezing
+	nameLease
 	recalls map[fsformat.SessionID]*recallQueue
 	tails   map[fsformat.SessionID]*tail
 	unlocks uint64 // unlocks counts the changes of locks, to wake the calls that wait for a lock.
@@ -61,6 +62,7 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	m.id = id
 	m.writeSession(t)
 	m.spawn(m.heartbeat)
+	m.joinSessions()
 	// The session object exists before this read. A freeze that the read misses therefore waits for this session.
 	freeze := m.readFreeze(t)
 	m.spawn(func(t *task) { m.watchFreeze(t, freeze) })

@@ -22,6 +22,8 @@ const (
 	ParentBeforeChild Name = "parent-before-child"
 	// MoveWithoutRenameLease moves a directory without the file system's rename lease.
 	MoveWithoutRenameLease Name = "move-without-rename-lease"
+	// RemoveDuringNameLease lets a new session remove names that another mount still trusts.
+	RemoveDuringNameLease Name = "remove-during-name-lease"
 	// ReleaseBeforeFlush releases a lease while the page has uncommitted changes.
 	ReleaseBeforeFlush Name = "release-before-flush"
 	// UnknownSlotFailed treats a slot write with an unknown outcome as not applied.

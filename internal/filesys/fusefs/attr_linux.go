@@ -31,10 +31,7 @@ func fillAttr(out *fuse.Attr, a *mount.Attr) {
 }
 
 func (fs *fileSystem) sendAttr(a *mount.Attr, out *fuse.AttrOut) {
-	if !a.Ino.IsDir() {
-		fs.nodes.update(a.Ino, func(n *node) { n.sized = fold(a.Stamp) })
-	}
-	out.SetTimeout(a.Valid)
+	out.SetTimeout(fs.nodes.sending(a))
 	fillAttr(&out.Attr, a)
 }
 
@@ -50,6 +47,7 @@ func (fs *fileSystem) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *f
 	r := fs.begin("getattr", cancel, &in.InHeader)
 	a, err := r.getAttr()
 	if err == nil {
+		r.revealChange(&a)
 		fs.sendAttr(&a, out)
 	}
 	return r.end(err)

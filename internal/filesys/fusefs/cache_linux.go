@@ -16,9 +16,10 @@ const unknownPages = math.MaxUint64
 // openFile is the state that the handles of one inode share. The node table's mutex protects it.
 type openFile struct {
 	ino       mount.Ino
-	refs      int // refs counts the handles and the background tasks.
-	readers   int // readers counts the handles that can use the page cache.
-	misplaced int // misplaced counts the appends that the kernel has cached at a wrong offset.
+	refs      int    // refs counts the handles and the background tasks.
+	readers   int    // readers counts the handles that can use the page cache.
+	misplaced int    // misplaced counts the appends that the kernel has cached at a wrong offset.
+	stamp     uint64 // stamp is the Stamp of the oldest pages that the readers can see.
 
 	// closed is closed when every close that has begun so far has dropped its locks. It may be nil.
 	closed chan struct{}
@@ -32,7 +33,7 @@ var fingerprintSeed = maphash.MakeSeed()
 // fingerprint returns a hash of the attributes.
 func fingerprint(a *mount.Attr) uint32 {
 	lasting := *a
-	lasting.Valid = 0
+	lasting.Valid, lasting.NameValid = 0, 0
 	return uint32(maphash.Comparable(fingerprintSeed, lasting))
 }
 
@@ -60,7 +61,9 @@ func (t *nodeTable) opened(h *handle, a *mount.Attr) (keep bool) {
 	if !h.reads {
 		return true
 	}
-	h.file.readers++
+	if h.file.readers++; h.file.readers == 1 {
+		h.file.stamp = a.Stamp
+	}
 	if n := t.nodes[a.Ino]; n != nil && n.pages == a.Stamp && h.file.misplaced == 0 {
 		return true
 	}
@@ -93,10 +96,52 @@ func (t *nodeTable) unref(f *openFile) {
 	}
 }
 
-// sizeOutdated reports whether another mount has changed a file since the kernel received its size.
-func (t *nodeTable) sizeOutdated(a *mount.Attr) (outdated bool) {
-	t.update(a.Ino, func(n *node) { outdated, n.sized = n.sized != fold(a.Stamp), fold(a.Stamp) })
-	return outdated
+// accessOf returns a hash of the attributes that decide a permission check.
+func accessOf(a *mount.Attr) uint32 {
+	return uint32(maphash.Comparable(fingerprintSeed, [...]uint32{a.Mode, a.UID, a.GID}))
+}
+
+// pagesOutdated reports whether an open file may return older content than the attributes describe. The caller
+// must hold the mutex.
+func (t *nodeTable) pagesOutdated(a *mount.Attr) bool {
+	f := t.files[a.Ino]
+	return f != nil && f.readers > 0 && f.stamp != a.Stamp
+}
+
+// sending records that the kernel is about to receive attributes, and returns how long it may cache them. While
+// a file's pages are outdated, every stat must reach GetAttr, which drops them.
+func (t *nodeTable) sending(a *mount.Attr) time.Duration {
+	valid := a.Valid
+	t.update(a.Ino, func(n *node) {
+		if n.size, n.access = a.Size, accessOf(a); t.pagesOutdated(a) {
+			valid = 0
+		}
+	})
+	return valid
+}
+
+// revealChange drops outdated pages before GetAttr responds, so that a program which has seen the new attributes
+// reads the new content.
+//
+// After the notification, the kernel passes the response to a stat but does not store it. A response with a new size
+// must be stored, and makes the kernel drop the pages itself. A permission check must not miss a new mode or owner.
+// In both cases the notification is left to the next request.
+func (r *request) revealChange(a *mount.Attr) {
+	t := r.fs.nodes
+	var overwritten, sameAccess bool
+	t.update(a.Ino, func(n *node) {
+		overwritten, sameAccess = t.pagesOutdated(a) && n.size == a.Size, n.access == accessOf(a)
+	})
+	if overwritten && (sameAccess || r.inStat()) {
+		r.fs.refreshPages(a)
+	}
+}
+
+// refresh updates all that the kernel has cached about a file, for an open or a lock.
+func (r *request) refresh(h *mount.Handle, a *mount.Attr) {
+	r.fs.refreshPages(a)
+	r.refreshSize(h, a)
+	r.fs.refreshAttrs(a)
 }
 
 // refreshAttrs makes the kernel ask for an inode's attributes again, unless it has the current ones.
@@ -112,10 +157,15 @@ func (fs *fileSystem) refreshAttrs(a *mount.Attr) {
 // refreshPages drops an open file's cached pages if another mount has changed the file.
 func (fs *fileSystem) refreshPages(a *mount.Attr) {
 	outdated := false
-	fs.nodes.update(a.Ino, func(n *node) { outdated = n.pages != a.Stamp })
+	fs.nodes.update(a.Ino, func(n *node) { outdated = fs.nodes.pagesOutdated(a) })
 	if outdated {
 		fs.dropPages(a.Ino, 0, 0)
-		fs.nodes.update(a.Ino, func(n *node) { n.pages = a.Stamp })
+		fs.nodes.update(a.Ino, func(n *node) {
+			n.pages = a.Stamp
+			if f := fs.nodes.files[a.Ino]; f != nil {
+				f.stamp = a.Stamp
+			}
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -15,6 +16,17 @@ import (
 type caller fuse.Caller
 
 func (c caller) status() fusecall.Status { return fusecall.StatusOf(c.Pid) }
+
+// syscall returns the system call behind the request.
+func (r *request) syscall(patience time.Duration) fusecall.Syscall {
+	if !r.fs.server.KernelSettings().SupportsVersion(7, 32) { // This is the protocol of Linux 5.10.
+		return fusecall.Syscall{}
+	}
+	return fusecall.SyscallOf(r.caller.Pid, patience)
+}
+
+// inStat reports whether the request is known to come from stat or one of its variants.
+func (r *request) inStat() bool { return r.syscall(time.Millisecond).IsStat() }
 
 // inGroup reports whether the caller is root or a member of a group.
 func (c caller) inGroup(gid uint32) bool {

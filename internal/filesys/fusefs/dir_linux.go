@@ -39,6 +39,7 @@ func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *
 	}
 	prefetched := false
 	return r.end(r.do(func(c *mount.Call) error {
+		c.Alone() // A long listing must extend the name lease, or the kernel could not cache the entries.
 		entries, err := list(c, r.ino, in.Offset, int(in.Size/entryPlusSize))
 		if err != nil {
 			return err

@@ -4,17 +4,23 @@
 //
 // # The kernel's caches
 //
-// The kernel caches names and attributes for as long as the volume allows. It caches no missing names
-// and buffers no writes, except for shared memory mappings. Opening a file restores consistency:
+// The kernel caches attributes for as long as the volume allows. It caches no missing names and buffers no
+// writes, except for shared memory mappings.
 //
-//  1. The kernel may have found the file through outdated names, and it does not say which names it used. The
-//     node table therefore remembers the names that the kernel knows, and the volume revalidates them.
-//  2. If a name is outdated, the open fails with ESTALE. The kernel then repeats the system call once and
+// The kernel caches a name only while the mount has the name lease, because no later request says which names
+// a system call has used. Without the lease, each name of each path is looked up and revalidated. Only the lookups
+// of a stat may use the volume's cache.
+//
+// Two requests check their path afterwards. A stat does so before it reports a missing name. An open does so
+// while the kernel caches names, because mounts of release a5f9a8e0 do not wait for the name lease.
+//
+//  1. The node table remembers the names that the kernel knows, and the volume revalidates them.
+//  2. If a name is outdated, the request fails with ESTALE. The kernel then repeats the system call once and
 //     looks up every name again. The retry table recognizes that second attempt and makes its lookups bypass
-//     the volume's cache. The second open therefore needs no revalidation, which could fail again.
-//  3. If another mount has changed the content, the kernel drops the file's cached pages.
+//     the volume's cache. The second attempt therefore needs no revalidation, which could fail again.
 //
-// Taking a lock also drops outdated pages and attributes.
+// If another mount has changed a file, an open or a lock replaces the file's pages, size and attributes in the
+// kernel. A stat that shows the change drops the pages too.
 //
 // Files that are opened write-only or for appending bypass the page cache. The kernel would otherwise
 // split an append at a page boundary, and cache it at the size that it last saw.
@@ -23,7 +29,7 @@
 //
 // go-fuse runs each request on a goroutine of its own. A request that has been interrupted starts a
 // goroutine that watches the caller's signals. A close that cannot finish at once continues on another
-// goroutine, until it succeeds or the volume is closed.
+// goroutine, until it succeeds or the volume is closed. The mount's own lookup of a file also has a goroutine.
 //
 // The volume's lock comes before the mutexes of the tables, which never nest. Notifications to the kernel
 // can wait for other requests, so they are sent without any lock.

@@ -40,9 +40,9 @@ func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
 	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
 	direct, appending := h.direct && !mapped, in.Flags&syscall.O_APPEND != 0 && !mapped
 	off, size := int64(in.Offset), int64(len(data))
-	target := off
+	var rest *appendRest
 	if appending {
-		target = mount.AtEnd
+		rest = r.restOfAppend(h, in)
 	}
 	var lose privileges
 	if direct {
@@ -53,7 +53,11 @@ func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
 	}
 	var end int64
 	cleared, err := r.modify(lose, func(c *mount.Call) (err error) {
-		end, err = c.Write(h.Handle, target, data)
+		if appending {
+			end, err = c.Append(h.Handle, data, rest != nil)
+		} else {
+			end, err = c.Write(h.Handle, off, data)
+		}
 		return err
 	})
 	if err != nil {
@@ -62,9 +66,14 @@ func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
 	if cleared != 0 {
 		r.fs.dropAttrs(r.ino)
 	}
-	switch misplaced := end-size != off; {
+	if rest != nil {
+		h.rest.Store(rest)
+	}
+	r.fs.nodes.extended(r.ino, off+size)
+	switch misplaced := size > 0 && end-size != off; {
 	case direct && misplaced:
 		r.fs.bypassed(h.file, min(off, end-size), 0)
+		r.fs.grow(r.ino, end, data[size-1])
 	case direct:
 		r.fs.bypassed(h.file, off, size)
 	case misplaced:
@@ -101,6 +110,9 @@ func (fs *fileSystem) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fu
 	cleared, err := r.modify(lose, func(c *mount.Call) error {
 		return c.Fallocate(h.Handle, in.Mode, int64(in.Offset), int64(in.Length))
 	})
+	if err == nil && in.Mode&mount.KeepSize == 0 {
+		fs.nodes.extended(r.ino, int64(in.Offset+in.Length))
+	}
 	if cleared != 0 {
 		fs.dropAttrs(r.ino)
 	}

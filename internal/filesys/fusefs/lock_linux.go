@@ -118,8 +118,8 @@ func (r *request) setLock(h *handle, l mount.Lock, wait bool) error {
 	})
 	if err == nil && l.Type != mount.Unlock {
 		fs.nodes.locked(h, l)
-		fs.refreshPages(&a)
-		fs.refreshAttrs(&a)
+		r.interruptible = false // The caller has the lock, and must not continue with an old size.
+		r.refresh(h.Handle, &a)
 	}
 	return err
 }

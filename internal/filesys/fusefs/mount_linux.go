@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -41,6 +43,7 @@ type fileSystem struct {
 
 	volume   *volume.Volume
 	server   *fuse.Server
+	dir      string // dir is the absolute path of the mount point.
 	readOnly bool
 	logger   *slog.Logger
 	observe  func(op string, d time.Duration, errno syscall.Errno)
@@ -48,6 +51,7 @@ type fileSystem struct {
 	nodes   *nodeTable
 	handles handleTable
 	retries retryTable
+	probes  sync.Map // probes maps the names that probeSize is looking up to their inodes.
 }
 
 // Mount mounts v at dir with the type fuse.foci, and returns when the mount serves requests. To end the
@@ -60,6 +64,10 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	fs := &fileSystem{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		volume:        v, readOnly: o.ReadOnly, logger: o.Logger, observe: o.Observe, nodes: newNodeTable(),
+	}
+	var err error
+	if fs.dir, err = filepath.Abs(dir); err != nil {
+		return nil, fmt.Errorf("mount %s: %w", dir, err)
 	}
 	server, err := fuse.NewServer(fs, dir, mountOptions(o))
 	if err != nil {

@@ -1,6 +1,7 @@
 package fusefs
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -13,28 +14,34 @@ import (
 func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
 	fs.nodes.found(l, a)
 	out.NodeId = uint64(a.Ino)
-	out.SetEntryTimeout(a.Valid)
-	out.SetAttrTimeout(a.Valid)
+	out.SetEntryTimeout(a.NameValid)
+	out.SetAttrTimeout(fs.nodes.sending(a))
 	fillAttr(&out.Attr, a)
 }
 
 func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("lookup", cancel, in)
+	if ino, ok := fs.probes.Load(name); ok {
+		return r.end(r.probe(ino.(mount.Ino), out))
+	}
 	state, retrying := fs.retries.take(in.Pid)
+	// A stat may use old names. With the name lease, current names cost less than identifying the system call.
+	stat := !retrying && !fs.nodes.cachesNames() && r.inStat()
 	err := r.do(func(c *mount.Call) error {
 		if retrying {
 			c.Fresh()
 		}
+		if c.Alone() || !stat {
+			c.CurrentNames()
+		}
 		a, err := c.Lookup(r.ino, name)
-		if err == nil && fs.nodes.cached(link{r.ino, name}, a.Ino) {
-			// The kernel looks up a cached name again when it is about to create that name. It fails with EEXIST
-			// on its own if the lookup succeeds, so the result must be current.
-			c.Fresh()
+		if stat && a.Mode&fsformat.ModeType == fsformat.ModeSymlink {
+			c.CurrentNames() // The check in missing cannot tell which symbolic links the kernel has followed.
 			a, err = c.Lookup(r.ino, name)
 		}
 		if err == nil {
 			fs.entry(link{r.ino, name}, &a, out)
-		} else if !retrying && errors.Is(err, mount.ENOENT) {
+		} else if stat && errors.Is(err, mount.ENOENT) {
 			return r.missing(c)
 		}
 		return err
@@ -45,43 +52,21 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 	return r.end(err)
 }
 
-// missing returns the error for a name that is not in the request's directory. If another mount has removed
-// or moved that directory, a new one may have taken its place, and ESTALE makes the kernel look for it.
+// missing returns the error for a stat of a name that is not in the request's directory. If another mount has
+// changed the path to that directory, a new one may have taken its place, and ESTALE makes the kernel look for it.
 func (r *request) missing(c *mount.Call) error {
-	l, ok := r.fs.nodes.named(r.ino)
-	if !ok {
-		return mount.ENOENT
-	}
-	switch current, err := r.stillNamed(c, l); {
-	case mustWait(err):
-		return err
-	case current:
-		return mount.ENOENT
-	}
-	r.fs.nodes.outdated(r.ino, l, r.caller.Pid)
-	return mount.ESTALE
+	path := r.fs.nodes.path(r.ino)
+	err := c.CheckPath(path)
+	r.noteStaleLink(c, path, err)
+	return cmp.Or[error](err, mount.ENOENT)
 }
 
-// stillNamed reports whether the request's directory still has a name. Every create begins with a failed lookup,
-// so stillNamed reads the parent only if the directory's last change may have been a rename.
-func (r *request) stillNamed(c *mount.Call, l link) (bool, error) {
-	dir, err := c.GetAttr(r.ino)
-	if err != nil || dir.Nlink == 0 || dir.Parent != l.dir {
-		return false, err
+// noteStaleLink records the name in a path that has made a call fail, if there is one.
+func (r *request) noteStaleLink(c *mount.Call, path []mount.Link, err error) {
+	if errors.Is(err, mount.ESTALE) && c.StaleLink() >= 0 {
+		l := path[c.StaleLink()]
+		r.fs.nodes.outdated(l.Ino, link{l.Dir, l.Name}, r.caller.Pid)
 	}
-	if dir.Ctime == dir.Mtime {
-		return true, nil
-	}
-	sum, checked := fingerprint(&dir), false
-	if r.fs.nodes.update(r.ino, func(n *node) { checked = n.attrs == sum }); checked {
-		return true, nil
-	}
-	c.Fresh()
-	if a, err := c.Lookup(l.dir, l.name); err != nil || a.Ino != r.ino {
-		return false, err
-	}
-	r.fs.nodes.update(r.ino, func(n *node) { n.attrs = sum })
-	return true, nil
 }
 
 func (fs *fileSystem) Forget(ino, count uint64) { fs.nodes.forget(mount.Ino(ino), count) }

@@ -33,14 +33,16 @@ type link struct {
 }
 
 // node describes what the kernel has cached about an inode. The kernel can know millions of inodes, so a
-// node takes only 48 bytes.
+// node takes only 64 bytes.
 type node struct {
 	link            // link is the name under which the kernel last found the inode.
 	pages   uint64  // pages is the Stamp of the content in the page cache, or unknownPages.
+	size    int64   // size is the file size that the kernel has.
 	lookups uint32  // lookups counts the kernel's references. It may wrap around.
 	expires instant // expires is when the kernel's cache entry for link expires.
 	attrs   uint32  // attrs is a fingerprint of the attributes when the kernel's view was last known to be current.
-	sized   uint32  // sized is the Stamp of the last attributes that were sent to the kernel, reduced to 32 bits.
+	sized   uint32  // sized is the Stamp for which the kernel is known to have the size, reduced to 32 bits.
+	access  uint32  // access is a hash of the mode and the owners that were last sent to the kernel.
 }
 
 // alias is an earlier name of an inode that the kernel may still have cached: a hard link, or the name
@@ -59,6 +61,8 @@ type nodeTable struct {
 	aliases map[mount.Ino][]alias
 	sweepAt int // sweepAt is the size of aliases at which expired entries are removed.
 	files   map[mount.Ino]*openFile
+	// cachedUntil is when the last name in the kernel's cache expires, measured from start.
+	cachedUntil time.Duration
 }
 
 func newNodeTable() *nodeTable {
@@ -76,7 +80,7 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 	defer t.mu.Unlock()
 	n := t.nodes[a.Ino]
 	if n == nil {
-		n = &node{pages: unknownPages, attrs: fingerprint(a)}
+		n = &node{pages: unknownPages, attrs: fingerprint(a), sized: fold(a.Stamp)}
 		t.nodes[a.Ino] = n
 	}
 	if n.link != l {
@@ -89,8 +93,10 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 		n.link = link{l.dir, strings.Clone(l.name)} // The name may be part of a much larger page.
 	}
 	n.lookups++
-	n.sized = fold(a.Stamp)
-	n.expires = t.now() + instant(a.Valid/tick) + 2 // Both terms are rounded down.
+	if a.NameValid > 0 {
+		t.cachedUntil = max(t.cachedUntil, time.Since(t.start)+a.NameValid+time.Duration(aliasGrace)*tick)
+	}
+	n.expires = t.now() + instant(a.NameValid/tick) + 2 // Both terms are rounded down.
 }
 
 // forget drops count of the kernel's references to an inode.
@@ -137,24 +143,11 @@ func (t *nodeTable) outdated(ino mount.Ino, l link, thread uint32) {
 	}
 }
 
-// named returns the last known name of an inode, unless that name is outdated.
-func (t *nodeTable) named(ino mount.Ino) (link, bool) {
+// cachesNames reports whether the kernel may use any name without a lookup.
+func (t *nodeTable) cachesNames() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := t.nodes[ino]; n != nil {
-		return n.link, n.dir != 0
-	}
-	return link{}, false
-}
-
-// cached reports whether the kernel has received an inode under a name that has not expired yet.
-func (t *nodeTable) cached(l link, ino mount.Ino) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if n := t.nodes[ino]; n != nil && n.link == l {
-		return t.now().before(n.expires)
-	}
-	return slices.ContainsFunc(t.aliases[ino], func(a alias) bool { return a.link == l })
+	return time.Since(t.start) < t.cachedUntil
 }
 
 // path returns the names through which the kernel may have reached an inode.

@@ -39,7 +39,7 @@ func TestPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newNodeTable()
 		found := func(dir mount.Ino, name string, ino mount.Ino) {
-			table.found(link{dir, name}, &mount.Attr{Ino: ino, Valid: time.Second})
+			table.found(link{dir, name}, &mount.Attr{Ino: ino, NameValid: time.Second})
 		}
 		want := func(what string, names ...string) {
 			t.Helper()

@@ -33,7 +33,8 @@ type handle struct {
 	dropping atomic.Bool // dropping reports that the open has told the kernel to drop the file's pages.
 	stamp    uint64      // stamp is the file's Stamp at that open.
 
-	listed atomic.Int64 // listed counts the directory entries that were returned.
+	rest   atomic.Pointer[appendRest] // rest is set between the requests of one append.
+	listed atomic.Int64               // listed counts the directory entries that were returned.
 
 	// The node table's mutex protects the following fields.
 	owners   []uint64      // owners lists the lock owners that have taken byte-range locks and not closed the handle.
@@ -112,7 +113,7 @@ func (r *request) open(flags uint32, out *fuse.OpenOut) error {
 	fs := r.fs
 	state, retrying := fs.retries.take(r.caller.Pid)
 	var path []mount.Link
-	if !state.opening || state.ino != r.ino {
+	if fs.nodes.cachesNames() && (!state.opening || state.ino != r.ino) {
 		path = fs.nodes.path(r.ino)
 	}
 	h, a, err := r.openInode(r.ino, path)
@@ -120,13 +121,12 @@ func (r *request) open(flags uint32, out *fuse.OpenOut) error {
 		return err
 	}
 	if !r.ino.IsDir() {
-		// Only a lookup replaces the size in the kernel. Expiring the attributes is not enough for mmap, sendfile
-		// and copy_file_range, which use the old size.
-		if fs.nodes.sizeOutdated(&a) && readable(flags) && !retrying && r.caller.Pid != 0 {
+		// The lookup of a repeated open replaces the kernel's size, and spares the mount a lookup of its own.
+		if wrong, _ := fs.nodes.sizeState(&a); wrong && !retrying && r.caller.Pid != 0 {
 			fs.finish(nil, func(c *mount.Call) error { return c.Release(h) }, func() {})
 			return mount.ESTALE
 		}
-		fs.refreshAttrs(&a)
+		r.refresh(h, &a)
 	}
 	fs.newHandle(h, &a, flags, out)
 	return nil
@@ -136,10 +136,7 @@ func (r *request) open(flags uint32, out *fuse.OpenOut) error {
 func (r *request) openInode(ino mount.Ino, path []mount.Link) (h *mount.Handle, a mount.Attr, err error) {
 	err = r.do(func(c *mount.Call) (err error) {
 		h, a, err = c.Open(ino, path)
-		if errors.Is(err, mount.ESTALE) && c.StaleLink() >= 0 {
-			l := path[c.StaleLink()]
-			r.fs.nodes.outdated(l.Ino, link{l.Dir, l.Name}, r.caller.Pid)
-		}
+		r.noteStaleLink(c, path, err)
 		return err
 	})
 	return h, a, err

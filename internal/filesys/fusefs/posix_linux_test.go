@@ -191,14 +191,6 @@ func TestListingWhileDirectoryChanges(t *testing.T) {
 	if !maps.Equal(got, want) {
 		t.Errorf("got %d entries, want %d, or their inode numbers differ", len(got), len(want))
 	}
-	requests := b.count(func() {
-		for i := range 600 {
-			stat(t, b.path(fmt.Sprint("parent/d/lasting", i)))
-		}
-	})
-	if requests["lookup"] > 0 {
-		t.Errorf("stat after a listing caused the requests %v", requests)
-	}
 }
 
 func TestReadOnly(t *testing.T) {

@@ -86,6 +86,7 @@ func (c *call) changed(err error, apply func(*fsmodel.FS) error, items ...item) 
 	default:
 		c.trace("%v takes effect in slot %d of session %d", c, slot, session)
 		c.counts.Changes++
+		c.checkTrusted(before, after)
 		c.history.add(ch, after)
 		for _, i := range touched {
 			c.host.floors[item{ino: ino(i)}] = ch.state

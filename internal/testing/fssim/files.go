@@ -173,9 +173,15 @@ func (w *worker) writeAt(h *handle, off int64, data []byte) {
 	}
 	c := w.call("write %x at %d: %s", h.ino, off, data).on(h)
 	c.journaled = true
-	c.do(func() error {
+	more := off == mount.AtEnd && w.Chance(0.1)
+	c.do(func() (err error) {
 		buf := slices.Clone(data)
-		got, err := c.Write(h.Handle, off, buf)
+		var got int64
+		if off == mount.AtEnd {
+			got, err = c.Append(h.Handle, buf, more)
+		} else {
+			got, err = c.Write(h.Handle, off, buf)
+		}
 		clear(buf) // The caller owns the buffer again.
 		now := w.host.wall()
 		return c.changed(err, func(fs *fsmodel.FS) error {

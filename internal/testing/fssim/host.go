@@ -40,6 +40,7 @@ type host struct {
 	handles []*handle      // handles lists the open files.
 	written map[ino]int    // written holds the value of losses at the first change of each inode.
 	floors  map[item]int   // floors holds, for each item, the oldest state that the host may still see.
+	trusted []trustedName  // trusted lists the names that a kernel would have cached.
 	stamps  map[ino]cached // stamps holds the content that a kernel would have cached.
 }
 

@@ -13,13 +13,19 @@ func (w *worker) lookup() { w.lookupName(w.usedName(anyInode)) }
 
 func (w *worker) lookupName(it item) (attr mount.Attr) {
 	c := w.call("lookup %x/%q", it.ino, it.name)
+	current := w.Chance(0.5)
 	c.do(func() (err error) {
+		if current {
+			c.CurrentNames()
+		}
 		attr, err = c.Lookup(it.ino, it.name)
 		if err == nil {
 			w.host.learn(link{Dir: it.ino, Name: it.name, Ino: attr.Ino})
 			c.sawAttr(nil, attr.Ino, attr)
+			c.trust(it, attr)
 		}
 		c.fresh = c.fresh || err != nil && err != mount.ErrWait // A failed lookup is always revalidated.
+		c.fresh = c.fresh || current && err == nil && w.host.unnoticed == 0
 		return c.saw(err, func(fs *fsmodel.FS) error {
 			found, missing := fs.Lookup(fsmodel.Ino(it.ino), it.name)
 			if missing != nil {

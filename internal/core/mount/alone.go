@@ -1,0 +1,101 @@
+package mount
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// nameLease lets the only session of a file system trust its cached names. The kernel does not report which cached
+// names a system call has used, so it may cache a name only while no other mount can remove or replace that name.
+//
+// The lease is not stored. It follows from two rules:
+//
+//  1. A mount lists the sessions. If all others have ended, the mount has the lease for nameLeaseTime from the
+//     start of that listing.
+//  2. A new session stores its object and then lists the sessions. Unless all others have ended, the session removes
+//     and replaces no name until every lease from before its start has expired.
+//
+// The lease does not cover attributes or missing names, so a new session can create and write files at once.
+type nameLease struct {
+	// No other session removes or replaces a name between aloneSince and aloneUntil.
+	aloneSince, aloneUntil time.Duration
+	removalsFrom           time.Duration // removalsFrom is when no other session can have the lease any more.
+	surveyAt               time.Duration // surveyAt is the earliest time for the next listing.
+}
+
+// nameLeaseTime is the duration of a name lease. All mounts of a file system must agree on it.
+func (c *Config) nameLeaseTime() time.Duration { return min(c.Super.TTL/4, time.Second) }
+
+// joinSessions applies rule 2, once the session object is stored. The added quarter allows for clocks that run at
+// different rates, and for the kernel, which starts a name's timeout only when it has the response.
+func (m *Machine) joinSessions() {
+	m.removalsFrom = m.now + m.cfg.nameLeaseTime()*5/4
+	m.startSurvey()
+}
+
+func (m *Machine) startSurvey() {
+	m.surveyAt = never
+	m.spawn(m.survey)
+}
+
+// survey takes or extends the name lease if all other sessions have ended.
+func (m *Machine) survey(t *task) {
+	asked, duration := m.now, m.cfg.nameLeaseTime()
+	others := m.otherSessions(t)
+	// One read of each session is enough. A clean end removes the session from the listing, and watchSessions
+	// notices a crash.
+	unread := slices.DeleteFunc(slices.Clone(others), func(p *peer) bool { return p.checkedAt != longAgo })
+	inParallel(t, unread, func(t *task, p *peer) { m.readPeer(t, p) })
+	if slices.ContainsFunc(others, func(p *peer) bool { return !p.ended }) {
+		m.surveyAt = m.now + duration
+		return
+	}
+	if m.now >= m.aloneUntil {
+		m.aloneSince = m.now // Another session may have come and gone since the last lease.
+	}
+	// A new session does not wait for a session that it finds recovered.
+	m.aloneUntil = min(asked+duration, m.beatSent+m.cfg.leaseTime())
+	m.removalsFrom, m.surveyAt = longAgo, asked+duration/4
+}
+
+// awaitNameLeases ends the attempt while another mount may rely on its cached names.
+func (c *Call) awaitNameLeases() {
+	if m := c.m; m.now < m.removalsFrom && !mutant.On(mutant.RemoveDuringNameLease) {
+		m.wakeCallsAt(m.removalsFrom)
+		c.wait()
+	}
+}
+
+// Alone reports whether the mount has the name lease, and tries to take or extend the lease in the background.
+// A read-only mount never has the lease, because other mounts cannot see it.
+func (c *Call) Alone() bool {
+	m := c.m
+	if m.cfg.ReadOnly || !m.ready || !m.working() {
+		return false
+	}
+	if m.now >= m.surveyAt {
+		m.startSurvey()
+	}
+	return m.now < m.aloneUntil
+}
+
+// CurrentNames makes the call's lookups see every change of names that completed before Begin. Unlike Fresh, it
+// accepts cached attributes, and also cached names while the mount has the name lease.
+func (c *Call) CurrentNames() {
+	c.namesSince = c.start
+	if c.Alone() {
+		c.namesSince = min(c.start, c.m.aloneSince)
+	}
+}
+
+// namedAttr describes an inode that was found or created under a name in the given directory page.
+func (c *Call) namedAttr(n *node, dir *page) Attr {
+	m, a := c.m, c.attr(n)
+	a.Valid = min(a.Valid, m.cacheTime(dir))
+	if m.now < m.aloneUntil && (dir.held() || dir.validAt >= m.aloneSince) {
+		a.NameValid = min(m.aloneUntil-m.now, a.Valid)
+	}
+	return a
+}

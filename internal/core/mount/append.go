@@ -1,0 +1,39 @@
+package mount
+
+import "slices"
+
+// Append writes one part of an append, and returns the offset after it. If more is set, the mount keeps the file's
+// lease for the next Append on the handle, so that no other mount writes between the parts. The mount waits at most
+// one TTL for that call.
+func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) {
+	m := c.m
+	if hold := h.hold; hold != nil && hold.generation == m.generation && c.generation == m.generation {
+		if p := hold.pinned[0]; !slices.Contains(c.pinned, p) {
+			c.pin(slices.Concat(c.pinned, hold.pinned))
+		}
+	}
+	if end, err = c.Write(h, AtEnd, data); err == ErrWait {
+		return 0, err
+	}
+	m.endHold(h)
+	if more && err == nil {
+		hold := m.Begin()
+		hold.pin([]*page{m.page(h.ino.Page())})
+		h.hold = hold
+		m.spawn(func(t *task) {
+			t.wait(func() bool { return h.hold != hold || h.file == nil }, hold.start+m.cfg.Super.TTL)
+			if h.hold == hold {
+				m.endHold(h)
+			}
+		})
+	}
+	return end, err
+}
+
+// endHold lets other mounts have the lease that an incomplete append has kept.
+func (m *Machine) endHold(h *Handle) {
+	if h.hold != nil {
+		h.hold.End()
+		h.hold = nil
+	}
+}
