@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
 	"syscall"
 	"time"
 
@@ -51,7 +50,7 @@ type fileSystem struct {
 	nodes   *nodeTable
 	handles handleTable
 	retries retryTable
-	probes  sync.Map // probes maps the names that probeSize is looking up to their inodes.
+	probes  probeTable
 }
 
 // Mount mounts v at dir with the type fuse.foci, and returns when the mount serves requests. To end the

@@ -21,8 +21,8 @@ func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
 
 func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("lookup", cancel, in)
-	if ino, ok := fs.probes.Load(name); ok {
-		return r.end(r.probe(ino.(mount.Ino), out))
+	if ino, ok := fs.probes.find(name); ok {
+		return r.end(r.probe(ino, out))
 	}
 	state, retrying := fs.retries.take(in.Pid)
 	// A stat may use old names. With the name lease, current names cost less than identifying the system call.

@@ -3,6 +3,9 @@ package fusefs
 import (
 	"crypto/rand"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -12,6 +15,51 @@ import (
 
 // maxProbes limits the lookups of one refresh. The kernel discards a response that races with a local change.
 const maxProbes = 4
+
+// probePrefix starts the names that probeSize looks up. Each inode has one such name, so the names do not pile up
+// in the kernel.
+var probePrefix = rand.Text()
+
+// probeTable counts the running calls of probeSize for each inode. The zero value is empty.
+type probeTable struct {
+	mu      sync.Mutex
+	running map[mount.Ino]int
+}
+
+func probeName(ino mount.Ino) string { return probePrefix + strconv.FormatUint(uint64(ino), 10) }
+
+func (t *probeTable) add(ino mount.Ino) (name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.running == nil {
+		t.running = map[mount.Ino]int{}
+	}
+	t.running[ino]++
+	return probeName(ino)
+}
+
+func (t *probeTable) remove(ino mount.Ino) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.running[ino]--; t.running[ino] == 0 {
+		delete(t.running, ino)
+	}
+}
+
+// find returns the inode that is being probed under a name.
+func (t *probeTable) find(name string) (mount.Ino, bool) {
+	if !strings.HasPrefix(name, probePrefix) {
+		return 0, false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for ino := range t.running {
+		if probeName(ino) == name {
+			return ino, true
+		}
+	}
+	return 0, false
+}
 
 // sizeState compares the kernel's size of a file with the attributes, if another mount has changed the file. The size
 // is doubtful if it is wrong, or if the file is open, because the kernel may then have discarded a response.
@@ -70,12 +118,11 @@ func (fs *fileSystem) grow(ino mount.Ino, size int64, last byte) {
 }
 
 // probeSize makes the kernel fetch a file's size. No notification can set the size, so the mount looks the file up
-// itself, under a random name that exists only during this call. A request that waits for probeSize must hold no
+// itself, under a secret name that exists only during this call. A request that waits for probeSize must hold no
 // inode lock in the kernel. The result is false if the mount point is out of reach, as after a lazy unmount.
 func (fs *fileSystem) probeSize(ino mount.Ino, size int64) bool {
-	name := rand.Text()
-	fs.probes.Store(name, ino)
-	defer fs.probes.Delete(name)
+	name := fs.probes.add(ino)
+	defer fs.probes.remove(ino)
 	for range maxProbes {
 		var st unix.Statx_t
 		if unix.Statx(unix.AT_FDCWD, filepath.Join(fs.dir, name), unix.AT_STATX_DONT_SYNC, unix.STATX_SIZE, &st) != nil {
