@@ -35,7 +35,7 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.RmdirWithoutLease:       {635, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
 	mutant.ParentBeforeChild:       {11, brokenTree},
 	mutant.MoveWithoutRenameLease:  {103, `rename .* succeeded, but the model gives: EINVAL`},
-	mutant.RemoveDuringNameLease:   {1, `changed a name that .* trusts`},
+	mutant.RemoveDuringNameLease:   {17, `changed a name that .* trusts`},
 	mutant.ReleaseBeforeFlush:      {2, wrongResult},
 	mutant.UnknownSlotFailed:       {111, missingData},
 	mutant.FreeBeforeCommit:        {187, missingData},
