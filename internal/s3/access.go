@@ -51,7 +51,7 @@ func (c *call) decide(q *access) error {
 		return s3err.NoSuchBucket
 	case rights.IsReserved(bucket):
 		return s3err.AccessDenied
-	case c.client.Name == "" && signedOnly[call] != nil:
+	case c.client.Name == "" && signedOnly[call] != nil && !q.onNewObject:
 		return signedOnly[call]
 	case c.client.Link != nil && !c.linkAllows(q):
 		return s3err.AccessDenied // Neither a policy nor an ACL extends a share link.

@@ -24,6 +24,8 @@ type access struct {
 	name    foci.Name
 	// implied reports whether the access is a side effect, which needs no Allow.
 	implied bool
+	// onNewObject reports whether the access sets an attribute of the object that the request creates.
+	onNewObject bool
 
 	// object and upload are nil until the caller or the decision supplies them.
 	object *objmeta.Attributes
@@ -62,7 +64,7 @@ func (c *call) confirm(n foci.Name, a *objmeta.Attributes) error {
 // mayOnNewObject authorizes an operation that a write performs on the object that it creates. The ACL
 // and the tags of the object that the write replaces do not count.
 func (c *call) mayOnNewObject(call string) error {
-	return c.checkAccess(&access{right: rights.Write, call: call, name: c.name(), object: new(objmeta.Attributes)})
+	return c.checkAccess(&access{right: rights.Write, call: call, onNewObject: true, name: c.name(), object: new(objmeta.Attributes)})
 }
 
 // objectOf returns the attributes of the accessed object. A missing object has no ACL and no tags.

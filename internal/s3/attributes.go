@@ -53,7 +53,7 @@ func (c *call) getObjectAttributes() error {
 		case "ETag":
 			out.ETag = a.ETag(&info)
 		case "StorageClass":
-			out.StorageClass = standard
+			out.StorageClass = a.Class()
 		case "ObjectSize":
 			out.ObjectSize = &info.Size
 		case "Checksum":

@@ -165,7 +165,7 @@ func (c *call) postObject() error {
 
 // acceptForm authorizes and stores the form of an authenticated or anonymous client.
 func (c *call) acceptForm(file *multipart.Part, p *sigv4.Policy, fields map[string]string) error {
-	c.key = strings.ReplaceAll(fields["key"], "${filename}", file.FileName())
+	c.key = fields["key"]
 	if err := c.adoptFields(fields); err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 		}
 		name := strings.ToLower(part.FormName())
 		if name == "file" {
-			return fields, part, nil
+			return fields, part, expandFilename(fields, part.FileName(), left)
 		}
 		value, err := io.ReadAll(io.LimitReader(part, left+1))
 		if err != nil {
@@ -230,7 +230,22 @@ func readForm(form *multipart.Reader) (map[string]string, *multipart.Part, error
 		}
 		fields[name] = string(value)
 	}
-	return nil, nil, s3err.InvalidRequest.With("Your POST request fields preceding the upload file were too large.")
+	return nil, nil, errFormTooLarge
+}
+
+var errFormTooLarge = s3err.InvalidRequest.With("Your POST request fields preceding the upload file were too large.")
+
+// expandFilename replaces ${filename} in all fields, so that the policy tests the values that are stored.
+// The fields may grow by at most room bytes.
+func expandFilename(fields map[string]string, filename string, room int64) error {
+	const variable = "${filename}"
+	for name, value := range fields {
+		if room -= int64(strings.Count(value, variable)) * int64(len(filename)-len(variable)); room < 0 {
+			return errFormTooLarge
+		}
+		fields[name] = strings.ReplaceAll(value, variable, filename)
+	}
+	return nil
 }
 
 // storeFile stores the file of a form. The file's size is not known in advance.

@@ -15,6 +15,12 @@ import (
 // form is a signed form with a file.
 func (d *door) form(policy string, file string, fields map[string]string) answer {
 	d.t.Helper()
+	return d.formTo("form-test", policy, file, fields)
+}
+
+// formTo posts a signed form to a bucket. The file's name is cat.txt.
+func (d *door) formTo(bucket, policy, file string, fields map[string]string) answer {
+	d.t.Helper()
 	var b bytes.Buffer
 	m := multipart.NewWriter(&b)
 	text := base64.StdEncoding.EncodeToString([]byte(policy))
@@ -36,7 +42,7 @@ func (d *door) form(policy string, file string, fields map[string]string) answer
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	return d.send(d.request("POST", "/form-test", b.String(), "Content-Type: "+m.FormDataContentType()))
+	return d.send(d.request("POST", "/"+bucket, b.String(), "Content-Type: "+m.FormDataContentType()))
 }
 
 func TestForm(t *testing.T) {

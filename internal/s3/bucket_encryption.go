@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -45,7 +46,7 @@ func ruleFor(key string, rule s3xml.EncryptionRule) s3xml.EncryptionRule {
 }
 
 func masterKeyOf(d *s3xml.DefaultEncryption) string {
-	return cmp.Or(d.KMSMasterKeyID, client.DefaultKey)
+	return cmp.Or(iam.MasterKeyName(d.KMSMasterKeyID), client.DefaultKey)
 }
 
 // getBucketEncryption handles GetBucketEncryption.

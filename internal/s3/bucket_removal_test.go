@@ -150,7 +150,7 @@ func TestNewBucketInheritsNoVersions(t *testing.T) {
 	id := d.want(d.do("PUT", "/left-versions/a", "old"), 200, "").header.Get("X-Amz-Version-Id")
 	d.want(d.do("DELETE", "/left-versions/a", ""), 204, "")
 	d.orphan("left-versions")
-	d.expect(409, "BucketAlreadyOwnedByYou", map[string]answer{"create": d.do("PUT", "/left-versions", "")})
+	d.expect(200, "", map[string]answer{"create": d.do("PUT", "/left-versions", "")})
 	if err := d.s.s.Client().CreateBucket(t.Context(), "left-versions", client.BucketOptions{}); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("CreateBucket: %v, want %v", err, foci.Invalid)
 	}
@@ -170,7 +170,7 @@ func TestCreateBucketKeepsTheSettingsOfALiveBucket(t *testing.T) {
 	if err := c.CreateBucket(t.Context(), "live-go", client.BucketOptions{}); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("created twice: %v, want %v", err, foci.Invalid)
 	}
-	d.want(d.do("PUT", "/live-go", ""), 409, "BucketAlreadyOwnedByYou")
+	d.want(d.do("PUT", "/live-go", ""), 200, "")
 	d.want(d.do("GET", "/live-go?policy", ""), 200, "Allow")
 }
 

@@ -1,10 +1,12 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -98,7 +100,7 @@ func (c *call) createBucket() error {
 	// If several clients create the bucket concurrently, only the winner stores its settings.
 	marker, err := c.s.RegisterBucket(c.r.Context(), c.bucket)
 	if foci.KindOf(err) == foci.PreconditionFailed {
-		return s3err.BucketOwned
+		return c.createAgain(tags, acl)
 	}
 	if err != nil {
 		return err
@@ -111,6 +113,47 @@ func (c *call) createBucket() error {
 		_ = c.removeRecord(context.WithoutCancel(c.r.Context()), marker) // undo the creation, so that the client can retry
 		return err
 	}
+	return c.answerCreated()
+}
+
+// createAgain responds to CreateBucket for an existing bucket, and changes nothing. It succeeds, as in
+// AWS's us-east-1, unless the request asks for a setting that the bucket lacks.
+func (c *call) createAgain(tags url.Values, acl iam.ACL) error {
+	c.forgetBucket() // Another gateway may just have changed a setting.
+	lacks := func(setting string) *s3err.Fault {
+		return s3err.BucketOwned.With("You already own this bucket, but it lacks the requested %s. Nothing was changed. Configure the bucket, or choose another name.", setting)
+	}
+	h := c.r.Header
+	if strings.EqualFold(h.Get(bucketLockHeader), "true") {
+		if b, err := c.statBucket(); err != nil || b.ObjectLock == nil {
+			return cmp.Or[error](err, lacks("object lock"))
+		}
+	}
+	if want := h.Get("X-Amz-Object-Ownership"); want != "" {
+		if owns, err := c.ownership(c.bucket); err != nil || owns != want {
+			return cmp.Or[error](err, lacks("object ownership"))
+		}
+	}
+	if h.Get(aclHeader) != "" || hasGrants(h) {
+		if has, err := c.bucketACL(c.bucket); err != nil || !includesGrants(has, acl) || !includesGrants(acl, has) {
+			return cmp.Or[error](err, lacks("ACL"))
+		}
+	}
+	for name := range tags {
+		v, err := c.setting(c.r.Context(), tagsDocument, c.bucket)
+		if has, _ := v.(url.Values); err != nil || !slices.Equal(has[name], tags[name]) {
+			return cmp.Or[error](err, lacks("tags"))
+		}
+	}
+	return c.answerCreated()
+}
+
+// includesGrants reports whether acl has all the wanted grants. The owner needs no grant.
+func includesGrants(acl, wanted iam.ACL) bool {
+	return !slices.ContainsFunc(withoutOwner(wanted), func(g iam.Grant) bool { return !slices.Contains(acl, g) })
+}
+
+func (c *call) answerCreated() error {
 	c.w.Header().Set("Location", "/"+c.bucket)
 	c.w.Header().Set("X-Amz-Bucket-Arn", "arn:aws:s3:::"+c.bucket)
 	c.w.WriteHeader(http.StatusOK)

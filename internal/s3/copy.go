@@ -101,16 +101,14 @@ func (c *call) openSource() (*source, error) {
 	return s, nil
 }
 
-// parseSource parses the URL-encoded BUCKET/KEY[?versionId=ID], with an optional leading slash.
+// parseSource parses the URL-encoded BUCKET/KEY[?versionId=ID], with an optional leading slash. An
+// escaped question mark is part of the key.
 func parseSource(text string) (n foci.Name, id string, err error) {
 	wrong := func(what string) error {
 		return s3err.Argument("x-amz-copy-source", text, "Invalid copy source %s", what)
 	}
 	path, id, _ := strings.Cut(text, "?versionId=")
 	if path, err = url.PathUnescape(path); err == nil {
-		if before, after, ok := strings.Cut(path, "?versionId="); ok && id == "" { // Some clients escape the query too.
-			path, id = before, after
-		}
 		id, err = url.QueryUnescape(id)
 	}
 	if err != nil {
@@ -229,12 +227,12 @@ func (c *call) inherit(a *objmeta.Attributes, from *source) error {
 	if !changes && !restores && from.info.Name == c.name() {
 		return s3err.InvalidRequest.With("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 	}
-	given, redirect, acl, kms := a.Tags, a.Redirect, a.ACL, a.KMS
+	given, redirect, class, acl, kms := a.Tags, a.Redirect, a.StorageClass, a.ACL, a.KMS
 	if !replace {
 		*a = *from.a
 		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = objmeta.Content{}, "", 0, 0, nil
 	}
-	a.Redirect = redirect // The redirect is never copied.
+	a.Redirect, a.StorageClass = redirect, class // These attributes are never copied.
 	a.Tags, a.KMS = from.a.Tags, kms
 	if tags {
 		a.Tags = given

@@ -109,7 +109,7 @@ func (c *call) removeOne(v *s3xml.ObjectIdentifier, done *s3xml.DeletedKey) erro
 	return c.remove(v.Key, v.VersionID, when, done)
 }
 
-// deleteObject handles DeleteObject. Deleting a missing key succeeds.
+// deleteObject handles DeleteObject. Deleting a missing key succeeds, unless the request has a condition.
 func (c *call) deleteObject() error {
 	id, err := c.asked()
 	if err != nil {
@@ -158,10 +158,10 @@ func (c *call) remove(key, id string, when *objmeta.Expected, done *s3xml.Delete
 	if done.DeleteMarker = &wasMarker; wasMarker {
 		done.MarkerVersionID = id
 	}
-	if err != nil && foci.KindOf(err) == foci.NotFound {
+	if err != nil && foci.KindOf(err) == foci.NotFound && when == nil {
 		return nil
 	}
-	return err
+	return c.notFound(n, id, err)
 }
 
 // removeCurrent deletes the current object. In a versioned bucket, it adds a delete marker and returns
@@ -180,9 +180,6 @@ func (c *call) removeCurrent(n foci.Name, when *objmeta.Expected) (marker client
 		}
 	}
 	err = c.writeIf(ctx, n, when.Condition(), func(unchanged client.Condition) error {
-		if unchanged.IfAbsent { // A marker could hide an object that has just been written and fails the condition.
-			return nil
-		}
 		res, err := c.s.Delete(ctx, n, unchanged)
 		marker = res.VersionID
 		return err

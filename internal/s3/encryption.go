@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -104,7 +105,7 @@ func (c *call) requestedEncryption() (key string, kms *objmeta.KMS, err error) {
 	case method == s3xml.AES256:
 		return client.DefaultKey, nil, nil
 	}
-	key = cmp.Or(id, client.DefaultKey)
+	key = cmp.Or(iam.MasterKeyName(id), client.DefaultKey)
 	return key, &objmeta.KMS{Key: key, Context: text}, nil
 }
 

@@ -40,11 +40,12 @@ var conditionalWrites = map[string][]string{
 	"X-Amz-If-Match-Initiated-Time":     {"AbortMultipartUpload"},
 }
 
-// storageClasses lists the storage classes of AWS. Foci supports only the first, and returns NotImplemented
-// for the others.
-var storageClasses = []string{
-	standard, "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER", "GLACIER_IR", "DEEP_ARCHIVE",
-	"OUTPOSTS", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP", "AWS_BACKUP_WARM", "AWS_BACKUP_LOW_COST_WARM",
+// storageClasses lists the storage classes that Foci stores as labels.
+var storageClasses = []string{"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
+
+// unsupportedClasses lists the storage classes of AWS that need a restore or another type of bucket.
+var unsupportedClasses = []string{
+	"GLACIER", "DEEP_ARCHIVE", "OUTPOSTS", "SNOW", "EXPRESS_ONEZONE", "FSX_OPENZFS", "FSX_ONTAP", "AWS_BACKUP_WARM", "AWS_BACKUP_LOW_COST_WARM",
 }
 
 // checkHeader fails if the operation cannot honor a header. name is in canonical form.
@@ -71,7 +72,7 @@ func (c *call) checkHeader(name, value string) error {
 		return s3err.NotImplemented("an event hold (" + foci.Clip(strings.ToLower(name)) + ")")
 	case name == "X-Amz-Object-Annotation-Directive" && value != "COPY" && value != "EXCLUDE": // No object has annotations.
 		return invalid("Unknown annotation directive.")
-	case name == "X-Amz-Storage-Class" && !reads && !slices.Contains(storageClasses, value):
+	case name == "X-Amz-Storage-Class" && !reads && !slices.Contains(storageClasses, value) && !slices.Contains(unsupportedClasses, value):
 		return s3err.InvalidStorageClass.About("StorageClassRequested", foci.Clip(value))
 	case isMisplacedLockHeader(c.op, name, value):
 		return invalid(c.op.Name + " does not accept this header.")

@@ -117,7 +117,7 @@ func (m *bucketModel) apply(r *modelRule, key string) {
 	}
 	h := slices.Clone(m.history[key])
 	for i, v := range h {
-		loneMarker := r.Markers && v.marker && len(h) == 1
+		loneMarker := (r.Markers || m.due(v.day, r.Days)) && v.marker && len(h) == 1
 		noncurrent := i > r.Keep && m.due(h[i-1].day, r.NoncurrentDays)
 		if r.selects(v) && (loneMarker || noncurrent) {
 			m.erase(key, v.id)

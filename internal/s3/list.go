@@ -167,7 +167,7 @@ func newToken(after string) string {
 func listed(info *client.Info, owned bool, encode func(string) string) s3xml.Object {
 	a := objmeta.Of(info)
 	o := s3xml.Object{
-		Key: encode(info.Name.Key), LastModified: s3xml.Time(a.Modified(info)), ETag: objmeta.Quoted(a.ETag(info)), Size: info.Size, StorageClass: standard,
+		Key: encode(info.Name.Key), LastModified: s3xml.Time(a.Modified(info)), ETag: objmeta.Quoted(a.ETag(info)), Size: info.Size, StorageClass: a.Class(),
 	}
 	if a.Sum != "" {
 		o.ChecksumAlgorithm, o.ChecksumType = string(a.Algorithm), objmeta.SumType(a.Sum)

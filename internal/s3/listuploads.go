@@ -28,7 +28,7 @@ func (c *call) listParts() error {
 	}
 	c.showAbortDate(u.Began)
 	out := &s3xml.Parts{
-		Bucket: c.bucket, Key: c.key, UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard,
+		Bucket: c.bucket, Key: c.key, UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: objmeta.Decode(u.Object).Class(),
 		PartNumberMarker: marker, MaxParts: limit, ChecksumAlgorithm: string(u.Algorithm),
 	}
 	if u.Algorithm != "" {
@@ -105,7 +105,7 @@ func (c *call) listUploads() error {
 
 func (c *call) openUpload(u *upload.Upload, encode func(string) string) s3xml.OpenUpload {
 	out := s3xml.OpenUpload{
-		Key: encode(u.Name.Key), UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: standard, Initiated: s3xml.Time(u.Began),
+		Key: encode(u.Name.Key), UploadID: u.ID, Initiator: owner, Owner: owner, StorageClass: objmeta.Decode(u.Object).Class(), Initiated: s3xml.Time(u.Began),
 	}
 	if u.Algorithm != "" {
 		out.ChecksumAlgorithm, out.ChecksumType = string(u.Algorithm), uploadSumType(u)

@@ -20,6 +20,9 @@ const (
 func (c *call) aclAllows(q *access, r *iam.Request) (bool, error) {
 	bucket := q.name.Bucket
 	acl, err := c.bucketACL(bucket)
+	if q.onNewObject && q.call == "PutObjectAcl" && acl.Allows(&iam.Request{Action: iam.Action("PutObject", false)}) {
+		return true, err // In a bucket that everyone may write, the writer chooses the ACL of a new object.
+	}
 	if err != nil || !iam.UsesObjectACL(r.Action) {
 		return acl.Allows(r), err
 	}

@@ -19,7 +19,7 @@ func TestObject(t *testing.T) {
 	d := newDoor(t)
 	d.want(d.do("PUT", "/object-test/a", "x"), 404, "NoSuchBucket")
 	d.bucket("object-test")
-	d.want(d.do("PUT", "/object-test", ""), 409, "BucketAlreadyOwnedByYou")
+	d.want(d.do("PUT", "/object-test", ""), 200, "")
 	const content = "0123456789"
 	sum := md5.Sum([]byte(content))
 	etag := fmt.Sprintf(`"%x"`, sum)

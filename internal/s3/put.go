@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -196,11 +197,8 @@ func refuse(h http.Header) error {
 			}
 		}
 	}
-	if class := h.Get("X-Amz-Storage-Class"); class != "" && class != standard {
+	if class := h.Get("X-Amz-Storage-Class"); class != "" && !slices.Contains(storageClasses, class) {
 		return s3err.NotImplemented("the storage class " + foci.Clip(class))
 	}
 	return nil
 }
-
-// standard is the only storage class that Foci supports.
-const standard = "STANDARD"

@@ -116,7 +116,11 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 			want = strings.TrimPrefix(want, "/") // The slash is optional in the header too.
 		}
 		c.restricts = c.restricts && c.isRestriction(want)
-		t, err := op.compile(want, p.variables)
+		compile := op.compile
+		if c.key == kmsKeyID {
+			compile = op.compileKeyID
+		}
+		t, err := compile(want, p.variables)
 		if err != nil {
 			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, reason(err))
 		}

@@ -54,7 +54,9 @@ func (r rule) expiresObjects() bool {
 }
 
 // expiresVersions reports whether the rule can expire any noncurrent version or delete marker.
-func (r rule) expiresVersions() bool { return r.NoncurrentDays > 0 || r.ExpireMarkers }
+func (r rule) expiresVersions() bool {
+	return r.NoncurrentDays > 0 || r.ExpireMarkers || r.ExpireDays > 0
+}
 
 // expired reports whether the rule expires a current object. An object with unconditional appends
 // never expires, because it has no version for a compare-and-set.
@@ -100,7 +102,8 @@ func (s *sieve) add(v *client.ObjectVersion) {
 // holdsMarker reports whether the key's only version so far is a delete marker that expires unless
 // an older version follows.
 func (s *sieve) holdsMarker() bool {
-	return s.seen == 1 && s.previous.DeleteMarker && s.ExpireMarkers && s.selects(0, nil)
+	return s.seen == 1 && s.previous.DeleteMarker && s.selects(0, nil) &&
+		(s.ExpireMarkers || s.due(time.Unix(0, s.previous.Written.Time), s.ExpireDays))
 }
 
 // endKey ends the versions of a key.

@@ -59,10 +59,13 @@ func (b *batch) take() (oldest []expiry, more bool) {
 	return oldest, more
 }
 
-// expireVersions applies NoncurrentVersionExpiration and ExpiredObjectDeleteMarker.
+// expireVersions applies NoncurrentVersionExpiration, and removes expired delete markers.
 func (b *Bucket) expireVersions(ctx context.Context, r rule) error {
 	if !r.expiresVersions() {
 		return nil
+	}
+	if r.ExpireDays > 0 && r.NoncurrentDays == 0 && b.Session.Client().Bucket(b.Name).Versioning == client.VersioningOff {
+		return nil // The bucket has no delete markers, so a second listing would find nothing.
 	}
 	expired := &batch{limit: maxBatch}
 	s := &sieve{rule: r, drop: expired.add, keep: func(*client.ObjectVersion) {}}

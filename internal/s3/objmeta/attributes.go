@@ -34,6 +34,9 @@ type Attributes struct {
 	Tags               string            `json:"tags,omitempty"` // URL-encoded like a query string: a=1&b=2
 	Redirect           string            `json:"redirect,omitempty"`
 
+	// StorageClass is a label that does not affect placement. It is empty for [Standard].
+	StorageClass string `json:"s3_class,omitempty"`
+
 	// ACL is the object's own ACL, as iam.ACL.Encode returns it. If it is empty, the object inherits
 	// the ACL of its bucket.
 	ACL string `json:"s3_acl,omitempty"`
@@ -156,6 +159,9 @@ func FromHeaders(h http.Header) (*Attributes, error) {
 		ContentLanguage: list(h, "Content-Language"), Expires: h.Get("Expires"), Tags: h.Get("X-Amz-Tagging"),
 		Redirect: h.Get("X-Amz-Website-Redirect-Location"),
 	}
+	if class := h.Get("X-Amz-Storage-Class"); class != Standard {
+		a.StorageClass = class
+	}
 	var codings []string
 	for coding := range strings.SplitSeq(list(h, "Content-Encoding"), ",") {
 		if !strings.EqualFold(strings.TrimSpace(coding), "aws-chunked") { // This coding describes only the request.
@@ -250,6 +256,12 @@ func (a *Attributes) ETag(info *client.Info) string {
 	}
 	return hex.EncodeToString(a.MD5)
 }
+
+// Standard is the default storage class.
+const Standard = "STANDARD"
+
+// Class returns the object's storage class.
+func (a *Attributes) Class() string { return cmp.Or(a.StorageClass, Standard) }
 
 // Modified returns the time at which the object was written.
 func (a *Attributes) Modified(info *client.Info) time.Time {

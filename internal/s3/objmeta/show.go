@@ -41,7 +41,7 @@ func (a *Attributes) Show(h http.Header, info *client.Info, query url.Values) {
 		set(name, query.Get(parameter))
 	}
 	h.Set("Accept-Ranges", "bytes")
-	h.Set("X-Amz-Storage-Class", "STANDARD")
+	h.Set("X-Amz-Storage-Class", a.Class())
 	a.ShowCaching(h, info, query)
 }
 

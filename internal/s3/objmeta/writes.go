@@ -34,13 +34,12 @@ func ExpectedBy(h http.Header) (*Expected, error) {
 	return &Expected{ETag: match[0], Missing: s3err.NoSuchKey}, nil
 }
 
-// ExpectedByDelete parses the conditions of DeleteObject. These conditions count as met if the object
-// does not exist.
+// ExpectedByDelete parses the conditions of DeleteObject. It returns nil if there are none.
 func ExpectedByDelete(etag, size, modified string) (*Expected, error) {
 	if etag == "" && size == "" && modified == "" {
 		return nil, nil
 	}
-	e := &Expected{ETag: etag, Size: size}
+	e := &Expected{ETag: etag, Size: size, Missing: s3err.NoSuchKey}
 	if modified != "" {
 		var err error
 		if e.Modified, err = http.ParseTime(modified); err != nil {

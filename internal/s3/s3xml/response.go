@@ -9,7 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Time is a time in the format of S3's XML.
+// Time is a time in the format of S3's XML. It is cut to whole seconds, because clients compare it with
+// the times in HTTP headers.
 type Time time.Time
 
 // MarshalText implements encoding.TextMarshaler.
@@ -18,7 +19,7 @@ func (t Time) MarshalText() ([]byte, error) {
 }
 
 func (t Time) append(b []byte) []byte {
-	return time.Time(t).UTC().AppendFormat(b, "2006-01-02T15:04:05.000Z")
+	return time.Time(t).UTC().Truncate(time.Second).AppendFormat(b, "2006-01-02T15:04:05.000Z")
 }
 
 // Error is the body of an error response.

@@ -182,6 +182,7 @@ func (p *Policy) check(text json.RawMessage, bucket string) (name string, err er
 		return "", invalidPolicy("Invalid Condition: missing operation identifier.")
 	}
 	kind, _ := list[0].(string)
+	kind = strings.ToLower(kind)
 	switch {
 	case kind != "eq" && kind != "starts-with" && kind != "content-length-range":
 		return "", invalidPolicy("Invalid Condition: unknown operation '%.50v'.", list[0])
@@ -234,9 +235,12 @@ func (p *Policy) compare(kind, name, want, bucket, condition string) error {
 	parts := []string{got}
 	if strings.EqualFold(name, "content-type") {
 		parts = strings.Split(got, ",")
+		for i := range parts {
+			parts[i] = strings.TrimSpace(parts[i])
+		}
 	}
 	for _, part := range parts {
-		if !strings.HasPrefix(strings.TrimSpace(part), want) {
+		if !strings.HasPrefix(part, want) {
 			return failed(condition)
 		}
 	}

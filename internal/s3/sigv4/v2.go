@@ -1,6 +1,7 @@
 package sigv4
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha1"
 	"encoding/base64"
@@ -76,15 +77,41 @@ func ParseV2(r *http.Request, query url.Values, hostBucket string, now time.Time
 		return nil, err
 	}
 	head := r.Method + "\n" + joined(r.Header, "Content-Md5") + "\n" + joined(r.Header, "Content-Type") + "\n" + date + "\n" + amzHeaders(r.Header)
-	path := r.URL.EscapedPath()
-	if hostBucket != "" {
-		path = "/" + hostBucket + path
-	}
-	c.textsV2 = []string{head + path + parameters}
-	if hostBucket == "" && len(path) > 1 && strings.Count(r.URL.Path, "/") == 1 {
-		c.textsV2 = append(c.textsV2, head+path+"/"+parameters) // Boto3 sends /BUCKET and signs /BUCKET/.
+	for _, path := range signedPaths(r.URL, hostBucket) {
+		for _, form := range slices.Compact([]string{parameters, withEmptyValues(parameters, r.URL.RawQuery)}) {
+			c.textsV2 = append(c.textsV2, head+path+form)
+		}
 	}
 	return c, nil
+}
+
+// signedPaths returns the spellings of a request's path that a client may have signed. The first is the
+// path as it was sent, which may contain characters such as "|" that Go would escape.
+func signedPaths(u *url.URL, hostBucket string) []string {
+	paths := slices.Compact([]string{cmp.Or(u.RawPath, u.EscapedPath()), u.EscapedPath()})
+	if hostBucket != "" {
+		for i := range paths {
+			paths[i] = "/" + hostBucket + paths[i]
+		}
+	} else if len(u.Path) > 1 && strings.Count(u.Path, "/") == 1 {
+		paths = append(paths, paths[0]+"/") // Boto3 sends /BUCKET and signs /BUCKET/.
+	}
+	return paths
+}
+
+// withEmptyValues adds "=" to each of the canonical subresources that was sent as "name=". Clients differ
+// in whether they sign that character.
+func withEmptyValues(canonical, rawQuery string) string {
+	if canonical == "" {
+		return ""
+	}
+	pairs, sent := strings.Split(canonical[1:], "&"), strings.Split(rawQuery, "&")
+	for i, name := range pairs {
+		if subresources[name] && slices.Contains(sent, name+"=") {
+			pairs[i] += "="
+		}
+	}
+	return "?" + strings.Join(pairs, "&")
 }
 
 // parseQueryV2 parses the parameters of a presigned URL. It returns the date line of the string to

@@ -60,7 +60,7 @@ func (s Store) opened(ctx context.Context, bucket string, item *client.Item, bas
 	if key != "" {
 		var stored Upload
 		if json.Unmarshal(item.Meta, &stored) == nil { // An unreadable record must still be listed, so that it can be removed.
-			u.Algorithm, u.Whole = stored.Algorithm, stored.Whole
+			u.Algorithm, u.Whole, u.Object = stored.Algorithm, stored.Whole, stored.Object
 		}
 		return u, nil
 	}
