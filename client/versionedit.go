@@ -224,6 +224,9 @@ func (s *Session) setMeta(ctx context.Context, n foci.Name, sel versioning.Selec
 		v, err := editVersions(ctx, s, n, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
 			return versioning.NewDescribe(cfg, n, sel, change)
 		})
+		if foci.KindOf(err) == foci.TooLarge && !c.State.BaseOp.IsVersioned() && len(c.Meta) > safeMetaLen && s.client.Bucket(n.Bucket).ObjectLock == nil {
+			return s.convertWithMeta(ctx, n, sel, change)
+		}
 		return objectVersionOf(n.Key, &v, v.ID == c.ID), err
 	}
 	o, unchanged, err := s.openUnchanged(ctx, n)

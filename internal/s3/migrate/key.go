@@ -19,6 +19,16 @@ const machineTimeout = time.Minute
 
 // Key migrates one key of a migrating bucket.
 func (m Migrator) Key(ctx context.Context, n foci.Name) error {
+	err := m.migrateKey(ctx, n)
+	if foci.KindOf(err) == foci.TooLarge {
+		if err = m.fitCurrent(ctx, n); err == nil {
+			err = m.migrateKey(ctx, n)
+		}
+	}
+	return err
+}
+
+func (m Migrator) migrateKey(ctx context.Context, n foci.Name) error {
 	if err := m.convert(ctx, n); err != nil {
 		return err
 	}
@@ -142,7 +152,9 @@ func (m Migrator) copy(ctx context.Context, e *oldversions.Entry, v *client.Obje
 	if err == nil {
 		defer r.Close()
 		v.Size, v.Meta = r.Size, withoutKey(r.Meta)
-		err = m.Session.ImportVersion(ctx, e.Object, *v, r)
+		if v.Meta, err = m.fit(ctx, e.Object, v); err == nil {
+			err = m.Session.ImportVersion(ctx, e.Object, *v, r)
+		}
 	}
 	if err != nil {
 		if _, gone := m.Session.Stat(ctx, e.Record()); foci.KindOf(gone) == foci.NotFound {

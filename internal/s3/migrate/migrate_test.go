@@ -77,11 +77,15 @@ func (b *oldBucket) current(key string, second int, content string) {
 
 // record writes an old record. The kind is v, n, m or z; see package oldversions.
 func (b *oldBucket) record(key string, second int, kind, content string) {
+	b.recordWithMeta(key, second, kind, content, "")
+}
+
+func (b *oldBucket) recordWithMeta(key string, second int, kind, content, meta string) {
 	inverted := b.id(second).Bytes()
 	for i := range inverted {
 		inverted[i] = ^inverted[i]
 	}
-	b.put(upload.Record(reserved.Versions, name(key), hex.EncodeToString(inverted[:])+kind), content, "")
+	b.put(upload.Record(reserved.Versions, name(key), hex.EncodeToString(inverted[:])+kind), content, meta)
 }
 
 // versions describes the versions of a key, newest first, as "second:content" or "null:content".

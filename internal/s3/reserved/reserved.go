@@ -40,6 +40,8 @@ const (
 const (
 	Users      = "user/"       // Users is followed by the name of a user.
 	GatewayKey = "gateway-key" // GatewayKey holds the key that encrypts the secrets of users.
+	// FullMetadata is the prefix of metadata that was too large for a migrated version.
+	FullMetadata = "full-metadata/"
 )
 
 // Settings lists the prefixes of all bucket settings, in the order in which to remove them.
