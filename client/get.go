@@ -27,7 +27,8 @@ type Info struct {
 	// VersionID identifies the version. It is NullVersion for unversioned content.
 	VersionID VersionID
 	// Written is when the content last changed. Unlike Version, it stays the same when a version gets
-	// new metadata or becomes current again. For unversioned content it equals Version.
+	// new metadata or becomes current again. For unversioned content it equals Version, except that after
+	// appends only the times are equal: the nonce then also changes if a delayed write arrives.
 	Written foci.Version
 	// Encryption says how the put is encrypted at rest, or the first append if there is no put.
 	Encryption Encryption
@@ -191,7 +192,7 @@ func (s *Session) stat(ctx context.Context, n foci.Name, sel selection) (Info, e
 
 func infoOf(n foci.Name, f *quorum.Found) Info {
 	i := Info{Name: n, Version: newest(&f.ReplicaState), Base: f.ReplicaState.Base, Size: int64(f.ReplicaState.Size), Appends: appends(&f.ReplicaState)}
-	i.VersionID, i.Written = NullVersion, i.Version
+	i.VersionID, i.Written = NullVersion, f.ReplicaState.Written()
 	if f.ReplicaState.BaseOp.IsTombstone() {
 		i.Base = foci.Version{}
 	}

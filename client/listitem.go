@@ -61,7 +61,7 @@ func itemOf(i *listing.Item) Item {
 	v := newest(&i.ReplicaState)
 	item := Item{
 		Key: i.Key, Removed: !i.ReplicaState.Exists(), Size: int64(i.ReplicaState.Size),
-		Version: v, Written: v, Hash: i.Tag.Hash, Appends: appends(&i.ReplicaState), Meta: i.Meta,
+		Version: v, Written: i.ReplicaState.Written(), Hash: i.Tag.Hash, Appends: appends(&i.ReplicaState), Meta: i.Meta,
 	}
 	switch {
 	case item.Removed:

@@ -103,7 +103,7 @@ func nullVersionOf(state *record.ReplicaState, meta []byte, mark record.Encrypti
 	id := newest(state)
 	return versioning.Version{
 		ID: id, Meta: meta, Entry: record.Entry{Op: record.OpPut, Version: id, Size: state.Size, Encryption: mark},
-		Header: record.VersionHeader{ID: id, Written: id, Null: true, NullID: id},
+		Header: record.VersionHeader{ID: id, Written: state.Written(), Null: true, NullID: id},
 	}
 }
 

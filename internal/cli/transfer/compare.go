@@ -66,7 +66,7 @@ func (o *Options) sameObject(ctx context.Context, j *job) (bool, error) {
 	switch {
 	case target == nil || source.Size != target.Size:
 		return false, nil
-	case source.Hash != [16]byte{} && source.Hash == target.Hash, o.inPlace() && source.Modified.Equal(target.Modified):
+	case source.Hash != [16]byte{} && source.Hash == target.Hash, o.inPlace() && source.Written == target.Written:
 		return true, nil
 	case !bytes.Equal(comparableMeta(source.Meta), comparableMeta(target.Meta)):
 		return false, nil

@@ -132,11 +132,15 @@ func (p *Proposer) confirmation(meta []byte) (record.Op, record.VersionHeader) {
 		floor := p.formerVersions()
 		return record.OpEmpty, record.VersionHeader{Older: p.migrating, Erased: record.Erasure{ID: floor, AndOlder: !floor.IsZero()}}
 	}
-	written := u.state().Newest
+	newest := u.state().Newest
+	written := newest
+	if u.replicaState.HasAppends() {
+		written = u.replicaState.Written()
+	}
 	if id := gatewayID(meta); p.migrating && !id.IsZero() && id.Less(p.ballot) {
 		return record.OpVersion, record.VersionHeader{ID: id, Written: written, Older: true}
 	}
-	return record.OpVersion, record.VersionHeader{ID: written, Written: written, Null: true, NullID: written, Older: p.migrating}
+	return record.OpVersion, record.VersionHeader{ID: newest, Written: written, Null: true, NullID: newest, Older: p.migrating}
 }
 
 // gatewayID returns the version ID that the S3 gateway of release 4d0204f6 stored in an object's

@@ -207,7 +207,7 @@ func (w *Write) choose() {
 	}
 	w.cfg.AddSalt(&w.rec)
 	seen := w.query.seen()
-	v, err := version.Next(seen, w.cfg.Clock(), w.query.clocks(), w.cfg.Nonce())
+	v, err := version.Next(seen, w.cfg.Clock(), w.query.clocks(), w.rec.Op.Nonce(w.cfg.Nonce()))
 	if err != nil {
 		w.finish(err)
 		return

@@ -139,7 +139,7 @@ func (fs *fileSystem) load(ctx context.Context, d *directory, first uint64, afte
 		case why != "":
 			fs.hide(item.Key, why)
 		default:
-			entries = append(entries, entry{identity{item.Key, item.Written}, item.Size, item.VersionID})
+			entries = append(entries, entry{identity{item.Key, item.Written, item.Size}, item.Version, item.VersionID})
 		}
 	}
 	d.page, d.first, d.next, d.asked = entries, first, page.Next, asked

@@ -16,12 +16,13 @@ import (
 type identity struct {
 	key     string       // key ends in a slash for a directory, and is empty for the root.
 	written foci.Version // written is when the content last changed. It is zero for a directory.
+	size    int64        // size reveals a delayed append by an earlier release, which leaves written unchanged.
 }
 
 // entry describes a file or a directory. It never changes.
 type entry struct {
 	identity
-	size      int64
+	version   foci.Version
 	versionID client.VersionID
 }
 

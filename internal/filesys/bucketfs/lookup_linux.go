@@ -53,7 +53,7 @@ func (fs *fileSystem) find(ctx context.Context, key string) (entry, error) {
 	if err := <-stat; err != nil {
 		return entry{}, err
 	}
-	return entry{identity{key, info.Written}, info.Size, info.VersionID}, nil
+	return entry{identity{key, info.Written, info.Size}, info.Version, info.VersionID}, nil
 }
 
 // hasKeys reports whether any key begins with prefix.

@@ -33,7 +33,10 @@ func (e *entry) selection() client.OpenOptions {
 	if e.versionID != client.NullVersion {
 		return client.OpenOptions{VersionID: e.versionID}
 	}
-	return client.OpenOptions{Version: e.written}
+	if e.version.Time != e.written.Time { // The content was stored again as a null version.
+		return client.OpenOptions{VersionID: client.NullVersion}
+	}
+	return client.OpenOptions{Version: e.version}
 }
 
 // openVersion opens an object. It fails with ESTALE unless the selected version is that of e.

@@ -69,7 +69,7 @@ func RangeIsOld(h http.Header, info *client.Info, a *Attributes) bool {
 		return false
 	}
 	if at, err := http.ParseTime(only); err == nil {
-		return !a.Modified(info).Truncate(time.Second).Equal(at)
+		return info.Appends > 0 || !a.Modified(info).Truncate(time.Second).Equal(at) // A delayed append keeps the time.
 	}
 	return !containsETag(only, a.ETag(info))
 }
