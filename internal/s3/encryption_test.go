@@ -117,7 +117,7 @@ func TestInvalidEncryptionIsRefused(t *testing.T) {
 		text    string
 		headers []string
 	}{
-		{400, "KMS.NotFoundException</Code><Message>Invalid keyId &#34;alias/other", []string{useKMS[0], kmsKeyHeader + ": alias/other"}},
+		{400, "KMS.NotFoundException</Code><Message>Invalid keyId &#34;other", []string{useKMS[0], kmsKeyHeader + ": alias/other"}},
 		{400, "method specified is not supported", []string{sseHeader + ": aes256"}},
 		{501, "NotImplemented", []string{sseHeader + ": aws:kms:dsse"}},
 		{400, "requires HTTP header", useKMS[1:]},

@@ -59,6 +59,7 @@ var minioStatuses = []deviation{
 	status("AbortMultipartUpload", "uploadId=bm9uZQ", "404 NoSuchUpload", "204", "AWS returns NoSuchUpload for an unknown upload."),
 	status("CompleteMultipartUpload", "Upload></Complete", "400 MalformedXML", "400 InvalidRequest", "A list without parts violates the schema."),
 	status("CopyObject", "versionId=wrong", "400 InvalidArgument", "404 NoSuchVersion", "A malformed version ID is an invalid argument."),
+	status("CreateBucket", "", "200", "409 BucketAlreadyOwnedByYou", "In us-east-1, the owner may create a bucket again."),
 	status("CreateMultipartUpload", "CRC1|SHA256.*FULL_OBJECT", "400 InvalidRequest", "400 InvalidRequestParameter", "AWS has no code InvalidRequestParameter."),
 	status("DeleteObjects", "content-md5", "400 BadDigest", "200", "AWS verifies Content-MD5."),
 	status("GetObject", "server-side-encryption: AES256", "400 InvalidArgument", "400 BadRequest", "The header is an invalid argument of a read."),

@@ -162,6 +162,11 @@ func (g *gatewayData) observe(c *cluster, seen map[string]string) {
 	g.checkAccess(c)
 	list := func(target string) (l listing) {
 		must(c.t, xml.Unmarshal(g.call(c, "GET", target, nil).body, &l))
+		for _, entries := range [][]listed{l.Contents, l.Version, l.DeleteMarker, l.Part} {
+			for i := range entries { // Earlier releases list milliseconds, so compare whole seconds.
+				entries[i].LastModified, _, _ = strings.Cut(entries[i].LastModified, ".")
+			}
+		}
 		seen["GET "+target] = fmt.Sprintf("%+v", l)
 		return l
 	}
