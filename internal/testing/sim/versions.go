@@ -92,6 +92,7 @@ func (c *client) writeConfig(i int, level foci.Level) quorum.Config {
 		cfg.Nonce = func() uint64 {
 			nonce := c.nonce()
 			c.versions.names[nonce] = writeName(i)
+			c.versions.names[record.OpAppend.Nonce(nonce)] = writeName(i)
 			return nonce
 		}
 	}
