@@ -185,3 +185,20 @@ func TestBucketWithSettingsOutlivesItsObjects(t *testing.T) {
 	other.want(other.do("GET", "/implicit-policy?policy", ""), 200, "Allow")
 	other.want(other.do("GET", "/", ""), 200, "implicit-policy")
 }
+
+func TestReusedNameOfLockedBucketHasNoDeleteMarkers(t *testing.T) {
+	d := newDoor(t)
+	d.lockedBucket("once-locked")
+	for _, key := range []string{"/once-locked/written", "/once-locked/missing"} {
+		d.want(d.do("DELETE", key+"?versionId="+versionOf(d.want(d.do("PUT", key, "one"), 200, "")), ""), 204, "")
+	}
+	d.want(d.do("DELETE", "/once-locked", ""), 204, "")
+	d.bucket("once-locked")
+	d.want(d.do("PUT", "/once-locked/written", "two"), 200, "")
+	d.want(d.do("DELETE", "/once-locked/written", ""), 204, "")
+	d.want(d.do("DELETE", "/once-locked/missing", ""), 204, "")
+	if left := d.versions("once-locked", 10); len(left) > 0 {
+		t.Errorf("the unversioned bucket lists %q", left)
+	}
+	d.want(d.do("DELETE", "/once-locked", ""), 204, "")
+}

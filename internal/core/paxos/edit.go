@@ -109,6 +109,9 @@ func (p *Proposer) newVersion(op record.Op, h record.VersionHeader) (record.Op, 
 		h.Older = h.Older || !h.PrevID.IsZero()
 		return op, h
 	}
+	if p.versioning == record.VersioningOff && !p.migrating {
+		h.Older = false // A removed bucket of this name had object lock, which sets the flag in every header.
+	}
 	h.Older = h.Older || !h.PrevID.IsZero() && h.PrevID != h.NullID
 	if !h.NullID.IsZero() {
 		h.Replaces = record.Erasure{ID: h.NullID, AndOlder: !h.Older}
