@@ -3,8 +3,11 @@ package client_test
 import (
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestContentInUseDoesNotBlockCollection removes an object while an upload to the same key shares its
@@ -22,9 +25,29 @@ func TestContentInUseDoesNotBlockCollection(t *testing.T) {
 	u := checked(s.Upload(name("key")))(t)
 	part := checked(u.CopyPart(ctx, 1, source, 0, -1))(t)
 	c.remove("key")
-	if r := c.collectAll(client.CollectOptions{}); r.Released != 0 || r.Retained != 1 {
+	if r := c.collectAll(client.CollectOptions{}); r.Released != 1 || r.Retained != 0 { // The upload has a claim of its own.
 		t.Fatalf("with an unfinished upload: %+v", r)
 	}
 	checked(u.Complete(ctx, []client.Part{part}, client.PutOptions{}))(t)
+	checked(0, u.ReleaseSources(ctx, part))(t)
 	c.has("key", content)
+	c.remove("key")
+	c.collectAll(client.CollectOptions{})
+	c.awaitLogs(0, true)
+}
+
+// An old upload may have lost chunks before the cluster had reference records. A collector that has
+// only begun to release the upload leaves a record, which must not count as proof of the chunks.
+func TestClosingRecordDoesNotProveOldUpload(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCollected(t, nil), t.Context()
+	peer := c.Nodes[0].Peer()
+	checked(0, peer.EnableObjectModel(ctx, "test"))(t)
+	uploads, u := peer.Uploads(foci.Reg), claims.Upload{Bucket: name("key").Bucket, ID: foci.UploadID{1}}
+	other := foci.ObjectID(name("other")) // Adding and removing this claim leaves the record of the origin alone.
+	checked(uploads.Admit(ctx, u, claims.Admission{Object: other, Shared: true}))(t)
+	testwait.Until(t, patience, "the claim is removed", func() error { return failed(uploads.Release(ctx, u, claims.Release{Object: other})) })
+	if checked(uploads.Admit(ctx, u, claims.Admission{Object: foci.ObjectID(name("key")), Unproven: true}))(t) {
+		t.Error("a head was admitted for chunks that may have been freed")
+	}
 }

@@ -120,6 +120,8 @@ const maxSharedParts = 64
 // A node client, such as the S3 gateway, copies nothing if the source is in the same bucket and the
 // range consists of up to 64 of its complete parts. The new part then shares their chunks, and keeps
 // them even if the source is deleted before Complete.
+//
+// If neither the session nor the bucket sets an encryption, the part keeps that of its source.
 func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, length int64) (Part, error) {
 	if length < 0 {
 		length = from.info.Size - off
@@ -127,14 +129,18 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 	if off < 0 || off > from.info.Size || length > from.info.Size-off {
 		return Part{}, foci.Errorf(foci.Invalid, "the range of %d bytes at offset %d is outside the source's %d bytes", length, off, from.info.Size)
 	}
-	if err := checkCopy(from.info.Encryption, u.s.opts.Encryption); err != nil {
-		return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, err)
+	s, err := u.s.forCopy(ctx, from, new(PutOptions), u.s.bucketEncryption(u.name.Bucket))
+	if err = cmp.Or(checkCopy(from.info.Encryption, u.s.opts.Encryption), err); err != nil {
+		return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, from.orDeleted(err))
+	}
+	if s.opts.Encryption != u.s.effectiveEncryption(u.name.Bucket) {
+		u.inherits.Store(true)
 	}
 	var head record.Head
 	if from.info.Name.Bucket == u.name.Bucket && number >= 1 && number <= foci.MaxParts {
 		all, err := from.head(ctx)
 		if err == nil {
-			head, err = u.s.shareable(ctx, u.name, completeParts(all, uint64(off), uint64(length)))
+			head, err = s.shareable(ctx, u.name, completeParts(all, uint64(off), uint64(length)))
 		}
 		if err != nil {
 			return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, from.orDeleted(err))
@@ -143,7 +149,7 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 	if len(head) == 0 || len(head) > maxSharedParts || !u.canShare(ctx, head) {
 		r := from.Range(off, length)
 		defer r.Close()
-		p, err := u.Part(ctx, number, r, length)
+		p, err := u.part(ctx, s, number, r, length)
 		return p, from.orDeleted(err)
 	}
 	if err := u.begin(); err != nil {
@@ -164,7 +170,7 @@ const gateTimeout = 2 * time.Second
 func (u *Upload) canShare(ctx context.Context, head record.Head) bool {
 	gate, cancel := context.WithTimeout(ctx, gateTimeout)
 	defer cancel()
-	return u.s.client.peer.EnableObjectModel(gate, "share chunks between objects") == nil && u.s.hold(ctx, u.name, head) == nil
+	return u.s.client.peer.EnableObjectModel(gate, "share chunks between objects") == nil && u.hold(ctx, head) == nil
 }
 
 // completeParts returns the parts that make up exactly the given range, or nil.
@@ -199,16 +205,31 @@ func anyShared(parts []Part) bool {
 }
 
 // unshare returns the parts with each shared part replaced by a copy of its content.
-func (u *Upload) unshare(ctx context.Context, parts []Part) ([]Part, error) {
+func (u *Upload) unshare(ctx context.Context, s *Session, parts []Part) ([]Part, error) {
+	return u.storeAgain(ctx, s, parts, func(p *Part) (bool, error) { return p.shared != "", nil })
+}
+
+// reencrypt returns the parts with each part that lacks the encryption of s replaced by an encrypted copy.
+func (u *Upload) reencrypt(ctx context.Context, s *Session, parts []Part) ([]Part, error) {
+	return u.storeAgain(ctx, s, parts, func(p *Part) (bool, error) {
+		head, err := s.shareable(ctx, u.name, p.manifests())
+		return head == nil && p.Size > 0, err
+	})
+}
+
+// storeAgain returns the parts with each selected part replaced by a copy that the session s has stored.
+func (u *Upload) storeAgain(ctx context.Context, s *Session, parts []Part, selects func(*Part) (bool, error)) ([]Part, error) {
 	parts = slices.Clone(parts)
 	for i := range parts {
 		p := &parts[i]
-		if p.shared == "" {
+		if selected, err := selects(p); err != nil {
+			return nil, err
+		} else if !selected {
 			continue
 		}
 		r := u.s.With(SessionOptions{CustomerSealed: u.s.opts.Encryption.Customer}).readChunks(ctx, u.name, p.manifests())
 		own := Part{Number: p.Number, object: p.object}
-		err := cmp.Or(u.store(ctx, &own, r, p.Size), r.Close())
+		err := cmp.Or(s.storePart(ctx, u.name, &own, r, p.Size), r.Close())
 		u.mu.Lock()
 		u.discarded = append(u.discarded, own.manifest) // The copy is freed unless the head lists it.
 		u.mu.Unlock()

@@ -80,7 +80,8 @@ func (s *Session) contentEncryption(ctx context.Context, info *Info, f *quorum.F
 	return s.appendsEncryption(ctx, info.Name, f, true)
 }
 
-// encryption is [Session.contentEncryption] for the opened content.
-func (o *Object) encryption(ctx context.Context) (Encryption, error) {
+// ContentEncryption returns the encryption that a copy of the opened content should have. Unlike
+// Info.Encryption, it accounts for encrypted appends to an unencrypted object.
+func (o *Object) ContentEncryption(ctx context.Context) (Encryption, error) {
 	return o.s.contentEncryption(ctx, &o.info, &o.found)
 }

@@ -112,7 +112,7 @@ func (s *Session) forLargeAppend(ctx context.Context, n foci.Name) (*Session, er
 // forCopy returns the view of the session that writes a copy of an opened object. If neither the options nor
 // the session set an encryption, the copy uses fallback or, if fallback is zero, the source's encryption.
 func (s *Session) forCopy(ctx context.Context, o *Object, options *PutOptions, fallback Encryption) (*Session, error) {
-	source, err := o.encryption(ctx)
+	source, err := o.ContentEncryption(ctx)
 	if source.Customer {
 		fallback = source
 	}

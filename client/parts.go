@@ -3,11 +3,14 @@ package client
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
@@ -25,6 +28,8 @@ import (
 type Upload struct {
 	s         *Session
 	name      foci.Name
+	id        string          // id names the upload in its holds on shared chunks.
+	inherits  atomic.Bool     // inherits reports that a copied part has kept the encryption of its source.
 	ctx       context.Context // ctx is canceled by Abort.
 	end       context.CancelCauseFunc
 	finishing chan struct{} // finishing is a semaphore that Complete and Abort hold.
@@ -58,11 +63,15 @@ type Part struct {
 }
 
 // Upload begins a multipart upload. It sends nothing, and fails if n is invalid.
-func (s *Session) Upload(n foci.Name) (*Upload, error) {
+func (s *Session) Upload(n foci.Name) (*Upload, error) { return s.UploadWithID(n, rand.Text()) }
+
+// UploadWithID is like [Session.Upload] for an upload that several processes work on. They must use the
+// same ID, and no other upload to n may use that ID. See [Upload.ReleaseSources].
+func (s *Session) UploadWithID(n foci.Name, id string) (*Upload, error) {
 	if err := n.Validate(); err != nil {
 		return nil, err
 	}
-	u := &Upload{s: s, name: n, parts: map[int]Part{}, finishing: make(chan struct{}, 1)}
+	u := &Upload{s: s, name: n, id: id, parts: map[int]Part{}, finishing: make(chan struct{}, 1)}
 	u.ctx, u.end = context.WithCancelCause(context.Background())
 	return u, nil
 }
@@ -72,6 +81,11 @@ func (s *Session) Upload(n foci.Name) (*Upload, error) {
 // MiB in memory. If Part fails, any earlier part with this number stays in place. It fails with
 // Closed after Complete or Abort.
 func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) (Part, error) {
+	return u.part(ctx, u.s, number, r, size)
+}
+
+// part is [Upload.Part] with the encryption of the session s.
+func (u *Upload) part(ctx context.Context, s *Session, number int, r io.Reader, size int64) (Part, error) {
 	if number < 1 || number > foci.MaxParts {
 		return Part{}, foci.Errorf(foci.Invalid, "part %d: want 1 to %d", number, foci.MaxParts)
 	}
@@ -85,7 +99,7 @@ func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) 
 		return Part{}, err
 	}
 	p := Part{Number: number, object: foci.ObjectID(u.name)}
-	err := u.store(ctx, &p, r, size)
+	err := s.storePart(ctx, u.name, &p, r, size)
 	if late := u.partFinished(p, err); late {
 		_ = u.s.free(context.WithoutCancel(ctx), u.name, []record.Manifest{p.manifest}) // best effort
 		err = cmp.Or(err, errComplete)
@@ -96,12 +110,12 @@ func (u *Upload) Part(ctx context.Context, number int, r io.Reader, size int64) 
 	return p, nil
 }
 
-// store stores the chunks of a part. After a failure, p lists the chunks that may have been sent.
-func (u *Upload) store(ctx context.Context, p *Part, r io.Reader, size int64) error {
+// storePart stores the chunks of a part. After a failure, p lists the chunks that may have been sent.
+func (s *Session) storePart(ctx context.Context, n foci.Name, p *Part, r io.Reader, size int64) error {
 	if ctx.Err() != nil {
 		return canceled(context.Cause(ctx))
 	}
-	w, err := u.s.chunkWriter(ctx, u.name)
+	w, err := s.chunkWriter(ctx, n)
 	if err != nil {
 		return err
 	}
@@ -164,6 +178,9 @@ func (u *Upload) partFinished(p Part, err error) (late bool) {
 // same consistency as [Session.Put]. If parts is nil, Complete uses all parts that u has stored,
 // ordered by number.
 //
+// If the options, the session and the bucket set no encryption but a part is encrypted, the object gets
+// that part's encryption. Complete then stores the parts with any other encryption again.
+//
 // Complete fails as Put does, and also with:
 //   - Invalid if a part belongs to another object or its fields were modified, or if the object's
 //     encryption differs from the encryption with which a part was stored.
@@ -194,8 +211,14 @@ func (u *Upload) Complete(ctx context.Context, parts []Part, o PutOptions) (Resu
 		u.mu.Unlock()
 	}
 	res, err := u.complete(ctx, parts, &o)
+	if found, ok := errors.AsType[*encryptedPart](err); ok {
+		o.Encryption = found.encryption
+		if parts, err = u.reencrypt(ctx, u.s.forPut(&o), parts); err == nil {
+			res, err = u.complete(ctx, parts, &o)
+		}
+	}
 	if u.head == nil && anyShared(parts) && sharingRefused(err) && u.check(parts) == nil {
-		if parts, err = u.unshare(ctx, parts); err == nil {
+		if parts, err = u.unshare(ctx, u.s.forPut(&o), parts); err == nil {
 			res, err = u.complete(ctx, parts, &o)
 		}
 	}
@@ -256,10 +279,7 @@ func (u *Upload) record(ctx context.Context, parts []Part, o *PutOptions) (*reco
 	if len(parts) > foci.MaxParts {
 		return nil, foci.Errorf(foci.TooLarge, "the upload has %d parts, the limit is %d", len(parts), foci.MaxParts)
 	}
-	var head record.Head
-	for i := range parts {
-		head = append(head, parts[i].manifests()...)
-	}
+	head := headOf(parts)
 	if len(head) > foci.MaxParts {
 		return nil, foci.Errorf(foci.TooLarge, "the shared parts consist of %d parts of their sources, the limit is %d", len(head), foci.MaxParts)
 	}

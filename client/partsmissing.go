@@ -29,7 +29,7 @@ func (u *Upload) requireStored(caller context.Context, parts []Part, object Encr
 		known[m.Upload] = true
 	}
 	u.mu.Unlock()
-	if object != u.s.opts.Encryption { // Look up the upload's own parts too.
+	if object != u.s.opts.Encryption || u.inherits.Load() { // Look up the upload's own parts too.
 		clear(known)
 	}
 	eg, ctx := errgroup.WithContext(caller)
@@ -83,6 +83,13 @@ func (u *Upload) checkEncryption(ctx context.Context, p *Part, object Encryption
 		return nil
 	case err != nil:
 		return err
+	case has.Key != "" && object.IsZero() && u.s.bucketEncryption(u.name.Bucket).IsZero():
+		return &encryptedPart{has}
 	}
 	return checkPartEncryption(p.Number, has, object)
 }
+
+// encryptedPart reports that an unencrypted object would list an encrypted part.
+type encryptedPart struct{ encryption Encryption }
+
+func (e *encryptedPart) Error() string { return "a part is encrypted with " + e.encryption.String() }

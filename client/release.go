@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 	"errors"
-	"math"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,41 +35,63 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 	if s.client.layout.Load().IsLocked(n.Bucket) {
 		return annotate("release", n, s.releaseLocked(ctx, n, parts))
 	}
-	uploads := s.client.peer.Uploads(foci.Recovery)
-	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(claimWindow)
-	for i := range parts {
-		for _, m := range parts[i].manifests() {
-			eg.Go(func() error {
-				_, _, err := uploads.Reclaim(ctx, n, &m, math.MaxInt64)
-				return err
-			})
-		}
-	}
-	return annotate("release", n, eg.Wait())
+	return annotate("release", n, eachManifest(ctx, headOf(parts), func(ctx context.Context, m *record.Manifest) error {
+		_, _, err := s.client.peer.Uploads(foci.Recovery).Reclaim(ctx, n, m, 0)
+		return err
+	}))
 }
 
-// hold claims the chunks of a head for an unfinished upload to another object, so that they outlive
-// their source. It needs a node client. It fails with Gone if the chunks were freed.
-func (s *Session) hold(ctx context.Context, to foci.Name, head record.Head) error {
-	if !s.client.peer.CanShare(ctx, to.Bucket) {
+// hold claims the chunks of a head for the upload, so that they outlive their source. It needs a node
+// client. It fails with Gone if the chunks were freed.
+func (u *Upload) hold(ctx context.Context, head record.Head) error {
+	peer, bucket := u.s.client.peer, u.name.Bucket
+	if !peer.CanShare(ctx, bucket) {
 		return claims.ErrSharingOff
 	}
-	uploads := s.client.peer.Uploads(foci.Reg)
-	a := claims.Admission{Object: foci.ObjectID(to), Shared: true, HeldSince: time.Now().UnixNano()}
+	a := claims.Admission{Object: claims.Holder(u.name, u.id), Shared: true, HeldSince: time.Now().UnixNano()}
+	return eachManifest(ctx, head, func(ctx context.Context, m *record.Manifest) error {
+		_, err := peer.Uploads(foci.Reg).Admit(ctx, claims.Upload{Bucket: bucket, ID: m.Upload}, a)
+		return err
+	})
+}
+
+// ReleaseSources ends the upload's hold on the chunks that the given parts share with their sources; see
+// [Upload.CopyPart]. Call it only after the upload was completed or given up, because several parts may
+// share the same chunks. A completed object keeps its content. Without this call, the hold ends when
+// unfinished uploads expire.
+//
+// ReleaseSources has the requirements of [Session.Release].
+func (u *Upload) ReleaseSources(ctx context.Context, parts ...Part) error {
+	shared := slices.DeleteFunc(slices.Clone(parts), func(p Part) bool { return p.shared == "" })
+	err := eachManifest(ctx, headOf(shared), func(ctx context.Context, m *record.Manifest) error {
+		return u.s.client.peer.Uploads(foci.Recovery).EndHold(ctx, u.name, u.id, m)
+	})
+	if errors.Is(err, foci.ErrLocked) { // With object lock, only storage nodes may change reference records.
+		return nil
+	}
+	return annotate("release", u.name, err)
+}
+
+// headOf returns the chunks of all parts.
+func headOf(parts []Part) (head record.Head) {
+	for i := range parts {
+		head = append(head, parts[i].manifests()...)
+	}
+	return head
+}
+
+// eachManifest calls do for the manifests of a head concurrently, and returns the first error.
+func eachManifest(ctx context.Context, head record.Head, do func(context.Context, *record.Manifest) error) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(claimWindow)
 	for i := range head {
-		eg.Go(func() error {
-			_, err := uploads.Admit(ctx, claims.Upload{Bucket: to.Bucket, ID: head[i].Upload}, a)
-			return err
-		})
+		eg.Go(func() error { return do(ctx, &head[i]) })
 	}
 	return eg.Wait()
 }
 
 // releaseLocked releases parts in a bucket with object lock. Only storage nodes may change the reference
-// records there, and they do so before they let a client free a chunk. The claims on shared parts expire by age.
+// records there, and they do so before they let a client free a chunk.
 func (s *Session) releaseLocked(ctx context.Context, n foci.Name, parts []Part) error {
 	for i := range parts {
 		if err := s.free(ctx, n, []record.Manifest{parts[i].manifest}); err != nil && !errors.Is(err, foci.ErrLocked) {

@@ -27,7 +27,7 @@ func (s *Session) convertWithMeta(ctx context.Context, n foci.Name, sel versioni
 	if err != nil {
 		return ObjectVersion{}, err
 	}
-	encryption, err := o.encryption(ctx)
+	encryption, err := o.ContentEncryption(ctx)
 	if err != nil {
 		return ObjectVersion{}, err
 	}

@@ -164,7 +164,7 @@ func (s *Session) storeChunks(ctx context.Context, n foci.Name, r io.Reader, siz
 		return nil, nil
 	}
 	var p Part
-	if err := (&Upload{s: s, name: n}).store(ctx, &p, r, size); err != nil {
+	if err := s.storePart(ctx, n, &p, r, size); err != nil {
 		return nil, err
 	}
 	return record.Head{p.manifest}, nil
@@ -197,7 +197,7 @@ func (s *Session) convertContent(ctx context.Context, n foci.Name, keepMeta bool
 	if !keepMeta {
 		o.info.Meta = nil
 	}
-	encryption, err := o.encryption(ctx)
+	encryption, err := o.ContentEncryption(ctx)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,8 @@ type source struct {
 	a    *objmeta.Attributes
 	// version is the version ID in the request, or "".
 	version string
+	// encryption is like info.Encryption, but accounts for encrypted appends.
+	encryption client.Encryption
 
 	ticket *limit.Ticket
 }
@@ -90,6 +92,9 @@ func (c *call) openSource() (*source, error) {
 	key, err := checkCustomerKey(c.sse.source, &s.info, a)
 	if err == nil {
 		err = objmeta.CheckConditions(c.r.Header, copySource+"-", &s.info, s.a)
+	}
+	if err == nil {
+		s.encryption, err = o.ContentEncryption(c.r.Context())
 	}
 	if err == nil {
 		s.readable, err = decrypt(o, a, key)

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"crypto/md5"
 	"fmt"
 	"io"
@@ -43,6 +42,7 @@ func (c *call) uploadPartCopy() error {
 	if err != nil {
 		return err
 	}
+	c.chooseCopyEncryption(new(objmeta.Attributes), from) // The completed object inherits the encryption of its parts.
 	copyPart := c.streamPart
 	if c.canShare(from) && from.hasWholeParts(at, length) {
 		copyPart = c.sharePart
@@ -116,7 +116,7 @@ func (c *call) sharePart(u *upload.Upload, number int, from *source, at, length 
 	if err := from.describeRange(p, u.Algorithm, at, length); err != nil {
 		return nil, err
 	}
-	one, err := c.writer().Upload(u.Name)
+	one, err := c.writer().UploadWithID(u.Name, u.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -124,9 +124,7 @@ func (c *call) sharePart(u *upload.Upload, number int, from *source, at, length 
 		c.free(c.r.Context(), one)
 		return nil, err
 	}
-	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source.
-		session, n := c.s, u.Name
-		c.cleanUp(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, p.Part) })
+	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold, so it expires by age.
 		return c.streamPart(u, number, from, at, length)
 	}
 	return p, nil

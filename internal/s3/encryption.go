@@ -174,8 +174,8 @@ func (c *call) requireMasterKey(name string, kms bool) error {
 // chooseCopyEncryption selects the encryption of a copy. If neither the request nor the bucket chooses one,
 // the copy keeps the master key of its source, so that a copy never stores such content in plain text.
 func (c *call) chooseCopyEncryption(a *objmeta.Attributes, from *source) {
-	if c.sse.mark = cmp.Or(c.sse.mark, c.defaultEncryption()); c.sse.mark.IsZero() && from.info.Encryption.Key != "" {
-		c.sse.mark, a.KMS = from.info.Encryption, from.a.KMS
+	if c.sse.mark = cmp.Or(c.sse.mark, c.defaultEncryption()); c.sse.mark.IsZero() && from.encryption.Key != "" {
+		c.sse.mark, a.KMS = from.encryption, from.a.KMS
 	}
 }
 

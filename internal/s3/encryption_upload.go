@@ -88,6 +88,9 @@ func (c *call) showUploadEncryption(u *upload.Upload) {
 // with the part's ETag. The default checksum is dropped, because a completion may lack the key.
 func (c *call) sealPart(u *upload.Upload, p *upload.Part) *upload.Part {
 	p.MasterKey = u.Encryption.Key
+	if p.MasterKey == "" && c.defaultEncryption().IsZero() {
+		p.MasterKey = c.sse.mark.Key // A copied part may have kept the key of its source.
+	}
 	if u.Customer == nil {
 		return p
 	}

@@ -118,7 +118,7 @@ func TestCopiesShareChunks(t *testing.T) {
 
 // chunksOf returns the manifest in the text form of a part, which follows the format, the part number
 // and the object's ID.
-func chunksOf(t *testing.T, p client.Part) string {
+func chunksOf(t testing.TB, p client.Part) string {
 	t.Helper()
 	text, err := p.MarshalText()
 	if err != nil {

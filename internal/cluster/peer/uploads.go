@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -87,12 +88,22 @@ func (us Uploads) Origin(ctx context.Context, u claims.Upload) (foci.Name, error
 // left. heldUntil is [claims.Release.HeldUntil]. The freed result is false if the chunks were already
 // freed. Reclaim may be repeated after an error.
 func (us Uploads) Reclaim(ctx context.Context, n foci.Name, m *record.Manifest, heldUntil int64) (outcome claims.Outcome, freed bool, err error) {
-	u := claims.Upload{Bucket: n.Bucket, ID: m.Upload}
+	return us.reclaim(ctx, n.Bucket, foci.ObjectID(n), m, heldUntil)
+}
+
+// EndHold is like [Uploads.Reclaim] for the claim of a multipart upload to n that has ended.
+func (us Uploads) EndHold(ctx context.Context, n foci.Name, multipart string, m *record.Manifest) error {
+	_, _, err := us.reclaim(ctx, n.Bucket, claims.Holder(n, multipart), m, math.MaxInt64)
+	return err
+}
+
+func (us Uploads) reclaim(ctx context.Context, bucket string, object foci.ID, m *record.Manifest, heldUntil int64) (outcome claims.Outcome, freed bool, err error) {
+	u := claims.Upload{Bucket: bucket, ID: m.Upload}
 	origin, err := us.Origin(ctx, u)
 	if err != nil && foci.KindOf(err) != foci.NotFound { // without the first chunk, the origin keeps its claim
 		return claims.Kept, false, err
 	}
-	outcome, err = us.Release(ctx, u, claims.Release{Object: foci.ObjectID(n), Origin: origin == n, HeldUntil: heldUntil})
+	outcome, err = us.Release(ctx, u, claims.Release{Object: object, Origin: foci.ObjectID(origin) == object, HeldUntil: heldUntil})
 	if err != nil || outcome != claims.Dead || origin == (foci.Name{}) {
 		return outcome, false, err
 	}

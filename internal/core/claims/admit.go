@@ -24,24 +24,24 @@ type Admission struct {
 	// Shared and Repair are the fields of the [wire.Store] request.
 	Shared, Repair bool
 	// HeldSince, if not zero, claims the upload for a multipart upload that has no head yet. See
-	// [Claim.HeldSince]. Shared must be set too.
+	// [Claim.HeldSince]. Shared must be set too, and Object must come from [Holder].
 	HeldSince int64
 	// Unproven reports that the upload is so old that its chunks may have been freed without a
-	// reference record, before all nodes were upgraded. The machine then does not create the record.
+	// reference record, before all nodes were upgraded. The machine then does not make the first claim.
 	Unproven bool
 }
 
 // NewAdmit returns a machine that makes sure that an object has an active claim on an upload. It
 // writes nothing if the claim exists, or if the record is missing and the head is not shared.
 //
-// The result is false only if Admission.Unproven is set and the record is missing. The machine fails
+// The result is false only if Admission.Unproven is set and no head has made a claim. The machine fails
 // with [ErrDead], [ErrTooManyClaims] or the errors of a read and a compare-and-set.
 func NewAdmit(cfg quorum.Config, u Upload, a Admission) *Machine[bool] {
 	m := newMachine[bool](cfg, u)
 	admitted := func(time.Duration) quorum.Out { return m.finish(true) }
 	m.start = func(now time.Duration) quorum.Out {
 		return m.read(now, func(now time.Duration, s *snapshot) quorum.Out {
-			if s.stored.Missing() && (a.Unproven || !a.Shared) {
+			if a.Unproven && s.hasOnlyOrigin() || s.stored.Missing() && !a.Shared {
 				return m.finish(!a.Unproven)
 			}
 			switch changed, err := s.activate(&a); {
@@ -66,6 +66,7 @@ func (r *Record) activate(a *Admission) (changed bool, err error) {
 	case found && mutant.On(mutant.ClosingAdmits):
 		return false, nil
 	case found:
+		active.HeldSince = max(active.HeldSince, r.Claims[i].HeldSince) // An older gateway holds parts under the object's ID.
 		changed, r.Claims[i] = r.Claims[i] != active, active
 		return changed, nil
 	case len(r.Claims) >= maxStored, len(r.Claims) >= MaxClaims && a.Shared && !a.Repair:

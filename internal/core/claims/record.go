@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -41,8 +42,8 @@ type Claim struct {
 	// Closing is zero while the claim is active. A collector sets it to a random number before it asks
 	// the object's replicas.
 	Closing uint64
-	// HeldSince, if not zero, is the time in Unix nanoseconds at which an unfinished upload to the
-	// object included these chunks. That upload has not stored its head yet.
+	// HeldSince, if not zero, is the time in Unix nanoseconds at which an unfinished multipart
+	// upload included these chunks. Object is then the upload's [Holder].
 	HeldSince int64
 }
 
@@ -51,6 +52,20 @@ type Record struct{ Claims []Claim }
 
 // implied returns the record that a missing record stands for.
 func implied() Record { return Record{Claims: []Claim{{}}} }
+
+// hasOnlyOrigin reports whether the record has only the implied claim. A collector writes such a record
+// when it closes that claim, so the record does not prove that the chunks are complete.
+func (r *Record) hasOnlyOrigin() bool { return len(r.Claims) == 1 && r.Claims[0].Object == foci.ID{} }
+
+// Holder returns the ID under which a multipart upload to n holds the chunks of its copied parts. No
+// object has this ID, because a valid key contains no NUL. Heads and other uploads of the same key
+// therefore cannot end the hold.
+func Holder(n foci.Name, multipart string) foci.ID {
+	if !mutant.On(mutant.HeldByKey) {
+		n.Key += "\x00" + multipart
+	}
+	return foci.ObjectID(n)
+}
 
 // IsDead reports whether the upload's chunks may be freed.
 func (r *Record) IsDead() bool { return len(r.Claims) == 0 }

@@ -14,4 +14,6 @@ const (
 	ClosingAdmits Name = "closing-admits"
 	// BasesUncompared removes a claim although some replica lacks the base that replaced the head.
 	BasesUncompared Name = "bases-uncompared"
+	// HeldByKey gives all multipart uploads to one key the same claim on a copied part.
+	HeldByKey Name = "held-by-key"
 )

@@ -241,6 +241,9 @@ func (p *pass) releaseHead(ctx context.Context, id foci.ID, n foci.Name, head re
 func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest) error {
 	uploads, u := c.cfg.Host.Uploads(foci.Recovery), claims.Upload{Bucket: n.Bucket, ID: m.Upload}
 	heldUntil := c.cfg.Now() - int64(c.cfg.Age)
+	if c.cfg.Age < 0 { // Uploads never expire.
+		heldUntil = 0
+	}
 	outcome, freed, err := uploads.Reclaim(ctx, n, m, heldUntil)
 	if err == nil && outcome == claims.Released { // the other claims may belong to copies that failed
 		var origin foci.Name

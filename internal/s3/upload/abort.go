@@ -56,6 +56,10 @@ func (s Store) Abort(ctx context.Context, u *Upload) error {
 // upload: that completion either keeps its parts or fails. After an error, the nodes free the remaining
 // parts by age.
 func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) error {
+	ended, err := s.UploadWithID(n, id)
+	if err != nil {
+		return err
+	}
 	prefix := parts + id + "/"
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)
@@ -67,6 +71,9 @@ func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) 
 		eg.Go(func() error {
 			p, err := parsePart(item.Key[len(prefix):])
 			if err != nil {
+				return err
+			}
+			if err := ended.ReleaseSources(ctx, p.Part); err != nil {
 				return err
 			}
 			if _, kept := slices.BinarySearch(keep, p.Number); !kept {

@@ -123,7 +123,7 @@ func (s Store) Parts(ctx context.Context, id string, above int) iter.Seq2[*Part,
 
 // PartsOf is like [Store.Parts], but includes the digests of all parts.
 func (s Store) PartsOf(ctx context.Context, u *Upload, above int) iter.Seq2[*Part, error] {
-	return s.parts(ctx, u.ID, above, u.Encryption.Key != "")
+	return s.parts(ctx, u.ID, above, true)
 }
 
 func (s Store) parts(ctx context.Context, id string, above int, meta bool) iter.Seq2[*Part, error] {
@@ -136,7 +136,7 @@ func (s Store) parts(ctx context.Context, id string, above int, meta bool) iter.
 				return
 			}
 			p, err := parsePart(item.Key[len(prefix):])
-			if err == nil && meta {
+			if err == nil && meta && len(p.MD5) == 0 {
 				err = p.readDigests(item.Meta)
 			}
 			if err != nil {

@@ -106,6 +106,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		c.pageSize = 1
 	}
 	c.drawTables()
+	c.uploads.inParts = seed%4 == 2
 	c.mesh = simmesh.New(c.Network, c.drawLinks(seed))
 	for i := range c.groups + spares {
 		at := engine.Endpoint(i)

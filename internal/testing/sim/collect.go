@@ -20,6 +20,8 @@ type uploadState struct {
 	heads      map[foci.Version]*record.Record // every head that was sent to a replica
 	candidates []candidate                     // the claims that collectors try to remove
 	freedAt    map[string]time.Duration        // by name of the upload
+	inParts    bool                            // inParts reports that the run's copies are multipart uploads.
+	holds      []*hold                         // every hold that a multipart upload asked for
 	err        error                           // the first freed upload that a replica would serve
 }
 
@@ -134,13 +136,20 @@ func (n *node) releaseClaim(claim candidate) {
 		}
 		n.Released++
 		n.uploads.candidates = slices.DeleteFunc(n.uploads.candidates, func(have candidate) bool { return have == claim })
-		if _, freed := n.uploads.freedAt[uploadName(u.ID)]; outcome == claims.Dead && !freed {
-			n.uploads.freedAt[uploadName(u.ID)] = n.Now
-			for _, owner := range n.nodes {
-				owner.checkFreed()
-			}
-		}
+		n.freeIfDead(u, outcome)
 	})
+}
+
+// freeIfDead frees an upload whose last claim was removed, and checks that nothing needs its chunks.
+func (c *cluster) freeIfDead(u claims.Upload, outcome claims.Outcome) {
+	if _, freed := c.uploads.freedAt[uploadName(u.ID)]; outcome != claims.Dead || freed {
+		return
+	}
+	c.uploads.freedAt[uploadName(u.ID)] = c.Now
+	for _, owner := range c.nodes {
+		owner.checkFreed()
+	}
+	c.checkHolds(u)
 }
 
 // checkFreed checks that the current content of no object on a serving replica was freed.
@@ -161,6 +170,9 @@ func (n *node) checkFreed() {
 // verifyUploads removes all claims that can be removed after the faults are healed. Exactly the
 // uploads that no replica names must then be freed, and no reader may have seen a freed upload.
 func (c *cluster) verifyUploads() error {
+	if err := c.expireHolds(); err != nil {
+		return err
+	}
 	for i := range c.uploads.origins {
 		u, named := uploadOf(i), false
 		for _, key := range c.keys[:copyKeys] {

@@ -81,6 +81,10 @@ func (c *client) actOnCopies() {
 				return
 			}
 			rec.Op, rec.Manifest, rec.Size, rec.Payload = record.OpPut, true, from.Size, from.Payload
+			if c.uploads.inParts {
+				c.copyInParts(rec)
+				return
+			}
 			c.writeHead(rec, true)
 		})
 	default:

@@ -122,6 +122,7 @@ const (
 	QuorumAsked     Mutant = "quorum-asked"     // a claim is removed after asking only a quorum
 	DeadClaimed     Mutant = "dead-claimed"     // a dead reference record accepts a claim
 	ClosingAdmits   Mutant = "closing-admits"   // a head is stored under a claim that a collector is removing
+	HeldByKey       Mutant = "held-by-key"      // multipart uploads to one key share their claim on a copied part
 	BasesUncompared Mutant = "bases-uncompared" // a claim is removed although a replica lacks the base that replaced the head
 
 	// Mutants of forwarding, for runs from seed [Forwards] on.
@@ -171,7 +172,7 @@ var VersionMutants = []Mutant{
 }
 
 // CopyMutants lists the mutants of shared uploads.
-var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadClaimed, ClosingAdmits, BasesUncompared}
+var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadClaimed, ClosingAdmits, BasesUncompared, HeldByKey}
 
 // ForwardMutants lists the mutants of forwarding.
 var ForwardMutants = []Mutant{ForwarderAcks, CopyLossIsRefusal, LostUploadUnsent}
@@ -227,6 +228,7 @@ var inCore = map[Mutant][]mutant.Name{
 	QuorumAsked:     {mutant.QuorumAsked},
 	DeadClaimed:     {mutant.DeadClaimed},
 	ClosingAdmits:   {mutant.ClosingAdmits},
+	HeldByKey:       {mutant.HeldByKey},
 	BasesUncompared: {mutant.BasesUncompared},
 
 	// The states that these two reads resolve do not describe the holders' logs, so

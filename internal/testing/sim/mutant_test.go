@@ -114,6 +114,7 @@ var caughtBy = map[Mutant]uint64{
 	QuorumAsked:           Copies + 12,
 	DeadClaimed:           Copies + 3,
 	ClosingAdmits:         Copies + 291,
+	HeldByKey:             Copies + 70,
 	BasesUncompared:       Copies + 2471,
 	ForwarderAcks:         Forwards + 2,
 	CopyLossIsRefusal:     Forwards + 17,

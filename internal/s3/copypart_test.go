@@ -1,0 +1,112 @@
+package s3
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// copyPart copies a part, and returns its entry for the completion.
+func (d *door) copyPart(target, id string, number int, source string, headers ...string) string {
+	d.t.Helper()
+	a := d.want(d.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, number, id), "", append(headers, copySource+": "+source)...), 200, "")
+	return fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", number, parsed[s3xml.CopiedPart](d, a).ETag)
+}
+
+// deleteAndRelease deletes the version that a completion created. It then removes the key's claim on a
+// part, as the nodes would do a little later.
+func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) {
+	d.t.Helper()
+	d.want(d.do("DELETE", "/"+n.String()+"?versionId="+versionOf(completion), ""), 204, "")
+	var m record.Manifest
+	d.check(codec.Unmarshal([]byte(chunksOf(d.t, p)), &m))
+	testwait.True(d.t, time.Minute, "the claim is removed", func() bool {
+		outcome, _, err := peerclient.Peer(d.s.s.Client()).Uploads(foci.Reg).Reclaim(d.t.Context(), n, &m, 0)
+		return err == nil && outcome != claims.Kept
+	})
+}
+
+func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
+	d := newDoor(t)
+	d.versioned("held")
+	content := noise(minPart)
+	for _, key := range []string{"aborted", "deleted", "replaced"} {
+		source, target := "/held/source-"+key, "/held/"+key
+		id := d.begun(source)
+		entry := d.part(source, id, 1, content)
+		original := d.storedPart(id, 1)
+		stored := d.want(d.do("POST", source+"?uploadId="+id, complete(entry)), 200, "")
+
+		id, other := d.begun(target), d.begun(target)
+		entry = d.copyPart(target, id, 1, source)
+		shared, name := d.storedPart(id, 1), foci.Name{Bucket: "held", Key: key}
+		switch key {
+		case "aborted":
+			d.copyPart(target, other, 1, source)
+			d.want(d.do("DELETE", target+"?uploadId="+other, ""), 204, "")
+		case "deleted":
+			d.deleteAndRelease(name, d.want(d.do("POST", target+"?uploadId="+other, complete(d.copyPart(target, other, 1, source))), 200, ""), shared)
+		case "replaced":
+			d.copyPart(target, id, 2, source)
+			d.part(target, id, 2, "other content")
+		}
+		d.awaitCleanup()
+		d.deleteAndRelease(foci.Name{Bucket: "held", Key: "source-" + key}, stored, original)
+		done := d.want(d.do("POST", target+"?uploadId="+id, complete(entry)), 200, "")
+		d.awaitCleanup()
+		d.holds(target, content)
+
+		d.deleteAndRelease(name, done, shared)
+		if err := d.completeWith(foci.Name{Bucket: "held", Key: "source-" + key}, original); foci.KindOf(err) != foci.Gone {
+			t.Errorf("%s: the chunks are still claimed after the last object was deleted: %v", key, err)
+		}
+	}
+}
+
+func TestCopiedPartsKeepTheirEncryption(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("part-sse")
+	const source, target = "/part-sse/source", "/part-sse/copy"
+	for _, sse := range [][]string{useS3, useKMS} {
+		content := noise(minPart + 100)
+		d.encrypted(d.do("PUT", source, content, sse...), sse...)
+		span := func(first, last int) string { return fmt.Sprintf("%s-Range: bytes=%d-%d", copySource, first, last) }
+
+		id := d.begun(target)
+		parts := complete(d.copyPart(target, id, 1, source, span(0, minPart-1)), d.copyPart(target, id, 2, source, span(minPart, minPart+99)))
+		d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
+		d.encrypted(d.holds(target, content), sse...)
+
+		id = d.begun(target) // This upload has a shared part and an unencrypted part.
+		parts = complete(d.copyPart(target, id, 1, source), d.part(target, id, 2, "plain"))
+		d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
+		d.encrypted(d.holds(target, content+"plain"), sse...)
+		if onDisk(t, content[:100]) || onDisk(t, content[minPart:]) {
+			t.Errorf("%q: the copy is on disk in plain text", sse)
+		}
+	}
+}
+
+func TestCopyKeepsTheEncryptionOfAnAppend(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("append-sse")
+	d.want(d.do("PUT", "/append-sse/source", "plain"), 200, "")
+	secret, s := noise(100), d.s.s.With(client.SessionOptions{Encryption: client.Encryption{Key: client.DefaultKey}})
+	_, err := s.Append(t.Context(), foci.Name{Bucket: "append-sse", Key: "source"}, strings.NewReader(secret), 100)
+	d.check(err)
+	d.bucket("append-sse-copy")
+	d.encrypted(d.do("PUT", "/append-sse-copy/a", "", copySource+": append-sse/source"), useS3...)
+	if d.holds("/append-sse-copy/a", "plain"+secret); onDisk(t, secret) {
+		t.Error("the copy is on disk in plain text")
+	}
+}
