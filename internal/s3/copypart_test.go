@@ -25,15 +25,17 @@ func (d *door) copyPart(target, id string, number int, source string, headers ..
 
 // deleteAndRelease deletes the version that a completion created. It then removes the key's claim on a
 // part, as the nodes would do a little later.
-func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) {
+func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) (outcome claims.Outcome) {
 	d.t.Helper()
 	d.want(d.do("DELETE", "/"+n.String()+"?versionId="+versionOf(completion), ""), 204, "")
 	var m record.Manifest
 	d.check(codec.Unmarshal([]byte(chunksOf(d.t, p)), &m))
 	testwait.True(d.t, time.Minute, "the claim is removed", func() bool {
-		outcome, _, err := peerclient.Peer(d.s.s.Client()).Uploads(foci.Reg).Reclaim(d.t.Context(), n, &m, 0)
+		var err error
+		outcome, _, err = peerclient.Peer(d.s.s.Client()).Uploads(foci.Reg).Reclaim(d.t.Context(), n, &m, 0)
 		return err == nil && outcome != claims.Kept
 	})
+	return outcome
 }
 
 func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
@@ -61,14 +63,16 @@ func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
 			d.part(target, id, 2, "other content")
 		}
 		d.awaitCleanup()
-		d.deleteAndRelease(foci.Name{Bucket: "held", Key: "source-" + key}, stored, original)
+		if d.deleteAndRelease(foci.Name{Bucket: "held", Key: "source-" + key}, stored, original) == claims.Dead {
+			t.Errorf("%s: the acknowledged part was freed with its source", key)
+			continue
+		}
 		done := d.want(d.do("POST", target+"?uploadId="+id, complete(entry)), 200, "")
 		d.awaitCleanup()
 		d.holds(target, content)
 
-		d.deleteAndRelease(name, done, shared)
-		if err := d.completeWith(foci.Name{Bucket: "held", Key: "source-" + key}, original); foci.KindOf(err) != foci.Gone {
-			t.Errorf("%s: the chunks are still claimed after the last object was deleted: %v", key, err)
+		if d.deleteAndRelease(name, done, shared) != claims.Dead {
+			t.Errorf("%s: the chunks are still claimed after the last object was deleted", key)
 		}
 	}
 }
