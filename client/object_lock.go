@@ -64,7 +64,7 @@ func (o *ObjectLock) toInternal() (l record.Lock, err error) {
 	case o.LegalHold && o.HoldReleased:
 		return l, foci.Errorf(foci.Invalid, "a legal hold cannot be both set and released")
 	case l.Mode != 0:
-		l.Until = o.RetainUntil.Add(time.Microsecond - 1).UnixMicro()
+		l.Until = min(o.RetainUntil.Add(time.Microsecond-1).UnixMicro(), record.MaxUntil)
 	}
 	switch {
 	case o.LegalHold:
@@ -101,6 +101,7 @@ func (s *Session) ObjectLock(ctx context.Context, n foci.Name, id VersionID) (Ob
 		return ObjectLock{}, annotate("read the lock of", n, err)
 	}
 	l := &reply.Lock
+	l.Until = min(l.Until, record.MaxUntil)
 	return ObjectLock{Mode: RetentionMode(l.Mode.String()), RetainUntil: l.Date(), LegalHold: l.Hold == record.HoldOn, HoldReleased: l.Hold == record.HoldOff}, nil
 }
 

@@ -27,6 +27,7 @@ type cluster struct {
 	client        *client.Client
 	peer          *peer.Peer
 	patience      time.Duration
+	failures      failures
 	extendTimeout bool // progress restarts the timeout of a record with a large payload
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -91,6 +92,17 @@ func (r *restoring) loadFileSystemFile(ctx context.Context, name string) error {
 	return cmp.Or(eg.Wait(), err)
 }
 
+// skipFileSystem handles the error of loading a file. If the cluster has refused an object of a file
+// system, the restore continues without that file system.
+func (r *restoring) skipFileSystem(file string, err error) error {
+	bucket, _, ok := archive.ParseFileSystemFileName(file)
+	if !ok {
+		return err
+	}
+	r.broken.Store(bucket, true)
+	return r.failures.tolerate(fmt.Errorf("file system %s is not restored: %w", bucket, err))
+}
+
 // maxPutsInFlight limits the objects of one file that are stored at a time.
 const maxPutsInFlight = 128
 
@@ -110,6 +122,9 @@ func (r *restoring) put(ctx context.Context, n foci.Name, data []byte, o client.
 func (r *restoring) writeSuperblocks(ctx context.Context) error {
 	for i := range r.m.FileSystems {
 		s := &r.m.FileSystems[i]
+		if _, broken := r.broken.Load(s.Bucket); broken {
+			continue
+		}
 		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true})
 		if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
 			return err

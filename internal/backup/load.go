@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -27,12 +29,13 @@ const (
 // loader stores the records of one file, several at a time.
 type loader struct {
 	*cluster
-	ctx     context.Context
-	end     context.CancelCauseFunc // cancels the load with the first error
-	budget  *semaphore.Weighted
-	storing sync.WaitGroup
-	shared  bool         // heads may share chunks, so replicas must rebuild their claims
-	object  versionedLog // the object whose records are being stored
+	ctx        context.Context
+	end        context.CancelCauseFunc // cancels the load with the first error
+	budget     *semaphore.Weighted
+	storing    sync.WaitGroup
+	shared     bool         // heads may share chunks, so replicas must rebuild their claims
+	object     versionedLog // the object whose records are being stored
+	lostChunks sync.Map     // lostChunks holds the versions of refused chunks. All chunks of an upload have one version.
 }
 
 func newLoader(ctx context.Context, c *cluster) *loader {
@@ -56,7 +59,10 @@ func (l *loader) store(r *record.Record) error {
 		}
 	}
 	if r.Manifest {
-		l.storing.Wait()
+		if l.storing.Wait(); l.lacksChunks(r) {
+			l.failures.add(fmt.Errorf("%s: some of its chunks were not restored", describeRecord(r)))
+			return nil
+		}
 	}
 	cost := max(int64(r.Length), minRecordCost)
 	if l.budget.Acquire(l.ctx, cost) != nil {
@@ -66,14 +72,32 @@ func (l *loader) store(r *record.Record) error {
 	payload := peer.NewPayload(func() { l.budget.Release(cost) })
 	l.storing.Go(func() {
 		defer payload.Release()
-		if err := l.retry(l.ctx, func() string { return r.Name.String() }, func(int) error { return l.writeRecord(r, payload) }); err != nil {
+		if err := l.retry(l.ctx, func() string { return describeRecord(r) }, func(int) error { return l.writeRecord(r, payload) }); err != nil {
 			if foci.KindOf(err) == foci.BelowWatermark {
 				err = &foci.Error{Kind: foci.BelowWatermark, Where: r.Name.String(), Msg: "the cluster refuses the backup's old versions, because garbage collection has run since the restore began", Err: err, Fix: "create a new cluster and restore again"}
 			}
-			l.end(err)
+			if r.Op == record.OpChunk {
+				l.lostChunks.Store(r.Version, true)
+			}
+			if err = l.failures.tolerate(err); err != nil {
+				l.end(err)
+			}
 		}
 	})
 	return nil
+}
+
+func describeRecord(r *record.Record) string {
+	return fmt.Sprintf("%v, %v %v", r.Name, r.Op, r.Version)
+}
+
+// lacksChunks reports whether the cluster has refused a chunk that a head lists.
+func (l *loader) lacksChunks(r *record.Record) bool {
+	head, _ := record.DecodeHead(r.Payload) // The replicas refuse a malformed head.
+	return slices.ContainsFunc(head, func(m record.Manifest) bool {
+		_, lost := l.lostChunks.Load(m.Version)
+		return lost
+	})
 }
 
 // wait blocks until all records are stored. It returns an error if a record could not be stored.

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -148,8 +149,9 @@ func (r *restoring) applyLocks(ctx context.Context) error {
 	eg.SetLimit(locksAtOnce)
 	read := archive.ReadLocks(r.fs, r.dir, r.m.Locks, func(l *archive.VersionLock) error {
 		eg.Go(func() error {
+			describe := func() string { return fmt.Sprintf("the lock of %v, version %s", l.Name(), l.Version) }
 			// The backup may lack a version that was written while it ran.
-			return r.retry(applying, l.Name().String, func(int) error { return ignoreNotFound(applyLock(applying, s, l)) })
+			return r.failures.tolerate(r.retry(applying, describe, func(int) error { return ignoreNotFound(applyLock(applying, s, l)) }))
 		})
 		return context.Cause(applying)
 	})
@@ -176,7 +178,7 @@ func (r *restoring) setBucketLock(ctx context.Context, name string, l record.Buc
 func applyLock(ctx context.Context, s *client.Session, l *archive.VersionLock) (err error) {
 	id := client.VersionID(l.Version)
 	if l.Mode != 0 {
-		err = s.SetRetention(ctx, l.Name(), id, client.RetentionMode(l.Mode.String()), time.UnixMicro(l.Until))
+		err = s.SetRetention(ctx, l.Name(), id, client.RetentionMode(l.Mode.String()), time.UnixMicro(min(l.Until, record.MaxUntil)))
 	}
 	if err == nil && l.Hold != 0 {
 		err = s.SetLegalHold(ctx, l.Name(), id, l.Hold == record.HoldOn)

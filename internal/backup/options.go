@@ -52,8 +52,11 @@ type Report struct {
 
 	// FileSystems lists the file systems. Files and Size include them, and the other counts do not.
 	FileSystems []FileSystemReport `json:"file_systems,omitempty"`
-	// Warnings describes the file systems that [Save] found damaged or unfinished.
+	// Warnings describes the file systems that [Save] found damaged or unfinished, and restored users
+	// whose secrets cannot be decrypted.
 	Warnings []string `json:"warnings,omitempty"`
+	// Failures describes the items that were left out; see [ErrIncomplete].
+	Failures []string `json:"failures,omitempty"`
 }
 
 func (o Options) defaults() Options {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,7 +24,7 @@ import (
 // Restore verifies the backup first and stores nothing if it is damaged, or if the nodes lack a master
 // key that the backup needs. Calling Restore again
 // resumes an interrupted run. It returns when every object, version and chunk is on a quorum of
-// its groups.
+// its groups. If the cluster refuses single items, Restore loads all others and returns [ErrIncomplete].
 func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	m, err := archive.ReadManifest(o.fs, dir)
@@ -68,7 +69,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 	if err := r.finish(ctx); err != nil {
 		return Report{}, err
 	}
-	return sum, nil
+	return r.failures.report(sum)
 }
 
 // finish ends a restore whose files are all loaded.
@@ -78,7 +79,7 @@ func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Repo
 // would create an unreadable object. The removal lowers the number of objects, so a repeated run
 // must not check that number again.
 func (r *restoring) finish(ctx context.Context) error {
-	if !r.done.Counted {
+	if !r.done.Counted && r.failures.total() == 0 {
 		if err := r.checkCount(ctx); err != nil {
 			return err
 		}
@@ -112,6 +113,8 @@ type restoring struct {
 	dir  string
 	m    *archive.Manifest
 	done *progress
+	// broken holds the names of the file systems that lack an object. They get no superblock.
+	broken sync.Map
 }
 
 // begin loads the progress of an earlier run. If there is none, the cluster must be empty.
@@ -179,10 +182,14 @@ func (r *restoring) loadAll(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
+			failed := r.failures.total()
 			if err := load(ctx, name); err != nil {
-				return err
+				return r.skipFileSystem(name, err)
 			}
 			r.Progress.Objects.Add(int64(objects))
+			if i < len(r.m.Files) && r.failures.total() > failed { // A resumed run must report the failures again.
+				return nil
+			}
 			return r.done.finish(ctx, i)
 		})
 	}

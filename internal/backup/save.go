@@ -35,6 +35,9 @@ const lockName = "LOCK"
 //
 // If an earlier Save to dir was interrupted, Save verifies and keeps its finished files and
 // reads only the missing ranges. It refuses a directory that holds a complete backup.
+//
+// If a file system is too damaged to be read, Save completes the backup without that file system, and
+// returns [ErrIncomplete].
 func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	if err := vfs.MkdirAll(o.fs, dir); err != nil {
@@ -75,7 +78,7 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	}
 	r := report(&m)
 	r.Kept, r.Warnings = b.kept, b.warnings
-	return r, nil
+	return b.failures.report(r)
 }
 
 // saving is one run of [Save].

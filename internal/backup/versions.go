@@ -93,7 +93,7 @@ func (l *loader) completeObject() error {
 	if l.storing.Wait(); l.ctx.Err() != nil {
 		return context.Cause(l.ctx)
 	}
-	return l.retry(l.ctx, v.name.String, func(int) error {
+	err := l.retry(l.ctx, v.name.String, func(int) error {
 		for _, k := range v.keeps {
 			fact := k.Record(v.id, v.name)
 			if err := l.writeRecord(&fact, nil); err != nil {
@@ -110,6 +110,7 @@ func (l *loader) completeObject() error {
 		})
 		return err
 	})
+	return l.failures.tolerate(err)
 }
 
 // deleteIfMissing deletes a version whose record is not in the backup. The version was deleted

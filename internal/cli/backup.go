@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -80,7 +83,8 @@ may write to the cluster during the restore.
 File systems are recreated, and can be mounted when the command has finished.
 
 The whole backup is verified first, and nothing is stored if it is damaged, or if the nodes lack a
-master key that the backup needs. If the command is interrupted, run it again to resume.
+master key that the backup needs. If the command is interrupted, run it again to resume. If the
+cluster refuses single items, the command restores the rest, lists those items and exits with status 1.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 
@@ -127,13 +131,13 @@ func (a *app) runBackup(c *cobra.Command, f *backupFlags, verb string, do func(c
 	finish := a.showBackup(o.Progress)
 	r, err := do(c.Context(), o)
 	finish()
-	if err != nil {
+	if err != nil && !errors.Is(err, backup.ErrIncomplete) {
 		return err
 	}
-	for _, w := range r.Warnings {
-		a.message("%s", w)
+	for _, w := range slices.Concat(r.Warnings, r.Failures) {
+		a.message("%s", printable(w))
 	}
-	return a.print(r, func() error {
+	printErr := a.print(r, func() error {
 		for _, s := range r.FileSystems {
 			if err := a.line("%s file system %s as of %s: %v", verb, s.Name, formatTime(s.Frozen), settings.Size(s.Size)); err != nil {
 				return err
@@ -146,6 +150,7 @@ func (a *app) runBackup(c *cobra.Command, f *backupFlags, verb string, do func(c
 		return a.line("%s %d objects, %d of them removed, with %d versions: %v in %d files%s, in %s",
 			verb, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, formatAge(time.Since(began)))
 	})
+	return cmp.Or(err, printErr)
 }
 
 // showBackup displays the progress of a backup or restore if standard error is a terminal.
