@@ -136,7 +136,7 @@ func (s *Session) pin(ctx context.Context, n foci.Name, sel selection, resolved 
 			found = *resolved
 		} else {
 			inline.Hold()
-			if found, err = s.resolve(ctx, n, &sel, newQuery, inline); err != nil {
+			if found, err = s.resolveWritten(ctx, n, sel, newQuery, inline); err != nil {
 				inline.Release()
 				return err
 			}

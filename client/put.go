@@ -146,7 +146,15 @@ func (s *Session) Void(ctx context.Context, n foci.Name, v foci.Version) (foci.V
 	if !s.isVersioned(n) {
 		m := &mutation{s: s, rec: record.Record{Entry: record.Entry{Op: record.OpVoid}, Name: n}, target: v, verb: "void", trace: traceOf(ctx)}
 		m.begin(ctx, foci.MaxPayload) // The restored content is held in memory.
-		if res, err := m.await(ctx); err == nil || !s.isVersioned(n) {
+		res, err := m.await(ctx)
+		if kind := foci.KindOf(err); kind == foci.NotFound || kind == foci.Gone {
+			if origin, failed := s.originOf(ctx, n, v); failed != nil {
+				return foci.Version{}, annotate("void", n, failed)
+			} else if origin != v {
+				return s.Void(ctx, n, origin)
+			}
+		}
+		if err == nil || !s.isVersioned(n) {
 			return res.Version, err
 		}
 	}

@@ -53,3 +53,35 @@ func TestAppendsOfEarlierReleasesKeepTheirETag(t *testing.T) {
 	d.check(cluster.StoreAt(t.Context(), n, record.OpAppend, v.Next(), "b"))
 	d.want(d.do("GET", "/early-appends/k", "", fmt.Sprintf("If-Match: %x-1", v.Next().Bytes())), 200, "ab")
 }
+
+func TestWrittenSelectsAppendedContent(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("by-written")
+	s, n := d.s.s, foci.Name{Bucket: "by-written", Key: "k"}
+	add := func() client.Info {
+		_, err := s.Append(t.Context(), n, strings.NewReader("a"), 1)
+		d.check(err)
+		info, err := s.Stat(t.Context(), n)
+		d.check(err)
+		return info
+	}
+	wantSelected := func(want client.Info) {
+		t.Helper()
+		r, err := s.Get(t.Context(), n, client.GetOptions{Version: want.Written})
+		d.check(err)
+		if d.check(r.Close()); r.Size != want.Size || r.Written != want.Written {
+			t.Errorf("got %+v, want %+v", r.Info, want)
+		}
+	}
+	first, second := add(), add()
+	wantSelected(first)
+	wantSelected(second)
+	_, err := s.Void(t.Context(), n, second.Written)
+	d.check(err)
+	d.want(d.do("GET", "/by-written/k", "", "Range: bytes=1-"), 416, "")
+
+	last := add()
+	d.versioning(n.Bucket, "Enabled")
+	d.want(d.do("PUT", "/by-written/k", "newer"), 200, "")
+	wantSelected(last)
+}

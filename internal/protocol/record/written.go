@@ -35,5 +35,20 @@ func (v *ReplicaState) Written() foci.Version {
 	case !v.HasAppends() || v.Newest.Nonce&nonceMarkMask != nonceMark:
 		return v.Newest
 	}
-	return foci.Version{Time: v.Newest.Time, Nonce: (v.Newest.Nonce ^ binary.LittleEndian.Uint64(v.Sum[:])) | 1}
+	return foci.Version{Time: v.Newest.Time, Nonce: v.Newest.Nonce&originMask | binary.LittleEndian.Uint64(v.Sum[:])&^originMask | derivedBits}
+}
+
+// A nonce that [ReplicaState.Written] derives keeps the bits in originMask, and has all derivedBits set.
+// The mark differs in those bits, so a derived nonce never equals a marked nonce.
+const (
+	originMask  = 1<<24 - 1
+	derivedBits = 0xf << 32
+)
+
+// MayBeDerived reports whether [ReplicaState.Written] can have derived v from another version.
+func MayBeDerived(v foci.Version) bool { return v.Nonce&derivedBits == derivedBits }
+
+// DerivedFrom reports whether written identifies appended content whose newest transaction is origin.
+func DerivedFrom(written, origin foci.Version) bool {
+	return MayBeDerived(written) && written.Time == origin.Time && origin.Nonce&(nonceMarkMask|originMask) == nonceMark|written.Nonce&originMask
 }
