@@ -6,8 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -63,13 +66,18 @@ func (m Migrator) fit(ctx context.Context, n foci.Name, v *client.ObjectVersion)
 		}
 	}
 	saved := reserved.Name(reserved.FullMetadata, n.Bucket+"/"+foci.ObjectID(n).String()+"/"+v.Cursor.String())
+	meta := shorten(fields, saved)
+	if meta == nil {
+		return nil, foci.Errorf(foci.TooLarge, "the tags and the ACL of version %v of %v do not fit into %d bytes: shorten them, or delete the version", v.Cursor, n, maxMeta)
+	}
 	key := cmp.Or(v.Encryption.Key, m.Session.Client().Bucket(n.Bucket).Encryption.Key)
 	_, err := m.Session.Put(ctx, saved, bytes.NewReader(v.Meta), int64(len(v.Meta)), client.PutOptions{Encryption: client.Encryption{Key: key}})
-	return shorten(fields, saved), err
+	return meta, err
 }
 
 // shorten adds the name of the saved original to the fields, and deletes the largest entries until the
-// encoding fits. User-defined metadata goes first, because tags and checksums affect behavior.
+// encoding fits. User-defined metadata goes first, because the other fields affect behavior. shorten
+// returns nil if the essential fields alone do not fit.
 func shorten(fields map[string]any, saved foci.Name) []byte {
 	user, _ := fields["metadata"].(map[string]any)
 	if user == nil {
@@ -77,7 +85,11 @@ func shorten(fields map[string]any, saved foci.Name) []byte {
 	}
 	delete(fields, "metadata")
 	delete(user, fullMetadataEntry)
-	userNames, otherNames := largestFirst(user), largestFirst(fields)
+	if tags, ok := fields["tags"].(string); ok {
+		fields["tags"] = compactTags(tags)
+	}
+	userNames := largestFirst(user)
+	otherNames := slices.DeleteFunc(largestFirst(fields), func(name string) bool { return isEssential(fields, name) })
 	fields["metadata"], user[fullMetadataEntry] = user, saved.Bucket+"/"+saved.Key
 	for {
 		switch meta := compact(fields); {
@@ -86,11 +98,48 @@ func shorten(fields map[string]any, saved foci.Name) []byte {
 		case len(userNames) > 0:
 			delete(user, userNames[0])
 			userNames = userNames[1:]
+		case len(otherNames) == 0:
+			return nil
 		default:
 			delete(fields, otherNames[0])
 			otherNames = otherNames[1:]
 		}
 	}
+}
+
+// isEssential reports whether a field governs access, or is needed to identify or decrypt the content.
+func isEssential(fields map[string]any, name string) bool {
+	switch name {
+	case "tags", "s3_acl":
+		_, isText := fields[name].(string) // Another program may use these names for other types.
+		return isText
+	case "s3_kms", "sse_c":
+		return true
+	case "parts":
+		return fields["sse_c"] != nil
+	case "version", "written", "written_for", "size", "md5", "etag", "content_encoding":
+		return len(compact(fields[name])) <= 100 // A longer value is not valid.
+	}
+	return false
+}
+
+// compactTags removes the escapes that a query parser does not need.
+func compactTags(text string) string {
+	tags, err := url.ParseQuery(text)
+	if err != nil {
+		return text
+	}
+	escape := strings.NewReplacer("%", "%25", "&", "%26", "+", "%2B", ";", "%3B").Replace
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		for _, value := range tags[name] {
+			pairs = append(pairs, strings.ReplaceAll(escape(name), "=", "%3D")+"="+escape(value))
+		}
+	}
+	if short := strings.Join(pairs, "&"); utf8.ValidString(short) && len(compact(short)) < len(compact(text)) {
+		return short
+	}
+	return text
 }
 
 // largestFirst sorts the names of entries by size. Every process gets the same order.

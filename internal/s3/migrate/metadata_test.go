@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -63,4 +64,27 @@ func TestMetadataWithoutRoomForAVersionHeader(t *testing.T) {
 	info, err := b.s.Stat(t.Context(), name("native"))
 	b.must(err)
 	wantSaved(info.Meta, opaque)
+}
+
+// Policies and lifecycle rules depend on tags, so tags must stay even if they are the largest entry.
+func TestShortenedMetadataKeepsTags(t *testing.T) {
+	t.Parallel()
+	b := newOldBucket(t)
+	values := map[string]string{"plain": strings.Repeat("v", 4500), "escaped": strings.Repeat("é", 1330)}
+	for key, value := range values {
+		head := fmt.Sprintf(`{"version":%q,"s3_acl":"private","tags":"a=%s","cache_control":"`, b.id(2), url.QueryEscape(value+"+&"))
+		b.put(name(key), "a", head+strings.Repeat("x", foci.MaxMetaLen-len(head)-2)+`"}`)
+		b.record(key, 1, "v", "a")
+	}
+	m := Migrator{b.s}
+	b.must(m.Begin(t.Context(), bucket))
+	b.must(m.Prefix(t.Context(), bucket, ""))
+	for key, value := range values {
+		info, err := b.s.Stat(t.Context(), name(key))
+		b.must(err)
+		a := objmeta.Decode(info.Meta)
+		if tags, err := url.ParseQuery(a.Tags); err != nil || tags.Get("a") != value+"+&" || a.ACL != "private" {
+			t.Errorf("%s has the tags %.40q and the ACL %q, error %v", key, a.Tags, a.ACL, err)
+		}
+	}
 }
