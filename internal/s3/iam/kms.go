@@ -29,6 +29,9 @@ func MasterKeyName(id string) string {
 func (op operator) compileKeyID(want string, variables variableMode) (test, error) {
 	literal, err := op.compile(want, variables)
 	name := MasterKeyName(want)
+	if head, tail, _ := strings.Cut(want, "/"); name == want && strings.ContainsAny(head, "*?") && !strings.Contains(head, "${") && tail != "" {
+		name = MasterKeyName("alias/" + tail) // A wildcard stands for a part of the ARN.
+	}
 	switch {
 	case err != nil, (name == want || name == "*") && (op.compares == arnType || strings.HasPrefix(want, "arn:")): // The pattern names no key.
 		return literal, err

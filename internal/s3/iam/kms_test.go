@@ -16,3 +16,17 @@ func FuzzMasterKeyName(f *testing.F) {
 		}
 	})
 }
+
+func TestWildcardDenyCoversEverySpellingOfAKey(t *testing.T) {
+	for _, pattern := range []string{`"*:key/a"`, `"*/a"`, `"arn:aws:kms:*:key/a"`, `"arn:aws:kms:*:*:*/a"`} {
+		p, err := ParsePolicy(bucket, when("StringLike", kmsKeyID, pattern).apply("Deny"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for id, want := range map[string]Decision{"a": Denied, "alias/a": Denied, "arn:aws:kms:r:1:key/a": Denied, "alias/b": NoMatch} {
+			if got := p.Decide(putWith(id)); got != want {
+				t.Errorf("pattern %s, ID %s: decision %d, want %d", pattern, id, got, want)
+			}
+		}
+	}
+}
