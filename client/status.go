@@ -58,6 +58,9 @@ type NodeReport struct {
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 
+	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
+	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
+
 	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.
 	KeyError     string           `json:"key_error,omitempty"`      // KeyError names a master key that the node needs and lacks, or is empty.
 	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.

@@ -93,7 +93,11 @@ This command needs an administrator credential, such as the admin.credential tha
 		Args: directoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.runBackup(c, &f, "restored", f.connected(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
-				return backup.Restore(ctx, cl, args[0], o)
+				r, err := backup.Restore(ctx, cl, args[0], o)
+				if err == nil || errors.Is(err, backup.ErrIncomplete) {
+					r.Warnings = a.lockoutWarnings(ctx, cl)
+				}
+				return r, err
 			}))
 		},
 	}

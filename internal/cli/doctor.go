@@ -29,6 +29,7 @@ has one of these kinds:
   layout              a node uses an outdated layout, or the layout cannot be changed
   disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
   certificate         a node's certificate expires within 14 days
+  cluster key         a key or certificate file is invalid, or an S3 secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
@@ -62,6 +63,7 @@ func (a *app) doctor(ctx context.Context, cl *client.Client) error {
 		return err
 	}
 	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
+	found = append(found, doctor.LockedOut(a.lockedOutUsers(ctx, cl, nodes))...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.withNodeNames(f.Why)

@@ -31,7 +31,7 @@ type listeners struct {
 
 	traces *otlp.Exporter // nil if traces are not exported
 
-	stopMigration func() // stopMigration ends the background migration of old S3 versions, and waits for it.
+	stopTasks func() // stopTasks ends the tasks of startTasks, and waits for them.
 
 	certificate *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
 }
@@ -77,7 +77,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 			return f, err
 		}
 	}
-	if f.stopMigration, err = startMigration(served, log); err != nil {
+	if f.stopTasks, err = startTasks(c, served, log); err != nil {
 		return f, errors.Join(err, f.Close())
 	}
 	at := *c
@@ -100,9 +100,13 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 	return f, err
 }
 
-// startMigration migrates the S3 versions of earlier releases in the background. Every node does so,
-// because a native client can start a migration in a cluster that no longer serves S3.
-func startMigration(n *node.Node, log *slog.Logger) (stop func(), err error) {
+// startTasks migrates the S3 versions of earlier releases and reseals the secrets of S3 users, in the
+// background. Every node does so, because both are also needed while no node serves S3.
+func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
+	keys, err := c.Keys(nil) // The node logs the errors of this file.
+	if err != nil {
+		return nil, err
+	}
 	own, err := peerclient.New(n.Peer())
 	if err != nil {
 		return nil, err
@@ -111,6 +115,9 @@ func startMigration(n *node.Node, log *slog.Logger) (stop func(), err error) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		migrate.Migrator{Session: own.Session(client.SessionOptions{})}.Run(ctx, n.ID(), event.Of(log, event.S3))
+	})
+	running.Go(func() {
+		(&account.Resealer{Keys: keys, Users: account.Users{Session: own.Session(client.SessionOptions{})}}).Run(ctx, event.Of(log, event.S3))
 	})
 	return func() {
 		cancel()
@@ -166,8 +173,8 @@ func (f *listeners) s3Addr() string {
 // Close closes the listeners.
 func (f *listeners) Close() error {
 	var errs []error
-	if f.stopMigration != nil {
-		f.stopMigration()
+	if f.stopTasks != nil {
+		f.stopTasks()
 	}
 	if f.s3 != nil {
 		errs = append(errs, f.s3.Close())

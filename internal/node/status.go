@@ -30,9 +30,8 @@ func (ad *adminService) describe(s *status.Node) {
 	if err := ad.guard.divergence(); err != nil {
 		s.NotVoting = err.Error()
 	}
-	if all, err := ad.cfg.Auth.Keys().SealingKeys(time.Now()); err == nil { // it never fails for derived keys
-		s.SealingKey = all[0].PublicKey().Bytes()
-	}
+	s.SealingKeys = ad.cfg.Auth.Keys().PublicSealingKeys(time.Now())
+	s.SealingKey = s.SealingKeys[0]
 	if err := ad.home.Refusal(); err != nil {
 		s.DirHung = err.Error()
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/xml"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -253,6 +254,9 @@ func (c *call) find(access string) (err error) {
 	c.client, err = c.cfg.Clients.Find(c.r.Context(), access, c.cfg.Now())
 	if foci.KindOf(err) == foci.Denied {
 		return s3err.InvalidAccessKey.Because(err)
+	}
+	if errors.Is(err, account.ErrKeyLost) {
+		return s3err.ServiceUnavailable.With("%s", err.Error())
 	}
 	return err
 }

@@ -137,9 +137,6 @@ func Serve(cfg Config) (*Server, error) {
 	s.tasks.Go(func() {
 		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
-	s.tasks.Go(func() {
-		s.every(resealInterval, "cannot maintain the key that encrypts the secrets of S3 users; will retry", s.resealGatewayKey)
-	})
 	s.tasks.Go(s.tidySettingsOnce)
 	go func() {
 		defer close(s.ended)
@@ -185,16 +182,6 @@ func (s *Server) every(interval time.Duration, errorMessage string, task func() 
 			s.cfg.Log.Warn(errorMessage, "err", err)
 		}
 	}
-}
-
-// resealInterval is how often the server checks whether the gateway key must be resealed.
-const resealInterval = time.Minute
-
-// resealGatewayKey reseals the gateway key, which decrypts users' secrets, after the cluster key is
-// rotated.
-func (s *Server) resealGatewayKey() error {
-	_, err := s.cfg.Clients.LoadGatewayKey(s.running, s.cfg.Now())
-	return err
 }
 
 // The records of a multipart upload are removed after expireAfter. By then its parts are unusable,

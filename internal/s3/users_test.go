@@ -109,7 +109,8 @@ func TestSecretsAreSealed(t *testing.T) {
 	}
 }
 
-// TestUsersOutliveTheClusterKey: once servers have both keys for a while, the old one can go.
+// TestUsersOutliveTheClusterKey checks that the first step of a rotation is enough for the new key, and
+// that the last step locks out the old key.
 func TestUsersOutliveTheClusterKey(t *testing.T) {
 	u, old, next := users(t), account.Open, auth.Key{7}
 	find := func(name string, keys ...auth.Key) error {
@@ -119,7 +120,7 @@ func TestUsersOutliveTheClusterKey(t *testing.T) {
 	}
 	keep := func(keys ...auth.Key) {
 		t.Helper()
-		if _, err := account.NewDirectory(auth.FixedKeys(keys...), u).LoadGatewayKey(t.Context(), time.Now()); err != nil {
+		if err := (&account.Resealer{Keys: auth.FixedKeys(keys...), Users: u}).Reseal(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -129,11 +130,12 @@ func TestUsersOutliveTheClusterKey(t *testing.T) {
 	if err := find("lasting", next); foci.KindOf(err) != foci.NotReady {
 		t.Errorf("the new key alone: %v", err)
 	}
-	keep(next, old)
+	keep(old, next)
 	defer keep(old, next) // the other tests have the old one
 	if err := find("lasting", next); err != nil {
 		t.Errorf("after both were there: %v", err)
 	}
+	keep(next)
 	if err := find("lasting", old); foci.KindOf(err) != foci.NotReady {
 		t.Errorf("the old key alone: %v", err)
 	}

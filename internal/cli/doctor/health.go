@@ -34,6 +34,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.disks(n)
 		e.certificate(n, now)
 		e.denyList(n)
+		e.authFiles(n)
 		e.masterKeys(n)
 		e.files(n)
 	}

@@ -1,6 +1,9 @@
 package peer
 
 import (
+	"cmp"
+	"time"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/membership"
 	"github.com/foci-store/foci/internal/cluster/status"
@@ -16,6 +19,7 @@ func (p *Peer) Status() status.Node {
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
 		s.Certificate, s.DenyError = certs.Ends(), certs.DenyError()
+		s.AuthFileError = cmp.Or(p.cfg.Mesh.Auth.Keys().FileError(time.Now()), certs.FileError())
 	}
 	for _, a := range p.cfg.Addresses {
 		s.Addrs = append(s.Addrs, a.String())

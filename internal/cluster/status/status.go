@@ -36,6 +36,9 @@ type Node struct {
 	DirHung     string           `json:"dir_hung,omitempty"`     // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"` // this node's clock minus the other nodes' clocks; 0 if no skew is known
 
+	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
+	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
+
 	Keys
 }
 

@@ -50,8 +50,8 @@ type Directory struct {
 
 	cache *ttlcache.Map[*Client] // cache maps access keys to clients; nil marks an invalid key.
 
-	mu  sync.Mutex
-	key hpke.PrivateKey // key decrypts users' secrets. It is nil until loaded.
+	mu    sync.Mutex
+	pairs []hpke.PrivateKey // pairs holds the loaded gateway keys, which decrypt users' secrets.
 }
 
 // NewDirectory returns the Directory of a cluster. The keys argument is nil if the cluster has no

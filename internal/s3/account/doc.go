@@ -2,7 +2,7 @@
 //
 // A user has a record in the reserved bucket with its rights and secrets. The secrets are sealed
 // (encrypted) with the public gateway key. The private gateway key is stored in the same bucket,
-// sealed with the cluster key. An administrator can therefore add users without the cluster key,
+// sealed with each cluster key. An administrator can therefore add users without the cluster key,
 // and a stolen disk reveals no secret.
 //
 // A derived pair has no record. Its secret is derived from the cluster key and the access key. The
@@ -12,5 +12,6 @@
 //
 // A user's record overrides derived pairs with the same name, even after the user is removed.
 //
-// The package has no goroutines. Directory.mu is never held with another lock or during I/O.
+// The caller runs [Resealer.Run] on one goroutine.
+// Directory.mu is never held with another lock or during I/O.
 package account

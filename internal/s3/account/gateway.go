@@ -1,24 +1,42 @@
 package account
 
 import (
+	"bytes"
 	"context"
 	"crypto/hpke"
-	"time"
+	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/reserved"
-	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// gatewayKey is the record of the key pair that seals users' secrets. It is created with the first
-// user.
+// gatewayKey is a key pair that seals users' secrets.
 type gatewayKey struct {
 	Public  []byte `json:"public"`
-	Private []byte `json:"private"` // sealed with the cluster key
+	Private []byte `json:"private"` // Private is sealed with the first cluster key.
+	// Copies holds the private key once for each cluster key. Release a5f9a8e0 neither writes nor reads it.
+	Copies []sealedCopy `json:"copies,omitempty"`
 }
+
+// sealedCopy is a private gateway key that one cluster key can open.
+type sealedCopy struct {
+	For     []byte `json:"for"` // For is the public sealing key of that cluster key.
+	Private []byte `json:"private"`
+}
+
+// gatewayKeys is the record of the gateway keys. It is created with the first user.
+type gatewayKeys struct {
+	gatewayKey // The current key seals new secrets.
+	// Former lists the keys that were replaced because no node could open them, oldest first. Their
+	// secrets work again if the old cluster key returns.
+	Former []*gatewayKey `json:"former,omitempty"`
+}
+
+// all returns the keys, oldest first.
+func (r *gatewayKeys) all() []*gatewayKey { return append(slices.Clip(r.Former), &r.gatewayKey) }
 
 var gatewayRecord = foci.Name{Bucket: upload.Reserved, Key: reserved.GatewayKey}
 
@@ -28,117 +46,123 @@ const gatewayPurpose = "foci s3 gateway key"
 
 func purpose(name string) string { return "foci s3 secret " + name }
 
-// gateway returns the public gateway key, with which secrets are sealed. It creates the gateway key
-// pair if none exists.
-func (u Users) gateway(ctx context.Context) ([]byte, error) {
-	var k gatewayKey
-	version, err := u.load(ctx, gatewayRecord, &k)
-	if err != nil || !version.IsZero() {
-		return k.Public, err
+// sealGateway seals a gateway key for the given public sealing keys.
+func sealGateway(pair hpke.PrivateKey, sealing [][]byte) (gatewayKey, error) {
+	private, err := pair.Bytes()
+	if err != nil {
+		return gatewayKey{}, err
 	}
-	sealing, err := u.sealingKey(ctx)
+	k := gatewayKey{Public: pair.PublicKey().Bytes()}
+	for _, public := range sealing {
+		sealed, err := auth.Seal(public, gatewayPurpose, private)
+		if err != nil {
+			return gatewayKey{}, err
+		}
+		k.Copies = append(k.Copies, sealedCopy{public, sealed})
+	}
+	k.Private = k.Copies[0].Private
+	return k, nil
+}
+
+// open returns the private gateway key, or nil if none of the sealing keys opens it.
+func (k *gatewayKey) open(sealing []hpke.PrivateKey) hpke.PrivateKey {
+	for _, c := range append([]sealedCopy{{Private: k.Private}}, k.Copies...) {
+		if text, ok := unseal(sealing, gatewayPurpose, c.Private); ok {
+			if pair, err := auth.SealingKEM().NewPrivateKey(text); err == nil {
+				return pair
+			}
+		}
+	}
+	return nil
+}
+
+// unseal tries each of the keys.
+func unseal(keys []hpke.PrivateKey, purpose string, sealed []byte) (text []byte, ok bool) {
+	for _, key := range keys {
+		if text, err := auth.Unseal(key, purpose, sealed); err == nil {
+			return text, true
+		}
+	}
+	return nil, false
+}
+
+// isSealedFor reports whether k has a copy for a public sealing key.
+func (k *gatewayKey) isSealedFor(public []byte) bool {
+	return slices.ContainsFunc(k.Copies, func(c sealedCopy) bool { return bytes.Equal(c.For, public) })
+}
+
+// mayOpenOn reports whether a node may be able to open k. A node that can open k adds its copies to the
+// record, except in older releases, which do not report their keys either.
+func (k *gatewayKey) mayOpenOn(n *client.NodeReport) bool {
+	return len(n.SealingKeys) == 0 || slices.ContainsFunc(n.SealingKeys, k.isSealedFor)
+}
+
+// gateway returns the public gateway key, with which secrets are sealed. It creates a gateway key if none
+// exists, or if no node can open the current key.
+func (u Users) gateway(ctx context.Context) ([]byte, error) {
+	var r gatewayKeys
+	version, err := u.load(ctx, gatewayRecord, &r)
 	if err != nil {
 		return nil, err
+	}
+	var sealing [][]byte
+	for n := range u.Client().NodeStates(ctx) {
+		if n.Node == nil || len(n.Node.SealingKey) == 0 {
+			continue
+		}
+		if sealing = n.Node.SealingKeys; len(sealing) == 0 {
+			sealing = [][]byte{n.Node.SealingKey}
+		}
+		if version.IsZero() {
+			break
+		}
+		if r.mayOpenOn(n.Node) {
+			return r.Public, nil
+		}
+	}
+	if sealing == nil {
+		return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that encrypts the secrets of S3 users")
+	}
+	if lost := r.gatewayKey; !version.IsZero() {
+		r.Former = append(r.Former, &lost)
 	}
 	pair, err := auth.SealingKEM().GenerateKey()
 	if err == nil {
-		k, err = sealGateway(pair, sealing)
+		r.gatewayKey, err = sealGateway(pair, sealing)
 	}
 	if err == nil {
-		err = u.save(ctx, gatewayRecord, &k, version)
+		err = u.save(ctx, gatewayRecord, &r, version)
 	}
-	if foci.KindOf(err) == foci.PreconditionFailed { // another administrator created the key first
+	if foci.KindOf(err) == foci.PreconditionFailed { // Another process has changed the record first.
 		return u.gateway(ctx)
 	}
-	return k.Public, err
+	return r.Public, err
 }
 
-// sealingKey asks the nodes for the public key that seals data which only the cluster key can open.
-func (u Users) sealingKey(ctx context.Context) ([]byte, error) {
-	for n := range u.Client().NodeStates(ctx) {
-		if n.Node != nil && len(n.Node.SealingKey) > 0 {
-			return n.Node.SealingKey, nil
+// LockedOut returns the users whose newest secret no responding node is known to decrypt, because the
+// nodes lack the cluster key that protects the secret.
+func (u Users) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
+	var r gatewayKeys
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n client.NodeStatus) bool { return n.Node == nil })
+	if version, err := u.load(ctx, gatewayRecord, &r); err != nil || version.IsZero() || len(nodes) == 0 {
+		return nil, err
+	}
+	lost := map[string]bool{} // lost is indexed by Secret.Gateway.
+	for i, k := range r.all() {
+		if !slices.ContainsFunc(nodes, func(n client.NodeStatus) bool { return k.mayOpenOn(n.Node) }) {
+			lost[string(k.Public)], lost[""] = true, lost[""] || i == 0
 		}
 	}
-	return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that encrypts the secrets of S3 users")
-}
-
-func sealGateway(pair hpke.PrivateKey, sealing []byte) (gatewayKey, error) {
-	private, err := pair.Bytes()
-	if err == nil {
-		private, err = auth.Seal(sealing, gatewayPurpose, private)
+	if len(lost) == 0 {
+		return nil, nil
 	}
-	return gatewayKey{pair.PublicKey().Bytes(), private}, err
-}
-
-// find returns the user with the given name, or nil if that user has never existed. A removed user has
-// no secrets.
-func (b *Directory) find(ctx context.Context, name string, now time.Time) (*Client, error) {
-	user, _, err := b.users.read(ctx, name)
-	if err != nil || user == nil {
-		return nil, err
-	}
-	c := &Client{Name: user.Name, stored: true}
-	if len(user.Secrets) == 0 {
-		return c, nil
-	}
-	if c.Rights, err = rights.Parse(user.Rights); err != nil {
-		return nil, err
-	}
-	b.mu.Lock()
-	key := b.key
-	b.mu.Unlock()
-	if key == nil {
-		if key, err = b.LoadGatewayKey(ctx, now); err != nil {
+	for user, err := range u.All(ctx) {
+		if err != nil {
 			return nil, err
 		}
-	}
-	var secrets []string
-	for _, s := range user.Secrets {
-		text, err := auth.Unseal(key, purpose(name), s.Sealed)
-		if err != nil {
-			return nil, foci.Errorf(foci.Corrupt, "the secret of user %s cannot be decrypted: %w", name, err)
+		if lost[string(user.Secrets[0].Gateway)] {
+			names = append(names, user.Name)
 		}
-		secrets = append(secrets, string(text))
 	}
-	c.Secrets = sigv4.NewSecrets(secrets...)
-	return c, nil
-}
-
-// LoadGatewayKey returns the private gateway key, which decrypts users' secrets, or nil if no user
-// was ever added. If the key is sealed with an older cluster key, LoadGatewayKey reseals it with
-// the newest one. Servers call LoadGatewayKey periodically for that reason.
-func (b *Directory) LoadGatewayKey(ctx context.Context, now time.Time) (hpke.PrivateKey, error) {
-	var k gatewayKey
-	version, err := b.users.load(ctx, gatewayRecord, &k)
-	if err != nil || version.IsZero() {
-		return nil, err
-	}
-	all, err := b.keys.SealingKeys(now)
-	if err != nil {
-		return nil, err
-	}
-	for i, sealing := range all {
-		text, err := auth.Unseal(sealing, gatewayPurpose, k.Private)
-		if err != nil {
-			continue // Try the next cluster key.
-		}
-		pair, err := auth.SealingKEM().NewPrivateKey(text)
-		if err == nil && i > 0 {
-			if k, err = sealGateway(pair, all[0].PublicKey().Bytes()); err == nil {
-				err = b.users.save(ctx, gatewayRecord, &k, version)
-			}
-		}
-		if err != nil && foci.KindOf(err) != foci.PreconditionFailed { // another server resealed the key first
-			return nil, err
-		}
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.key = pair
-		return pair, nil
-	}
-	return nil, &foci.Error{
-		Kind: foci.NotReady, Msg: "the secrets of S3 users are encrypted with a different cluster key",
-		Fix: "put the old cluster key on the second line of cluster.key and keep it there for a few minutes",
-	}
+	return names, nil
 }

@@ -40,6 +40,8 @@ type User struct {
 type Secret struct {
 	Sealed []byte    `json:"sealed"`
 	Made   time.Time `json:"made"`
+	// Gateway is the public gateway key that sealed the secret. Older releases leave it empty.
+	Gateway []byte `json:"gateway,omitempty"`
 }
 
 const (
@@ -111,7 +113,7 @@ func (u Users) renew(ctx context.Context, user *User, secret string, version foc
 	if err != nil {
 		return err
 	}
-	user.Secrets = append([]Secret{{sealed, time.Now().UTC()}}, user.Secrets...)
+	user.Secrets = append([]Secret{{sealed, time.Now().UTC(), key}}, user.Secrets...)
 	user.Secrets = user.Secrets[:min(len(user.Secrets), maxSecrets)]
 	return u.write(ctx, user, version)
 }

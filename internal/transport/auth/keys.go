@@ -66,7 +66,7 @@ func (k *Keys) All(now time.Time) []Key {
 	}
 	k.checkedAt = now
 	stamp := k.stamp()
-	if stamp == k.loadedStamp {
+	if stamp == k.loadedStamp && k.last == "" {
 		return k.list
 	}
 	list, err := k.read()
@@ -82,4 +82,15 @@ func (k *Keys) All(now time.Time) []Key {
 	k.list = list
 	k.log.Info("cluster keys reloaded", "keys", len(list))
 	return k.list
+}
+
+// FileError says why the key file cannot be loaded, or returns "" if the file is valid or k has no file.
+func (k *Keys) FileError(now time.Time) string {
+	if k == nil {
+		return ""
+	}
+	k.All(now)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.last
 }

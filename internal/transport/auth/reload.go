@@ -31,6 +31,7 @@ type Certificates struct {
 	changes atomic.Uint64
 
 	denied    atomic.Pointer[denyList] // the active deny list; nil if nothing is denied
+	fileError atomic.Value             // the string that FileError returns
 	denyError atomic.Value             // the string that DenyError returns
 
 	nodeDigest atomic.Uint64 // the latest authority digest received from a node; 0 if none
@@ -100,7 +101,7 @@ func (c *Certificates) current() *certSet {
 func (c *Certificates) reload(now time.Time) {
 	old := c.cur.Load()
 	stamp := c.source.stamp(now)
-	if stamp == c.loadedStamp && !c.source.needsReissue(old.own.Leaf, now) {
+	if stamp == c.loadedStamp && c.last == "" && !c.source.needsReissue(old.own.Leaf, now) {
 		return
 	}
 	l, err := c.load()
@@ -110,12 +111,19 @@ func (c *Certificates) reload(now time.Time) {
 	if c.isNew(err) {
 		c.log.Error("new certificates cannot be used; the old ones stay in use", "err", err)
 	}
+	c.fileError.Store(c.last)
 	if err != nil {
 		return // retry later: a fix such as chown may leave the stamp unchanged
 	}
 	c.loadedStamp = stamp
 	c.adopt(l)
 	c.log.Info("certificates reloaded", "name", l.name, "ends", l.own.Leaf.NotAfter)
+}
+
+// FileError says why the last reload of the certificates failed, or returns "".
+func (c *Certificates) FileError() string {
+	why, _ := c.fileError.Load().(string)
+	return why
 }
 
 // lastError remembers a file's last reload error, so that it is logged once.

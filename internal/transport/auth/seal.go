@@ -32,6 +32,15 @@ func (k *Keys) SealingKeys(now time.Time) ([]hpke.PrivateKey, error) {
 	return out, nil
 }
 
+// PublicSealingKeys returns the public keys of [Keys.SealingKeys].
+func (k *Keys) PublicSealingKeys(now time.Time) (public [][]byte) {
+	all, _ := k.SealingKeys(now) // Deriving a key from a value of this length never fails.
+	for _, pair := range all {
+		public = append(public, pair.PublicKey().Bytes())
+	}
+	return public
+}
+
 // Seal encrypts text for the owner of a public key. [Unseal] must be given the
 // same purpose.
 func Seal(public []byte, purpose string, text []byte) ([]byte, error) {

@@ -1,0 +1,24 @@
+package doctor
+
+import "github.com/foci-store/foci/client"
+
+// ClusterKey is the kind of finding for a cluster key that is invalid or missing.
+const ClusterKey Kind = "cluster key"
+
+func (e *examination) authFiles(n *client.NodeStatus) {
+	if why := n.Node.AuthFileError; why != "" {
+		e.add(ClusterKey, n.Name, "the node will not start again, because it cannot load a key or certificate file: "+why,
+			"correct the file before the node restarts; until then the node keeps the keys that it has loaded")
+	}
+}
+
+// LockedOut returns the findings for S3 users whose secrets the nodes cannot decrypt.
+func LockedOut(users []string) (found []Finding) {
+	for _, name := range users {
+		found = append(found, Finding{
+			ClusterKey, "user " + name, "the S3 secret is encrypted with a cluster key that the nodes do not have",
+			"add the old key as the second line of cluster.key; if that key is lost, issue a new secret with foci user key " + name + " --only",
+		})
+	}
+	return found
+}

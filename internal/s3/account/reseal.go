@@ -1,0 +1,108 @@
+package account
+
+import (
+	"bytes"
+	"context"
+	"crypto/hpke"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+const (
+	// keyCheckInterval is how often a Resealer looks for changed cluster keys, and retries after an error.
+	keyCheckInterval = time.Second
+	// resealInterval is how often a Resealer reads the record although its keys are unchanged. A restore
+	// or an older release may have written the record.
+	resealInterval = 15 * time.Second
+	resealTimeout  = 10 * time.Second
+)
+
+// Resealer keeps the gateway keys sealed with exactly the cluster keys of its node. Every node runs one,
+// so a rotation does not depend on a running S3 gateway.
+//
+// The new cluster key gets its copy in the first step of a rotation, and the old key loses its copy in the
+// last step. Nodes in neighboring steps overwrite each other's records, but always have a key in common.
+type Resealer struct {
+	Keys  *auth.Keys // Keys is nil if the cluster has no key.
+	Users Users
+
+	// seen holds the sealing keys of all cluster keys that this process has had. The process can therefore
+	// finish a rotation after the old key has left the file.
+	seen []hpke.PrivateKey
+	// opened holds the gateway keys by their public keys, so that the process can repair a record that a
+	// node with a wrong cluster key has written.
+	opened map[string]hpke.PrivateKey
+}
+
+// Run calls [Resealer.Reseal] at the start, after each change of the cluster keys and periodically,
+// until ctx ends.
+func (r *Resealer) Run(ctx context.Context, log *slog.Logger) {
+	var sealed [][]byte
+	var last time.Time
+	for {
+		keys, _ := r.currentKeys() // Reseal reports the error.
+		if !slices.EqualFunc(keys, sealed, bytes.Equal) || time.Since(last) >= resealInterval {
+			if err := r.Reseal(ctx); err == nil {
+				sealed, last = keys, time.Now()
+			} else {
+				log.Debug("cannot maintain the key that encrypts the secrets of S3 users yet", "err", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(keyCheckInterval):
+		}
+	}
+}
+
+// Reseal seals every gateway key that this process can open with the current cluster keys. It writes
+// nothing if the record is up to date.
+func (r *Resealer) Reseal(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, resealTimeout)
+	defer cancel()
+	current, err := r.currentKeys()
+	if err != nil {
+		return err
+	}
+	var record gatewayKeys
+	version, err := r.Users.load(ctx, gatewayRecord, &record)
+	if err != nil || version.IsZero() {
+		return err
+	}
+	changed, opened := false, map[string]hpke.PrivateKey{}
+	for _, k := range record.all() {
+		pair := r.opened[string(k.Public)]
+		if pair == nil {
+			pair = k.open(r.seen)
+		}
+		opened[string(k.Public)] = pair
+		if pair == nil || slices.EqualFunc(k.Copies, current, func(c sealedCopy, key []byte) bool { return bytes.Equal(c.For, key) }) {
+			continue
+		}
+		if *k, err = sealGateway(pair, current); err != nil {
+			return err
+		}
+		changed = true
+	}
+	if r.opened = opened; !changed {
+		return nil
+	}
+	return r.Users.save(ctx, gatewayRecord, &record, version)
+}
+
+// currentKeys returns the public sealing keys of the node, and remembers their private keys.
+func (r *Resealer) currentKeys() (public [][]byte, err error) {
+	all, err := r.Keys.SealingKeys(time.Now())
+	for _, key := range all {
+		text := key.PublicKey().Bytes()
+		if !slices.ContainsFunc(r.seen, func(k hpke.PrivateKey) bool { return bytes.Equal(k.PublicKey().Bytes(), text) }) {
+			r.seen = append(r.seen, key)
+		}
+		public = append(public, text)
+	}
+	return public, err
+}
