@@ -6,10 +6,10 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Sixteen bits in the nonce of an append or a void hold a fixed mark; see [ReplicaState.Written].
+// Twenty-four bits in the nonce of an append or a void hold a fixed mark; see [ReplicaState.Written].
 const (
-	nonceMarkMask = 0xffff << 32
-	nonceMark     = 0xa99e << 32
+	nonceMarkMask = 0xffffff << 24
+	nonceMark     = 0xa99e4d << 24
 )
 
 // Nonce turns a random number into the nonce for an unconditional write of this operation.
