@@ -154,6 +154,9 @@ func (f *cpFlags) options(args []string) (o transfer.Options, err error) {
 }
 
 func (a *app) cp(c *cobra.Command, f *cpFlags, args []string) error {
+	if len(args) == 2 && transfer.IsStandardOutput(args[1]) {
+		args[1] = "-" // A summary would become part of the content.
+	}
 	o, err := f.options(args)
 	if err != nil {
 		return err

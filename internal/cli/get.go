@@ -54,7 +54,7 @@ not reach back that far.
 				o.Offset, o.Length = span.offset, span.length
 			}
 			return r.session(c.Context(), a, func(s *client.Session) error {
-				if out == "" || out == "-" {
+				if out == "" || out == "-" || transfer.IsStandardOutput(out) {
 					_, err := a.copyObject(c.Context(), s, name, o, a.stdout)
 					return err
 				}

@@ -100,3 +100,17 @@ func TestDownloadDoesNotFollowLinksInTarget(t *testing.T) {
 		}
 	}
 }
+
+// A summary on standard output would become part of the downloaded content.
+func TestDownloadToStandardOutputPrintsOnlyContent(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no /dev/fd")
+	}
+	startNodes(t, 1, nil)
+	linkFixture(t, map[string]string{"stdout": "/dev/fd/1"})
+	for _, args := range [][]string{{"cp", "foci://site/dir/file", "stdout"}, {"get", "site/dir/file", "-o", "stdout", "--json"}} {
+		if got, _ := mustRun(t, args...); got != "new" {
+			t.Errorf("%q prints %q, want only the content", args, got)
+		}
+	}
+}

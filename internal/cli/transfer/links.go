@@ -59,13 +59,17 @@ func descriptorOf(name string) int {
 	return number
 }
 
+// IsStandardOutput reports whether name leads to the standard output of this process, as /dev/stdout does.
+func IsStandardOutput(name string) bool {
+	name, err := followLinks(name)
+	return err == nil && descriptorOf(name) == 1
+}
+
 // openInPlace opens a pipe, a device or an open descriptor. Writes to a descriptor keep the content that
 // its file already has.
 func openInPlace(name string) (f *os.File, commit func(error) error, err error) {
 	flags := os.O_WRONLY
 	switch descriptor := descriptorOf(name); {
-	case descriptor == 1:
-		return os.Stdout, func(err error) error { return err }, nil
 	case descriptor == 2:
 		return os.Stderr, func(err error) error { return err }, nil
 	case descriptor >= 0:
