@@ -20,6 +20,8 @@ type FS interface {
 	// WriteSecret is like WriteFile, but only the owner can read the file. If name
 	// is a symbolic link, the link's target is replaced.
 	WriteSecret(name string, data []byte) error
+	// CheckReplaceable fails if WriteSecret could not create its temporary file, as in a read-only folder.
+	CheckReplaceable(name string) error
 }
 
 // OS returns the operating system's file system.
@@ -37,12 +39,28 @@ func (system) WriteFile(name string, data []byte) error {
 }
 
 func (system) WriteSecret(name string, data []byte) error {
-	if real, err := filepath.EvalSymlinks(name); err == nil {
-		name = real
+	name = resolved(name)
+	return replace(name, data, func() (*os.File, error) { return privateTempFor(name) })
+}
+
+func (system) CheckReplaceable(name string) error {
+	f, err := privateTempFor(resolved(name))
+	if err != nil {
+		return err
 	}
-	return replace(name, data, func() (*os.File, error) {
-		return CreatePrivateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
-	})
+	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
+
+// resolved follows the symbolic links in the name of a file, if the file exists.
+func resolved(name string) string {
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		return target
+	}
+	return name
+}
+
+func privateTempFor(name string) (*os.File, error) {
+	return CreatePrivateTemp(filepath.Dir(name), filepath.Base(name)+".*.tmp")
 }
 
 // replace writes a temporary file and renames it to name.

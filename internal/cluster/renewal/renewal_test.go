@@ -3,10 +3,14 @@ package renewal
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -56,5 +60,29 @@ func TestSettleRenewsDueCertificate(t *testing.T) {
 	r.Observe([]byte("another."))
 	if r.Settle(links); attempts != 1 {
 		t.Errorf("%d attempts for a due certificate, want 1", attempts)
+	}
+}
+
+// A credential in a read-only folder stays due. Each command would wait for the nodes' rate limit, only to
+// discard the new certificate.
+func TestSettleSkipsCredentialThatCannotBeStored(t *testing.T) {
+	// Root ignores permissions, but this name leaves no room for the suffix of a temporary file.
+	path := filepath.Join(t.TempDir(), strings.Repeat("n", 255))
+	if err := os.Rename(authtest.File(t, authtest.Authority(t, auth.Key{1}), "web", "*=rw"), path); err != nil {
+		t.Fatal(err)
+	}
+	credential, err := auth.LoadCredential(files.OS(), path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	r := New(credential.Certificates(), slog.New(slog.NewTextHandler(&log, nil)))
+	r.Observe([]byte("another."))
+	r.Settle(func() []*mesh.Link {
+		t.Error("the process requests a certificate that it cannot store")
+		return nil
+	})
+	if !strings.Contains(log.String(), "cannot be replaced") {
+		t.Errorf("the log has no warning: %q", &log)
 	}
 }

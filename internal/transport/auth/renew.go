@@ -44,6 +44,14 @@ func (c *Certificates) Due() bool {
 	return renewalDue(l.own.Leaf, c.now()) || from.updatesAuthorities() && heard != 0 && heard != l.digest()
 }
 
+// CheckStorable fails if the certificate comes from a client's credential file that cannot be replaced.
+func (c *Certificates) CheckStorable() error {
+	if s, ok := c.source.(*bundleSource); ok {
+		return s.fs.CheckReplaceable(s.path)
+	}
+	return nil
+}
+
 // Renewal is a request for a certificate.
 type Renewal struct {
 	Request wire.Renew
