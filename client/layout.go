@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -68,6 +69,7 @@ type MoveReport struct {
 	Began   time.Time      `json:"began,omitzero"`    // Began is when the transfer started or resumed after a restart, or zero.
 	Objects int64          `json:"objects"`           // Objects is the number of objects transferred since Began.
 	Why     string         `json:"why,omitempty"`     // Why says what the transfer is waiting for.
+	Stuck   bool           `json:"stuck,omitempty"`   // Stuck means that the transfer cannot finish with the backends that respond.
 }
 
 // Layout fetches the cluster layout from any reachable node, and adds the progress of the running
@@ -146,7 +148,7 @@ func (c *Client) addProgress(ctx context.Context, s *LayoutStatus, l *layout.Sna
 		r := MoveReport{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero()}
 		p := reports[l.Backend(m.To).Node]
 		if p.Is == nil {
-			r.Why = "the backend's node does not respond: " + p.Error
+			r.Stuck, r.Why = true, "the backend's node does not respond: "+p.Error
 		} else if j := slices.IndexFunc(p.Is.Moves, func(r MoveReport) bool { return r.Backend == m.To }); j >= 0 {
 			r = p.Is.Moves[j]
 		}
@@ -173,6 +175,11 @@ type LayoutChange struct {
 	// no other group to copy from. It may also finish even if most groups have lost their data; this
 	// applies to a refill that is already running, too.
 	AcceptLoss bool
+
+	// LostNodes removes nodes that will never return, and accepts the loss of writes that only those nodes
+	// held. The other backends of their groups take over immediately, even if most groups are affected or
+	// transfers are running. The change fails if one of the nodes responds. LostNodes can be combined only with Why.
+	LostNodes []foci.NodeID
 
 	// IfEpoch, if not zero, makes the change fail with PreconditionFailed unless the layout still has
 	// this epoch. Use it to apply exactly the change that PlanLayout has shown. IfEpoch cannot be combined
@@ -242,13 +249,27 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	} else {
 		err = ask(n)
 	}
-	if ch.IfEpoch != 0 && isEmptyChange(err) {
-		err = foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
-	}
 	if err != nil {
-		return nil, err
+		return nil, c.explainChangeError(ch, err)
 	}
 	return c.estimate(ctx, done), nil
+}
+
+// explainChangeError adds the likely cause to the error of a layout change.
+func (c *Client) explainChangeError(ch *LayoutChange, err error) error {
+	l, kind := c.layout.Load(), foci.KindOf(err)
+	switch b := l.Backend(ch.Refill); {
+	case ch.IfEpoch != 0 && isEmptyChange(err):
+		return foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
+	case len(ch.LostNodes) > 0 && isEmptyChange(err):
+		return foci.Errorf(foci.Invalid, "a node runs an older release that cannot remove lost nodes; upgrade the remaining nodes first")
+	case b != nil && (kind == foci.NoRoute || kind == foci.Unreachable) && !c.peer.Paths().IsUp(b.Node):
+		return &foci.Error{
+			Kind: kind, Where: "backend " + b.ID.Short(), Msg: "a refill runs on the backend's node, and node " + nameIn(l, b.Node) + " does not respond",
+			Fix: "start the node; if its machine is lost, replace the node: see foci help node remove",
+		}
+	}
+	return err
 }
 
 // isEmptyChange reports whether a node refused a change as empty, in the wording of any release. An
@@ -276,7 +297,10 @@ func (c *Client) requiredNode(ch *LayoutChange) (n foci.NodeID) {
 // request converts ch to a request. It generates the IDs of new backends on the client, so that a
 // duplicate request adds nothing twice.
 func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
-	q := &status.ChangeRequest{Cancel: ch.Cancel, GiveUp: ch.GiveUp, Refill: ch.Refill, AcceptLoss: ch.AcceptLoss, Why: cmp.Or(ch.Why, "a client in Go")}
+	if len(ch.LostNodes) > 0 && !reflect.DeepEqual(*ch, LayoutChange{LostNodes: ch.LostNodes, Why: ch.Why}) {
+		return nil, foci.Errorf(foci.Invalid, "LostNodes cannot be combined with other changes")
+	}
+	q := &status.ChangeRequest{LostNodes: ch.LostNodes, Cancel: ch.Cancel, GiveUp: ch.GiveUp, Refill: ch.Refill, AcceptLoss: ch.AcceptLoss, Why: cmp.Or(ch.Why, "a client in Go")}
 	q.Remove, q.RemoveNodes, q.Weights, q.Redraw = ch.Remove, ch.RemoveNodes, ch.Weights, ch.Redraw
 	for _, n := range ch.AddNodes {
 		added := layout.Node{ID: n.ID, Name: n.Name}

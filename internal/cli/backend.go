@@ -227,6 +227,9 @@ Start the takeover first, with foci backend remove or foci node remove. Do not u
 backend that is only cut off by a network partition: clients on that side could keep writing to the
 backend, and those writes would be lost.
 
+The command is refused if too few of the other groups respond. If their nodes are lost too, use
+foci node remove --accept-loss.
+
   # Start the takeover
   foci backend remove 3f1c --yes
   # Preview the effect
@@ -246,10 +249,13 @@ func backendRefill(a *app) *cobra.Command {
 	accept := false
 	c := a.changeBackend(&cobra.Command{
 		Use:   "refill ID",
-		Short: "Rebuild a backend from the other groups after its disk was replaced",
+		Short: "Rebuild a backend from the other groups after its disk was replaced or damaged",
 		Long: `Rebuild a backend whose directory was lost, by copying its objects from the other groups. Mount the
 new, empty disk at the old path, start the node, and run this command. If you still have the old
 disk, mount that disk instead.
+
+If damaged files keep the backend from serving, the node first moves the directory's content into a
+subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished.
 
 If a bucket is stored only in this group, its objects on this backend are lost. Pass --accept-loss
 to restart the backend without them.

@@ -156,6 +156,7 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 	}
 	p := a.progress(int64(total))
 	defer p.done()
+	warned := false
 	for {
 		l, err := s.layout(ctx, cl)
 		switch {
@@ -169,6 +170,11 @@ func (a *app) awaitMoves(ctx context.Context, cl *client.Client, s *changeFlags,
 				return nil
 			}
 			p.show(left)
+			if i := slices.IndexFunc(left, func(m client.MoveReport) bool { return m.Stuck }); i >= 0 && !warned {
+				warned = true
+				a.warnAboutMove(left[i].Node, &left[i])
+				a.message("the move resumes when enough backends respond; if they are lost, interrupt this command and run foci doctor")
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -189,7 +195,9 @@ func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *topology.R
 	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
 		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })
 	})
-	stays := slices.ContainsFunc(l.Nodes, func(n client.LayoutNode) bool { return slices.Contains(q.RemoveNodes, n.ID) }) ||
+	stays := slices.ContainsFunc(l.Nodes, func(n client.LayoutNode) bool {
+		return slices.Contains(q.RemoveNodes, n.ID) || slices.Contains(q.LostNodes, n.ID)
+	}) ||
 		slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return slices.Contains(q.Remove, b.ID) })
 	if len(left) == 0 && !stays {
 		return nil

@@ -61,7 +61,7 @@ The command refuses a node that lacks a key in use.
 }
 
 func nodeDrain(a *app) *cobra.Command {
-	return a.changeNode(&cobra.Command{
+	return a.layoutChangeCommand(&cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all objects off a node, but keep it in the layout",
 		Long: `Move all of a node's objects to other nodes and remove its backends. The node stays in the layout.
@@ -73,29 +73,36 @@ necessary.
   # Drain the node without a prompt, and wait until it is empty
   foci node drain d --yes --wait`,
 		Args: usageArgs(cobra.ExactArgs(1)),
-	}, topology.DrainNode)
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		return topology.DrainNode(l, args[0])
+	})
 }
 
 func nodeRemove(a *app) *cobra.Command {
-	return a.changeNode(&cobra.Command{
-		Use:   "remove NODE",
+	lost := false
+	c := a.layoutChangeCommand(&cobra.Command{
+		Use:   "remove NODE...",
 		Short: "Move all objects off a node, then remove it from the layout",
 		Long: `Move all of a node's objects to other nodes, then remove the node from the layout. If the node is
 permanently down, the objects are copied from the other groups. Each of the node's groups must have
 a backend on another node; add one with foci backend add if necessary. You can stop the node once
 foci layout show stops listing it.
 
+If nodes of most groups are permanently lost, too few replicas remain to prove that a copy is
+complete. Add their replacements without --wait, then name all lost nodes and pass --accept-loss.
+The cluster continues with the data of the remaining nodes, which may lack the latest writes. Never
+start the removed nodes again.
+
   # Preview what would move
   foci node remove d --dry-run
   # Remove the node without a prompt, and wait until it is gone
-  foci node remove d --yes --wait`,
-		Args: usageArgs(cobra.ExactArgs(1)),
-	}, topology.RemoveNode)
-}
-
-// changeNode turns c into a layout change command for the node named by its first argument.
-func (a *app) changeNode(c *cobra.Command, buildRequest func(l *client.LayoutStatus, node string) (*topology.Request, error)) *cobra.Command {
-	return a.layoutChangeCommand(c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
-		return buildRequest(l, args[0])
+  foci node remove d --yes --wait
+  # Continue without two nodes whose machines were destroyed
+  foci node remove b c --accept-loss --wait`,
+		Args: usageArgs(cobra.MinimumNArgs(1)),
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		return topology.RemoveNodes(l, args, lost)
 	})
+	c.Flags().BoolVar(&lost, "accept-loss", false, "declare the nodes permanently lost, with the writes that only they have")
+	return c
 }

@@ -306,10 +306,12 @@ func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 // describeDir describes the content of a directory that has no backend identity file. hasOtherFiles
 // reports whether the directory holds any other files. The lost+found of a new file system does not
 // count. Neither does the probe file, which a running node may create after the directory was emptied
-// or unmounted.
+// or unmounted, nor do the files that [store.SetAside] has kept.
 func (bs *backendSet) describeDir(dir string) (what string, hasOtherFiles bool) {
 	names, err := bs.cfg.FS.List(dir)
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "lost+found" || name == diskwatch.ProbeFile })
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return name == "lost+found" || name == diskwatch.ProbeFile || store.IsSetAside(name)
+	})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return "does not exist now", false
@@ -356,12 +358,15 @@ func (bs *backendSet) resolveStoredPath(stored string) string {
 	return stored
 }
 
-// reinitialize reopens an unserved backend in its emptied directory. The backend stays out of quorum
+// reinitialize reopens a backend in its emptied or damaged directory. The backend stays out of quorum
 // until the layout records the new directory's disk generation and the backend has been refilled.
 // reinitialize creates nothing if the layout would reject the new directory.
 func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, err error) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
+	if err := bs.setAsideIfDamaged(id, accept); err != nil {
+		return false, err
+	}
 	l := bs.layout.Load()
 	r, lb := bs.refusal(id), l.Backend(id)
 	if lb == nil || !r.emptied || bs.find(id).Backend != nil {

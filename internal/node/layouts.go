@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -159,6 +160,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	if err := ls.checkGiveUp(ctx, q.GiveUp); err != nil {
 		return nil, err
 	}
+	if err := cmp.Or(ls.checkTakeoverCanFinish(ctx, q.GiveUp), ls.checkLostNodes(ctx, q.LostNodes)); err != nil {
+		return nil, err
+	}
 	begun := false
 	if commit && !q.Refill.IsZero() {
 		var err error
@@ -173,13 +177,14 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	if err != nil {
 		return nil, err
 	}
-	return describeChange(next), nil
+	return describeChange(next, q.Refill), nil
 }
 
-// describeChange describes the range transfers that the new layout starts.
-func describeChange(next *layout.Layout) *status.Change {
+// describeChange describes the range transfers that the new layout starts. It includes the running moves to
+// the given backends, so that a command that accepts the loss for such a move can wait for it.
+func describeChange(next *layout.Layout, also ...foci.BackendID) *status.Change {
 	begun := layout.Layout{Moves: slices.Clone(next.Moves)}
-	begun.Moves = slices.DeleteFunc(begun.Moves, func(m layout.Move) bool { return m.Began != next.Epoch })
+	begun.Moves = slices.DeleteFunc(begun.Moves, func(m layout.Move) bool { return m.Began != next.Epoch && !slices.Contains(also, m.To) })
 	return &status.Change{Epoch: next.Epoch, Transfers: begun.Transfers()}
 }
 
@@ -202,6 +207,8 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		return l.CancelMove(q.Cancel)
 	case !q.GiveUp.IsZero():
 		return l.GiveUp(q.GiveUp)
+	case len(q.LostNodes) > 0:
+		return l.RemoveLostNodes(q.LostNodes)
 	}
 	if q.Refill.IsZero() {
 		if err := ls.checkAddedNodes(l, q.AddNodes); err != nil {
@@ -215,12 +222,14 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 	}
 	b := ls.backends.find(q.Refill)
 	switch r := ls.backends.refusal(q.Refill); {
-	case b.Backend == nil && r.emptied:
+	case b.Backend == nil && r.emptied, b.hasDamagedLog(), r.isDamaged():
 		return claimNewGeneration(l, q.Refill, q.AcceptLoss)
 	case b.Backend == nil && r.why != nil:
 		return nil, r.why
 	case b.Backend == nil:
 		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve the backend", Fix: "check the node's log for the reason"}
+	case b.disk.Refusal() != nil:
+		return nil, b.disk.Refusal()
 	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (ls.backends.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
 		return l.AcceptLoss(q.Refill)
 	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -79,11 +80,29 @@ func DrainNode(l *client.LayoutStatus, node string) (*Request, error) {
 
 // RemoveNode returns the request that removes a node with all its backends.
 func RemoveNode(l *client.LayoutStatus, node string) (*Request, error) {
-	n, err := FindNode(l, node)
-	if err != nil {
-		return nil, err
+	return RemoveNodes(l, []string{node}, false)
+}
+
+// RemoveNodes returns the request that removes several nodes in one change. If lost is true, the change does
+// not wait for the data of those nodes.
+func RemoveNodes(l *client.LayoutStatus, nodes []string, lost bool) (*Request, error) {
+	var ids []foci.NodeID
+	var names []string
+	for _, node := range nodes {
+		n, err := FindNode(l, node)
+		if err != nil {
+			return nil, err
+		}
+		ids, names = append(ids, n.ID), append(names, n.Name)
 	}
-	return &Request{client.LayoutChange{RemoveNodes: []foci.NodeID{n.ID}}, "this removes node " + n.Name + " with all its backends"}, nil
+	warning := "this removes node " + names[0] + " with all its backends"
+	if len(names) > 1 {
+		warning = "this removes nodes " + strings.Join(names, ", ") + " with all their backends"
+	}
+	if lost {
+		return &Request{client.LayoutChange{LostNodes: ids}, warning + ", and accepts the loss of writes that no other node has"}, nil
+	}
+	return &Request{client.LayoutChange{RemoveNodes: ids}, warning}, nil
 }
 
 // AddBackend returns the request that adds a backend to a node of the layout.

@@ -164,8 +164,8 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 // each fragment has one fixed set of sources to copy from. The sources are the old owner in
 // the move's group, unless its copy is lost, and the current owners in the other groups.
 //
-// If an administrator has accepted data loss for the move (Move.Accepted), a backend that is
-// itself refilling with accepted loss is not a source.
+// If an administrator has accepted data loss for the move (Move.Accepted), a backend is not a source
+// for the ranges that it is itself refilling with accepted loss.
 func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 	held := make([]ring.Held, len(m.TokenRanges))
 	for i, a := range m.TokenRanges {
@@ -175,11 +175,50 @@ func (s *Snapshot) Fragments(m *Move) []ring.Fragment {
 		}
 	}
 	fragments := s.Ring.Fragments(m.Group, held)
-	for i := range fragments {
-		fragments[i].Owners = slices.DeleteFunc(fragments[i].Owners, func(o ring.Member) bool {
-			other := s.MoveTo(o.Backend)
-			return m.Accepted && other != nil && other.Accepted && !other.Birth.IsZero() && !s.InSync(o.Backend, fragments[i].TokenRanges)
-		})
+	for i := range s.Moves {
+		if other := &s.Moves[i]; m.Accepted && other.Accepted && other.Switched != 0 {
+			fragments = withoutSource(fragments, other.To, other.lostRanges())
+		}
 	}
 	return fragments
+}
+
+// lostRanges returns, in ascending order, the ranges that a move refills after a loss.
+func (m *Move) lostRanges() []ring.TokenRange {
+	return ringRanges(slices.DeleteFunc(slices.Clone(m.TokenRanges), func(a TokenRange) bool { return m.Birth.IsZero() && a.Owner != m.To }))
+}
+
+// withoutSource removes a backend from the owners of the given ranges. It splits a fragment that extends
+// beyond those ranges, because the backend may hold the only copy of a write in the rest of the fragment.
+func withoutSource(fragments []ring.Fragment, id foci.BackendID, ranges []ring.TokenRange) (out []ring.Fragment) {
+	outside := ring.Outside(ranges)
+	for _, f := range fragments {
+		others := slices.DeleteFunc(slices.Clone(f.Owners), func(o ring.Member) bool { return o.Backend == id })
+		if len(others) == len(f.Owners) {
+			out = append(out, f)
+			continue
+		}
+		if part := intersect(f.TokenRanges, ranges); len(part) > 0 {
+			out = append(out, ring.Fragment{TokenRanges: part, Owners: others})
+		}
+		if part := intersect(f.TokenRanges, outside); len(part) > 0 {
+			out = append(out, ring.Fragment{TokenRanges: part, Owners: f.Owners})
+		}
+	}
+	return out
+}
+
+// intersect returns the intersection of two lists of disjoint, ascending token ranges.
+func intersect(a, b []ring.TokenRange) (out []ring.TokenRange) {
+	for len(a) > 0 && len(b) > 0 {
+		if both, ok := a[0].Within(b[0]); ok {
+			out = append(out, both)
+		}
+		if a[0].Last < b[0].Last {
+			a = a[1:]
+		} else {
+			b = b[1:]
+		}
+	}
+	return out
 }

@@ -111,7 +111,7 @@ func (l *Layout) CancelMove(to foci.BackendID) (*Layout, error) {
 		return nil, err
 	}
 	if m.Switched != 0 {
-		return nil, refuse(foci.Invalid, next.name(to), "the move cannot be canceled, because the backend already owns the token ranges", "if the backend's directory is lost, start its node with an empty directory, which is then refilled")
+		return nil, refuse(foci.Invalid, next.name(to), "the move cannot be canceled, because the backend already owns the token ranges", "if the move does not finish, foci doctor names the cause and the remedy")
 	}
 	next.cancelCopies(m.Group)
 	next.dropUnusedBackends()

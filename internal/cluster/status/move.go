@@ -19,6 +19,7 @@ type Move struct {
 	Began   time.Time      `json:"began,omitzero"`    // start time, reset by a node restart; zero if not started (see Why)
 	Objects int64          `json:"objects"`           // objects copied since Began
 	Why     string         `json:"why,omitempty"`     // what the move is waiting for
+	Stuck   bool           `json:"stuck,omitempty"`   // Stuck means that the transfer cannot finish with the backends that respond.
 }
 
 // Layout reports a node's layout and the keepers that decide on the next layout.
@@ -37,7 +38,7 @@ type Keeper struct {
 }
 
 // ChangeRequest is an administrator's request to change the layout. It holds
-// either a layout.Change or one of Cancel, GiveUp, Refill, Bucket and Recover.
+// either a layout.Change or one of Cancel, GiveUp, Refill, LostNodes, Bucket and Recover.
 type ChangeRequest struct {
 	layout.Change
 	Cancel foci.BackendID `json:"cancel,omitzero"`  // cancels the move to this backend; see [layout.Layout.CancelMove]
@@ -46,6 +47,10 @@ type ChangeRequest struct {
 	// a lost one. See [layout.Layout.Claim].
 	Refill     foci.BackendID `json:"refill,omitzero"`
 	AcceptLoss bool           `json:"accept_loss,omitempty"` // accept losing data that no other group holds
+
+	// LostNodes lists nodes that will never return; see [layout.Layout.RemoveLostNodes]. An older node
+	// refuses this request as empty.
+	LostNodes []foci.NodeID `json:"lost_nodes,omitempty"`
 
 	// SetBucket is not a part of Bucket, because an older node would ignore the unknown field and
 	// create the bucket.

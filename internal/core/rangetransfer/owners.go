@@ -71,6 +71,26 @@ func (m *Machine) wait(now time.Duration) Step {
 	return Step{Do: Wait, After: after, Why: m.missing()}
 }
 
+// Stuck says why the transfer cannot finish unless a failed or lost old owner returns. It returns "" if
+// the owners that have not failed are enough. Unlike Step.Why, the result persists while an owner is retried.
+func (m *Machine) Stuck() string {
+	for i := range m.fragments {
+		p := &m.fragments[i]
+		for _, set := range m.cfg.Sets {
+			usable := 0
+			for k, s := range p.sources {
+				if src := &m.sources[s]; !p.pulled[k] && src.err == nil && slices.Contains(set, src.Group) {
+					usable++
+				}
+			}
+			if usable < m.lacks(p, set) {
+				return m.missing()
+			}
+		}
+	}
+	return ""
+}
+
 // missing describes what the first incomplete fragment is waiting for. It prefers a fragment
 // that can never be completed.
 func (m *Machine) missing() (why string) {

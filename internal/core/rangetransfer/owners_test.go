@@ -86,3 +86,24 @@ func missesNone(t *testing.T, seed uint64, cfg *Config, pulled map[ring.Member][
 		}
 	}
 }
+
+// TestStuck expects a merge to be stuck from the second failed owner until a retry succeeds.
+func TestStuck(t *testing.T) {
+	m := New(Config{Group: 1, Switched: true, Sets: [][]foci.Group{{1, 2, 3}}, Fragments: []ring.Fragment{{
+		TokenRanges: []ring.TokenRange{{Last: 9}}, Owners: []ring.Member{{Group: 1}, {Group: 2}, {Group: 3}},
+	}}})
+	down := errors.New("unreachable")
+	for i, pull := range []struct {
+		at    time.Duration
+		stuck bool
+		err   error
+	}{{0, false, down}, {0, false, down}, {0, true, nil}, {time.Minute, true, nil}} {
+		if step := m.Next(pull.at); step.Do != Pull || (m.Stuck() != "") != pull.stuck {
+			t.Fatalf("pull %d: the step is %+v, and Stuck returns %q", i, step, m.Stuck())
+		}
+		m.Pulled(pull.at, 0, pull.err)
+	}
+	if why := m.Stuck(); why != "" {
+		t.Errorf("the complete merge is stuck: %s", why)
+	}
+}

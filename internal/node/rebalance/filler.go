@@ -73,6 +73,7 @@ type filling struct {
 	woken chan struct{} // signals a layout change
 	moved atomic.Int64  // number of objects copied
 	why   atomic.Pointer[string]
+	stuck atomic.Bool // stuck reports whether too few old owners are usable.
 }
 
 // paceOf returns the throttle for a move's current stage, or nil for full speed. The merge stage
@@ -146,6 +147,9 @@ func (f *Filler) work(ctx context.Context, w *filling) {
 	log := event.Of(f.cfg.Log, event.Layout).With("backend", id.Short())
 	for filled := false; ctx.Err() == nil; {
 		l := f.cfg.Host.Layout()
+		if b := f.cfg.Host.Own()[id]; b != nil && b != w.to {
+			return // A refill has replaced the backend's damaged directory.
+		}
 		if m := l.MoveTo(id); m != nil {
 			if !filled {
 				log.Info("the backend starts taking over token ranges of its group")
@@ -185,7 +189,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 			l = now
 		}
 		step := machine.Next(time.Since(began))
-		w.why.Store(&step.Why)
+		w.report(step.Why, machine.Stuck())
 		switch step.Do {
 		case rangetransfer.Pull:
 			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, promises: at.promises, sets: now.SharedSets(m.Group, step.From.Group)}

@@ -7,6 +7,13 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
+// report records why the move is waiting and why it is stuck. Either reason may be empty.
+func (w *filling) report(waiting, stuck string) {
+	why := cmp.Or(stuck, waiting)
+	w.why.Store(&why)
+	w.stuck.Store(stuck != "")
+}
+
 // Status describes the moves to this node's backends.
 func (f *Filler) Status() []status.Move {
 	all := []status.Move{}
@@ -22,7 +29,7 @@ func (f *Filler) Status() []status.Move {
 		if w == nil {
 			continue // work on this move has not started yet
 		}
-		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load()}
+		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load(), Stuck: w.stuck.Load()}
 		if why := w.why.Load(); why != nil {
 			s.Why = *why
 		}

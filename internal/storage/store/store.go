@@ -143,7 +143,7 @@ func (b *Backend) markLogDamaged(x *index.Index, err error) {
 	b.index = x
 	b.notReady = &foci.Error{
 		Kind: foci.NotReady, Op: "open backend", Where: b.opts.Dir, Msg: "the log is damaged", Err: err,
-		Fix: "restore the missing files if you have a copy; a replaced disk is a new backend and needs a new layout",
+		Fix: "restore the missing files if you have a copy; otherwise run foci backend refill " + b.id.Short(),
 	}
 	b.log.Error("the backend rejects all requests because its log is damaged", "err", b.notReady)
 	close(b.ended)

@@ -1,0 +1,129 @@
+package layout
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// RemoveLostNodes removes nodes that will never return, and accepts the loss of data that only they held.
+// Unlike [Layout.Change], it works while groups have moves, because those moves may be waiting for the lost nodes.
+//
+//  1. The other backends of each affected group own the lost token ranges immediately, in switched moves.
+//     As with [Layout.Claim], the moves of different groups may overlap.
+//  2. The copying moves of those groups end. Ranges of surviving backends keep their owners.
+//  3. Every switched move is accepted, so it finishes with the old owners that remain.
+//
+// RemoveLostNodes fails if a group would have no backend left.
+func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
+	next := l.next()
+	for i := range next.Nodes { // Mark all nodes first, so that no lost node replaces another as a keeper.
+		if n := &next.Nodes[i]; slices.Contains(nodes, n.ID) {
+			n.Leaving = true
+		}
+	}
+	groups := make(map[foci.Group]bool)
+	lost, err := next.leaving(&Change{RemoveNodes: nodes}, groups)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range slices.Sorted(maps.Keys(groups)) {
+		if err := next.reassignLost(g, lost); err != nil {
+			return nil, err
+		}
+	}
+	for id := range lost {
+		next.markCopiesLost(id)
+	}
+	for i := range next.Moves {
+		if m := &next.Moves[i]; m.Switched != 0 {
+			m.Began, m.Switched, m.Accepted = next.Epoch, next.Epoch, true
+		}
+	}
+	next.recordSwitch([]TokenRange{{}}) // the whole ring
+	next.dropUnusedBackends()
+	return next.validated()
+}
+
+// reassignLost gives the token ranges of a group's lost backends to its other backends. A range that
+// was moving goes to the surviving end of that move, which may already hold the only copy.
+func (l *Layout) reassignLost(g foci.Group, lost map[foci.BackendID]bool) error {
+	if !slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.Group == g && !lost[b.ID] }) {
+		return refuse(foci.Invalid, fmt.Sprintf("group %d", g), "the group would lose its last backend",
+			fmt.Sprintf("first add a replacement with foci node add --group %d, without --wait", g))
+	}
+	gains := make(map[foci.BackendID][]ring.Range)
+	for _, m := range l.Moves {
+		for _, a := range m.TokenRanges {
+			owner, other := a.Owner, m.To
+			if m.Switched != 0 {
+				owner, other = other, owner
+			}
+			if m.Group == g && lost[owner] && !lost[other] {
+				gains[other] = append(gains[other], a.onRing())
+			}
+		}
+	}
+	l.cancelCopies(g)
+	l.Moves = slices.DeleteFunc(l.Moves, func(m Move) bool { return m.Group == g && lost[m.To] })
+	if err := l.takeLostRanges(g, gains); err != nil {
+		return err
+	}
+	gains, err := l.divideLostRanges(g, lost)
+	if err != nil {
+		return err
+	}
+	return l.takeLostRanges(g, gains)
+}
+
+// divideLostRanges divides the ranges that lost backends own among the group's other backends, by weight.
+func (l *Layout) divideLostRanges(g foci.Group, lost map[foci.BackendID]bool) (map[foci.BackendID][]ring.Range, error) {
+	before, _ := l.members(g)
+	after := slices.Clone(before)
+	for i := range after {
+		if lost[after[i].ID] {
+			after[i].Weight = 0
+		}
+	}
+	if err := ring.Place(after, len(l.Backends)); err != nil {
+		return nil, err
+	}
+	transfers, err := ring.Transfers(before, after)
+	gains := make(map[foci.BackendID][]ring.Range)
+	for _, t := range transfers {
+		if to := after[t.New].ID; lost[before[t.Old].ID] {
+			gains[to] = append(gains[to], t.Range)
+		}
+	}
+	return gains, err
+}
+
+// takeLostRanges makes backends the owners of the given ranges, which they must fill from the other
+// groups. The group must have no copying move.
+func (l *Layout) takeLostRanges(g foci.Group, gains map[foci.BackendID][]ring.Range) error {
+	group, index := l.members(g)
+	for i := range group {
+		id := group[i].ID
+		if len(gains[id]) == 0 {
+			continue
+		}
+		if err := ring.Take(group, i, gains[id]); err != nil {
+			return err
+		}
+		m, err := l.moveTo(id)
+		if err != nil {
+			l.Moves = append(l.Moves, Move{Group: g, To: id, Began: l.Epoch, Switched: l.Epoch})
+			m = &l.Moves[len(l.Moves)-1]
+		}
+		for _, r := range gains[id] {
+			m.TokenRanges = append(m.TokenRanges, TokenRange{From: Point(r.From), End: Point(r.To), Owner: id})
+		}
+		slices.SortFunc(m.TokenRanges, func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) })
+	}
+	l.setPoints(group, index)
+	return nil
+}

@@ -1,0 +1,71 @@
+package layout
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// TestRemoveLostNodes loses two nodes after random changes, with moves in every phase.
+func TestRemoveLostNodes(t *testing.T) {
+	removed := 0
+	for seed := range uint64(30) {
+		w := &walk{t: t, r: rand.New(rand.NewPCG(seed, 2)), random: source(fmt.Sprint(seed)), done: map[string]int{}}
+		w.now = snapshot(t, made(t, plan(3+w.r.IntN(8), 3)))
+		for range w.r.IntN(25) {
+			w.step()
+		}
+		before := w.now
+		lost := []foci.NodeID{before.Backend(w.backend()).Node, before.Backend(w.backend()).Node}
+		if !w.take("remove lost nodes")(before.RemoveLostNodes(lost)) {
+			continue
+		}
+		removed++
+		if slices.ContainsFunc(w.now.Backends, func(b Backend) bool { return slices.Contains(lost, b.Node) }) {
+			t.Fatalf("seed %d: a lost node still has a backend", seed)
+		}
+		for range 10 {
+			if err := checkTakeover(before, w.now, w.r.Uint64()); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+		}
+		w.settle()
+	}
+	if removed < 12 {
+		t.Errorf("only %d removals were possible", removed)
+	}
+}
+
+// checkTakeover checks that a prefix changes its owner only if that owner is lost. The new owner must merge from
+// every complete replica, and must not wait for another new owner.
+func checkTakeover(before, after *Snapshot, prefix uint64) error {
+	changed := map[foci.Group]foci.BackendID{}
+	for g := range after.Ring.Groups() {
+		old, _ := before.Ring.OwnerAt(g, prefix)
+		if now, _ := after.Ring.OwnerAt(g, prefix); now.Backend != old.Backend {
+			changed[g] = now.Backend
+			if after.Backend(old.Backend) != nil || !after.Merging(g, prefix) || after.OwnedSince(prefix) != after.Epoch {
+				return fmt.Errorf("group %d: %016x has left a surviving backend, or moved without a seal and a merge", g, prefix)
+			}
+		}
+	}
+	for _, to := range changed {
+		var sources []ring.Member
+		for _, f := range after.Fragments(after.MoveTo(to)) {
+			if overlap(f.TokenRanges, []ring.TokenRange{{First: prefix, Last: prefix}}) {
+				sources = f.Owners
+			}
+		}
+		for g := range after.Ring.Groups() {
+			isSource := slices.ContainsFunc(sources, func(o ring.Member) bool { return o.Group == g })
+			if _, isNew := changed[g]; isNew && isSource || !after.Merging(g, prefix) && !isSource {
+				return fmt.Errorf("%016x has the sources %v, which is wrong for group %d", prefix, sources, g)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+)
+
+// silentNodes returns those of the given nodes that do not respond within lostAfter. It sends a request
+// to each node without a link, because a running node may be reachable only through a relay, or may have just started.
+func (ls *layoutService) silentNodes(ctx context.Context, nodes []foci.NodeID) (silent []foci.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, lostAfter)
+	defer cancel()
+	p, responds := ls.peer.Load(), make([]bool, len(nodes))
+	var asking sync.WaitGroup
+	for i, id := range nodes {
+		asking.Go(func() {
+			for ctx.Err() == nil {
+				if id == ls.self || p.Paths().IsUp(id) || p.Ask(ctx, id, status.AskNode, new(status.Node)) == nil {
+					responds[i] = true
+					return
+				}
+				time.Sleep(outlookPause)
+			}
+		})
+	}
+	asking.Wait()
+	for i, id := range nodes {
+		if !responds[i] {
+			silent = append(silent, id)
+		}
+	}
+	return silent
+}
+
+// checkLostNodes refuses to discard the data of a node that still responds.
+func (ls *layoutService) checkLostNodes(ctx context.Context, nodes []foci.NodeID) error {
+	if len(nodes) > foci.MaxNodes {
+		return foci.Errorf(foci.TooLarge, "%d lost nodes, want at most %d", len(nodes), foci.MaxNodes)
+	}
+	silent := ls.silentNodes(ctx, nodes)
+	for _, id := range nodes {
+		if !slices.Contains(silent, id) {
+			return &foci.Error{Kind: foci.Invalid, Where: "node " + ls.nameOf(id), Msg: "the node still responds, so it is not lost", Fix: "remove the node without --accept-loss"}
+		}
+	}
+	return nil
+}
+
+// checkTakeoverCanFinish refuses to give up a backend if too few of the other groups respond. The moves
+// from that backend could then neither finish nor be canceled.
+func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.BackendID) error {
+	now := ls.layout.Load()
+	if id.IsZero() || now == nil {
+		return nil
+	}
+	next, err := now.GiveUp(id)
+	if err != nil {
+		return err
+	}
+	l, err := layout.NewSnapshot(next)
+	if err != nil {
+		return err
+	}
+	var others []foci.NodeID
+	for _, b := range l.Backends {
+		if b.Group != now.Backend(id).Group && !slices.Contains(others, b.Node) {
+			others = append(others, b.Node)
+		}
+	}
+	silent := ls.silentNodes(ctx, others)
+	for i := range l.Moves {
+		if m := &l.Moves[i]; m.Began == l.Epoch && !m.Accepted && !hasEnoughSources(l, m, silent) {
+			return &foci.Error{
+				Kind: foci.Invalid, Where: "backend " + id.Short(), Msg: "the takeover could not finish, because too few of the other groups respond",
+				Fix: "start the nodes that are down; if they are permanently lost, use foci node remove --accept-loss",
+			}
+		}
+	}
+	return nil
+}
+
+// hasEnoughSources reports whether a move can merge its replicated buckets without the silent nodes.
+func hasEnoughSources(l *layout.Snapshot, m *layout.Move, silent []foci.NodeID) bool {
+	sets := l.SetsWith(m.Group)
+	for _, f := range l.Fragments(m) {
+		for _, set := range sets {
+			sources := 0
+			for _, o := range f.Owners {
+				if slices.Contains(set, o.Group) && !slices.Contains(silent, l.Backend(o.Backend).Node) {
+					sources++
+				}
+			}
+			if len(set) > 1 && sources < rangetransfer.Needed(len(set)) {
+				return false
+			}
+		}
+	}
+	return true
+}
