@@ -27,6 +27,7 @@ has one of these kinds:
   class table         a class prefers tables in which a node has no address
   clock               a node's clock differs from the others by a second or more
   layout              a node uses an outdated layout, or the layout cannot be changed
+  stuck move          a move cannot finish with the backends that respond
   disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or an S3 secret needs a missing key

@@ -107,6 +107,9 @@ func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d dia
 		s.monitor.network.demand() // A probe takes too long to wait for.
 		l = cmp.Or(s.monitor.layout.get(ctx).Value, l)
 		if p := s.monitor.network.peek(); p.Value != nil && slices.Equal(p.Value.up, up) {
+			d.Findings = slices.DeleteFunc(d.Findings, func(down doctor.Finding) bool { // The probe knows why this node seems to be down.
+				return slices.ContainsFunc(p.Value.found, func(f doctor.Finding) bool { return f.Kind == doctor.Clock && f.Thing == down.Thing })
+			})
 			d.Findings, d.Probed = append(d.Findings, p.Value.found...), p.Value.at
 		} else if p.Err != nil {
 			d.Skipped = "The network check failed: " + p.Err.Error()

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,13 +15,16 @@ import (
 func (e *examination) silent() {
 	for i := range e.reports {
 		if r := &e.reports[i]; !r.Self && e.isSilent(r.ID) {
-			e.found = append(e.found, SilentNode(r.Name, r.Error))
+			e.found = append(e.found, SilentNode(r.Name, cmp.Or(e.clockRefusal(r.ID), r.Error)))
 		}
 	}
 }
 
 // SilentNode returns the finding for a node that does not respond for the given reason.
 func SilentNode(name, reason string) Finding {
+	if isClockRefusal(reason) {
+		return wrongClock(name, reason)
+	}
 	return Finding{Silent, name, "the node does not respond at any of its addresses: " + reason, "start the node, or check its log"}
 }
 
@@ -97,7 +101,7 @@ func (e *examination) probesByAddress() (all []*addressProbes) {
 			continue
 		}
 		for _, p := range r.Is.Probes {
-			if e.isSilent(p.Node) {
+			if e.isSilent(p.Node) || isClockRefusal(p.Error) {
 				continue
 			}
 			at := slices.IndexFunc(all, func(t *addressProbes) bool { return t.Node == p.Node && t.Addr == p.Addr })

@@ -70,6 +70,7 @@ type Report = client.ProcessStatus[client.PathsStatus]
 func Examine(nodes []Node, reports []Report) []Finding {
 	e := examination{nodes: nodes, reports: reports}
 	e.silent()
+	e.clockRefusals()
 	e.addresses()
 	e.packets()
 	e.unreachable()

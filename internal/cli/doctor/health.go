@@ -38,6 +38,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.masterKeys(n)
 		e.files(n)
 	}
+	e.stuckMoves(nodes, l)
 	e.retention(nodes)
 	e.versions(nodes)
 	return e.found
@@ -78,7 +79,7 @@ func (e *examination) keepers(l *client.LayoutStatus) {
 func (e *examination) epoch(n *client.NodeStatus, l *client.LayoutStatus) {
 	switch {
 	case n.Node.NotVoting != "" && n.Node.ClockOff == 0:
-		e.add(Layout, n.Name, n.Node.NotVoting, "see foci layout show and foci layout history")
+		e.add(Layout, n.Name, n.Node.NotVoting, "see foci layout show; for recent changes, see foci layout history")
 	case n.Node.Epoch < l.Epoch:
 		e.add(Layout, n.Name, fmt.Sprintf("the node uses layout epoch %d, but the latest epoch is %d", n.Node.Epoch, l.Epoch),
 			"if this persists, the node is not receiving updates from the keepers: see foci mesh --node "+n.Name)
@@ -91,17 +92,33 @@ func (e *examination) disks(n *client.NodeStatus) {
 		thing := n.Name + " " + b.Dir
 		switch free, used := float64(b.Free), float64(b.LogBytes); {
 		case b.Hung: // reported by hungDisks
+		case strings.Contains(b.NotReady, "too few nodes have responded"): // A new directory waits for rollback detection.
+			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "start the other nodes, and make sure that this node can reach them")
 		case b.NotReady != "":
-			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "mount or repair the disk and restart the node; replace a lost disk with foci backend add and foci backend remove")
+			e.add(Disk, thing, "the backend is not served: "+b.NotReady,
+				"if the disk is unmounted, mount it and restart the node; if its content is lost or damaged, run foci backend refill "+b.ID.Short()+"; if the disk is dead, "+replaceDisk(n, b))
+			continue // Single records of this backend cannot be repaired.
 		case b.ReadOnly != "":
-			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, free space with foci compact or foci rm, or add a disk with foci backend add; otherwise replace the disk")
+			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+"; if the disk is too small or has failed, "+replaceDisk(n, b))
 		case free > 0 && free/(free+used) < minFreeFraction:
-			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), "free space with foci compact or foci rm, or add a disk with foci backend add")
+			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+"; if the disk is too small, "+replaceDisk(n, b))
 		}
-		if b.Damaged > 0 || b.IndexWrong != "" {
-			e.add(Disk, thing, fmt.Sprintf("the disk returned corrupt data: %d damaged records", b.Damaged), "the records are repaired from other replicas; if the count grows, replace the disk: see foci scrub --status")
+		if b.Damaged > 0 {
+			e.add(Disk, thing, fmt.Sprintf("the disk returned corrupt data: %d damaged records", b.Damaged),
+				"copy the records from other replicas with foci repair run --wait; if more damage appears, replace the disk: see foci scrub --status")
+		}
+		if b.IndexWrong != "" {
+			e.add(Disk, thing, "the index disagrees with the log: "+b.IndexWrong, "restart the node, which rebuilds the index")
 		}
 	}
+}
+
+// freeSpace is the remedy for a disk that is full or nearly full.
+const freeSpace = "delete objects with foci rm KEY, then run foci gc --wait"
+
+// replaceDisk returns the remedy that moves a backend's data to another disk of the same node.
+func replaceDisk(n *client.NodeStatus, b *client.BackendReport) string {
+	return fmt.Sprintf("add another disk with foci backend add %s --group %d --dir DIR --wait, then run foci backend remove %s", n.Name, b.Group, b.ID.Short())
 }
 
 func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
@@ -110,7 +127,7 @@ func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
 		return
 	}
 	e.add(Certificate, n.Name, fmt.Sprintf("the node's certificate has not been renewed and expires at %s", ends.Local().Format("2006-01-02 15:04")),
-		"run foci events to see why renewal fails; with [tls], start a node that has issuing_key, or replace the certificate file")
+		"to learn why renewal fails, see foci events; with [tls], start a node that has issuing_key, or replace the certificate file")
 }
 
 func (e *examination) files(n *client.NodeStatus) {
@@ -119,7 +136,7 @@ func (e *examination) files(n *client.NodeStatus) {
 		return
 	}
 	e.add(Files, n.Name, fmt.Sprintf("the node has %d files and connections open, and its limit is %d", open, limit),
-		"raise the limit: set LimitNOFILE=65536 in the node's systemd unit, or run ulimit -n 65536 before foci serve")
+		"raise the limit: set LimitNOFILE=65536 in the node's systemd unit, or run ulimit -n 65536 before you start the node")
 }
 
 // versions finds an upgrade that was not finished.

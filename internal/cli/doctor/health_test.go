@@ -34,7 +34,7 @@ func TestHealth(t *testing.T) {
 		"small offset":   {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = time.Second / 2 }, ""},
 		"clock":          {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = -5 * time.Second }, "clock n2|5s behind the other nodes|chrony"},
 		"very wrong":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff, n.NotVoting = time.Hour, "x" }, "clock n2|takes no part"},
-		"full":           {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ReadOnly = "no space" }, "disk n2 /disk|no space|foci compact"},
+		"full":           {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ReadOnly = "no space" }, "disk n2 /disk|no space|foci gc"},
 		"nearly full":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Free = 10 }, "disk n2 /disk|only 0 MiB are free"},
 		"failed":         {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].NotReady = "gone" }, "disk n2 /disk|not served: gone"},
 		"wrong bytes":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Damaged = 3 }, "disk n2 /disk|3 damaged"},

@@ -1,0 +1,38 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/client"
+)
+
+// StuckMove is the kind of finding for a move that cannot finish with the backends that respond.
+const StuckMove Kind = "stuck move"
+
+func (e *examination) stuckMoves(nodes []client.NodeStatus, l *client.LayoutStatus) {
+	var down []string
+	for i := range nodes {
+		if n := &nodes[i]; n.Node == nil && len(n.Groups) > 0 {
+			down = append(down, n.Name)
+		}
+	}
+	for i := range l.Moves {
+		if m := &l.Moves[i]; m.Stuck {
+			e.add(StuckMove, m.Node+" "+m.Backend.Short(), "the move to this backend cannot finish: "+m.Why, stuckMoveRemedy(m, down))
+		}
+	}
+}
+
+// stuckMoveRemedy returns the remedy for a stuck move, given the storage nodes that do not respond.
+func stuckMoveRemedy(m *client.MoveReport, down []string) string {
+	switch {
+	case !m.Merging && slices.Contains(down, m.Node):
+		return fmt.Sprintf("start %s, or end the move with foci backend cancel %s", m.Node, m.Backend.Short())
+	case len(down) > 0:
+		return fmt.Sprintf("start %s; only if these nodes are permanently lost, add a replacement to each of their groups, and give up the writes that only they have with foci node remove %s --accept-loss",
+			strings.Join(down, ", "), strings.Join(down, " "))
+	}
+	return "bring back the disks of the other groups; only if they are permanently lost, give up the writes that only they have with foci backend refill " + m.Backend.Short() + " --accept-loss"
+}
