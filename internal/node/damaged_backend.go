@@ -13,7 +13,7 @@ import (
 )
 
 // hasDamagedLog reports whether the backend is open but rejects all requests because its log is damaged.
-func (b servedBackend) hasDamagedLog() bool { return b.stats().NotReady != "" }
+func (b servedBackend) hasDamagedLog() bool { return b.Backend != nil && b.LogDamage() != nil }
 
 // isDamaged reports whether a damaged file kept the backend from opening.
 func (r refusedBackend) isDamaged() bool { return r.why != nil && foci.KindOf(r.why) == foci.Corrupt }
@@ -36,7 +36,7 @@ func (bs *backendSet) setAsideIfDamaged(id foci.BackendID, accept bool) error {
 		if err := b.disk.Refusal(); err != nil {
 			return err
 		}
-		r = refusedBackend{why: foci.Errorf(foci.Corrupt, "%s", b.stats().NotReady), dir: b.dir}
+		r = refusedBackend{why: foci.Errorf(foci.Corrupt, "%v", b.LogDamage()), dir: b.dir}
 		bs.setRefusal(id, r)
 		all := maps.Clone(bs.list())
 		delete(all, id)

@@ -70,6 +70,10 @@ func (rs *replicaService) completeBackend(in *mesh.Incoming, t *wire.Target, ran
 	if b == nil {
 		return nil
 	}
+	if err := b.LogDamage(); err != nil { // The digest sums would respond with Busy until the request times out.
+		in.Fail(err)
+		return nil
+	}
 	if !rs.layout.Load().InSync(t.Backend, ranges) {
 		in.Fail(errMerging)
 		return nil

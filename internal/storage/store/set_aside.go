@@ -10,6 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
+// LogDamage returns the NotReady error of a backend whose log is damaged, and nil for any other backend.
+func (b *Backend) LogDamage() error { return b.notReady }
+
 const setAsidePrefix = "damaged-"
 
 // IsSetAside reports whether [SetAside] created the entry of a backend's directory that has the given name.
