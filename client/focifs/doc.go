@@ -41,6 +41,9 @@
 // The client's credential decides whether the file system can be read and written. Modes and owners
 // are stored for the users of foci mount, but this package does not enforce them and applies no umask.
 //
+// Writing to a file, truncating it or changing its owner removes its setuid bit and its capabilities,
+// and its setgid bit if the group may execute the file. Call [FS.Chmod] afterwards to set those bits.
+//
 // # Errors
 //
 // An error about a file is an [*io/fs.PathError], or an [*os.LinkError] if it concerns two names. Its

@@ -139,6 +139,7 @@ func (f *File) write(p []byte, off int64) (n int, end int64, err error) {
 			if len(part) == 0 {
 				return nil
 			}
+			c.Unprivileged()
 			next, err := c.Write(f.handle, off, part)
 			if err == nil {
 				end = next
@@ -199,6 +200,7 @@ func (f *File) truncate(size int64) error {
 		if !f.writable() {
 			return mount.EINVAL
 		}
+		c.Unprivileged()
 		_, err := c.SetAttr(f.opened.Ino, f.handle, mount.AttrChange{Size: &size})
 		return err
 	})
@@ -223,9 +225,9 @@ func (f *File) Sync() error { return pathError("sync", f.name, f.sync()) }
 
 func (f *File) sync() error { return f.do(func(c *mount.Call) error { return c.Sync(f.handle) }) }
 
-// Close closes the file and releases its locks. It fails if an earlier write to the file was lost,
-// but does not wait until the writes are durable. If the context ends while Close waits, the locks
-// are released in the background.
+// Close closes the file and releases its locks. It fails if an earlier write to the file was lost.
+// It waits until the writes are durable only if the file system is nearly full or Options.SyncClose
+// is set. If the context ends while Close waits, the locks are released in the background.
 func (f *File) Close() error {
 	if f.closed.Swap(true) {
 		return pathError("close", f.name, fs.ErrClosed)

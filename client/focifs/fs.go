@@ -78,6 +78,9 @@ type Options struct {
 	// MaxDirty is how many written bytes may wait to be stored before writers block. The default is
 	// 64 MiB.
 	MaxDirty int64
+	// SyncClose makes [File.Close] and [FS.WriteFile] wait until the file's changes are durable. By
+	// default they wait only while the file system is nearly full.
+	SyncClose bool
 	// Owner owns the files that the FS creates. The default is the user and group of the process.
 	Owner *Owner
 	// Logger receives messages for operators. If it is nil, nothing is logged.
@@ -109,7 +112,8 @@ var (
 // the client.
 func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, error) {
 	v, err := volume.Open(ctx, c, name, volume.Options{
-		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty, Logger: o.Logger,
+		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
+		SyncClose: o.SyncClose, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -128,7 +132,8 @@ func (f *FS) Sync() error {
 }
 
 // Close stores all changes, releases all locks and closes all files. If the view's context ends
-// first, Close returns an error, and the changes since the last sync may be lost.
+// first, Close returns an error, and the changes since the last sync may be lost. If the disks have no
+// space for a file that was closed successfully, Close waits for space.
 func (f *FS) Close() error { return f.volume.Close(f.ctx) }
 
 // Space is the capacity of a file system, in bytes.

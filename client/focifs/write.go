@@ -16,7 +16,7 @@ import (
 )
 
 // WriteFile replaces the content of a file, and creates the file with perm if necessary. Like
-// [os.WriteFile], it is not atomic and does not wait until the content is durable.
+// [os.WriteFile], it is not atomic. [File.Close] says when it waits until the content is durable.
 func (f *FS) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	file, err := f.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
 	if err != nil {
@@ -201,6 +201,7 @@ func ignoreMissing(err error) error {
 func (f *FS) setAttr(op, name string, mode walkMode, change mount.AttrChange) error {
 	w := walk{path: name, mode: mode}
 	return pathError(op, name, f.resolve(fresh, func(c *mount.Call) error {
+		c.Unprivileged()
 		_, err := c.SetAttr(w.attr.Ino, nil, change)
 		return err
 	}, &w))

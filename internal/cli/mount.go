@@ -61,8 +61,8 @@ In /etc/fstab, use the type foci:
   home /mnt/home foci _netdev,foci_context=prod,allow_other,nosuid,nodev 0 0
 
 The options there are ro, allow_other, nosuid, nodev, noexec and foci_context, and these flags with
-underscores: attr_timeout, cache_size, max_dirty, metrics, metrics_token, log, remote, cluster,
-credential, tables, sniff, timeout, stall, resends and forward.`
+underscores: attr_timeout, cache_size, max_dirty, sync_close, metrics, metrics_token, log, remote,
+cluster, credential, tables, sniff, timeout, stall, resends and forward.`
 
 func mountCommand(a *app) *cobra.Command {
 	m := &mountFlags{remote: remoteFlags{timeoutPerOperation: true}, cacheSize: volume.DefaultCacheBytes}
@@ -87,6 +87,7 @@ func mountCommand(a *app) *cobra.Command {
 	f.BoolVar(&m.background, "background", false, "keep running in the background, and return when the mount is ready")
 	durationVar(f, &m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
+	f.BoolVar(&m.cfg.SyncClose, "sync-close", false, "make closing a changed file wait until the changes are durable")
 	f.Var(&m.maxDirty, "max-dirty", "written data that may wait in memory before writers block (default 64MiB)")
 	f.Lookup("max-dirty").DefValue = "0" // This keeps pflag from printing a second default.
 	f.StringSliceVarP(&m.cfg.Kernel, "options", "o", nil, "options for the kernel: suid, dev or noexec (default: nosuid,nodev,exec)")
@@ -116,6 +117,8 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 		return usagef("--cache-size %v: want %v to %v", m.cacheSize, minMountMemory, maxMountMemory)
 	case f.Changed("max-dirty") && (m.maxDirty < minMountMemory || m.maxDirty > maxMountMemory):
 		return usagef("--max-dirty %v: want %v to %v", m.maxDirty, minMountMemory, maxMountMemory)
+	case cfg.SyncClose && cfg.ReadOnly:
+		return usagef("--sync-close does not apply to a read-only mount; leave one of the flags out")
 	case f.Changed("max-dirty") && cfg.ReadOnly:
 		return usagef("--max-dirty does not apply to a read-only mount; leave one of the flags out")
 	case unknown >= 0:

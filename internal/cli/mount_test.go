@@ -15,6 +15,7 @@ func TestMountRefusesBadFlags(t *testing.T) {
 		"mount home s3://dir":                          "must be a local path",
 		"mount home dir --attr-timeout -1s":            "want 0 or more",
 		"mount home dir --cache-size 1KiB":             "want 4MiB to 1TiB",
+		"mount home dir --sync-close --read-only":      "does not apply to a read-only mount",
 		"mount home dir --max-dirty 0":                 "want 4MiB to 1TiB",
 		"mount home dir --max-dirty 8MiB --read-only":  "does not apply to a read-only mount",
 		"mount home dir -o noexec,sync":                `"sync": want suid`,

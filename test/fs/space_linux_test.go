@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -71,18 +72,66 @@ func (c *cluster) diskUse() (bytes int64) {
 	return bytes
 }
 
-// TestFullDisks gives each node a small disk, and fills the disks through the mount.
-func TestFullDisks(t *testing.T) {
-	t.Parallel()
+// startWithDisks starts a cluster in which each node has its own disk of the given size.
+func startWithDisks(t *testing.T, size string) *cluster {
 	c := newCluster(t, quickReclaim)
 	for _, n := range c.Nodes {
 		must(t, os.Rename(n.Dir, n.Dir+".setup"))
 		must(t, os.Mkdir(n.Dir, 0o700))
-		must(t, syscall.Mount("tmpfs", n.Dir, "tmpfs", 0, "size=160m"))
+		must(t, syscall.Mount("tmpfs", n.Dir, "tmpfs", 0, "size="+size))
 		t.Cleanup(func() { _ = syscall.Unmount(n.Dir, syscall.MNT_DETACH) })
 		must(t, os.CopyFS(n.Dir, os.DirFS(n.Dir+".setup")))
 	}
-	fillAndRecover(t, c.start(), syscall.ENOSPC, 160<<20)
+	return c.start()
+}
+
+// TestFullDisks fills small disks through the mount.
+func TestFullDisks(t *testing.T) {
+	t.Parallel()
+	fillAndRecover(t, startWithDisks(t, "160m"), syscall.ENOSPC, 160<<20)
+}
+
+// TestDisksFillAfterClose shrinks the disks while a closed file is still in the mount's memory. Deleting another
+// file must make room for the closed file.
+func TestDisksFillAfterClose(t *testing.T) {
+	t.Parallel()
+	c := startWithDisks(t, "100g")
+	m := c.mount()
+	must(t, writeSynced(m.path("old"), content(0, 48<<20)))
+	f, err := os.Create(m.path("new"))
+	must(t, err)
+	for _, n := range c.Nodes {
+		must(t, syscall.Kill(n.PID(), syscall.SIGSTOP))
+	}
+	_, err = f.Write(content(1, 8<<20))
+	must(t, errors.Join(err, f.Close()))
+	for _, n := range c.Nodes {
+		var disk syscall.Statfs_t
+		must(t, syscall.Statfs(n.Dir, &disk))
+		const free = 40 << 20 // This much of the reserve is enough for metadata, but not for blocks.
+		must(t, syscall.Mount("", n.Dir, "", syscall.MS_REMOUNT, fmt.Sprint("size=", (disk.Blocks-disk.Bfree)*uint64(disk.Bsize)+free)))
+		must(t, syscall.Kill(n.PID(), syscall.SIGCONT))
+	}
+	if err := syncPath(m.Dir); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("fsync on full disks returned %v, want ENOSPC", err)
+	}
+	if _, err := output(c.command("umount", m.Dir)); err == nil || !strings.Contains(err.Error(), "stays mounted") {
+		t.Fatalf("foci umount returned %v, want a refusal", err)
+	}
+	must(t, os.Remove(m.path("old")))
+	testwait.Until(t, patience, "the closed file is stored", func() error { return syncPath(m.Dir) })
+	m.remount()
+	m.expect("new", content(1, 8<<20))
+	m.finish()
+}
+
+func TestSyncClose(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	m := c.mount("--sync-close")
+	must(t, os.WriteFile(m.path("f"), content(0, 1<<20), 0o644))
+	m.Kill()
+	c.mount("--read-only").expect("f", content(0, 1<<20))
 }
 
 func TestQuota(t *testing.T) {
@@ -112,10 +161,7 @@ func fillAndRecover(t *testing.T, c *cluster, full syscall.Errno, capacity int) 
 	if t.Logf("%q after %d of %d MiB", full, stored>>20, capacity>>20); stored < capacity/2 {
 		t.Fatal("less than half of the capacity was usable")
 	}
-	// If the last file failed before its fsync, a loss may be unreported, and would fail the unmount.
-	if err := syncPath(m.Dir); !errors.Is(err, full) {
-		must(t, err)
-	}
+	must(t, syncPath(m.Dir))
 
 	m.remount()
 	for i, size := range sizes {

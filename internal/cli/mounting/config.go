@@ -17,6 +17,7 @@ type Config struct {
 	AttrTimeout time.Duration
 	CacheBytes  int64
 	MaxDirty    int64    // MaxDirty is zero for the default.
+	SyncClose   bool     // SyncClose makes every close of a changed file wait for the flush.
 	Kernel      []string // Kernel lists options from [KernelOptions]. A later option overrides an earlier one.
 	Metrics     string   // Metrics is the address for metrics, or empty.
 	Token       *metrics.Token

@@ -82,6 +82,8 @@ func (r *Request) add(option string, sloppy bool) error {
 		r.Flags = append(r.Flags, "--read-only")
 	case option == "rw":
 		r.Flags = append(r.Flags, "--read-only=false")
+	case option == "sync_close":
+		r.Flags = append(r.Flags, "--sync-close")
 	case option == "allow_other":
 		r.Flags = append(r.Flags, "--allow-other")
 	case slices.Contains(KernelOptions, option):

@@ -19,6 +19,7 @@ func TestParseMountHelper(t *testing.T) {
 		{args: "home /mnt -s -o sync,remote=a:1", flags: "--remote=a:1"},
 		{args: "home /mnt -o sync,remote=a:1", err: "sync is not supported"},
 		{args: "home /mnt -o noatime=0,remote=a:1", err: "noatime=0 is not supported"},
+		{args: "home /mnt -o sync_close,remote=a:1", flags: "--sync-close --remote=a:1"},
 		{args: "home /mnt -o allow_other=0,remote=a:1", err: "allow_other=0 is not supported"},
 		{args: "home /mnt -s -o remount,ro", err: "cannot be changed"},
 		{args: "home /mnt -s -o context=prod", err: "foci_context=NAME"},
@@ -70,7 +71,7 @@ func TestParseUnmountHelper(t *testing.T) {
 func FuzzParseMountHelper(f *testing.F) {
 	f.Add("home", `rw,_netdev,foci_context=prod,tables="2,0",x-a=b`, "-n")
 	f.Add("foci://home", `remote=a:1,"`, "-s")
-	known := []string{"read-only", "allow-other", "options"}
+	known := []string{"read-only", "allow-other", "sync-close", "options"}
 	for _, flag := range valueOptions {
 		known = append(known, flag)
 	}

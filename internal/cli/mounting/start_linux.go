@@ -85,7 +85,8 @@ func (m *Mount) attrTimeout() time.Duration { return cmp.Or(m.cfg.AttrTimeout, -
 func (m *Mount) open(ctx context.Context) (err error) {
 	cfg := &m.cfg
 	m.volume, err = volume.Open(ctx, m.client, cfg.Bucket, volume.Options{
-		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty, Path: cfg.Dir, Logger: cfg.Logger,
+		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty,
+		SyncClose: cfg.SyncClose, Path: cfg.Dir, Logger: cfg.Logger,
 	})
 	if !errors.Is(err, volume.ErrNotFileSystem) {
 		return err
@@ -95,6 +96,8 @@ func (m *Mount) open(ctx context.Context) (err error) {
 		return err
 	case !exists:
 		return refusal(foci.NotFound, cfg.Bucket, "there is no file system or bucket with this name", "list them with foci bucket ls, or run foci fs create "+cfg.Bucket)
+	case cfg.SyncClose:
+		return refusal(foci.Invalid, cfg.Bucket, "--sync-close does not apply to an ordinary bucket, which is mounted read-only", "leave the flag out")
 	case cfg.MaxDirty != 0:
 		return refusal(foci.Invalid, cfg.Bucket, "--max-dirty does not apply to an ordinary bucket, which is mounted read-only", "leave the flag out")
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -63,6 +64,14 @@ func (u *unmounting) finish(ctx context.Context, flushed flushResult, mountedEls
 	}
 	if flushed.stale {
 		return "removed a stale mount; its process had died, so changes after the last fsync may be lost", removeMount(u.entry.dir, true)
+	}
+	// Without its mount point, the mount could not be used to delete files, which is how its changes find space.
+	if !u.force && (errors.Is(flushed.err, syscall.ENOSPC) || errors.Is(flushed.err, syscall.EDQUOT)) {
+		return "", &foci.Error{
+			Kind: foci.ReadOnly, Op: "unmount", Where: u.entry.dir, Err: foci.Cause(flushed.err),
+			Msg: "the file system stays mounted, because the cluster has no space for its changes",
+			Fix: "delete files through this mount or add space, and then unmount again",
+		}
 	}
 	note, err = u.remove(mountedElsewhere)
 	return note, errors.Join(flushed.err, err)

@@ -17,11 +17,13 @@ type uploads struct {
 
 // block is a block that the mount has not stored yet. It belongs to the batch in which it was started.
 type block struct {
-	id     fsformat.BlockID
-	stripe stripeID
-	data   []byte
-	sealed bool // sealed reports that data is final.
-	done   bool // done reports that the block is stored, or that no extent refers to it.
+	id      fsformat.BlockID
+	stripe  stripeID
+	data    []byte
+	sealed  bool // sealed reports that data is final.
+	done    bool // done reports that the block is stored, or that no extent refers to it.
+	refused bool // refused reports that the store had no space for the block, even in its reserve.
+	dropped bool // dropped reports that the block became garbage during a stall, and need not be stored.
 }
 
 // Limits on the blocks that are being uploaded.
@@ -102,34 +104,50 @@ func (m *Machine) forgetBlock(b *block) {
 	delete(m.unstored, b.id)
 }
 
+// mayUpload reports whether another upload may start. While the store refuses blocks, one block at a time is enough
+// to find out whether there is space again.
+func (m *Machine) mayUpload() bool {
+	return m.uploading == 0 || m.stalled == 0 && m.uploading < maxUploads && m.uploadingBytes < maxUploadBytes
+}
+
 func (m *Machine) startUploads() {
-	for len(m.uploadQueue) > 0 && m.uploading < maxUploads && m.uploadingBytes < maxUploadBytes {
+	for len(m.uploadQueue) > 0 && m.mayUpload() {
 		b := m.uploadQueue[0]
 		m.uploadQueue = m.uploadQueue[1:]
 		m.uploading++
 		m.uploadingBytes += len(b.data)
 		m.spawn(func(t *task) {
-			m.upload(t, b)
+			done := b.dropped || m.upload(t, b)
 			m.uploading--
 			m.uploadingBytes -= len(b.data)
-			m.forgetBlock(b)
+			if done {
+				m.forgetBlock(b)
+			} else {
+				m.uploadQueue = append(m.uploadQueue, b)
+			}
 			m.startUploads()
 		})
 	}
 }
 
-// upload stores a block. If the store is full, the mount stops accepting data and tries again with a higher
-// priority. If that fails too, the block's batch can never be committed. Dropping only the block could
-// replace a good file with an incomplete one, so the mount drops all uncommitted changes.
-func (m *Machine) upload(t *task, b *block) {
-	for _, priority := range []Priority{Normal, Accepted} {
-		r, _ := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority})
+// upload tries to store a block. If the store is full, the mount stops accepting data and tries again with a higher
+// priority. If that fails too, upload begins a stall, pauses and returns false.
+func (m *Machine) upload(t *task, b *block) bool {
+	priorities := []Priority{Normal, Accepted}
+	if b.refused {
+		priorities = priorities[1:]
+	}
+	for _, priority := range priorities {
+		r, asked := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority})
 		errno := r.Status.spaceErrno()
 		if errno == 0 {
 			m.stats.BlocksWritten++
-			return
+			return true
 		}
-		m.refuseGrowth(errno)
+		if m.refuseGrowth(errno); priority == Accepted {
+			m.noteRefusedBlock(b, errno, asked)
+		}
 	}
-	m.abandon(t, m.space.errno)
+	t.wait(func() bool { return b.dropped }, m.now+m.cfg.pollInterval())
+	return false
 }

@@ -24,6 +24,10 @@ type Call struct {
 	// losses is the value of lossReport.count when the call began.
 	losses uint64
 
+	user         User // user is nil if the call ignores the sticky bit.
+	unprivileged bool
+	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
+
 	// These fields describe the current attempt.
 	seen, leases []*page
 	nodes        []*node
@@ -40,12 +44,14 @@ type Call struct {
 
 // progress holds what a call has achieved in the current session.
 type progress struct {
-	generation uint64
-	admitted   bool   // admitted reports that the call has passed the limits on memory.
-	syncSlot   uint64 // syncSlot-1 is the slot that Sync waits for. syncSlot is 0 before the first attempt.
-	job        *task
-	freezing   bool // freezing reports that the call has begun a freeze and not yet returned.
-	confirmed  bool // confirmed reports that the freeze was still valid when the call began.
+	generation  uint64
+	admitted    bool   // admitted reports that the call has passed the limits on memory.
+	syncSlot    uint64 // syncSlot-1 is the slot that the call waits for. syncSlot is 0 before the first attempt.
+	closeWaited bool   // closeWaited reports that Flush has finished waiting, with the result closeErrno.
+	closeErrno  Errno
+	job         *task
+	freezing    bool // freezing reports that the call has begun a freeze and not yet returned.
+	confirmed   bool // confirmed reports that the freeze was still valid when the call began.
 	// doubting reports that the call has found inconsistent pages. doubtedAt is when that first happened.
 	doubting  bool
 	doubtedAt time.Duration
@@ -173,19 +179,19 @@ func (c *Call) enterWritable() {
 func (c *Call) enterToChange() {
 	c.enterWritable()
 	m := c.m
-	if m.changesFrozen() {
+	if m.changesFrozen() && !(c.deleting && m.stallDelaysFreeze()) {
 		c.wait()
 	}
 	if c.admitted || c.unlocking {
 		return
 	}
 	u := &m.untrimmed
-	if m.batch.bytes > maxBatchBytes || u.bytes > 2*maxJournalBytes || u.delayed.Len()+u.due.Len() > 2*maxGarbageItems {
+	if c.batchIsFull() || u.bytes > 2*maxJournalBytes || u.delayed.Len()+u.due.Len() > 2*maxGarbageItems {
 		c.waitForStore()
 	}
 	if m.leasedBytes > m.cfg.CacheBytes {
 		m.relieveCache()
-		if m.leasedBytes > 2*m.cfg.CacheBytes {
+		if m.leasedBytes > 2*m.cfg.CacheBytes && !(c.deleting && m.stalled != 0) {
 			c.waitForStore()
 		}
 	}
@@ -194,8 +200,21 @@ func (c *Call) enterToChange() {
 
 // waitForStore ends the attempt to wait for writes, unless the store has no space for them.
 func (c *Call) waitForStore() {
-	c.require(c.m.stuck == 0, c.m.stuck)
+	errno := c.refusal()
+	c.require(errno == 0, errno)
+	if until := c.m.space.doubtUntil; c.m.now < until {
+		c.m.wakeCallsAt(until)
+	}
 	c.wait()
+}
+
+// refusal returns the error for a call that would wait for writes which find no space, or 0. A refused block counts
+// only once it has been refused again during the call, because the caller may just have freed space.
+func (c *Call) refusal() Errno {
+	if m := c.m; m.stalled != 0 && m.blockRefusedAt >= c.start {
+		return m.stalled
+	}
+	return c.m.stuck
 }
 
 // runJob runs body as a task, once for each session, and ends the attempt until the task has finished.

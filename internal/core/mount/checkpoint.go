@@ -85,7 +85,7 @@ func (m *Machine) reviewLeasesAt(at time.Duration) {
 // relieveCache starts the release of leases because their pages take too much memory. It does nothing if
 // all leases are pinned or already closing.
 func (m *Machine) relieveCache() {
-	if slices.ContainsFunc(m.leased, func(p *page) bool { return p.lease == leaseHeld && p.pins == 0 && !p.recalled }) {
+	if slices.ContainsFunc(m.leased, func(p *page) bool { return p.lease == leaseHeld && p.pins == 0 && !p.recalled && !m.heldByStall(p) }) {
 		m.reviewLeasesAt(m.now)
 	}
 }
@@ -114,8 +114,8 @@ func (m *Machine) runCheckpoints(t *task) {
 
 // checkpointAll waits until all changes so far are in the stored pages.
 func (m *Machine) checkpointAll(t *task) {
-	slot := m.lastSlot()
-	m.commit(t, slot)
+	m.commit(t, m.lastSlot())
+	slot := m.committed // A stall may have moved the changes to a later slot.
 	m.trimWanted = max(m.trimWanted, slot)
 	t.until(func() bool { return m.stored.First > slot })
 }
@@ -130,6 +130,8 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 	var optional []*page
 	for _, p := range m.leased {
 		switch due := p.heldSince + m.cfg.MinHold; {
+		case m.heldByStall(p):
+			p.lease = leaseHeld
 		case p.lease == leaseClosing || p.recalled && due <= m.now:
 			if p.lease = leaseClosing; p.pins == 0 {
 				unpinned = append(unpinned, p)
@@ -189,7 +191,10 @@ func (m *Machine) release(t *task, pages []*page) {
 	if mutant.On(mutant.ReleaseBeforeFlush) {
 		changedIn = born
 	}
-	m.commit(t, changedIn)
+	if !m.commitUnlessStalled(t, changedIn) {
+		m.reviewLeasesAt(m.now)
+		return
+	}
 	if born >= m.stored.First {
 		m.trim(t)
 	}
@@ -210,7 +215,7 @@ type image struct {
 // committedImage returns a page as of the last committed slot.
 func (m *Machine) committedImage(p *page) image {
 	content := p.Page
-	content.Applied = m.committed
+	content.Applied = m.written
 	if p.lease == leaseReleasing {
 		content.Holder, content.Applied, content.Born = 0, 0, 0
 	}
@@ -263,7 +268,7 @@ func (m *Machine) writeImage(t *task, im image) {
 
 // trim stores all changed pages, and then drops the slots that they include from the journal.
 func (m *Machine) trim(t *task) {
-	first, last, nextBlock, u := m.stored.First, m.committed, m.committedBlocks, m.untrimmed
+	first, last, nextBlock, u := m.stored.First, m.written, m.committedBlocks, m.untrimmed
 	m.untrimmed = untrimmed{}
 	var changed []*page
 	for _, p := range m.leased {

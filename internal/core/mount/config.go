@@ -19,6 +19,8 @@ type Config struct {
 	PID        uint32
 	// AttrTimeout is how old the result of a lookup or a stat may be. Zero disables caching.
 	AttrTimeout time.Duration
+	// SyncClose makes the close of a changed file wait for the flush even if there is enough space.
+	SyncClose bool
 
 	// For each of the following fields, zero selects the default that ends the field's comment.
 

@@ -112,6 +112,10 @@ const (
 	SessionRecovered                   // the mount has replayed the journal of Event.Session
 	ObjectDamaged                      // the object Event.Key cannot be read
 	FileSystemRemoved                  // the mount has stopped, because the bucket no longer holds its file system
+	StallBegan                         // the store has no space for accepted data; Err says why
+	StallEnded                         // the refused data is stored or deleted
+	BatchPostponed                     // Event.Slot will hold only deletions, and its other changes move to the next slot
+	UnlinkOvertook                     // the removal of Event.Link moves into Event.Slot
 )
 
 // Event is something that an operator should see in the log.
@@ -120,6 +124,8 @@ type Event struct {
 	Session fsformat.SessionID
 	Key     string
 	Err     Errno
+	Slot    uint64
+	Link    Link
 }
 
 func (e Event) String() string {
@@ -132,6 +138,14 @@ func (e Event) String() string {
 		return fmt.Sprintf("session %d ended unexpectedly; its locks are lost, but all its changes are stored", e.Session)
 	case e.Kind == FileSystemRemoved:
 		return "the file system has been removed or replaced; unmount it"
+	case e.Kind == StallBegan:
+		return fmt.Sprintf("written data cannot be stored and stays in memory: %v; keep this mount running, and delete files through it or add space", e.Err)
+	case e.Kind == StallEnded:
+		return "no written data is waiting for space any more"
+	case e.Kind == BatchPostponed:
+		return fmt.Sprintf("slot %d holds only deletions, because the other changes wait for space", e.Slot)
+	case e.Kind == UnlinkOvertook:
+		return fmt.Sprintf("slot %d removes the name %q", e.Slot, e.Link.Name)
 	case e.Kind == SessionRecovered:
 		return fmt.Sprintf("recovered session %d", e.Session)
 	}

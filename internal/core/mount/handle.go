@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,8 +16,9 @@ type Handle struct {
 	// lossesAtClose is the value when a close last reported a loss.
 	losses, lossesAtClose uint64
 
-	hold  *Call // hold pins the lease between the parts of an append.
-	wrote bool
+	hold    *Call // hold pins the lease between the parts of an append.
+	wrote   bool
+	changed bool // changed reports that the handle has created the file or set its attributes.
 }
 
 // Ino returns the handle's inode number.
@@ -200,10 +202,16 @@ func (c *Call) awaitEarlierChanges() {
 }
 
 // Flush handles the close of a file descriptor. It drops the owner's fcntl locks on the file, and reports lost
-// writes. It does not wait for the journal, because other mounts recall the lease when they need the changes.
+// writes. If the handle has changed the file, Flush waits for the journal while space is low, or always with
+// Config.SyncClose. Other mounts do not need that wait, because they recall the lease.
 func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	defer c.finish(&err)
 	c.require(h.file != nil, EBADF)
+	changed := h.wrote || h.changed
+	if changed && !c.closeWaited {
+		errno := c.awaitFile(h.file)
+		c.closeWaited, c.closeErrno = true, errno
+	}
 	c.dropOwnerLocks(h, owner)
 	if h.wrote {
 		if errno := c.reportLossAtClose(h); errno != 0 {
@@ -211,7 +219,35 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 		}
 		c.require(c.m.fatal == 0, c.m.fatal)
 	}
-	return h.file.lost.asError()
+	return cmp.Or(h.file.lost, c.closeErrno).asError()
+}
+
+// awaitFile waits for the changes of a file if a close has to. It returns an error instead of failing the call,
+// because a close that fails must still drop its locks.
+func (c *Call) awaitFile(f *openFile) Errno {
+	m := c.m
+	if f.lost != 0 || f.changedIn <= m.committed {
+		return 0
+	}
+	if !m.working() {
+		return cmp.Or(m.fatal, EBADF)
+	}
+	if c.enter(); c.syncSlot == 0 {
+		c.syncSlot = f.changedIn + 1
+	}
+	switch slot := c.syncSlot - 1; {
+	case slot <= m.committed:
+	case !m.cfg.SyncClose && !m.spaceIsLow():
+		m.closedIn = max(m.closedIn, slot)
+	case m.denied:
+		return EACCES
+	case c.refusal() != 0:
+		return c.refusal()
+	default:
+		m.flushUpTo(slot)
+		c.waitForStore()
+	}
+	return 0
 }
 
 // Release closes a handle and drops the locks that were taken through it.

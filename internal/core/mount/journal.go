@@ -15,14 +15,17 @@ import (
 // A change goes to the cached page at once, and the open batch notes the row. A flush closes the batch,
 // waits for its blocks, and writes the rows' current values as one slot. These invariants hold:
 //
-//  1. A batch contains only complete operations, and no operation is committed before an earlier one.
+//  1. A batch contains only complete operations, and no operation is committed before an earlier one. The only
+//     exception is a deletion during a [stall].
 //  2. A slot is written only after every block that it refers to.
 //  3. Only one slot is in flight, and it is resent until its outcome is known.
 //
 // A row that changes many times within a batch is therefore written only once.
 type journal struct {
 	batch       *batch
-	committed   uint64 // committed is the last slot that is known to be stored.
+	committed   uint64 // committed is the last slot whose batch is known to be stored.
+	written     uint64 // written is the last slot that is known to be stored. It exceeds committed only during a stall.
+	closedIn    uint64 // closedIn is the last slot with changes to a file whose close has succeeded without waiting.
 	flushWanted uint64 // flushWanted is the last slot that a call or a task is waiting for.
 }
 
@@ -35,10 +38,16 @@ type batch struct {
 	pages        []*page
 	blocks       []*block
 	delayed, due fsformat.Garbage
+	// unlinks and reaped hold the deletions that may be committed ahead of the batch.
+	unlinks []unlink
+	reaped  []Ino
 }
 
 // maxBatchBytes is the size at which calls wait for the open batch to be flushed.
 const maxBatchBytes = 1 << 20
+
+// garbageBytes and pageChangeBytes estimate the size in a slot of one item of garbage and of one page's header.
+const garbageBytes, pageChangeBytes = 16, 32
 
 // lastSlot returns the slot of the session's most recent change.
 func (m *Machine) lastSlot() uint64 {
@@ -63,7 +72,7 @@ func (m *Machine) extendBatch(n int) *batch {
 // garbage returns the list for the blocks, pages and inodes that a change makes unreachable. They stay
 // readable for the grace period unless due is set.
 func (m *Machine) garbage(due bool) *fsformat.Garbage {
-	b := m.extendBatch(16)
+	b := m.extendBatch(garbageBytes)
 	if due {
 		return &b.due
 	}
@@ -86,7 +95,7 @@ func (m *Machine) commit(t *task, slot uint64) {
 // enlist adds a page to the open batch.
 func (m *Machine) enlist(p *page) {
 	if p.undoOpen == nil {
-		b := m.extendBatch(32)
+		b := m.extendBatch(pageChangeBytes)
 		b.pages = append(b.pages, p)
 		p.undoOpen, p.changedIn = map[string]string{}, b.slot
 	}
@@ -133,21 +142,33 @@ func (m *Machine) flushJournal(t *task) {
 		if mutant.On(mutant.FreeBeforeCommit) {
 			inParallel(t, slot.Delayed.Blocks, m.deleteBlock)
 		}
-		t.until(func() bool {
-			for len(b.blocks) > 0 && b.blocks[0].done {
-				b.blocks = b.blocks[1:]
-			}
-			return len(b.blocks) == 0 || mutant.On(mutant.SlotBeforeBlocks)
-		})
-		data := slot.Encode()
-		m.writeSlot(t, b.slot, data)
+		if !m.awaitBlocks(t, b) {
+			m.postpone(t, b)
+			continue
+		}
+		m.storeSlot(t, b.slot, &slot)
 		m.committed = b.slot
-		m.stats.SlotsWritten++
 		for _, p := range b.pages {
 			p.undoFlushing, p.committedIn = nil, b.slot
 		}
-		m.noteCommit(&slot, len(data))
+		m.reviewStall()
 	}
+}
+
+// blocksStored reports whether the batch's slot may be written.
+func (b *batch) blocksStored() bool {
+	for len(b.blocks) > 0 && b.blocks[0].done {
+		b.blocks = b.blocks[1:]
+	}
+	return len(b.blocks) == 0 || mutant.On(mutant.SlotBeforeBlocks)
+}
+
+func (m *Machine) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
+	data := slot.Encode()
+	m.writeSlot(t, n, data)
+	m.written = n
+	m.stats.SlotsWritten++
+	m.noteCommit(slot, len(data))
 }
 
 // cut closes the open batch and returns its slot. The changes are sorted by page.

@@ -132,7 +132,7 @@ func (m *Machine) load(t *task, p *page) {
 func (m *Machine) acquire(t *task, p *page) {
 	// The mount's earlier slots may contain changes from a previous lease. Applied keeps recovery from
 	// repeating them over the changes that other mounts have made since.
-	leased := fsformat.Page{ID: p.ID, Holder: m.id, Tenure: p.Tenure + 1, Applied: m.committed, Rows: p.Rows}
+	leased := fsformat.Page{ID: p.ID, Holder: m.id, Tenure: p.Tenure + 1, Applied: m.written, Rows: p.Rows}
 	if rev, ok := t.swap(p.ID.Key(), p.revision, leased.Encode()); ok {
 		p.Page, p.revision = leased, rev
 		m.beginLease(p)

@@ -58,7 +58,7 @@ func New(cfg Config) *Machine {
 		peers:      map[fsformat.SessionID]*peer{},
 		incomplete: map[Ino]Errno{},
 		files:      map[Ino]*openFile{},
-		space:      space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo},
+		space:      space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo, reportedAt: never},
 	}
 	if cfg.ReadOnly {
 		m.ready = true

@@ -138,9 +138,10 @@ func TestRefusedBlockKeepsTheOldFile(t *testing.T) {
 		return err
 	})
 	check(t, "fsync", a.do(syncing(nil)), error(ENOSPC))
-	a.expect("f", "good content", nil)
-	a.must(unlinking("f"))
-	a.must(syncing(nil))
+	a.w.run(a.w.super.TTL)
+	a.expect("f", longText, nil)
+	a.paused = true
+	a.w.mount().expect("f", "good content", nil)
 }
 
 func TestUnlinkedFileStaysWhileOpen(t *testing.T) {

@@ -29,7 +29,9 @@ func (c *Call) Create(dir Ino, name string, spec NewNode) (a Attr, err error) {
 func (c *Call) CreateFile(dir Ino, name string, spec NewNode) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	a = c.create(dir, name, spec)
-	return c.newHandle(a.Ino), a, nil
+	h = c.newHandle(a.Ino)
+	h.changed = true
+	return h, a, nil
 }
 
 func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
@@ -99,18 +101,22 @@ func (c *Call) Rmdir(dir Ino, name string) error { return c.remove(dir, name, tr
 
 func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 	defer c.finish(&err)
+	c.deleting = true
 	c.enterToChange()
 	c.checkName(name)
 	c.awaitNameLeases()
 	dir := c.leaseDir(dirIno)
 	at := c.locate(dirIno, name, c.lease)
 	c.require(at.exists(), ENOENT)
+	c.checkSticky(dir, at)
 	if mutant.On(mutant.RmdirWithoutLease) && wantDir && at.Ino.IsDir() && !c.m.page(at.Ino.Page()).held() {
 		c.require(c.readNode(at.Ino).Size == 0, ENOTEMPTY)
 		g := c.m.garbage(false)
 		g.Pages = append(g.Pages, at.Ino.Page())
 	} else {
-		c.dropName(c.leaseRemovable(at.Ino, wantDir))
+		n := c.leaseRemovable(at.Ino, wantDir)
+		c.dropName(n)
+		c.m.noteUnlink(Link{dirIno, name, n.ino}, at, n)
 	}
 	c.setEntry(dir, at, fsformat.Entry{})
 	return nil

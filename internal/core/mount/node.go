@@ -112,9 +112,14 @@ func (c *Call) touch(n *node) { n.Ctime, n.changed = fsformat.TimestampOf(c.m.wa
 // modify records a change of the inode's content.
 func (c *Call) modify(n *node) {
 	c.touch(n)
+	c.m.countChange(&n.Inode)
+}
+
+// countChange records that this session has changed the inode's content at the inode's Ctime.
+func (m *Machine) countChange(n *fsformat.Inode) {
 	n.Mtime = n.Ctime
-	if n.Writer != c.m.id {
-		n.Writer = c.m.id
+	if n.Writer != m.id {
+		n.Writer = m.id
 		n.Epoch++
 	}
 	n.Changes++
@@ -169,6 +174,12 @@ func (c *Call) SetAttr(ino Ino, h *Handle, change AttrChange) (a Attr, err error
 	n := c.leaseNode(ino)
 	if change.Size != nil {
 		c.truncate(n, *change.Size)
+	}
+	if change.Size != nil || change.UID != nil || change.GID != nil {
+		c.dropPrivileges(n)
+	}
+	if h != nil {
+		h.changed = true
 	}
 	c.touch(n)
 	if change.Mode != nil {

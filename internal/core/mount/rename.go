@@ -42,6 +42,8 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 			c.fail(ENOTEMPTY)
 		}
 	}
+	c.checkSticky(fromDir, from)
+	c.checkSticky(toDir, to)
 	source := c.leaseTarget(from.Ino)
 	if errno := c.m.incomplete[from.Ino]; errno != 0 {
 		delete(c.m.incomplete, from.Ino)

@@ -27,6 +27,7 @@ type session struct {
 	cache
 	journal
 	uploads
+	stall
 	checkpoints
 	allocator
 	defragmenter
@@ -179,19 +180,25 @@ func (c *Call) Ready() (err error) {
 }
 
 // Shutdown stores all changes and ends the session. Later calls fail with EBADF. Shutdown reports lost
-// changes that no Sync has reported. If the store refuses even metadata, Shutdown gives compaction one TTL
-// to free some space.
+// changes that no Sync has reported. If the store is full, Shutdown gives up after one TTL, unless that would
+// lose a file whose close has succeeded.
 func (c *Call) Shutdown() error {
 	m := c.m
-	if !m.closing {
+	if c.syncSlot == 0 {
+		c.syncSlot = m.lastSlot() + 1
+	}
+	// The janitor must keep working while data may still need the space of the trash.
+	if !m.closing && m.fatal == 0 && len(m.unstored) > 0 && m.committed < c.syncSlot-1 && m.spaceIsLow() {
+		m.flushUpTo(m.lastSlot())
+	} else if !m.closing {
 		m.closing, m.needsRun = true, true
 	}
 	if m.cfg.ReadOnly {
 		m.fail(EBADF)
 	}
 	switch {
-	case m.fatal == 0 && m.stuck != 0 && m.now-c.start >= m.cfg.Super.TTL:
-		return m.stuck
+	case m.fatal == 0 && c.refusal() != 0 && m.closedIn <= m.committed && m.now-c.start >= m.cfg.Super.TTL:
+		return c.refusal()
 	case m.fatal == 0 && m.denied:
 		return EACCES
 	case m.fatal == 0:

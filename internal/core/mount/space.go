@@ -3,11 +3,20 @@ package mount
 import "time"
 
 // space is the mount's estimate of how much the store can still take. It lets a write fail before its
-// data is accepted, because afterwards the data can only be dropped together with all later changes.
+// data is accepted, because data that finds no space delays all later changes.
 type space struct {
 	available int64
 	errno     Errno         // errno is the error for a call that needs more than is available.
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
+
+	reported   int64         // reported is the free space in the last report, which arrived at reportedAt.
+	reportedAt time.Duration // reportedAt is never before the first report.
+	// decline is how much space all writers together may use up within reportLife, at their recent rate.
+	decline int64
+	// doubtUntil is when the mount stops waiting for a report that replaces an old one. It is 0 if no call has
+	// found the last report too old.
+	doubtUntil   time.Duration
+	reportWanted bool
 }
 
 const (
@@ -15,11 +24,22 @@ const (
 	metadataCost = 256
 	// shortageMemory is how long after a refusal the store still counts as nearly full.
 	shortageMemory = time.Minute
+	// LowSpace is the free space below which a close waits for the flush.
+	LowSpace = 256 << 20
+	// reportLife is how long the mount trusts a report of the free space.
+	reportLife = 3 * time.Second
+	// reportWait limits the wait for a new report, so that a node which does not respond cannot slow down every close.
+	reportWait = time.Second
+	// While space is low, a mount's unstored data is limited to 1/dirtyShare of the free space, or to minDirty if
+	// that is more. The data of several mounts then fits into the nodes' reserve.
+	dirtyShare, minDirty = 32, 2 << 20
 )
 
 // SetSpace reports how many more bytes the store can take, and the error for writes beyond that.
 func (m *Machine) SetSpace(available int64, full Errno) {
 	wasShort := m.shortOfSpace()
+	m.needsRun = m.needsRun || m.spaceIsLow() // Calls may be waiting for this report.
+	m.space.noteReport(available, m.now)
 	m.space.available = max(available-m.dirtyLength, 0)
 	if full != 0 {
 		m.space.errno = full
@@ -27,6 +47,39 @@ func (m *Machine) SetSpace(available int64, full Errno) {
 	if !wasShort && m.shortOfSpace() {
 		m.wakeJanitor()
 	}
+}
+
+func (s *space) noteReport(free int64, now time.Duration) {
+	// Reports can follow each other quickly, so an earlier decline fades instead of being replaced.
+	elapsed := max(now-s.reportedAt, reportLife/30).Seconds() / reportLife.Seconds()
+	s.decline = int64(min(max(float64(s.reported-free)/elapsed, float64(s.decline)*(1-elapsed), 0), 1<<60))
+	s.reported, s.reportedAt, s.doubtUntil = free, now, 0
+}
+
+// WantsSpace reports whether the caller should measure the free space at once and call SetSpace. It reports each
+// request only once.
+func (m *Machine) WantsSpace() (wanted bool) {
+	wanted, m.space.reportWanted = m.space.reportWanted, false
+	return wanted
+}
+
+// certainSpace returns the space that other writers are unlikely to take before the next report.
+func (m *Machine) certainSpace() int64 {
+	s := &m.space
+	if m.now < s.doubtUntil {
+		return 0
+	}
+	return s.available - s.decline
+}
+
+// spaceIsLow reports whether data that the mount accepts now might find no space.
+func (m *Machine) spaceIsLow() bool {
+	return m.certainSpace() < LowSpace || m.stalled != 0 || m.stuck != 0
+}
+
+// tooDirty reports whether writes must wait until more data is stored.
+func (m *Machine) tooDirty() bool {
+	return m.dirtyBytes >= m.cfg.MaxDirty || m.spaceIsLow() && m.dirtyLength >= max(m.certainSpace()/dirtyShare, minDirty)
 }
 
 // refuseGrowth makes calls that need space fail until the next SetSpace.
@@ -50,6 +103,10 @@ func (m *Machine) shortOfSpace() bool {
 // reserve takes n bytes from the available space, or fails the call. It must be a call's last check.
 func (c *Call) reserve(n int) {
 	s := &c.m.space
+	c.require(c.m.stalled == 0, c.m.stalled)
+	if s.doubtUntil == 0 && c.m.now-s.reportedAt > reportLife {
+		s.doubtUntil, s.reportWanted = c.m.now+reportWait, true
+	}
 	if int64(n) > s.available {
 		c.m.noteShortage()
 		c.fail(s.errno)

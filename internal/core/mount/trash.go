@@ -13,6 +13,8 @@ type janitor struct {
 	trashWanted bool
 	emptying    bool // emptying reports that a task is working on the trash.
 	deleting    int  // deleting counts the deletions in flight.
+	// withheld holds the pages for which the janitor has waited in vain during the current pass.
+	withheld map[fsformat.PageID]bool
 }
 
 func (m *Machine) wakeJanitor() { m.trashWanted, m.needsRun = true, true }
@@ -44,6 +46,7 @@ func (m *Machine) watchTrash(t *task) {
 // leaves the trash of other live sessions to those sessions, unless foreign is set. It reports whether it
 // deleted anything.
 func (m *Machine) emptyTrash(t *task, early, foreign bool) (deleted bool) {
+	m.withheld = map[fsformat.PageID]bool{}
 	t.list(fsformat.TrashPrefix, "", func(keys []string) bool {
 		for _, key := range keys {
 			id, ok := fsformat.ParseTrashKey(key)
@@ -90,7 +93,7 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 	deleted = len(g.Blocks)+len(g.Pages) > len(left.Pages)
 	slices.Sort(g.Inodes)
 	inParallel(t, g.Inodes, func(t *task, ino Ino) {
-		err := t.call(func(c *Call) error {
+		err := m.janitorCall(t, ino.Page(), func(c *Call) error {
 			reaped, err := c.reap(ino)
 			deleted = deleted || reaped
 			return err
@@ -99,8 +102,8 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 			left.Inodes = append(left.Inodes, ino)
 		}
 	})
-	if len(left.Inodes) < len(g.Inodes) {
-		m.commit(t, m.lastSlot())
+	if len(left.Inodes) < len(g.Inodes) && !m.commitUnlessStalled(t, m.lastSlot()) {
+		left.Inodes = g.Inodes
 	}
 	// Open files stay in this object. A new object for them would be duplicated whenever two mounts work on the
 	// trash at once, and would keep the janitor busy while the store is full.
@@ -113,9 +116,24 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 	return deleted
 }
 
+// janitorCall runs a call that needs the given page. When space is short, it gives up with ErrWait after a while. A
+// stalled mount may keep the page until the janitor has deleted the rest of the trash.
+func (m *Machine) janitorCall(t *task, id fsformat.PageID, attempt func(*Call) error) error {
+	deadline := m.now + m.cfg.heartbeatInterval()
+	var err error
+	_ = t.call(func(c *Call) error { // The result is in err.
+		if err = attempt(c); err == ErrWait && m.shortOfSpace() && (m.now >= deadline || m.withheld[id]) {
+			m.withheld[id] = true
+			return nil
+		}
+		return err
+	})
+	return err
+}
+
 // deleteGarbage removes an object as soon as no freeze forbids it.
 func (m *Machine) deleteGarbage(t *task, key string) {
-	t.until(func() bool { return m.freeze.Owner == 0 })
+	t.until(func() bool { return m.freeze.Owner == 0 || m.stallDelaysFreeze() })
 	m.deleting++
 	t.remove(key)
 	m.deleting--
@@ -130,7 +148,7 @@ func (m *Machine) deleteBlock(t *task, id fsformat.BlockID) {
 func (m *Machine) deletePage(t *task, id fsformat.PageID) bool {
 	var children []fsformat.PageID
 	var blocks []fsformat.BlockID
-	err := t.call(func(c *Call) (err error) {
+	err := m.janitorCall(t, id, func(c *Call) (err error) {
 		defer c.finish(&err)
 		c.enter()
 		if p := m.page(id); p.lease != noLease {
@@ -166,12 +184,16 @@ var errStillOpen = errors.New("the file is still open")
 // mount or the file's keeper has the file open.
 func (c *Call) reap(ino Ino) (reaped bool, err error) {
 	defer c.finish(&err)
+	c.deleting = true
 	c.enterToChange()
 	m := c.m
 	if m.files[ino] != nil {
 		return false, errStillOpen
 	}
 	n := c.tryLeaseNode(ino)
+	if n == nil && m.stalled == 0 {
+		m.discardIfEmpty(m.page(ino.Page())) // A mount may have removed the rows during a stall, and then crashed.
+	}
 	if n == nil || n.Nlink > 0 || ino.IsDir() {
 		return false, nil
 	}
@@ -183,14 +205,21 @@ func (c *Call) reap(ino Ino) (reaped bool, err error) {
 		m.setRow(n.page, row.Key, "")
 	}
 	n.changed = false
-	if len(n.page.Rows) == 0 {
-		if m.inodePage == n.page {
-			m.inodePage = nil
-		}
-		g := m.garbage(true)
-		g.Pages = append(g.Pages, n.page.ID)
-	}
+	m.batch.reaped = append(m.batch.reaped, ino)
+	m.discardIfEmpty(n.page)
 	return true, nil
+}
+
+// discardIfEmpty moves a leased inode page to the trash if it has no inodes left.
+func (m *Machine) discardIfEmpty(p *page) {
+	if p.state != pageLoaded || len(p.Rows) > 0 {
+		return
+	}
+	if m.inodePage == p {
+		m.inodePage = nil
+	}
+	g := m.garbage(true)
+	g.Pages = append(g.Pages, p.ID)
 }
 
 // watchSessions recovers dead sessions even if no call needs their leases, so that their space is freed. It

@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -118,23 +117,25 @@ func renaming(from, to string) func(*Call) error {
 	}
 }
 
+// loseSession pauses the host until another mount has recovered its session.
+func (h *host) loseSession() {
+	h.paused = true
+	h.w.mount().must(func(c *Call) error { return c.Reclaim(false) })
+	h.paused = false
+	h.w.run(h.w.super.TTL)
+}
+
 func TestIncompleteFileDoesNotReplaceAGoodOne(t *testing.T) {
 	w := newWorld(t)
 	a := w.mount()
 	a.create("f", "good content")
 	tmp := a.create("tmp", "first half, ")
 	a.must(syncing(tmp))
-	a.refuse = func(r Request) Status {
-		if r.Kind == Put && strings.HasPrefix(r.Key, fsformat.BlockPrefix) {
-			return NoSpace
-		}
-		return OK
-	}
 	a.must(writing(tmp, AtEnd, "second half"))
 	a.must(func(c *Call) error { return c.Flush(tmp, 0) })
 	a.must(releasing(tmp))
-	w.run(w.super.TTL)
-	check(t, "rename", a.do(renaming("tmp", "f")), error(ENOSPC))
+	a.loseSession()
+	check(t, "rename", a.do(renaming("tmp", "f")), error(EIO))
 	a.expect("f", "good content", nil)
 	check(t, "second rename", a.do(renaming("tmp", "f")), nil)
 }
@@ -169,18 +170,12 @@ func TestCloseDoesNotHideALossFromSync(t *testing.T) {
 	a := w.mount()
 	log := a.create("log", "line")
 	a.must(syncing(log))
-	a.refuse = func(r Request) Status {
-		if r.Kind == Put && strings.HasPrefix(r.Key, fsformat.BlockPrefix) {
-			return NoSpace
-		}
-		return OK
-	}
 	a.must(releasing(a.create("lost", longText)))
-	w.run(w.super.TTL)
+	a.loseSession()
 	closing := func(c *Call) error { return c.Flush(log, 0) }
-	check(t, "close of an inherited descriptor", a.do(closing), error(ENOSPC))
+	check(t, "close of an inherited descriptor", a.do(closing), error(EIO))
 	check(t, "second close", a.do(closing), nil)
-	check(t, "fsync of the mount", a.do(syncing(nil)), error(ENOSPC))
-	check(t, "fsync of the file", a.do(syncing(log)), error(ENOSPC))
+	check(t, "fsync of the mount", a.do(syncing(nil)), error(EIO))
+	check(t, "fsync of the file", a.do(syncing(log)), error(EIO))
 	check(t, "second fsync", a.do(syncing(log)), nil)
 }

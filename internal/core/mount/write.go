@@ -29,7 +29,8 @@ func (c *Call) Write(h *Handle, off int64, data []byte) (end int64, err error) {
 	c.enterToChange()
 	c.useHandle(h)
 	c.require(off >= AtEnd && len(data) <= fsformat.MaxBlockSize, EINVAL)
-	if m.dirtyBytes >= m.cfg.MaxDirty && len(c.pinned) == 0 {
+	if m.tooDirty() && len(c.pinned) == 0 {
+		c.require(m.stalled == 0, m.stalled)
 		if m.uploading == 0 {
 			m.flushUpTo(m.lastSlot())
 		}
@@ -60,6 +61,7 @@ func (c *Call) Write(h *Handle, off int64, data []byte) (end int64, err error) {
 		c.writeStripes(n, stripes, off, data)
 	}
 	n.Size, h.wrote = max(n.Size, end), true
+	c.dropPrivileges(n)
 	c.modify(n)
 	return end, nil
 }

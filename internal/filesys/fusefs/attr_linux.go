@@ -161,7 +161,7 @@ func (r *request) modify(lose privileges, change func(c *mount.Call) error) (cle
 }
 
 func dropCapabilities(c *mount.Call, ino mount.Ino) error {
-	const name = "security.capability"
+	const name = mount.CapabilityXattr
 	_, err := c.GetXattr(ino, name)
 	if err == nil {
 		err = c.RemoveXattr(ino, name)

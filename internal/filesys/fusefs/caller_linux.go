@@ -28,6 +28,11 @@ func (r *request) syscall(patience time.Duration) fusecall.Syscall {
 // inStat reports whether the request is known to come from stat or one of its variants.
 func (r *request) inStat() bool { return r.syscall(time.Millisecond).IsStat() }
 
+// MayRemove implements [mount.User].
+func (c caller) MayRemove(dirOwner, fileOwner uint32) bool {
+	return c.Uid == 0 || c.Uid == dirOwner || c.Uid == fileOwner || fusecall.OverridesOwner(c.Pid, fileOwner)
+}
+
 // inGroup reports whether the caller is root or a member of a group.
 func (c caller) inGroup(gid uint32) bool {
 	return c.Uid == 0 || c.Gid == gid ||

@@ -46,7 +46,8 @@ func (t *nodeTable) flushing(h *handle, owner uint64) (previous <-chan struct{},
 	return t.queueClose(h.file)
 }
 
-// Flush handles every close(2). It drops the byte-range locks of the process and reports a lost write.
+// Flush handles every close(2). It drops the byte-range locks of the process and reports a lost write. It waits for
+// the journal if [mount.Call.Flush] does.
 func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	if fs.readOnly {
 		return fuse.ENOSYS // The kernel then stops sending this request.

@@ -139,6 +139,7 @@ func (r *request) remove(name string, remove func(c *mount.Call, dir mount.Ino, 
 			a, _ := c.Lookup(r.ino, name)
 			ino, first = a.Ino, false
 		}
+		c.ActAs(r.caller)
 		err := remove(c, r.ino, name)
 		if err == nil {
 			r.fs.nodes.moved(ino, link{r.ino, name}, link{})
@@ -154,6 +155,7 @@ func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName,
 	}
 	from, to, flags := link{r.ino, oldName}, link{mount.Ino(in.Newdir), newName}, mount.RenameFlags(in.Flags)
 	return r.end(r.do(func(c *mount.Call) error {
+		c.ActAs(r.caller)
 		moved, other, err := c.Rename(from.dir, from.name, to.dir, to.name, flags)
 		if err != nil {
 			return err

@@ -65,6 +65,9 @@ func (v *Volume) attempt(call *mount.Call, f func(c *mount.Call) error) (*mount.
 		call = v.machine.Begin()
 	}
 	err := f(call)
+	if v.machine.WantsSpace() {
+		v.space.request()
+	}
 	if err == mount.ErrWait {
 		if v.ran == nil {
 			v.ran = make(chan struct{})
@@ -142,8 +145,11 @@ func (v *Volume) loop() {
 func (v *Volume) run(prepare func(m *mount.Machine) bool) {
 	for _, e := range v.runLocked(prepare) {
 		level := slog.LevelInfo
-		if e.Kind == mount.SessionLost || e.Kind == mount.ObjectDamaged || e.Kind == mount.FileSystemRemoved {
+		switch e.Kind {
+		case mount.SessionLost, mount.ObjectDamaged, mount.FileSystemRemoved, mount.StallBegan:
 			level = slog.LevelError
+		case mount.BatchPostponed, mount.UnlinkOvertook:
+			level = slog.LevelDebug
 		}
 		v.log.Log(v.ctx, level, e.String())
 	}

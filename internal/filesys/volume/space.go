@@ -23,8 +23,6 @@ const (
 	pollTimeout = 10 * time.Second
 	// firstPollWait is how long Open waits for the first poll.
 	firstPollWait = time.Second
-	// lowSpace is the free space below which every change is followed by a poll.
-	lowSpace = 256 << 20
 )
 
 // Space is the capacity of a file system, in bytes of one replica.
@@ -107,7 +105,7 @@ func (p *spacePoller) poll() (low bool) {
 	}
 	close(p.polled)
 	p.polled = make(chan struct{})
-	return err == nil && space.Free < lowSpace
+	return err == nil && space.Free < mount.LowSpace
 }
 
 // measure returns the space of a bucket, and the errno of a write that exceeds it.

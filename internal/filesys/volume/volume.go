@@ -33,6 +33,8 @@ type Options struct {
 	CacheBytes int64
 	// MaxDirty is how many written bytes may wait to be stored before writers block.
 	MaxDirty int64
+	// SyncClose makes the close of a changed file wait until the changes are durable.
+	SyncClose bool
 	// Path is the mount point, which administrators see in the list of sessions.
 	Path string
 	// Logger receives messages for operators. If it is nil, nothing is logged.
@@ -116,7 +118,7 @@ func start(c *client.Client, bucket string, super fsformat.Superblock, o Options
 		machine: mount.New(mount.Config{
 			Super: super, ReadOnly: o.ReadOnly, Nonce: rand.Uint64(),
 			Host: host, Path: o.Path, PID: uint32(os.Getpid()),
-			AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty,
+			AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
 		}),
 	}
 	v.ctx, v.stop = context.WithCancelCause(context.Background())

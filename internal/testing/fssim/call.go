@@ -34,6 +34,7 @@ type call struct {
 	fresh     bool          // fresh reports that the call must see everything that completed before it began.
 	journaled bool          // journaled reports that the call always adds to the journal if it succeeds.
 	onlyLocks bool          // onlyLocks reports that the call changes only locks, which need not be durable.
+	unlinks   item          // unlinks is the name that the call unlinks, if any.
 	patience  time.Duration // patience is the time after which the call is interrupted, or 0.
 
 	attempt  func() error

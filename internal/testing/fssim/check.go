@@ -36,10 +36,11 @@ func same(equal bool) error {
 }
 
 // zombie reports whether the host still uses a session that has ended, because its clock stood
-// still. The results of such a host are not checked, but its changes must never reach the store.
+// still. The results of such a host are not checked, but its changes must never reach the store. The
+// results of a reordered host are not checked either.
 func (c *call) zombie() bool {
 	c.session, _ = c.host.machine.Position()
-	return c.host.unnoticed > 0 && c.history.session(c.session).ended
+	return c.host.reordered || c.host.unnoticed > 0 && c.history.session(c.session).ended
 }
 
 // changed checks the result of a changing call, and returns it. If the call succeeded, changed
@@ -152,7 +153,7 @@ func (c *call) sawSince(first int, err error, result func(*fsmodel.FS) error, it
 // explains reports whether some state, from the index first on, gives the result want.
 func (c *call) explains(first int, want error, result func(*fsmodel.FS) error) bool {
 	for _, s := range slices.Backward(c.history.states[first:]) {
-		if result(s.fs) == want {
+		if result(s.fs) == want || slices.ContainsFunc(s.stored, func(fs *fsmodel.FS) bool { return result(fs) == want }) {
 			return true
 		}
 	}

@@ -69,6 +69,7 @@ type fault func(*sim, *host)
 
 var allFaults = []fault{
 	(*sim).crash, (*sim).crash, (*sim).pause, (*sim).suspendHost, (*sim).partition, (*sim).loseQuorum, (*sim).fillStore, (*sim).stepClock,
+	(*sim).fillReserve,
 }
 
 // outage returns the length of a fault, which is above the TTL half of the time.
@@ -128,6 +129,13 @@ func (s *sim) fillStore(*host) {
 			s.After(0, func() { h.whenAwake(func() { h.limitSpace(avail, errno) }) })
 		}
 	}
+}
+
+// fillReserve makes the store refuse all blocks without warning, so that the hosts' journals stall.
+func (s *sim) fillReserve(*host) {
+	s.graceWaived = true
+	s.full = shortage{s.Now + 2*s.outage(), oneOf(s, mount.NoSpace, mount.OverQuota), map[mount.Priority]bool{mount.Normal: true, mount.Accepted: true}}
+	s.trace("the reserve is full: %+v", s.full)
 }
 
 // limitSpace tells the machine how much space is left, unless errno is 0. When the shortage is over,

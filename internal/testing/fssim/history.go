@@ -16,6 +16,9 @@ import (
 type state struct {
 	at time.Duration
 	fs *fsmodel.FS
+	// stored holds the states that overtaking unlinks have produced in the store meanwhile. A read that began
+	// before the stalled mount took its lease may see them.
+	stored []*fsmodel.FS
 }
 
 // change is a successful call that changed the model.
@@ -28,6 +31,7 @@ type change struct {
 	state   int         // state is the index of the state that the change produced.
 
 	committed, lost bool
+	overtakes       bool          // overtakes reports that the change may be committed before earlier ones.
 	settledAt       time.Duration // settledAt is when the change was committed or lost.
 	reported        bool          // reported is set once a Sync has failed after the change.
 }
@@ -85,7 +89,7 @@ func (h *history) hasPending(id fsformat.SessionID) bool {
 func (h *history) add(c *change, after *fsmodel.FS) {
 	c.before, c.state = h.current(), len(h.states)
 	h.changes = append(h.changes, c)
-	h.states = append(h.states, state{h.sim.Now, after})
+	h.states = append(h.states, state{at: h.sim.Now, fs: after})
 }
 
 // stored follows the journals and the sessions in the store.
@@ -150,7 +154,7 @@ func (h *history) end(id fsformat.SessionID) {
 				fs = c.before
 			}
 		case fs == nil || c.lost:
-		case c.session == id:
+		case c.session == id && !c.overtakes:
 			h.sim.fail("session %d committed %v, but lost an earlier change", id, c.call)
 		default:
 			c.before, fs = fs, fs.Clone()
@@ -160,7 +164,7 @@ func (h *history) end(id fsformat.SessionID) {
 		}
 	}
 	if fs != nil {
-		h.states = append(h.states, state{h.sim.Now, fs})
+		h.states = append(h.states, state{at: h.sim.Now, fs: fs})
 	}
 }
 

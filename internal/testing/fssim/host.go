@@ -34,6 +34,9 @@ type host struct {
 	deferred  []func()      // deferred holds the work that waits for the end of a pause.
 	unnoticed time.Duration // unnoticed sums the pauses during which the monotonic clock stood still.
 	short     bool          // short reports that the machine has been short of space.
+	stalled   bool          // stalled reports that the machine holds data for which the store has no space.
+	// reordered reports that a read-only host may have seen an unlink without earlier changes. The model has no such state.
+	reordered bool
 
 	losses  int            // losses counts the sessions that the machine has reported as lost.
 	known   []link         // known lists the inodes whose numbers the machine has returned.
@@ -58,6 +61,8 @@ func (s *sim) newHost(readOnly bool) *host {
 		known: []link{{Ino: fsformat.Root}},
 	}
 	h.ReadOnly, h.Nonce, h.Host = readOnly, s.Rand.Uint64(), h.String()
+	h.SyncClose = h.Nonce%4 == 0
+	h.reordered = readOnly && s.history.overtaken()
 	h.machine = mount.New(h.Config)
 	s.hosts = append(s.hosts, h)
 	s.trace("%v starts, read-only: %v", h, readOnly)
@@ -149,6 +154,19 @@ func (h *host) event(e mount.Event) {
 		if !s.faulty {
 			s.fail("%v lost its session although no fault was injected", h)
 		}
+		if h.stalled = false; e.Err == mount.ENOSPC || e.Err == mount.EDQUOT {
+			s.fail("%v gave up changes for lack of space", h)
+		}
+	case mount.StallBegan:
+		h.stalled = true
+		s.counts.Stalls++
+		h.spawn((*worker).makeRoom)
+	case mount.StallEnded:
+		h.stalled = false
+	case mount.BatchPostponed:
+		s.history.postpone(e)
+	case mount.UnlinkOvertook:
+		s.history.overtake(e)
 	case mount.SessionRecovered:
 		s.counts.Recoveries++
 	case mount.ObjectDamaged:

@@ -115,7 +115,9 @@ func (c *call) unlockAll(h *handle, flock bool) func(*fsmodel.FS) error {
 func (w *worker) flush(h *handle) {
 	c := w.call("flush %x", h.ino).on(h)
 	c.patience, c.onlyLocks = 0, true
+	mustWait := true
 	c.do(func() error {
+		mustWait = mustWait && (c.host.SyncClose || c.host.stalled)
 		err := c.Flush(h.Handle, h.owner)
 		if err == mount.ErrWait {
 			return err
@@ -123,6 +125,8 @@ func (w *worker) flush(h *handle) {
 		if err != nil {
 			c.synced(err)
 			c.handle = nil // The locks are dropped even if the handle is unusable.
+		} else if mustWait {
+			c.checkClosed()
 		}
 		return c.changed(nil, c.unlockAll(h, false), item{ino: h.ino})
 	})

@@ -96,6 +96,7 @@ func (w *worker) unlink() {
 
 func (w *worker) unlinkName(it item) {
 	c := w.call("unlink %x/%q", it.ino, it.name)
+	c.unlinks = it
 	c.do(func() error {
 		now := w.host.wall()
 		defer c.noteKept(it)()

@@ -89,7 +89,7 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 
 // reset starts with a new store that holds the objects, and a model in the matching state.
 func (s *sim) reset(objects []mount.Object, model *fsmodel.FS) {
-	s.history = &history{sim: s, states: []state{{s.Now, model}}, sessions: map[fsformat.SessionID]*session{}}
+	s.history = &history{sim: s, states: []state{{at: s.Now, fs: model}}, sessions: map[fsformat.SessionID]*session{}}
 	s.store, s.strays = &store{objects: map[string]*object{}, changed: s.history.stored}, map[string]*host{}
 	for _, o := range objects {
 		s.store.write(o.Key, o.Data, true)
@@ -202,7 +202,7 @@ func (s *sim) trace(format string, args ...any) {
 type Counts struct {
 	Calls, Changes, Interrupted, Syncs, Locks, Requests                               int
 	Crashes, Pauses, Suspensions, Partitions, QuorumLosses                            int
-	UnknownApplied, AppliedLate, Confirmations, Refused                               int
+	UnknownApplied, AppliedLate, Confirmations, Refused, Stalls, OvertakingUnlinks    int
 	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges              int
 	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups int
 }

@@ -1,0 +1,154 @@
+package mount
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It repeats each deletion
+// on the committed rows, which the pages keep for undoing the batch. The slot is an ordinary one, and leaves a
+// consistent tree if the mount crashes. A file loses its last committed name only if it has no name in memory either.
+type overtaking struct {
+	m    *Machine
+	rows map[fsformat.PageID]map[string]string
+	slot fsformat.Slot
+}
+
+// unlink is the removal of a file's committed name.
+type unlink struct {
+	Link
+	leaf  fsformat.PageID // leaf and key identify the directory entry.
+	key   string
+	after fsformat.Inode // after is the file's inode after the removal.
+}
+
+// noteUnlink lets the removal of a name overtake a stalled batch. A removal from before the shortage keeps its place,
+// because a program such as gzip may have deleted the original of a file whose close did not wait.
+func (m *Machine) noteUnlink(l Link, at place, n *node) {
+	if !m.spaceIsLow() || l.Ino.IsDir() {
+		return
+	}
+	_, open := at.page.undoOpen[at.key]
+	if _, flushing := at.page.undoFlushing[at.key]; !open && !flushing {
+		m.batch.unlinks = append(m.batch.unlinks, unlink{l, at.page.ID, at.key, n.Inode})
+	}
+}
+
+// overtake commits deletions of the open batch as slot n. No other batch may be uncommitted.
+func (m *Machine) overtake(t *task, n uint64, unlinks []unlink, reaped []Ino) {
+	o := overtaking{m, map[fsformat.PageID]map[string]string{}, fsformat.Slot{NextBlock: m.committedBlocks}}
+	m.emit(Event{Kind: BatchPostponed, Session: m.id, Slot: n})
+	for _, u := range unlinks {
+		if o.unlink(u) {
+			m.emit(Event{Kind: UnlinkOvertook, Session: m.id, Slot: n, Link: u.Link})
+		}
+	}
+	for _, ino := range reaped {
+		o.reap(ino)
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(o.rows), fsformat.PageID.Compare) {
+		change := fsformat.PageChange{Page: id}
+		for _, key := range slices.Sorted(maps.Keys(o.rows[id])) {
+			change.Rows = append(change.Rows, fsformat.Row{Key: key, Value: o.rows[id][key]})
+		}
+		o.slot.Changes = append(o.slot.Changes, change)
+	}
+	m.storeSlot(t, n, &o.slot)
+	o.shrinkBatch()
+}
+
+// get returns the committed value of a row, including the changes of the slot.
+func (o *overtaking) get(id fsformat.PageID, key string) string {
+	if value, ok := o.rows[id][key]; ok {
+		return value
+	}
+	p := o.m.pages[id]
+	if value, ok := p.undoOpen[key]; ok {
+		return value
+	}
+	return p.Get(key)
+}
+
+func (o *overtaking) set(id fsformat.PageID, key, value string) {
+	if o.rows[id] == nil {
+		o.rows[id] = map[string]string{}
+	}
+	o.rows[id][key] = value
+}
+
+func (o *overtaking) inodeRow(ino Ino) string {
+	return o.get(ino.Page(), ino.RowKey(fsformat.InodeRow))
+}
+
+// unlink adds the removal of a name, unless the file's remaining names are all uncommitted.
+func (o *overtaking) unlink(u unlink) bool {
+	file, dir := fsformat.DecodeInode(o.inodeRow(u.Ino)), fsformat.DecodeInode(o.inodeRow(u.Dir))
+	if file.Nlink--; file.Nlink == 0 {
+		if u.after.Nlink > 0 {
+			return false
+		}
+		file.Keeper = u.after.Keeper
+		o.slot.Delayed.Inodes = append(o.slot.Delayed.Inodes, u.Ino)
+	}
+	file.Ctime, dir.Ctime, dir.Size = u.after.Ctime, u.after.Ctime, max(dir.Size-1, 0)
+	o.m.countChange(&dir)
+	o.set(u.leaf, u.key, "")
+	o.set(u.Ino.Page(), u.Ino.RowKey(fsformat.InodeRow), file.Encode())
+	o.set(u.Dir.Page(), u.Dir.RowKey(fsformat.InodeRow), dir.Encode())
+	return true
+}
+
+// reap removes the committed rows of a file that the batch has reaped, if the file has no committed name.
+func (o *overtaking) reap(ino Ino) {
+	if row := o.inodeRow(ino); row == "" || fsformat.DecodeInode(row).Nlink > 0 {
+		return
+	}
+	id, prefix, due := ino.Page(), ino.RowPrefix(), &o.slot.Due
+	for _, key := range slices.Sorted(maps.Keys(o.m.pages[id].undoOpen)) {
+		row := fsformat.Row{Key: key, Value: o.get(id, key)}
+		switch {
+		case !strings.HasPrefix(key, prefix) || row.Value == "":
+			continue
+		case row.Kind() == fsformat.StripeRow:
+			due.Blocks = append(due.Blocks, blocksOf(fsformat.DecodeExtents(row.Value))...)
+		case row.Kind() == fsformat.MapRow:
+			due.Pages = append(due.Pages, fsformat.DecodeMapRef(row.Value).Page())
+		}
+		o.set(id, key, "")
+	}
+}
+
+// shrinkBatch takes the stored slot's changes out of the open batch. Any number of files can therefore be deleted, and
+// other mounts can lease the pages that have no further changes.
+func (o *overtaking) shrinkBatch() {
+	m, b := o.m, o.m.batch
+	for _, change := range o.slot.Changes {
+		p := m.pages[change.Page]
+		for _, row := range change.Rows {
+			if p.undoOpen[row.Key] = row.Value; p.Get(row.Key) == row.Value {
+				delete(p.undoOpen, row.Key)
+			}
+		}
+		if p.committedIn = m.written; len(p.undoOpen) == 0 {
+			p.undoOpen, p.changedIn = nil, m.committed
+		}
+	}
+	b.pages = slices.DeleteFunc(b.pages, func(p *page) bool { return p.undoOpen == nil })
+	b.delayed.Inodes = without(b.delayed.Inodes, o.slot.Delayed.Inodes)
+	b.due.Blocks = without(b.due.Blocks, o.slot.Due.Blocks)
+	b.bytes = garbageBytes * (b.delayed.Len() + b.due.Len())
+	for _, p := range b.pages {
+		b.bytes += pageChangeBytes
+		for key := range p.undoOpen {
+			b.bytes += len(key) + len(p.Get(key))
+		}
+	}
+}
+
+func without[T comparable](items, unwanted []T) []T {
+	set := setOf(unwanted)
+	return slices.DeleteFunc(items, func(item T) bool { return set[item] })
+}
