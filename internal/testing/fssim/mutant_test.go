@@ -25,20 +25,20 @@ var caughtBy = map[mutant.Name]struct {
 	seed      uint64
 	violation string
 }{
-	mutant.SlotBeforeBlocks:        {290, missingData},
-	mutant.CheckpointAhead:         {168, wrongResult},
-	mutant.ReplayWithoutLease:      {12, wrongResult},
-	mutant.ReplayWithoutApplied:    {170, wrongResult},
-	mutant.TakeoverWithoutSeal:     {61, lostAfterSync},
-	mutant.SealFromStart:           {3, wrongResult},
-	mutant.SweepCheckpointedBlocks: {11, missingData},
-	mutant.RmdirWithoutLease:       {635, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
+	mutant.SlotBeforeBlocks:        {323, missingData},
+	mutant.CheckpointAhead:         {231, wrongResult},
+	mutant.ReplayWithoutLease:      {33, wrongResult},
+	mutant.ReplayWithoutApplied:    {266, wrongResult},
+	mutant.TakeoverWithoutSeal:     {193, lostAfterSync},
+	mutant.SealFromStart:           {10, wrongResult},
+	mutant.SweepCheckpointedBlocks: {16, missingData},
+	mutant.RmdirWithoutLease:       {880, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
 	mutant.ParentBeforeChild:       {11, brokenTree},
 	mutant.MoveWithoutRenameLease:  {103, `rename .* succeeded, but the model gives: EINVAL`},
-	mutant.RemoveDuringNameLease:   {17, `changed a name that .* trusts`},
+	mutant.RemoveDuringNameLease:   {30, `changed a name that .* trusts`},
 	mutant.ReleaseBeforeFlush:      {2, wrongResult},
-	mutant.UnknownSlotFailed:       {111, missingData},
-	mutant.FreeBeforeCommit:        {187, missingData},
+	mutant.UnknownSlotFailed:       {396, missingData},
+	mutant.FreeBeforeCommit:        {591, missingData},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.
