@@ -1,6 +1,17 @@
 package mount
 
-import "slices"
+import (
+	"errors"
+	"slices"
+)
+
+// ErrNotAtEnd reports that the offset of a WriteIfAtEnd is not the file's size.
+var ErrNotAtEnd = errors.New("the offset is not the end of the file")
+
+// WriteIfAtEnd is like Write, but changes nothing and returns ErrNotAtEnd unless off is the file's size.
+func (c *Call) WriteIfAtEnd(h *Handle, off int64, data []byte) (end int64, err error) {
+	return c.write(h, off, data, true)
+}
 
 // Append writes one part of an append, and returns the offset after it. If more is set, the mount keeps the file's
 // lease for the next Append on the handle, so that no other mount writes between the parts. The mount waits at most

@@ -24,6 +24,10 @@ func (c *Call) requireRegular(n *node) {
 
 // Write writes all of data, at most 4 MiB, and returns the offset after it.
 func (c *Call) Write(h *Handle, off int64, data []byte) (end int64, err error) {
+	return c.write(h, off, data, false)
+}
+
+func (c *Call) write(h *Handle, off int64, data []byte, onlyAtEnd bool) (end int64, err error) {
 	defer c.finish(&err)
 	m := c.m
 	c.enterToChange()
@@ -40,6 +44,9 @@ func (c *Call) Write(h *Handle, off int64, data []byte) (end int64, err error) {
 	c.requireRegular(n)
 	if off == AtEnd {
 		off = n.Size
+	}
+	if onlyAtEnd && off != n.Size {
+		return 0, ErrNotAtEnd
 	}
 	if len(data) == 0 {
 		return off, nil

@@ -1,6 +1,7 @@
 package fusecall
 
 import (
+	"fmt"
 	"runtime"
 	"slices"
 	"strconv"
@@ -18,9 +19,14 @@ const (
 	runningPause = 50 * time.Microsecond
 )
 
-// statCalls lists the numbers of stat and its variants. In a 32-bit program, none of these numbers is a call that
-// takes a path.
+// statCalls lists the numbers of stat and its variants.
 var statCalls = map[string][]uint64{"amd64": {4, 5, 6, 262, 332}, "arm64": {79, 80, 291}}[runtime.GOARCH]
+
+// queryCalls lists the numbers of access, readlink, getxattr, listxattr and their variants.
+var queryCalls = map[string][]uint64{
+	"amd64": {21, 269, 439, 89, 267, 191, 192, 194, 195},
+	"arm64": {48, 439, 78, 8, 9, 11, 12},
+}[runtime.GOARCH]
 
 // Syscall is the system call in which a thread waits. The zero value is an unknown call.
 type Syscall struct {
@@ -71,11 +77,28 @@ func parseSyscall(thread uint32, text string) Syscall {
 	if values[8] == 0 {
 		return Syscall{} // A worker of io_uring shows the registers of the thread that created it.
 	}
+	if strconv.IntSize == 64 && values[7]>>32 == 0 {
+		return Syscall{} // A 32-bit program uses other numbers. On x86, its open has the number of fstat.
+	}
 	return Syscall{thread, values[0], [6]uint64(values[1:7])}
 }
 
 // IsStat reports whether the call only returns the attributes of a file.
 func (s Syscall) IsStat() bool { return slices.Contains(statCalls, s.number) }
+
+// IsQuery reports whether the call only describes a file, and neither opens nor changes the file.
+func (s Syscall) IsQuery() bool { return s.IsStat() || slices.Contains(queryCalls, s.number) }
+
+// HasWriteFlag reports whether the call is a pwritev2 to the given inode with a flag such as RWF_APPEND. The
+// inode matters because the thread of an asynchronous write may have begun another call.
+func (s Syscall) HasWriteFlag(ino, flag uint64) bool {
+	if s.number != unix.SYS_PWRITEV2 || s.args[5]&flag == 0 {
+		return false
+	}
+	var st unix.Statx_t // With AT_STATX_DONT_SYNC, the kernel sends no request to the mount.
+	path := fmt.Sprintf("/proc/%d/fd/%d", s.thread, uint32(s.args[0]))
+	return unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, unix.STATX_INO, &st) == nil && st.Ino == ino
+}
 
 // VectorBytes returns how many bytes a writev or pwritev writes. It returns 0 for any other call.
 func (s Syscall) VectorBytes() (total uint64) {

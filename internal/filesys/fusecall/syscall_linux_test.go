@@ -2,14 +2,15 @@ package fusecall
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 )
 
 var syscallLines = map[string]Syscall{
-	"20 0x3 0x7f00 0x12c 0x0 0x0 0x0 0x7ffc 0x4010\n": {1, 20, [6]uint64{3, 0x7f00, 300}},
-	"20 0x3 0x7f00 0x12c 0x0 0x0 0x0 0x0 0x0\n":       {},
-	"-1 0x7ffc 0x4010\n":                              {},
-	"running\n":                                       {},
+	"20 0x3 0x7f00 0x12c 0x0 0x0 0x0 0x7ffc00000000 0x4010\n": {1, 20, [6]uint64{3, 0x7f00, 300}},
+	"20 0x3 0x7f00 0x12c 0x0 0x0 0x0 0x0 0x0\n":               {},
+	"-1 0x7ffc 0x4010\n": {},
+	"running\n":          {},
 }
 
 func TestParseSyscall(t *testing.T) {
@@ -17,6 +18,15 @@ func TestParseSyscall(t *testing.T) {
 		if got := parseSyscall(1, text); got != want {
 			t.Errorf("%q: got %v, want %v", text, got, want)
 		}
+	}
+}
+
+func TestOpenOf32BitProgramIsNotAStat(t *testing.T) {
+	if strconv.IntSize != 64 {
+		t.Skip("the test needs a 64-bit system")
+	}
+	if got := parseSyscall(1, "5 0x804a000 0x241 0x1b6 0x0 0x0 0x0 0xffd0c2a0 0xf7f00549\n"); got != (Syscall{}) {
+		t.Errorf("got %v, want an unknown call", got)
 	}
 }
 
@@ -30,7 +40,7 @@ func FuzzParseSyscall(f *testing.F) {
 		for _, arg := range s.args {
 			printed += fmt.Sprintf(" %#x", arg)
 		}
-		if again := parseSyscall(0, printed+" 0x1 0x1"); again != s {
+		if again := parseSyscall(0, printed+" 0x7ffc00000000 0x1"); again != s {
 			t.Errorf("%q gives %v, but %q gives %v", text, s, printed, again)
 		}
 	})

@@ -58,6 +58,9 @@ func (fs *fileSystem) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *f
 	a, err := r.setAttr(in)
 	if err == nil {
 		fs.sendAttr(&a, out)
+		if _, ok := in.GetSize(); ok {
+			fs.nodes.truncated(r.ino)
+		}
 	}
 	return r.end(err)
 }

@@ -20,6 +20,9 @@ type openFile struct {
 	readers   int    // readers counts the handles that can use the page cache.
 	misplaced int    // misplaced counts the appends that the kernel has cached at a wrong offset.
 	stamp     uint64 // stamp is the Stamp of the oldest pages that the readers can see.
+	// ends covers the sizes that the kernel may use instead of node.size after another mount's change. The kernel
+	// discards attributes that race with a write, and a write may have chosen its offset before they arrived.
+	ends sizeRange
 
 	// closed is closed when every close that has begun so far has dropped its locks. It may be nil.
 	closed chan struct{}
@@ -113,6 +116,10 @@ func (t *nodeTable) pagesOutdated(a *mount.Attr) bool {
 func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 	valid := a.Valid
 	t.update(a.Ino, func(n *node) {
+		if f := t.files[a.Ino]; f != nil && n.size != a.Size && n.sized != fold(a.Stamp) {
+			f.ends.add(n.size)
+			f.ends.add(a.Size)
+		}
 		if n.size, n.access = a.Size, accessOf(a); t.pagesOutdated(a) {
 			valid = 0
 		}
@@ -121,12 +128,16 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 }
 
 // revealChange drops outdated pages before GetAttr responds, so that a program which has seen the new attributes
-// reads the new content.
+// reads the new content. For a directory, it updates the parent.
 //
 // After the notification, the kernel passes the response to a stat but does not store it. A response with a new size
 // must be stored, and makes the kernel drop the pages itself. A permission check must not miss a new mode or owner.
 // In both cases the notification is left to the next request.
 func (r *request) revealChange(a *mount.Attr) {
+	if a.Ino.IsDir() {
+		r.followMove(a)
+		return
+	}
 	t := r.fs.nodes
 	var overwritten, sameAccess bool
 	t.update(a.Ino, func(n *node) {

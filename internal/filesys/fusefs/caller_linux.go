@@ -28,6 +28,9 @@ func (r *request) syscall(patience time.Duration) fusecall.Syscall {
 // inStat reports whether the request is known to come from stat or one of its variants.
 func (r *request) inStat() bool { return r.syscall(time.Millisecond).IsStat() }
 
+// inQuery reports whether the request is known to come from a call that only describes a file.
+func (r *request) inQuery() bool { return r.syscall(time.Millisecond).IsQuery() }
+
 // MayRemove implements [mount.User].
 func (c caller) MayRemove(dirOwner, fileOwner uint32) bool {
 	return c.Uid == 0 || c.Uid == dirOwner || c.Uid == fileOwner || fusecall.OverridesOwner(c.Pid, fileOwner)

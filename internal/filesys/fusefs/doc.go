@@ -9,7 +9,7 @@
 //
 // The kernel caches a name only while the mount has the name lease, because no later request says which names
 // a system call has used. Without the lease, each name of each path is looked up and revalidated. Only the lookups
-// of a stat may use the volume's cache.
+// of a stat or a similar query may use the volume's cache.
 //
 // Two requests check their path afterwards. A stat does so before it reports a missing name. An open does so
 // while the kernel caches names, because mounts of release a5f9a8e0 do not wait for the name lease.
@@ -29,7 +29,7 @@
 //
 // go-fuse runs each request on a goroutine of its own. A request that has been interrupted starts a
 // goroutine that watches the caller's signals. A close that cannot finish at once continues on another
-// goroutine, until it succeeds or the volume is closed. The mount's own lookup of a file also has a goroutine.
+// goroutine, until it succeeds or the volume is closed. The mount's own lookups also have goroutines.
 //
 // The volume's lock comes before the mutexes of the tables, which never nest. Notifications to the kernel
 // can wait for other requests, so they are sent without any lock.

@@ -36,14 +36,8 @@ func (fs *fileSystem) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byt
 }
 
 func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
-	// The request has the descriptor's current flags, which fcntl may have changed since the open.
-	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
-	direct, appending := h.direct && !mapped, in.Flags&syscall.O_APPEND != 0 && !mapped
+	direct := h.direct && in.WriteFlags&fuse.WRITE_CACHE == 0
 	off, size := int64(in.Offset), int64(len(data))
-	var rest *appendRest
-	if appending {
-		rest = r.restOfAppend(h, in)
-	}
 	var lose privileges
 	if direct {
 		lose = capabilities // The kernel removes them only for a write through the page cache.
@@ -51,23 +45,12 @@ func (r *request) write(h *handle, in *fuse.WriteIn, data []byte) error {
 	if in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0 {
 		lose |= setID
 	}
-	var end int64
-	cleared, err := r.modify(lose, func(c *mount.Call) (err error) {
-		if appending {
-			end, err = c.Append(h.Handle, data, rest != nil)
-		} else {
-			end, err = c.Write(h.Handle, off, data)
-		}
-		return err
-	})
+	end, cleared, err := r.place(h, in, data, lose)
 	if err != nil {
 		return err
 	}
 	if cleared != 0 {
 		r.fs.dropAttrs(r.ino)
-	}
-	if rest != nil {
-		h.rest.Store(rest)
 	}
 	r.fs.nodes.extended(r.ino, off+size)
 	switch misplaced := size > 0 && end-size != off; {

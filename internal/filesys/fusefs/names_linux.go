@@ -25,8 +25,8 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		return r.end(r.probe(ino, out))
 	}
 	state, retrying := fs.retries.take(in.Pid)
-	// A stat may use old names. With the name lease, current names cost less than identifying the system call.
-	stat := !retrying && !fs.nodes.cachesNames() && r.inStat()
+	// A stat or a similar query may use old names. With the name lease, current names cost less than identifying the call.
+	stat := !retrying && !fs.nodes.cachesNames() && r.inQuery()
 	err := r.do(func(c *mount.Call) error {
 		if retrying {
 			c.Fresh()

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -131,12 +132,20 @@ func TestStatOnSharedMountUsesCache(t *testing.T) {
 	must(t, os.MkdirAll(a.path("d/e/f"), 0o755))
 	stat(t, b.path("d/e/f"))
 	const calls = 500
-	before := b.volume.Stats().Requests
-	for range calls {
-		stat(t, b.path("d/e/f"))
-	}
-	if n := b.volume.Stats().Requests - before; n >= calls {
-		t.Errorf("%d calls of stat caused %d requests to the cluster", calls, n)
+	path := b.path("d/e/f")
+	for name, call := range map[string]func(){
+		"stat":     func() { stat(t, path) },
+		"access":   func() { must(t, unix.Access(path, unix.R_OK)) },
+		"getxattr": func() { _, _ = unix.Lgetxattr(path, "user.a", nil) },
+		"readlink": func() { _, _ = os.Readlink(path) },
+	} {
+		before := b.volume.Stats().Requests
+		for range calls {
+			call()
+		}
+		if n := b.volume.Stats().Requests - before; n >= calls {
+			t.Errorf("%d calls of %s caused %d requests to the cluster", calls, name, n)
+		}
 	}
 }
 
@@ -158,4 +167,18 @@ func TestListingCachesNames(t *testing.T) {
 		must(t, err)
 		return m.count(func() { stat(t, m.path(name)) })["lookup"] == 0
 	})
+}
+
+func TestParentFollowsMovedDirectory(t *testing.T) {
+	c := newCluster(t)
+	a, b := c.mountWith(volume.Options{AttrTimeout: -1}), c.mount()
+	must(t, errors.Join(os.MkdirAll(b.path("old/work/sub"), 0o755), os.MkdirAll(b.path("some/new"), 0o755)))
+	write(t, b.path("old/f"), "old")
+	write(t, b.path("some/new/f"), "new")
+	fd := int(open(t, a.path("old/work/sub"), os.O_RDONLY).Fd())
+	must(t, os.Rename(b.path("old/work"), b.path("some/new/moved")))
+
+	must(t, unix.Unlinkat(fd, "../../f", 0))
+	wantContent(t, b.path("old/f"), "old")
+	wantErrno(t, "the file in the new parent", openAndClose(b.path("some/new/f"), unix.O_RDONLY), unix.ENOENT)
 }

@@ -72,6 +72,12 @@ func (t *nodeTable) sizeState(a *mount.Attr) (wrong, doubtful bool) {
 	return wrong, doubtful
 }
 
+// sizeOf returns the size of a file that the kernel has last received.
+func (t *nodeTable) sizeOf(ino mount.Ino) (size int64) {
+	t.update(ino, func(n *node) { size = n.size })
+	return size
+}
+
 // extended records that the kernel's size of a file is at least end.
 func (t *nodeTable) extended(ino mount.Ino, end int64) {
 	t.update(ino, func(n *node) { n.size = max(n.size, end) })
