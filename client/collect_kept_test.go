@@ -29,7 +29,6 @@ func TestContentInUseDoesNotBlockCollection(t *testing.T) {
 		t.Fatalf("with an unfinished upload: %+v", r)
 	}
 	checked(u.Complete(ctx, []client.Part{part}, client.PutOptions{}))(t)
-	checked(0, u.ReleaseSources(ctx, part))(t)
 	c.has("key", content)
 	c.remove("key")
 	c.collectAll(client.CollectOptions{})

@@ -18,17 +18,25 @@ const freeWindow = 16
 // Records are immutable, so free supersedes each chunk with an empty record, and compaction later
 // reclaims the chunk. The empty record's version is derived from the chunk's, so free is
 // idempotent.
-func (s *Session) free(caller context.Context, n foci.Name, all []record.Manifest) error {
+//
+// The first chunks are freed before all others, because [Upload.Complete] takes a first chunk as proof of
+// its part.
+func (s *Session) free(ctx context.Context, n foci.Name, all []record.Manifest) error {
+	if err := s.freeRange(ctx, n, all, 0, 1); err != nil {
+		return err
+	}
+	return s.freeRange(ctx, n, all, 1, foci.MaxChunks)
+}
+
+// freeRange frees the chunks of each manifest whose index is at least first and less than end.
+func (s *Session) freeRange(caller context.Context, n foci.Name, all []record.Manifest, first, end int) error {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(freeWindow)
 	for _, m := range all {
 		if m.Size == 0 {
 			continue // No chunk of this upload was sent.
 		}
-		for i := range m.Chunks() {
-			if ctx.Err() != nil {
-				break
-			}
+		for i := first; i < min(end, m.Chunks()) && ctx.Err() == nil; i++ {
 			eg.Go(func() error { return s.freeChunk(ctx, n, &m, uint32(i)) })
 		}
 	}

@@ -35,8 +35,9 @@ type Upload struct {
 	finishing chan struct{} // finishing is a semaphore that Complete and Abort hold.
 
 	mu        sync.Mutex
-	parts     map[int]Part      // parts holds the latest part for each number. mu guards this field and the next four.
+	parts     map[int]Part      // parts holds the latest part for each number. mu guards this field and the next five.
 	discarded []record.Manifest // chunks of parts that failed or were replaced
+	held      record.Head       // held lists the shared chunks on which u has made a hold.
 	storing   int               // parts that are being stored
 	idle      chan struct{}     // idle is closed when storing drops to 0. It is nil if no call is waiting.
 	completed bool              // the upload is complete and takes no more parts
@@ -351,6 +352,7 @@ func (u *Upload) freeUnused(ctx context.Context) {
 	if u.s.free(ctx, u.name, u.unfreed) == nil {
 		u.unfreed = nil
 	}
+	u.endOwnHolds(ctx)
 }
 
 // Abort cancels the upload and leaves the object unchanged. Running Part calls fail. Abort frees

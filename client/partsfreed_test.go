@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -108,5 +109,22 @@ func TestAbortGivenUp(t *testing.T) {
 	}
 	if full, freed := stored.count(); full != 3 || freed != 3 {
 		t.Errorf("%d of %d chunks are freed", freed, full)
+	}
+}
+
+// Complete looks up only the first chunk of a part. While that chunk is stored, all others must be too.
+func TestFailedAbortLeavesThePartComplete(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	u := beginUpload(t, storing(t, &mu, func(r *record.Record) bool {
+		var place record.ChunkMeta
+		if err := codec.Unmarshal(r.Meta, &place); err != nil || r.Size == 0 && place.Index > 0 {
+			t.Errorf("chunk %d was freed before the first chunk: %v", place.Index, err)
+		}
+		return r.Size > 0 || place.Index > 0
+	}), "k")
+	putPart(t, u, 1, random(9<<20, 1))
+	if u.Abort(t.Context()) == nil {
+		t.Error("the abort succeeded without freeing the first chunk")
 	}
 }

@@ -48,6 +48,9 @@ func (u *Upload) hold(ctx context.Context, head record.Head) error {
 	if !peer.CanShare(ctx, bucket) {
 		return claims.ErrSharingOff
 	}
+	u.mu.Lock()
+	u.held = append(u.held, head...)
+	u.mu.Unlock()
 	a := claims.Admission{Object: claims.Holder(u.name, u.id), Shared: true, HeldSince: time.Now().UnixNano()}
 	return eachManifest(ctx, head, func(ctx context.Context, m *record.Manifest) error {
 		_, err := peer.Uploads(foci.Reg).Admit(ctx, claims.Upload{Bucket: bucket, ID: m.Upload}, a)
@@ -55,10 +58,25 @@ func (u *Upload) hold(ctx context.Context, head record.Head) error {
 	})
 }
 
+// endHoldTimeout limits how long an unresponsive group delays a completion that has succeeded.
+const endHoldTimeout = 5 * time.Second
+
+// endOwnHolds ends the holds that a completed upload has made. After a failure, they expire by age.
+func (u *Upload) endOwnHolds(ctx context.Context) {
+	u.mu.Lock()
+	held := u.held
+	u.mu.Unlock()
+	_ = eachManifest(ctx, held, func(ctx context.Context, m *record.Manifest) error {
+		ctx, cancel := context.WithTimeout(ctx, endHoldTimeout)
+		defer cancel()
+		return u.s.client.peer.Uploads(foci.Recovery).EndHold(ctx, u.name, u.id, m)
+	})
+}
+
 // ReleaseSources ends the upload's hold on the chunks that the given parts share with their sources; see
 // [Upload.CopyPart]. Call it only after the upload was completed or given up, because several parts may
-// share the same chunks. A completed object keeps its content. Without this call, the hold ends when
-// unfinished uploads expire.
+// share the same chunks. A completed object keeps its content. [Upload.Complete] ends the hold for the parts
+// that u has copied itself. Any other hold lasts until this call, or until unfinished uploads expire.
 //
 // ReleaseSources has the requirements of [Session.Release].
 func (u *Upload) ReleaseSources(ctx context.Context, parts ...Part) error {
