@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,4 +87,24 @@ func TestDamagedJournalSparesTheRestOfTheBackup(t *testing.T) {
 	to, restored := restoreHome(t, dir)
 	checkBlocks(t, restored, 0)
 	same(t, "books", from, to)
+}
+
+// A run with a refused record is interrupted after it has enabled object lock. The next run loads that
+// record's file again.
+func TestResumedRestoreOfLockedBucket(t *testing.T) {
+	_, from := start(t, 1, 1)
+	fillLocks(t, from)
+	dir := t.TempDir()
+	check[Report](t)(Save(t.Context(), from, dir, Options{}))
+	_, to := start(t, 1, 1)
+	check[Report](t)(Restore(t.Context(), to, dir, Options{}))
+	m, s := check[*archive.Manifest](t)(archive.ReadManifest(vfs.OS(), dir)), to.Session(client.SessionOptions{})
+	must(t, (&progress{Backup: m.Backup, Done: make([]byte, (numFiles(m)+7)/8), s: s}).write(t.Context()))
+
+	if r, err := Restore(t.Context(), to, dir, Options{}); err != nil {
+		t.Errorf("the resumed restore reports %q, %v", r.Failures, err)
+	}
+	if got, want := locksOf(t, s), locksOf(t, from.Session(client.SessionOptions{})); !slices.Equal(got, want) {
+		t.Errorf("the restored locks are %q, want %q", got, want)
+	}
 }
