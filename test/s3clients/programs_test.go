@@ -89,6 +89,14 @@ func TestAWSCommand(t *testing.T) {
 	s3("cp", "--no-progress", "--recursive", "s3://aws-command/a", "s3://aws-command/b")
 	s3("sync", "--no-progress", "s3://aws-command/b", "back")
 	unchanged(t, dir, "back")
+
+	// The command moves a large object in parts, and does not ask for encryption.
+	s3("cp", "--no-progress", "--sse", "AES256", "files/large", "s3://aws-command/encrypted")
+	s3("mv", "--no-progress", "s3://aws-command/encrypted", "s3://aws-command/moved")
+	out := program(t, dir, "aws", "--endpoint-url", "http://"+endpoint, "s3api", "get-object", "--bucket", "aws-command", "--key", "moved", "back/large")
+	if unchanged(t, dir, "back"); !strings.Contains(out, "AES256") {
+		t.Errorf("the moved object is not encrypted: %s", out)
+	}
 	s3("rb", "--force", "s3://aws-command")
 }
 
