@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,6 +27,7 @@ type keyedCluster struct {
 	*testcluster.Cluster
 	t    *testing.T
 	file string
+	stop func() // stop ends the background tasks.
 }
 
 // startKeyed starts a node with its background tasks. The commands of the test use the node's key.
@@ -42,7 +44,8 @@ func startKeyed(t *testing.T, key auth.Key) *keyedCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(stop)
+	c.stop = sync.OnceFunc(stop)
+	t.Cleanup(c.stop)
 	t.Setenv("FOCI_CREDENTIAL", c.file+".copy")
 	return c
 }
@@ -77,6 +80,16 @@ func TestUsersSurviveAQuickRotation(t *testing.T) {
 	mustRun(t, "user", "add", "alice")
 	write(t, c.file, auth.Key{2}.Text())
 	testwait.Until(t, time.Minute, "the new key opens the secret", func() error { return c.find("alice", auth.Key{2}) })
+}
+
+func TestUsersSurviveAStopRightAfterARotation(t *testing.T) {
+	c := startKeyed(t, auth.Key{1})
+	mustRun(t, "user", "add", "alice")
+	write(t, c.file, auth.Key{2}.Text())
+	c.stop()
+	if err := c.find("alice", auth.Key{2}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestRestoreWithAnotherClusterKey(t *testing.T) {

@@ -40,7 +40,7 @@ type Resealer struct {
 // Run calls [Resealer.Reseal] at the start, after each change of the cluster keys and periodically,
 // until ctx ends.
 func (r *Resealer) Run(ctx context.Context, log *slog.Logger) {
-	var sealed [][]byte
+	sealed, _ := r.currentKeys() // Reseal reports the error.
 	var last time.Time
 	for {
 		keys, _ := r.currentKeys() // Reseal reports the error.
@@ -53,9 +53,22 @@ func (r *Resealer) Run(ctx context.Context, log *slog.Logger) {
 		}
 		select {
 		case <-ctx.Done():
+			r.finish(context.WithoutCancel(ctx), sealed, log)
 			return
 		case <-time.After(keyCheckInterval):
 		}
+	}
+}
+
+// finish reseals once more if the key file differs from the given keys, because the next process would not
+// know a key that has just left the file.
+func (r *Resealer) finish(ctx context.Context, sealed [][]byte, log *slog.Logger) {
+	r.Keys.Recheck()
+	if keys, _ := r.currentKeys(); slices.EqualFunc(keys, sealed, bytes.Equal) { // Reseal reports the error.
+		return
+	}
+	if err := r.Reseal(ctx); err != nil {
+		log.Warn("the secrets of S3 users may still need the old cluster key; run foci doctor after the next start", "err", err)
 	}
 }
 

@@ -84,6 +84,16 @@ func (k *Keys) All(now time.Time) []Key {
 	return k.list
 }
 
+// Recheck makes the next call of [Keys.All] check the file. It does nothing if k is nil.
+func (k *Keys) Recheck() {
+	if k == nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.checkedAt = time.Time{}
+}
+
 // FileError says why the key file cannot be loaded, or returns "" if the file is valid or k has no file.
 func (k *Keys) FileError(now time.Time) string {
 	if k == nil {
