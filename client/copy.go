@@ -121,7 +121,7 @@ const maxSharedParts = 64
 // range consists of up to 64 of its complete parts. The new part then shares their chunks, and keeps
 // them even if the source is deleted before Complete.
 //
-// If neither the session nor the bucket sets an encryption, the part keeps that of its source.
+// If neither the session nor the bucket specifies encryption, the part keeps its source's encryption.
 func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, length int64) (Part, error) {
 	if length < 0 {
 		length = from.info.Size - off
@@ -209,7 +209,7 @@ func (u *Upload) unshare(ctx context.Context, s *Session, parts []Part) ([]Part,
 	return u.storeAgain(ctx, s, parts, func(p *Part) (bool, error) { return p.shared != "", nil })
 }
 
-// reencrypt returns the parts with each part that lacks the encryption of s replaced by an encrypted copy.
+// reencrypt replaces each part that lacks the encryption of s with an encrypted copy, and returns all parts.
 func (u *Upload) reencrypt(ctx context.Context, s *Session, parts []Part) ([]Part, error) {
 	return u.storeAgain(ctx, s, parts, func(p *Part) (bool, error) {
 		head, err := s.shareable(ctx, u.name, p.manifests())
@@ -217,7 +217,7 @@ func (u *Upload) reencrypt(ctx context.Context, s *Session, parts []Part) ([]Par
 	})
 }
 
-// storeAgain returns the parts with each selected part replaced by a copy that the session s has stored.
+// storeAgain replaces each selected part with a copy that it stores through s, and returns all parts.
 func (u *Upload) storeAgain(ctx context.Context, s *Session, parts []Part, selects func(*Part) (bool, error)) ([]Part, error) {
 	parts = slices.Clone(parts)
 	for i := range parts {

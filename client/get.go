@@ -26,9 +26,9 @@ type Info struct {
 	Meta    []byte       // metadata of the put
 	// VersionID identifies the version. It is NullVersion for unversioned content.
 	VersionID VersionID
-	// Written is when the content last changed. Unlike Version, it stays the same when a version gets
-	// new metadata or becomes current again. For unversioned content it equals Version, except that after
-	// appends only the times are equal: the nonce then also changes if a delayed write arrives.
+	// Written is when the content last changed. Unlike Version, it stays the same when a version gets new metadata
+	// or becomes current again. For unversioned content without appends, Written equals Version. With appends, the
+	// times are equal but the nonces may differ, because a delayed write also changes the nonce of Written.
 	Written foci.Version
 	// Encryption says how the put is encrypted at rest, or the first append if there is no put.
 	Encryption Encryption

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/core/versioning"
 )
 
-// convertWithMeta changes the metadata of unversioned content while it turns the content into a version.
-// It serves content whose present metadata leaves no room for a version's header.
+// convertWithMeta changes the metadata of unversioned content while it turns the content into a version. It is
+// needed when the existing metadata leaves no room for a version's header.
 func (s *Session) convertWithMeta(ctx context.Context, n foci.Name, sel versioning.Selector, change func([]byte) ([]byte, error)) (ObjectVersion, error) {
 	o, unchanged, err := s.openUnchanged(ctx, n)
 	if err != nil {
@@ -45,6 +45,6 @@ func (s *Session) convertWithMeta(ctx context.Context, n foci.Name, sel versioni
 		if bytes.Equal(stored, meta) {
 			return meta, nil
 		}
-		return change(stored) // A concurrent conversion has won with other metadata.
+		return change(stored) // A concurrent conversion finished first and stored different metadata.
 	})
 }

@@ -41,8 +41,8 @@
 // The client's credential decides whether the file system can be read and written. Modes and owners
 // are stored for the users of foci mount, but this package does not enforce them and applies no umask.
 //
-// Writing to a file, truncating it or changing its owner removes its setuid bit and its capabilities,
-// and its setgid bit if the group may execute the file. Call [FS.Chmod] afterwards to set those bits.
+// Writing to a file, truncating it or changing its owner removes its setuid bit and its capabilities. The setgid
+// bit is removed too if the group may execute the file. Call [FS.Chmod] afterwards to set those bits.
 //
 // # Errors
 //

@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// WriteFile replaces the content of a file, and creates the file with perm if necessary. Like
-// [os.WriteFile], it is not atomic. [File.Close] says when it waits until the content is durable.
+// WriteFile replaces the content of a file, and creates the file with perm if necessary. Like [os.WriteFile], it
+// is not atomic. It waits until the content is durable in the same cases as [File.Close].
 func (f *FS) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	file, err := f.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
 	if err != nil {

@@ -21,10 +21,10 @@ import (
 // those of the original. Nothing else may write to the cluster meanwhile. The client needs
 // administrator rights and read and write access to all buckets.
 //
-// Restore verifies the backup first and stores nothing if it is damaged, or if the nodes lack a master
-// key that the backup needs. Calling Restore again
-// resumes an interrupted run. It returns when every object, version and chunk is on a quorum of
-// its groups. If the cluster refuses single items, Restore loads all others and returns [ErrIncomplete].
+// Restore verifies the backup first and stores nothing if it is damaged, or if the nodes lack a master key that
+// the backup needs. Calling Restore again resumes an interrupted run. It returns when every object, version and
+// chunk is on a quorum of its groups. If the cluster refuses individual items, Restore loads all others and
+// returns [ErrIncomplete].
 func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	o = o.defaults()
 	m, err := archive.ReadManifest(o.fs, dir)

@@ -100,8 +100,8 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 	return f, err
 }
 
-// startTasks migrates the S3 versions of earlier releases and reseals the secrets of S3 users, in the
-// background. Every node does so, because both are also needed while no node serves S3.
+// startTasks migrates the S3 versions of earlier releases and reseals the secrets of S3 users, in the background.
+// Every node runs both tasks, because they are needed even if no node serves S3.
 func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
 	keys, err := c.Keys(nil) // The node logs the errors of this file.
 	if err != nil {

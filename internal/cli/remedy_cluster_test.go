@@ -217,7 +217,7 @@ func segmentsIn(dir string) []string {
 	return names
 }
 
-// editSegment returns a function that applies edit to the segment of a directory that holds keptContent.
+// editSegment returns a function that finds the segment with keptContent in a directory, and applies edit to it.
 func editSegment(edit func(segment []byte, contentAt int)) func(dir string) error {
 	return func(dir string) error {
 		for _, name := range segmentsIn(dir) {

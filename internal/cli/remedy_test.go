@@ -22,7 +22,7 @@ import (
 type remedyTest struct {
 	name  string
 	fault func(*faultyCluster)
-	// advice quotes the remedy once for each command to run. Each quote ends with the name of its command.
+	// advice holds one excerpt of the remedy for each command to run. Each excerpt ends with the command's name.
 	advice []string
 	// nodesStayDown allows findings about silent nodes after the remedy.
 	nodesStayDown bool

@@ -10,7 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// lockoutTimeout limits the check of the S3 secrets, which must not delay a diagnosis without a quorum.
+// lockoutTimeout limits the check of the S3 secrets, so that the check does not delay a diagnosis when the
+// cluster has no quorum.
 const lockoutTimeout = 3 * time.Second
 
 // lockedOutUsers returns the S3 users whose secrets the nodes cannot decrypt. Only an administrator may
@@ -23,8 +24,8 @@ func (a *app) lockedOutUsers(ctx context.Context, cl *client.Client, nodes []cli
 	return names
 }
 
-// lockoutWarnings returns a warning if restored users need a cluster key that the nodes may lack. The
-// backup of an older release does not say which key that is, until a node has tried its own keys.
+// lockoutWarnings returns a warning if restored users need a cluster key that the nodes may lack. A backup from
+// an older release does not identify that key, so the key is unknown until a node has tried its own keys.
 func (a *app) lockoutWarnings(ctx context.Context, cl *client.Client) []string {
 	nodes, _ := cl.Nodes(ctx) // Without the nodes' keys, there is nothing to compare.
 	names := a.lockedOutUsers(ctx, cl, nodes)

@@ -13,7 +13,8 @@ import (
 )
 
 // silentNodes returns those of the given nodes that do not respond within lostAfter. It sends a request
-// to each node without a link, because a running node may be reachable only through a relay, or may have just started.
+// to each node to which it has no link, because a running node may be reachable only through a relay, or
+// may have just started.
 func (ls *layoutService) silentNodes(ctx context.Context, nodes []foci.NodeID) (silent []foci.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, lostAfter)
 	defer cancel()

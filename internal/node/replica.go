@@ -70,7 +70,7 @@ func (rs *replicaService) completeBackend(in *mesh.Incoming, t *wire.Target, ran
 	if b == nil {
 		return nil
 	}
-	if err := b.LogDamage(); err != nil { // The digest sums would respond with Busy until the request times out.
+	if err := b.LogDamage(); err != nil { // A request for the digest sums would get Busy until it times out.
 		in.Fail(err)
 		return nil
 	}

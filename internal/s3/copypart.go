@@ -124,7 +124,7 @@ func (c *call) sharePart(u *upload.Upload, number int, from *source, at, length 
 		c.free(c.r.Context(), one)
 		return nil, err
 	}
-	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold, so it expires by age.
+	if !p.FitsRecord(u.ID) { // The range spans too many parts of the source. Another part may need the hold, so let the hold expire.
 		return c.streamPart(u, number, from, at, length)
 	}
 	return p, nil

@@ -43,7 +43,7 @@ func (b Size) String() string {
 	return strconv.FormatInt(int64(b), 10) + "B"
 }
 
-// sizeFactors maps the units that Set accepts, in lower case, to their bytes.
+// sizeFactors maps each unit that Set accepts, in lower case, to its size in bytes.
 var sizeFactors = map[string]float64{
 	"": 1, "b": 1,
 	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,

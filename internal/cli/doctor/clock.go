@@ -13,7 +13,7 @@ func isClockRefusal(reason string) bool {
 	return strings.Contains(reason, "ahead of the clock of") || strings.Contains(reason, "not yet valid")
 }
 
-// clockRefusal returns the error of a probe of a node that failed because of a wrong clock, or "".
+// clockRefusal returns a probe's error if a wrong clock made a probe of the node fail, and "" otherwise.
 func (e *examination) clockRefusal(id foci.NodeID) string {
 	for i := range e.reports {
 		if e.reports[i].Is == nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// The kernel has finished its own write-back when no write has arrived for drainQuiet. A program that keeps
+// The kernel's own write-back counts as finished when no write has arrived for drainQuiet. A program that keeps
 // writing delays the end by at most drainLimit.
 const (
 	drainQuiet = 200 * time.Millisecond

@@ -28,7 +28,7 @@ type guard struct {
 	exited    chan struct{}
 }
 
-// startGuard returns when the guard watches this process.
+// startGuard starts the guard, and returns once the guard is watching this process.
 func startGuard(e mountEntry) (*guard, error) {
 	abortFile, err := openAbortFile(e.device)
 	if err != nil {
@@ -82,7 +82,7 @@ func RunGuard() error {
 	dying := make(chan os.Signal, 1)
 	signal.Notify(dying, deathSignal)
 	go func() {
-		// The kernel sends no death signal to a program with file capabilities, and the guard must still end.
+		// The kernel sends no death signal to a program with file capabilities, so also exit when stdin is closed.
 		_, _ = os.Stdin.Read(make([]byte, 1))
 		dying <- deathSignal
 	}()

@@ -65,7 +65,7 @@ func (u *unmounting) finish(ctx context.Context, flushed flushResult, mountedEls
 	if flushed.stale {
 		return "removed a stale mount; its process had died, so changes after the last fsync may be lost", removeMount(u.entry.dir, true)
 	}
-	// Without its mount point, the mount could not be used to delete files, which is how its changes find space.
+	// Keep the mount point, so that the user can delete files to make room for the unstored changes.
 	if !u.force && (errors.Is(flushed.err, syscall.ENOSPC) || errors.Is(flushed.err, syscall.EDQUOT)) {
 		return "", &foci.Error{
 			Kind: foci.ReadOnly, Op: "unmount", Where: u.entry.dir, Err: foci.Cause(flushed.err),
@@ -102,7 +102,7 @@ func (u *unmounting) remove(mountedElsewhere bool) (note string, err error) {
 	dir := u.entry.dir
 	switch err := removeMount(dir, false); {
 	case err == errBusy && u.force && u.entry.readOnly && abortMount(u.entry) == nil:
-		return "", nil // Nothing can be lost, and no flush has shown that the cluster responds.
+		return "", nil // A read-only mount has no changes to lose, and the cluster may be unavailable.
 	case err == errBusy && u.force:
 		return "the mount process keeps running until the last open file is closed", removeMount(dir, true)
 	case err == errBusy:

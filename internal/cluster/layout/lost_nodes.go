@@ -80,7 +80,7 @@ func (l *Layout) reassignLost(g foci.Group, lost map[foci.BackendID]bool) error 
 	return l.takeLostRanges(g, gains)
 }
 
-// divideLostRanges divides the ranges that lost backends own among the group's other backends, by weight.
+// divideLostRanges distributes the ranges of lost backends to the group's other backends, by weight.
 func (l *Layout) divideLostRanges(g foci.Group, lost map[foci.BackendID]bool) (map[foci.BackendID][]ring.Range, error) {
 	before, _ := l.members(g)
 	after := slices.Clone(before)

@@ -91,7 +91,8 @@ func (us Uploads) Reclaim(ctx context.Context, n foci.Name, m *record.Manifest, 
 	return us.reclaim(ctx, n.Bucket, foci.ObjectID(n), m, heldUntil)
 }
 
-// EndHold is like [Uploads.Reclaim] for the claim of a multipart upload to n that has ended.
+// EndHold is like [Uploads.Reclaim] for the claim of a multipart upload to n. The multipart
+// upload must have ended.
 func (us Uploads) EndHold(ctx context.Context, n foci.Name, multipart string, m *record.Manifest) error {
 	_, _, err := us.reclaim(ctx, n.Bucket, claims.Holder(n, multipart), m, math.MaxInt64)
 	return err

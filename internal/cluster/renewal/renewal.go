@@ -76,7 +76,8 @@ func (r *Renewal) Settle(links func() []*mesh.Link) {
 		return
 	}
 	if r.certs.Due() {
-		// A credential that cannot be stored stays due, so every command would wait for the nodes' rate limit.
+		// A credential that cannot be stored stays due for renewal, so every command would wait for
+		// the nodes' rate limit.
 		if err := r.certs.CheckStorable(); err != nil {
 			r.log.Warn("the credential is due for renewal, but its file cannot be replaced; make its folder writable, or issue a new credential", "err", err)
 			return

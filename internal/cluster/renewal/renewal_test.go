@@ -44,8 +44,8 @@ func TestLooksDoNotPutOffTheNextAttempt(t *testing.T) {
 	})
 }
 
-// A short command may end before Run has checked the certificate, or after an attempt that came before
-// the first link. In both cases, the process must try to renew the certificate before it exits.
+// A short command may end before Run has checked the certificate, or after Run has tried to renew it while no
+// link was up yet. In both cases, the process must try to renew the certificate before it exits.
 func TestSettleRenewsDueCertificate(t *testing.T) {
 	ca := authtest.Authority(t, auth.Key{1})
 	r := New(authtest.Client(t, ca, "web", "*=rw").Certificates(), slog.New(slog.DiscardHandler))

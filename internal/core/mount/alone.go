@@ -28,8 +28,9 @@ type nameLease struct {
 // nameLeaseTime is the duration of a name lease. All mounts of a file system must agree on it.
 func (c *Config) nameLeaseTime() time.Duration { return min(c.Super.TTL/4, time.Second) }
 
-// joinSessions applies rule 2, once the session object is stored. The added quarter allows for clocks that run at
-// different rates, and for the kernel, which starts a name's timeout only when it has the response.
+// joinSessions applies rule 2, once the session object is stored. The wait is 25% longer than a lease,
+// because clocks run at different rates, and because the kernel starts a name's timeout only when it
+// receives the response.
 func (m *Machine) joinSessions() {
 	m.removalsFrom = m.now + m.cfg.nameLeaseTime()*5/4
 	m.startSurvey()
@@ -55,7 +56,7 @@ func (m *Machine) survey(t *task) {
 	if m.now >= m.aloneUntil {
 		m.aloneSince = m.now // Another session may have come and gone since the last lease.
 	}
-	// A new session does not wait for a session that it finds recovered.
+	// The name lease must not outlast this session's lease, because a new session does not wait for a recovered one.
 	m.aloneUntil = min(asked+duration, m.beatSent+m.cfg.leaseTime())
 	m.removalsFrom, m.surveyAt = longAgo, asked+duration/4
 }

@@ -41,7 +41,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 	return end, err
 }
 
-// endHold lets other mounts have the lease that an incomplete append has kept.
+// endHold stops holding the file's lease for an incomplete append, so that other mounts can take the lease.
 func (m *Machine) endHold(h *Handle) {
 	if h.hold != nil {
 		h.hold.End()

@@ -19,7 +19,7 @@ type Call struct {
 	m     *Machine
 	start time.Duration
 	since time.Duration // since is the oldest page.validAt that the call accepts.
-	// namesSince is a further bound on the directory pages that Lookup accepts.
+	// namesSince is like since, but applies only to the directory pages that Lookup reads. Both limits apply.
 	namesSince time.Duration
 	// losses is the value of lossReport.count when the call began.
 	losses uint64
@@ -208,8 +208,8 @@ func (c *Call) waitForStore() {
 	c.wait()
 }
 
-// refusal returns the error for a call that would wait for writes which find no space, or 0. A refused block counts
-// only once it has been refused again during the call, because the caller may just have freed space.
+// refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. A refused
+// block counts only once it has been refused again during the call, because the caller may just have freed space.
 func (c *Call) refusal() Errno {
 	if m := c.m; m.stalled != 0 && m.blockRefusedAt >= c.start {
 		return m.stalled

@@ -46,7 +46,7 @@ type batch struct {
 // maxBatchBytes is the size at which calls wait for the open batch to be flushed.
 const maxBatchBytes = 1 << 20
 
-// garbageBytes and pageChangeBytes estimate the size in a slot of one item of garbage and of one page's header.
+// garbageBytes and pageChangeBytes estimate how many bytes of a slot a garbage item and a page header take.
 const garbageBytes, pageChangeBytes = 16, 32
 
 // lastSlot returns the slot of the session's most recent change.

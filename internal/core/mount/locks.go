@@ -87,8 +87,8 @@ func (c *Call) conflict(locks []fsformat.Lock, want fsformat.Lock) (fsformat.Loc
 	return fsformat.Lock{}, false
 }
 
-// withoutRange returns the locks without the part of the owner's locks that lies in the range of r. It reuses
-// the memory of locks.
+// withoutRange removes the range of r from the locks of r's owner, and returns the remaining locks. It
+// reuses the memory of locks.
 func withoutRange(locks []fsformat.Lock, r fsformat.Lock) []fsformat.Lock {
 	for i, l := range slices.Backward(locks) {
 		if l.End < r.Start || r.End < l.Start || !sameOwner(l, r) {
@@ -196,7 +196,7 @@ func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error)
 	return conflict, true, nil
 }
 
-// unlock stores a file's locks without the given ranges of their owners.
+// unlock removes each given range from its owner's locks, and stores the file's remaining locks.
 func (c *Call) unlock(h *Handle, n *node, locks []fsformat.Lock, ranges ...fsformat.Lock) {
 	for _, r := range ranges {
 		locks = withoutRange(locks, r)

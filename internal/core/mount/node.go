@@ -28,8 +28,8 @@ type Attr struct {
 	// was cached under another stamp must be dropped.
 	Stamp uint64
 	Valid time.Duration // Valid is how much longer the result may be cached.
-	// NameValid is how much longer the name that the call has found or created is certain to refer to the inode,
-	// unless this mount changes the name.
+	// NameValid applies to the name that the call has found or created. The name is certain to refer to the inode
+	// for this long, unless this mount changes the name.
 	NameValid time.Duration
 }
 

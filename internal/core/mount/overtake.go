@@ -8,9 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It repeats each deletion
-// on the committed rows, which the pages keep for undoing the batch. The slot is an ordinary one, and leaves a
-// consistent tree if the mount crashes. A file loses its last committed name only if it has no name in memory either.
+// overtaking builds a slot that commits deletions ahead of the open batch during a [stall]. It applies each
+// deletion to the committed rows, which the pages keep for undoing the batch. The slot is an ordinary one,
+// and leaves a consistent tree if the mount crashes. A file loses its last committed name only if it has no
+// name in memory either.
 type overtaking struct {
 	m    *Machine
 	rows map[fsformat.PageID]map[string]string
@@ -25,8 +26,9 @@ type unlink struct {
 	after fsformat.Inode // after is the file's inode after the removal.
 }
 
-// noteUnlink lets the removal of a name overtake a stalled batch. A removal from before the shortage keeps its place,
-// because a program such as gzip may have deleted the original of a file whose close did not wait.
+// noteUnlink lets the removal of a name overtake a stalled batch. A removal that was made before space became low
+// stays in order. Otherwise a program such as gzip could have its input deleted before its output is stored,
+// because closing the output did not wait.
 func (m *Machine) noteUnlink(l Link, at place, n *node) {
 	if !m.spaceIsLow() || l.Ino.IsDir() {
 		return

@@ -187,7 +187,7 @@ func (c *Call) Shutdown() error {
 	if c.syncSlot == 0 {
 		c.syncSlot = m.lastSlot() + 1
 	}
-	// The janitor must keep working while data may still need the space of the trash.
+	// The janitor must keep working while unstored data may need the space that emptying the trash frees.
 	if !m.closing && m.fatal == 0 && len(m.unstored) > 0 && m.committed < c.syncSlot-1 && m.spaceIsLow() {
 		m.flushUpTo(m.lastSlot())
 	} else if !m.closing {

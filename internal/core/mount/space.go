@@ -10,10 +10,10 @@ type space struct {
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
 
 	reported   int64         // reported is the free space in the last report, which arrived at reportedAt.
-	reportedAt time.Duration // reportedAt is never before the first report.
+	reportedAt time.Duration // reportedAt has the value never until the first report arrives.
 	// decline is how much space all writers together may use up within reportLife, at their recent rate.
 	decline int64
-	// doubtUntil is when the mount stops waiting for a report that replaces an old one. It is 0 if no call has
+	// doubtUntil is the deadline for a new report after the last report has become too old. It is 0 if no call has
 	// found the last report too old.
 	doubtUntil   time.Duration
 	reportWanted bool
@@ -72,7 +72,7 @@ func (m *Machine) certainSpace() int64 {
 	return s.available - s.decline
 }
 
-// spaceIsLow reports whether data that the mount accepts now might find no space.
+// spaceIsLow reports whether the store might have no space for data that the mount accepts now.
 func (m *Machine) spaceIsLow() bool {
 	return m.certainSpace() < LowSpace || m.stalled != 0 || m.stuck != 0
 }

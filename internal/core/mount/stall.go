@@ -28,7 +28,8 @@ type stall struct {
 	waitingBytes   int           // waitingBytes is the size of the batch that waits for its blocks.
 }
 
-// maxStalledBytes is the size of the stalled changes at which even deletions fail. All of them must fit into one slot.
+// maxStalledBytes limits the size of the stalled changes, which must fit into one slot. At the
+// limit, even deletions fail.
 const maxStalledBytes = 3 * maxBatchBytes
 
 func (m *Machine) noteRefusedBlock(b *block, errno Errno, sent time.Duration) {

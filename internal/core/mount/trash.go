@@ -13,7 +13,7 @@ type janitor struct {
 	trashWanted bool
 	emptying    bool // emptying reports that a task is working on the trash.
 	deleting    int  // deleting counts the deletions in flight.
-	// withheld holds the pages for which the janitor has waited in vain during the current pass.
+	// withheld holds the pages that the janitor has given up waiting for during the current pass.
 	withheld map[fsformat.PageID]bool
 }
 
@@ -116,8 +116,8 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 	return deleted
 }
 
-// janitorCall runs a call that needs the given page. When space is short, it gives up with ErrWait after a while. A
-// stalled mount may keep the page until the janitor has deleted the rest of the trash.
+// janitorCall runs a call that needs the given page. When space is short, it gives up with ErrWait after a while,
+// because a stalled mount may keep the page until the janitor has deleted the rest of the trash.
 func (m *Machine) janitorCall(t *task, id fsformat.PageID, attempt func(*Call) error) error {
 	deadline := m.now + m.cfg.heartbeatInterval()
 	var err error

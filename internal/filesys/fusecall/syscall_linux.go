@@ -15,7 +15,7 @@ import (
 const (
 	// maxVectors is the number of buffers that writev accepts.
 	maxVectors = 1024
-	// runningPause is the pause between two reads of the state of a thread that has not gone to sleep yet.
+	// runningPause is the polling interval for a thread that has not gone to sleep yet.
 	runningPause = 50 * time.Microsecond
 )
 

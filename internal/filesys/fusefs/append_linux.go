@@ -31,7 +31,8 @@ func (r *request) restOfAppend(h *handle, in *fuse.WriteIn) *appendRest {
 	if rest := h.rest.Swap(nil); rest != nil && rest.thread == in.Pid && rest.offset == in.Offset {
 		total = rest.bytes
 	} else if size >= uint64(maxRequest/os.Getpagesize()) && in.Flags&syscall.O_DIRECT == 0 {
-		// A shorter request cannot be full. With O_DIRECT the write may be asynchronous, and its thread need not sleep.
+		// A shorter request cannot have reached the page limit. With O_DIRECT the write may be asynchronous, and its
+		// thread need not sleep.
 		total = r.syscall(appendPatience).VectorBytes()
 	}
 	if total <= size || total > maxRequest {

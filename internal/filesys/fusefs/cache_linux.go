@@ -130,9 +130,10 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 // revealChange drops outdated pages before GetAttr responds, so that a program which has seen the new attributes
 // reads the new content. For a directory, it updates the parent.
 //
-// After the notification, the kernel passes the response to a stat but does not store it. A response with a new size
-// must be stored, and makes the kernel drop the pages itself. A permission check must not miss a new mode or owner.
-// In both cases the notification is left to the next request.
+// Dropping the pages takes a notification, after which the kernel passes the response to a stat but does not
+// cache it. The notification is therefore left to the next request in two cases. If the size has changed, the
+// kernel must cache the response, and then drops the pages itself. If the mode or an owner has changed, a
+// permission check must see the new values.
 func (r *request) revealChange(a *mount.Attr) {
 	if a.Ino.IsDir() {
 		r.followMove(a)

@@ -25,7 +25,8 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		return r.end(r.probe(ino, out))
 	}
 	state, retrying := fs.retries.take(in.Pid)
-	// A stat or a similar query may use old names. With the name lease, current names cost less than identifying the call.
+	// A stat or a similar query may use old names. With the name lease, using current names is cheaper than
+	// identifying the call.
 	stat := !retrying && !fs.nodes.cachesNames() && r.inQuery()
 	err := r.do(func(c *mount.Call) error {
 		if retrying {
@@ -36,7 +37,7 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		}
 		a, err := c.Lookup(r.ino, name)
 		if stat && a.Mode&fsformat.ModeType == fsformat.ModeSymlink {
-			c.CurrentNames() // The check in missing cannot tell which symbolic links the kernel has followed.
+			c.CurrentNames() // r.missing cannot tell which symbolic links the kernel has followed.
 			a, err = c.Lookup(r.ino, name)
 		}
 		if err == nil {
@@ -53,7 +54,8 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 }
 
 // missing returns the error for a stat of a name that is not in the request's directory. If another mount has
-// changed the path to that directory, a new one may have taken its place, and ESTALE makes the kernel look for it.
+// changed the path to that directory, the path may lead to a different directory. ESTALE then makes the kernel
+// resolve the path again.
 func (r *request) missing(c *mount.Call) error {
 	path := r.fs.nodes.path(r.ino)
 	err := c.CheckPath(path)

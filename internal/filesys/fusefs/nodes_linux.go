@@ -41,7 +41,7 @@ type node struct {
 	lookups uint32  // lookups counts the kernel's references. It may wrap around.
 	expires instant // expires is when the kernel's cache entry for link expires.
 	attrs   uint32  // attrs is a fingerprint of the attributes when the kernel's view was last known to be current.
-	sized   uint32  // sized is the Stamp for which the kernel is known to have the size, reduced to 32 bits.
+	sized   uint32  // sized is the last Stamp at which the kernel's size was known to be right, reduced to 32 bits.
 	access  uint32  // access is a hash of the mode and the owners that were last sent to the kernel.
 }
 

@@ -121,7 +121,7 @@ func (r *request) open(flags uint32, out *fuse.OpenOut) error {
 		return err
 	}
 	if !r.ino.IsDir() {
-		// The lookup of a repeated open replaces the kernel's size, and spares the mount a lookup of its own.
+		// ESTALE makes the kernel look the file up again, which updates the size without a call of probeSize.
 		if wrong, _ := fs.nodes.sizeState(&a); wrong && !retrying && r.caller.Pid != 0 {
 			fs.finish(nil, func(c *mount.Call) error { return c.Release(h) }, func() {})
 			return mount.ESTALE

@@ -237,9 +237,8 @@ func statusOf(r *mount.Request, err error) mount.Status {
 
 // isRefused reports whether a write failed because replicas refused it with the given cause.
 //
-// One refusal is enough for a block of normal priority, because the machine only retries the block
-// with a higher priority. After any other refusal the machine fails calls, so
-// the refusals alone must rule out a quorum.
+// One refusal is enough for a block of normal priority, because the machine only retries the block with a higher
+// priority. After any other refusal the machine fails calls, so the refusals alone must rule out a quorum.
 func isRefused(r *mount.Request, err, cause error) bool {
 	if !errors.Is(err, cause) {
 		return false

@@ -91,8 +91,8 @@ func (k *gatewayKey) isSealedFor(public []byte) bool {
 	return slices.ContainsFunc(k.Copies, func(c sealedCopy) bool { return bytes.Equal(c.For, public) })
 }
 
-// mayOpenOn reports whether a node may be able to open k. A node that can open k adds its copies to the
-// record, except in older releases, which do not report their keys either.
+// mayOpenOn reports whether a node may be able to open k. A node that can open k adds its copies to the record.
+// Nodes of older releases neither add copies nor report their keys.
 func (k *gatewayKey) mayOpenOn(n *client.NodeReport) bool {
 	return len(n.SealingKeys) == 0 || slices.ContainsFunc(n.SealingKeys, k.isSealedFor)
 }
@@ -139,8 +139,7 @@ func (u Users) gateway(ctx context.Context) ([]byte, error) {
 	return r.Public, err
 }
 
-// LockedOut returns the users whose newest secret no responding node is known to decrypt, because the
-// nodes lack the cluster key that protects the secret.
+// LockedOut returns the users whose newest secret needs a cluster key that no responding node is known to have.
 func (u Users) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
 	var r gatewayKeys
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n client.NodeStatus) bool { return n.Node == nil })

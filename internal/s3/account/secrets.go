@@ -60,8 +60,8 @@ func openSecrets(pairs []hpke.PrivateKey, name string, user *User) (secrets []st
 	return secrets
 }
 
-// loadGatewayKeys returns the private gateway keys that the cluster keys can open, and whether those are
-// all gateway keys.
+// loadGatewayKeys returns the private gateway keys that the cluster keys can open. It also reports whether every
+// gateway key was opened.
 func (b *Directory) loadGatewayKeys(ctx context.Context, now time.Time) (pairs []hpke.PrivateKey, complete bool, err error) {
 	var r gatewayKeys
 	if _, err := b.users.load(ctx, gatewayRecord, &r); err != nil {

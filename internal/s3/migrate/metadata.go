@@ -40,7 +40,7 @@ func (m Migrator) fitCurrent(ctx context.Context, n foci.Name) error {
 		}
 		return meta, nil
 	})
-	if foci.KindOf(err) == foci.NotFound { // The version got the ID in its metadata.
+	if foci.KindOf(err) == foci.NotFound { // The version took its ID from its metadata.
 		return nil
 	}
 	return err

@@ -15,7 +15,7 @@ func (b *Backend) LogDamage() error { return b.notReady }
 
 const setAsidePrefix = "damaged-"
 
-// IsSetAside reports whether [SetAside] created the entry of a backend's directory that has the given name.
+// IsSetAside reports whether the named entry in a backend's directory was created by [SetAside].
 func IsSetAside(name string) bool { return strings.HasPrefix(name, setAsidePrefix) }
 
 // SetAside moves the content of a closed backend's directory into a new subdirectory, and returns the

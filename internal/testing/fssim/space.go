@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 )
 
-// makeRoom deletes files, as a user does whose mount has run out of space. Sometimes the host then crashes.
+// makeRoom deletes files, as a user would when the mount has run out of space. Sometimes the host then crashes.
 func (w *worker) makeRoom() {
 	for range 6 {
 		if l := pick(w.sim, w.host.known); l.Name != "" && !l.Ino.IsDir() && w.stormy {
@@ -20,7 +20,8 @@ func (w *worker) makeRoom() {
 	}
 }
 
-// checkClosed is for a successful close that had to wait. It fails if a write through the handle is not committed.
+// checkClosed checks a successful close that had to wait. It fails if a write through the
+// handle is not committed.
 func (c *call) checkClosed() {
 	for _, ch := range c.history.changes[:c.changes] {
 		if ch.call != nil && ch.call.handle == c.handle && ch.call.journaled && !ch.committed {
@@ -53,7 +54,7 @@ func (h *history) overtake(e mount.Event) {
 	}
 }
 
-// noteStored records the state that has an overtaking unlink, but not the changes that it overtakes.
+// noteStored records the state in which an unlink is stored, but the changes that it has overtaken are not.
 func (h *history) noteStored(unlink *change) {
 	first := slices.IndexFunc(h.changes, func(c *change) bool { return c.session == unlink.session && c.pending() })
 	fs := h.changes[first].before.Clone()

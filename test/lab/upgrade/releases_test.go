@@ -97,7 +97,7 @@ func buildRelease(t *testing.T, commit string, has features) release {
 	return withPrograms(t, release{has: has, binary: binary}, filepath.Join(dir, "src")) // BuildAt has put the module in src.
 }
 
-// filesSuffix is added to the path of a binary to name the program that uses the same build's file systems.
+// filesSuffix turns the path of a build's binary into the path of that build's file system test program.
 const filesSuffix = "-files"
 
 // withPrograms builds the programs in testdata against the module of a release.
