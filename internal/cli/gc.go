@@ -38,8 +38,9 @@ least 5% garbage, which can be much of a disk. Automatic compaction waits for 40
 --abort-uploads also aborts the unfinished uploads that began more than AGE ago: S3 multipart uploads,
 and the uploads of clients that were killed or are still running. Completing such an upload fails.
 
-Every group of a bucket must be up. The exit status is 1 if a node does not report or something could
-not be freed. This command needs an administrator credential.
+Every group of a bucket must be up. The exit status is 1 if a node does not report, if something could
+not be freed, or if a disk is still full and holds garbage. This command needs an administrator
+credential.
 
   # Free what can be freed now
   foci gc
@@ -69,6 +70,8 @@ type gcResult struct {
 	Reclaimed      uint64   `json:"reclaimed_bytes"` // disk space on all backends together
 	Retained       int      `json:"retained"`        // large objects whose retention has not passed
 	Problems       []string `json:"problems"`
+
+	full bool // full reports whether a disk is still full although it holds garbage.
 }
 
 func (r *gcResult) problem(format string, args ...any) {
@@ -114,8 +117,20 @@ func (a *app) gc(ctx context.Context, c *client.Client, s *gcFlags) error {
 	if err := a.print(r, func() error { return a.printGC(&r, s) }); err != nil || len(r.Problems) == 0 {
 		return err
 	}
+	if r.full {
+		return &foci.Error{
+			Kind: foci.NotReady, Msg: "a disk is still full although it holds deleted or replaced data",
+			Fix: "run foci gc again when the retention of that data has passed, delete more objects, or add a disk",
+		}
+	}
 	return &foci.Error{Kind: foci.NotReady, Msg: "some space could not be freed", Fix: "run foci nodes to see which nodes are down, and run foci gc again when all are up"}
 }
+
+// Compaction leaves this much garbage in the open segment and in each sealed segment, even on a full disk.
+const (
+	logOverhead     = 1 << 20
+	segmentOverhead = 64 << 10
+)
 
 // addCompactions adds the disk space that compaction reclaimed between two reports.
 func (r *gcResult) addCompactions(before, after []client.ProcessStatus[[]client.CompactionReport]) {
@@ -134,6 +149,13 @@ func (r *gcResult) addCompactions(before, after []client.ProcessStatus[[]client.
 			}
 			if c.Error != "" {
 				r.problem("node %s, group %d: cannot compact: %s", p.Name, c.Group, c.Error)
+			}
+			if garbage := c.Log - min(c.Live, c.Log); c.Full && garbage > logOverhead+uint64(c.Segments)*segmentOverhead {
+				r.full = true
+				r.problem("node %s, group %d: the disk of %s is still full, and holds %v of garbage and retained history", p.Name, c.Group, c.Dir, settings.Size(garbage))
+				if c.Left > 0 {
+					r.problem("node %s, group %d: %d segments cannot be compacted: %s", p.Name, c.Group, c.Left, c.Why)
+				}
 			}
 		}
 	}

@@ -106,7 +106,7 @@ func (ad *adminService) compactions(start bool) []status.Compaction {
 		all = append(all, status.Compaction{
 			Backend: lb.ID, Group: lb.Group, Dir: ad.backends.find(lb.ID).dir, Error: why,
 			Asked: c.Asked, Ended: unixTime(time.Duration(c.Ended)), Segment: c.Running, Paused: c.Paused, Segments: segments, Log: c.Log, Live: c.Live,
-			Copied: c.Copied, Freed: c.Freed, Removed: c.Removed, Dropped: c.Dropped, Left: c.Left, Why: c.Why,
+			Copied: c.Copied, Freed: c.Freed, Removed: c.Removed, Dropped: c.Dropped, Left: c.Left, Why: c.Why, Full: c.Full,
 		})
 	})
 	return all

@@ -15,7 +15,7 @@ const hiddenFileSystemsMark = "foci.hidden-file-systems"
 
 // fileSystemRetention is the retention of a file system's bucket. A file system rewrites its metadata
 // all the time, and delays the removal of content itself, so history would only use up space.
-var fileSystemRetention = compaction.Retention{Gaps: true}
+var fileSystemRetention = compaction.Retention{}
 
 // CreateFileSystem is like [Layout.CreateBucket], and marks the new bucket as a file system. It also
 // sets [Layout.ObjectModel]. The caller must have checked that all nodes support file systems, and that

@@ -20,7 +20,7 @@ func TestFileSystemMark(t *testing.T) {
 			} else if creating {
 				s.step(s.now.DecideBucket("home", true))
 			}
-			if r, own := snapshot(t, s.now).Retentions()["home"]; !s.now.Buckets["home"].FileSystem || !own || r != (compaction.Retention{Gaps: true}) {
+			if r, own := snapshot(t, s.now).Retentions()["home"]; !s.now.Buckets["home"].FileSystem || !own || r != (compaction.Retention{}) {
 				t.Fatalf("%+v with retention %+v", s.now.Buckets["home"], r)
 			}
 			if _, err := s.now.SetBucket(&BucketChange{Name: "home", Versioning: record.VersioningSuspended}); !errors.Is(err, foci.ErrFileSystem) {

@@ -27,4 +27,5 @@ type Compaction struct {
 	Dropped  uint64    `json:"dropped"`          // history records dropped since node start
 	Left     int       `json:"left"`             // segments that cannot be compacted because they are partly unreadable
 	Why      string    `json:"why,omitempty"`    // the error of one such segment
+	Full     bool      `json:"full,omitempty"`   // the disk was still full when the last requested compaction ended
 }

@@ -18,7 +18,17 @@ func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
 type Space struct {
 	Free  uint64 // Free is the number of bytes available for copied records.
 	Tight bool   // Tight means that the disk is nearly full, which lowers the garbage threshold.
+	// Critical means that writes or deletes depend on any space that compaction can free, whatever the cost.
+	Critical bool
+	// Steps means that a segment whose records do not fit into Free can be compacted a part at a time.
+	Steps bool
 }
+
+func (s Space) fits(bytes uint64) bool { return s.Steps || bytes <= s.Free }
+
+// criticalGarbageBytes is the garbage threshold if space is critical. It exceeds the garbage that a
+// compaction itself writes, so compaction ends.
+const criticalGarbageBytes = 64 << 10
 
 // Chooser chooses the segment to compact next: the one with the lowest share of live data among
 // those with enough garbage.
@@ -60,7 +70,7 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 		if !c.eligible(now, &s, space) {
 			continue
 		}
-		if pendingBytes += s.garbage(); s.Live <= space.Free && (!ok || s.Live*best.Bytes < best.Live*s.Bytes) {
+		if pendingBytes += s.garbage(); space.fits(s.Live) && (!ok || s.Live*best.Bytes < best.Live*s.Bytes) {
 			best, ok = s, true
 		}
 	}
@@ -68,25 +78,28 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 }
 
 func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
-	if !c.enough(s.garbage(), s.Bytes, space.Tight) || c.excluded[s.Number] != "" {
+	if !c.enough(s.garbage(), s.Bytes, space) || c.excluded[s.Number] != "" {
 		return false
 	}
 	b, looked := c.skipped[s.Number]
 	if !looked || now >= b.until || b.needs > 0 && b.needs <= space.Free {
 		return true
 	}
+	if space.Critical && b.needs == 0 && b.drops >= criticalGarbageBytes {
+		return true
+	}
 	// Examine the segment again early if enough new garbage has appeared, and that garbage
 	// plus what was droppable last time makes compaction worthwhile.
 	since := s.garbage() - min(b.garbage, s.garbage())
-	return since > 0 && since*100 >= recheckGarbagePercent*s.Bytes && c.enough(b.drops+since, s.Bytes, space.Tight)
+	return since > 0 && since*100 >= recheckGarbagePercent*s.Bytes && c.enough(b.drops+since, s.Bytes, space)
 }
 
-func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
+func (c *Chooser) enough(garbage, bytes uint64, space Space) bool {
 	least := c.Least
-	if tight {
+	if space.Tight {
 		least = min(least, tightGarbagePercent)
 	}
-	return garbage*100 >= uint64(least)*bytes
+	return garbage*100 >= uint64(least)*bytes || space.Critical && garbage >= criticalGarbageBytes
 }
 
 // Examined reports whether a segment is worth compacting and the disk has room for the copy. If
@@ -94,8 +107,8 @@ func (c *Chooser) enough(garbage, bytes uint64, tight bool) bool {
 // of bytes to copy, including history. The blockedBytes argument is how many of those bytes are
 // kept only because an older segment still exists.
 func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes uint64, space Space) bool {
-	worth := c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space.Tight)
-	if worth && keepBytes <= space.Free {
+	worth := c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
+	if worth && space.fits(keepBytes) {
 		delete(c.skipped, s.Number)
 		return true
 	}
@@ -104,12 +117,20 @@ func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes
 	}
 	b := skipped{wait: max(c.Recheck, min(2*c.skipped[s.Number].wait, maxRecheck)), garbage: s.garbage(), drops: s.Bytes - min(keepBytes, s.Bytes)}
 	b.until = now + b.wait
-	b.waits = c.enough(s.Bytes-min(keepBytes-blockedBytes, s.Bytes), s.Bytes, space.Tight)
+	b.waits = c.enough(s.Bytes-min(keepBytes-blockedBytes, s.Bytes), s.Bytes, space)
 	if worth {
 		b.needs = keepBytes
 	}
 	c.skipped[s.Number] = b
 	return false
+}
+
+// AwaitSpace skips a segment for a while, or until the given number of bytes is free.
+func (c *Chooser) AwaitSpace(now time.Duration, s Segment, bytes uint64) {
+	if c.skipped == nil {
+		c.skipped = map[uint64]skipped{}
+	}
+	c.skipped[s.Number] = skipped{until: now + c.Recheck, garbage: s.garbage(), needs: bytes}
 }
 
 // Exclude excludes an unreadable segment from compaction.

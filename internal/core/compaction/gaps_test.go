@@ -11,17 +11,17 @@ import (
 // The object's first record is in another segment, and the second record is expired.
 func TestGapsDropABaseAboveAnOlderRecord(t *testing.T) {
 	for _, c := range []struct {
-		gaps    bool
-		third   record.Op
-		dropped bool
+		first, third record.Op
+		dropped      bool
 	}{
-		{false, record.OpSwap, false},
-		{true, record.OpSwap, true},
-		{true, record.OpAppend, false}, // the append would attach to the first record
+		{record.OpPut, record.OpSwap, true},
+		{record.OpAppend, record.OpSwap, true},
+		{record.OpPut, record.OpAppend, false},     // The append would attach to the first record.
+		{record.OpFencedSwap, record.OpPut, false}, // The tokens of the first record could apply again.
 	} {
 		var log []record.Entry
-		cut := compaction.Retention{Gaps: c.gaps}.Cut(100)
-		for i, op := range []record.Op{record.OpPut, record.OpSwap, c.third, record.OpSwap} {
+		cut := compaction.Retention{}.Cut(100)
+		for i, op := range []record.Op{c.first, record.OpSwap, c.third, record.OpSwap} {
 			log = append(log, record.Entry{Op: op, Version: foci.Version{Time: int64(i + 1), Nonce: 1}})
 			cut.Add(&log[i])
 		}

@@ -13,10 +13,6 @@ import (
 type Retention struct {
 	Versions int           // Versions is the number of earlier bases to keep, each with its appends.
 	Age      time.Duration // Age is how long history is kept, measured from the timestamp of the base that replaced it.
-	// Gaps lets an expired base be dropped while older records remain, unless the object has appends.
-	// Without it, one old record in a segment that is never compacted keeps all later versions of an
-	// object that is rewritten often.
-	Gaps bool
 }
 
 // DefaultAge is the Age that applies unless another is configured.
@@ -32,15 +28,12 @@ type Cut struct {
 	keep  int            // keep is the number of bases to keep, including the current base.
 	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
 	at    foci.Version
-	gaps  bool // gaps starts as [Retention.Gaps], and becomes false when an append is added.
 	Fenced
 }
 
 // Cut returns a Cut for one object. now is the current time in nanoseconds since 1970.
 func (r Retention) Cut(now int64) Cut {
-	c := CutAt(now-int64(r.Age), r.Versions)
-	c.gaps = r.Gaps
-	return c
+	return CutAt(now-int64(r.Age), r.Versions)
 }
 
 // CutAt returns a Cut that drops the history that was replaced at or before the given time, while
@@ -53,7 +46,6 @@ func CutAt(until int64, versions int) Cut {
 func (c *Cut) Add(e *record.Entry) {
 	c.Fenced.Add(e)
 	if !e.Op.IsBase() {
-		c.gaps = c.gaps && e.Op != record.OpAppend
 		return
 	}
 	if e.Op == record.OpChunk { // earlier records of a chunk are never read
@@ -78,7 +70,7 @@ func (c *Cut) Settled() bool { return len(c.bases) == c.keep && c.bases[0].Time 
 func (c *Cut) Version() foci.Version { return c.at }
 
 // Reach returns a Reach for one segment. Call it after all transactions have been added.
-func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At, gaps: c.gaps} }
+func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At} }
 
 // Fenced finds the record that holds an object's fencing tokens, which compaction must keep.
 // Usually that is the current base. After a range transfer it can be in the history, below a
@@ -105,15 +97,38 @@ type Reach struct {
 	fenced     foci.Version
 	oldestKept foci.Version
 	hasKept    bool
-	gaps       bool
+
+	base        foci.Version          // base is the newest base so far.
+	staleTokens bool                  // staleTokens reports whether a fenced record remains that no ballot has followed yet.
+	separators  map[foci.Version]bool // separators holds the bases that must outlast all older records.
 }
 
 // Add processes the next transaction. The inSegment argument reports whether the transaction is in the
 // segment.
 func (r *Reach) Add(e *record.Entry, inSegment bool) {
-	if !r.hasKept && e.Op != record.OpVoid && e.Version != r.fenced && !(inSegment && r.droppable(e)) { // a void record holds no content
+	remains := !inSegment || !r.droppable(e)
+	if !r.hasKept && e.Op != record.OpVoid && e.Version != r.fenced && remains { // a void record holds no content
 		r.oldestKept, r.hasKept = e.Version, true
 	}
+	if e.Op.IsBase() {
+		r.base = e.Version
+	}
+	switch {
+	case e.Op.IsFenced():
+		r.staleTokens = r.staleTokens || remains
+	case e.Op.IsBallot() && r.staleTokens:
+		r.staleTokens = false
+		r.addSeparator()
+	case e.Op == record.OpAppend && remains:
+		r.addSeparator()
+	}
+}
+
+func (r *Reach) addSeparator() {
+	if r.separators == nil {
+		r.separators = map[foci.Version]bool{}
+	}
+	r.separators[r.base] = true
 }
 
 // droppable reports whether a record is below the cut and not protected. The record with the
@@ -126,12 +141,14 @@ func (r *Reach) droppable(e *record.Entry) bool {
 // Waits reports whether a transaction is kept only because an older transaction remains.
 func (r *Reach) Waits(e *record.Entry) bool { return r.droppable(e) && !r.Drops(e) }
 
-// Drops reports whether a transaction may be dropped with the segment. A base is kept while an
-// older record remains, because that record would otherwise be mistaken for the content under
-// the base's appends. See [Retention.Gaps] for the exception.
+// Drops reports whether a transaction may be dropped with the segment. Two kinds of base are kept
+// while an older record remains:
+//
+//   - A base with a remaining append. The append would otherwise attach to the older record.
+//   - The first unfenced ballot above a fenced record. It shows that the record's tokens do not apply.
 func (r *Reach) Drops(e *record.Entry) bool {
 	if !r.droppable(e) {
 		return false
 	}
-	return !e.Op.IsBase() || r.gaps || !r.hasKept || e.Version.Less(r.oldestKept) || mutant.On(mutant.BaseBeforeOlder)
+	return !r.separators[e.Version] || !r.hasKept || e.Version.Less(r.oldestKept) || mutant.On(mutant.BaseBeforeOlder)
 }

@@ -178,6 +178,9 @@ func (c *Chain) check() error {
 			continue
 		}
 		if next := c.at(e.Number + 1); next != nil {
+			if e.Sealed != 0 && e.Sealed < next.header.PrevLen && next.header.PrevLen <= l.size { // Files.Shorten was interrupted.
+				e.Sealed, c.written = next.header.PrevLen, false
+			}
 			if e.Sealed != 0 && e.Sealed != next.header.PrevLen {
 				return corrupt("segment %d has a final length of %d bytes in the manifest, but the header of segment %d gives %d bytes", e.Number, e.Sealed, next.header.Number, next.header.PrevLen)
 			}

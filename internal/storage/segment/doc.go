@@ -1,6 +1,6 @@
 // Package segment implements the log of a backend: a chain of append-only files of checksummed
 // records. [Load] opens the log and [Chain.Replay] reads it at startup. [Writer] appends a
-// [Batch], and [Files] serves reads.
+// [Batch], and [Files] serves reads. A sealed segment changes only through [Files.Shorten].
 //
 // A record consists of a head (kind, identity, lengths, checksums) and a payload. The payload
 // has a CRC32C for every 64 KiB block, so any range can be verified on its own. A payload of

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -13,6 +14,8 @@ import (
 type File struct {
 	f      vfs.File
 	header Header
+
+	shortenedTo *atomic.Uint32 // shortenedTo points to Reading.end if the file belongs to a Reading.
 }
 
 // OpenFile opens a segment and checks its header. It fails with Corrupt if the header is damaged.
@@ -138,7 +141,7 @@ func (s *File) ReadUnverified(dst []byte, h *Head, off uint32) error {
 	if err != nil {
 		return foci.Errorf(foci.Corrupt, "read record at %d of segment %d: %w", h.Offset, s.header.Number, err)
 	}
-	if got < len(dst) {
+	if got < len(dst) || s.isCutOff(h.Offset) { // A read during a truncation may return zeros.
 		return s.damaged(h.Offset, "the file ends in the middle of the record")
 	}
 	return nil
@@ -170,5 +173,8 @@ func recoveryError(err error) error {
 }
 
 func (s *File) damaged(offset uint32, what string) error {
+	if s.isCutOff(offset) {
+		return corrupt("%w: offset %d of segment %d", ErrRemoved, offset, s.header.Number)
+	}
 	return corrupt("record at %d of segment %d: %w: %s", offset, s.header.Number, errDamaged, what)
 }

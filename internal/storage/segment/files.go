@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -19,6 +20,8 @@ type Files struct {
 	tick   uint64
 	open   map[uint64]*Reading
 	gone   map[uint64]bool // numbers of the removed segments
+
+	shortened map[uint64]uint32 // shortened holds the lengths that Shorten has set.
 }
 
 // Reading is a segment in use by one or more readers. Each calls Done at its end.
@@ -27,6 +30,7 @@ type Reading struct {
 	files *Files
 	once  sync.Once
 	err   error
+	end   atomic.Uint32 // end is the segment's entry in Files.shortened, or zero.
 
 	// guarded by files.mu:
 	users int
@@ -37,7 +41,7 @@ type Reading struct {
 // NewFiles returns a Files that keeps at most max files open, in addition to the files that are
 // being read.
 func NewFiles(fs vfs.FS, dir string, max int) *Files {
-	return &Files{fs: fs, dir: dir, max: max, open: make(map[uint64]*Reading), gone: make(map[uint64]bool)}
+	return &Files{fs: fs, dir: dir, max: max, open: make(map[uint64]*Reading), gone: make(map[uint64]bool), shortened: make(map[uint64]uint32)}
 }
 
 // Acquire opens a segment for reading, unless it is already open. It fails with Corrupt if the file
@@ -50,7 +54,9 @@ func (c *Files) Acquire(number uint64) (*Reading, error) {
 	r.once.Do(func() {
 		if r.File, r.err = OpenFile(c.fs, c.dir, number); r.err != nil {
 			r.err = foci.Errorf(foci.Corrupt, "open segment %d: %w", number, r.err)
+			return
 		}
+		r.shortenedTo = &r.end
 	})
 	if r.err != nil {
 		c.forget(number, r)
@@ -71,6 +77,7 @@ func (c *Files) enter(number uint64) (*Reading, error) {
 	r := c.open[number]
 	if r == nil {
 		r = &Reading{files: c}
+		r.end.Store(c.shortened[number])
 		c.open[number] = r
 	}
 	c.tick++

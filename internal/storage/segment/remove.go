@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// ErrRemoved is returned for a position in a segment that compaction has removed.
+// ErrRemoved is returned for a position that compaction has removed from the log.
 var ErrRemoved = errors.New("the segment was removed by compaction")
 
 // Remove deletes a segment, durably, when it has no readers any more. It waits for the readers, or
@@ -53,6 +53,7 @@ func (c *Files) retire(number uint64) (idle <-chan struct{}, file *File, err err
 		return r.idle, nil, nil
 	}
 	c.gone[number] = true
+	delete(c.shortened, number)
 	if r != nil {
 		delete(c.open, number)
 		file = r.File

@@ -88,7 +88,7 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, onDamage func(from, to uin
 				return err
 			}
 		}
-		if w.err != nil || w.at >= w.end {
+		if w.err != nil || w.at >= w.end || w.file.isCutOff(w.at) {
 			return w.err
 		}
 		if onDamage == nil {

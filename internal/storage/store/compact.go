@@ -9,11 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// sweep is the compaction of one segment.
+// sweep is the compaction of one segment, or of its last records.
 type sweep struct {
 	k            *compactor
 	number       uint64
-	sealed       uint32
+	from, sealed uint32 // The sweep covers the records between these offsets.
 	file         *segment.Reading
 	classifier   classifier
 	dispositions []disposition // what to do with each record, in log order; one byte each
@@ -34,17 +34,20 @@ type sweep struct {
 	retention compaction.Retention
 }
 
-// compact compacts a segment, unless most of its garbage is history that must be kept. Until
-// the manifest marks the segment as being removed, only record locations change, and an error
-// leaves the segment in place.
+// compact compacts a segment, unless most of its garbage is history that must be kept. After an
+// error, the segment may be shorter, but no needed record is lost.
 func (k *compactor) compact(s compaction.Segment) error {
 	file, err := k.reader.files.Acquire(s.Number)
 	if err != nil {
 		return err
 	}
-	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file, classifier: classifier{policy: k.history, segment: s.Number, now: k.opts.Now()}}
-	w.retention = k.history.retention()
-	err = w.copyAll(s)
+	w := k.newSweep(file, s.Number, segment.HeaderSize, uint32(s.Bytes)+segment.HeaderSize)
+	if err = w.examine(s); err == nil {
+		w, err = w.shrinkToFit()
+	}
+	if err == nil {
+		err = w.copyAll()
+	}
 	file.Done()
 	if errors.Is(err, errTooLittleGarbage) {
 		return nil
@@ -60,6 +63,13 @@ func (k *compactor) compact(s compaction.Segment) error {
 		return err
 	}
 	return w.finish()
+}
+
+func (k *compactor) newSweep(file *segment.Reading, number uint64, from, to uint32) *sweep {
+	return &sweep{
+		k: k, number: number, from: from, sealed: to, file: file, retention: k.history.retention(),
+		classifier: classifier{policy: k.history, segment: number, from: from, now: k.opts.Now()},
+	}
 }
 
 // finish removes a segment whose live records have been copied. The manifest already marks the
@@ -90,24 +100,25 @@ func (k *compactor) resume() error {
 		if e.State != segment.Removing || k.chooser.Excluded()[e.Number] != "" {
 			continue
 		}
-		w := &sweep{k: k, number: e.Number, sealed: e.Sealed, hasDrops: true}
+		w := &sweep{k: k, number: e.Number, from: segment.HeaderSize, sealed: e.Sealed, hasDrops: true}
 		if err := k.attempt(e.Number, w.finish); err != nil {
 			return err
 		}
 	}
-	return nil
+	return k.resumeShortening()
 }
 
 // copyAll copies every record of the segment that is still needed, control records first.
-func (w *sweep) copyAll(s compaction.Segment) error {
-	if err := w.classifyAll(s); err != nil {
-		return err
-	}
+func (w *sweep) copyAll() error {
 	if w.keepBytes > 0 {
 		if err := w.k.originals.addSource(w.number); err != nil {
 			return err
 		}
 	}
+	return w.copyRecords()
+}
+
+func (w *sweep) copyRecords() error {
 	err := w.rewriteControl()
 	if err == nil {
 		err = w.walk(w.copy, dead, dropped)

@@ -23,6 +23,7 @@ const (
 type classifier struct {
 	policy  *historyPolicy
 	segment uint64
+	from    uint32 // from is the offset of the first record that leaves the log.
 	now     int64
 	ids     *sortedLookup
 
@@ -102,7 +103,7 @@ func (j *classifier) loadHistory(id *foci.ID, bucket string, base foci.Version) 
 	j.reach = cut.Reach()
 	add := func(p index.Placed) bool {
 		if !inVersionSet(p.Entry.Op) { // appends never belong to such a record
-			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment && !j.policy.heads.holds(id, &p.Entry))
+			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment && p.Loc.Offset >= j.from && !j.policy.heads.holds(id, &p.Entry))
 		}
 		return p.Entry.Version.Less(cut.Version())
 	}

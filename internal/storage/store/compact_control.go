@@ -73,7 +73,7 @@ func (w *sweep) rewriteCost(h *segment.Head, loc segment.Loc) (bytes uint64, err
 		}
 		k := hintOf(&h.Record)
 		row, err := w.k.reader.index.Hint(k.Group, &k.ID)
-		if err == nil && (row != nil || !w.isOldestSegment()) {
+		if err == nil && (row != nil || !w.beginsLog()) {
 			bytes = loc.Space()
 		}
 		return bytes, err
@@ -81,11 +81,11 @@ func (w *sweep) rewriteCost(h *segment.Head, loc segment.Loc) (bytes uint64, err
 	return bytes, nil
 }
 
-// isOldestSegment reports whether the sweep's segment is the first that a replay would read.
-func (w *sweep) isOldestSegment() bool {
+// beginsLog reports whether the sweep's records are the first that a replay would read.
+func (w *sweep) beginsLog() bool {
 	all := w.k.manifest.Entries()
 	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.State == segment.Live })
-	return i >= 0 && all[i].Number == w.number
+	return i >= 0 && all[i].Number == w.number && w.from == segment.HeaderSize
 }
 
 // rewriteWatermarks rewrites the watermark and the raise count of every range.
@@ -158,7 +158,7 @@ func (w *sweep) tryRewriteHint(k Hint) (done bool, err error) {
 		return false, nil
 	}
 	row, err := w.k.reader.index.Hint(k.Group, &k.ID)
-	if err != nil || row == nil && w.isOldestSegment() {
+	if err != nil || row == nil && w.beginsLog() {
 		w.omittedUnhint = true
 		w.k.hints.endDeletion(k, m, err)
 		return true, err

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 const (
@@ -30,7 +29,7 @@ func (k *compactor) sealIfFreed(requested bool) error {
 	if garbage := size - min(size, live); garbage < minSealedGarbage || garbage*100 < size*uint64(k.chooser.Least) {
 		return nil
 	}
-	err := commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})
+	err := k.sealOpen()
 	if err != nil {
 		freedSince.Store(since)
 	}

@@ -30,6 +30,7 @@ type originals struct {
 	mu        sync.Mutex // guards the fields below and the file
 	sources   []uint64   // content of the file: segments from which records were copied
 	remaining []uint64   // the noted segments that still exist after the compaction or repair that copied from them
+	temporary uint64     // the segment that is noted only because of a running call of during; 0: none
 }
 
 // read loads the list of segments from its file. If that fails, any segment is assumed to hold
@@ -58,10 +59,56 @@ func (o *originals) name() string { return o.opts.FS.PathJoin(o.opts.Dir, copied
 func (o *originals) addSource(number uint64) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.temporary == number {
+		o.temporary = 0
+	}
+	return o.add(number)
+}
+
+// during notes a segment as holding originals while step runs. If step succeeds, it must have removed
+// the originals that it created.
+func (o *originals) during(number uint64, step func() error) error {
+	o.mu.Lock()
+	if o.temporary = 0; !slices.Contains(o.sources, number) {
+		o.temporary = number
+	}
+	err := o.add(number)
+	o.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	o.markRemaining(number)
+	if err := step(); err != nil {
+		return err
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.temporary != number {
+		return nil
+	}
+	same := func(n uint64) bool { return n == number }
+	// Forget the segment first. After a failed write, the next step must note the segment again.
+	o.sources, o.remaining = slices.DeleteFunc(o.sources, same), slices.DeleteFunc(o.remaining, same)
+	return o.write(o.sources)
+}
+
+// has reports whether a segment may hold originals.
+func (o *originals) has(number uint64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Contains(o.remaining, number)
+}
+
+// add notes a segment in the file. The caller holds o.mu.
+func (o *originals) add(number uint64) error {
 	if slices.Contains(o.sources, number) {
 		return nil
 	}
-	noted := append(slices.DeleteFunc(slices.Clone(o.sources), o.isRemoved), number)
+	return o.write(append(slices.DeleteFunc(slices.Clone(o.sources), o.isRemoved), number))
+}
+
+// write replaces the file. The caller holds o.mu.
+func (o *originals) write(noted []uint64) error {
 	text, err := json.Marshal(noted)
 	if err == nil {
 		err = vfs.WriteFile(o.opts.FS, o.name(), text)

@@ -14,10 +14,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// classifyAll classifies each record and totals the bytes to copy. It returns errTooLittleGarbage if the
-// segment should be skipped.
-func (w *sweep) classifyAll(s compaction.Segment) error {
-	err := w.walkByID(func(h *locatedHead) error {
+// classifyAll classifies each record and totals the bytes to copy.
+func (w *sweep) classifyAll() error {
+	return w.walkByID(func(h *locatedHead) error {
 		f, err := w.classifier.disposition(&h.Record, h.loc)
 		w.dispositions[h.record] = f
 		switch f {
@@ -40,7 +39,11 @@ func (w *sweep) classifyAll(s compaction.Segment) error {
 		w.keepBytes += bytes
 		return err
 	})
-	if err != nil {
+}
+
+// examine classifies a whole segment. It returns errTooLittleGarbage if the segment should be skipped.
+func (w *sweep) examine(s compaction.Segment) error {
+	if err := w.classifyAll(); err != nil {
 		return err
 	}
 	if !w.k.chooser.Examined(time.Since(w.k.began), s, w.keepBytes, w.deferredBytes, w.k.space()) {
@@ -81,7 +84,7 @@ func skippable(visitAll bool, f ...disposition) []disposition {
 // listed in skipped.
 func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
 	w.record = -1
-	return w.file.Walk(segment.HeaderSize, w.sealed, func(h *segment.Head, loc segment.Loc) error {
+	return w.file.Walk(w.from, w.sealed, func(h *segment.Head, loc segment.Loc) error {
 		if err := w.k.stopped(); err != nil {
 			return err
 		}

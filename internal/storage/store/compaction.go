@@ -37,7 +37,8 @@ type Compaction struct {
 //  5. Flushes the index, deletes the file and updates the manifest.
 //
 // Nothing is lost before step 3, and a replay skips the segment after step 3. Compaction can
-// therefore be interrupted at any point.
+// therefore be interrupted at any point. If the disk has no room for step 2, [sweep.shrinkToFit]
+// shortens the segment first.
 type compactor struct {
 	opts    *Options
 	log     *slog.Logger
@@ -87,6 +88,7 @@ type CompactionStats struct {
 	Removed uint64 // segments removed
 	Left    int    // segments that cannot be compacted because of read errors
 	Why     string // the latest such error
+	Full    bool   // the disk had no room for a large record when the last requested compaction ended
 }
 
 // Tuning values that are not configurable.
@@ -204,7 +206,9 @@ func (k *compactor) work() {
 			k.chooser.Least, k.lastEligible = k.opts.CompactGarbage, 0
 		}
 		if requested {
+			full := !k.health.hasRoomFor(maxRecordBytes)
 			k.updateStats(func(c *CompactionStats) {
+				c.Full = full
 				c.Asked = len(k.asyncRequests) > 0 // another request may have arrived meanwhile
 				if err == nil {
 					c.Ended = k.opts.Now()
@@ -317,6 +321,9 @@ func (k *compactor) space() compaction.Space {
 	return compaction.Space{
 		Free:  free - min(free, indexSlack),
 		Tight: free < uint64(max(k.opts.ReserveBytes, 0)+2*k.opts.SegmentBytes),
+		Steps: free > stepSlack,
+		// Scattered deletes can use up the reserve before any segment has much garbage.
+		Critical: free < uint64(max(k.opts.ReserveBytes, 0)/2) || k.lastEligible != 0 && !k.health.hasRoom(),
 	}
 }
 

@@ -90,11 +90,16 @@ func (w *sweep) markRemoving() error {
 	if !w.hasDrops {
 		return m.MarkRemoving(w.number)
 	}
+	return w.recordHorizon(func(h segment.Horizon) error { return m.MarkRemoving(w.number, h) })
+}
+
+// recordHorizon stores the horizon of the sweep's drops with the given function, and shows it to readers.
+func (w *sweep) recordHorizon(store func(segment.Horizon) error) error {
 	r := w.retention
-	if err := m.MarkRemoving(w.number, segment.Horizon{Until: w.classifier.now - int64(r.Age), Keep: r.Versions}); err != nil {
+	if err := store(segment.Horizon{Until: w.classifier.now - int64(r.Age), Keep: r.Versions}); err != nil {
 		return err
 	}
-	all := m.Horizons()
+	all := w.k.manifest.Horizons()
 	w.k.history.dropped.Store(&all)
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -83,9 +82,11 @@ func (b *Backend) DiskSpace() wire.DiskSpace {
 }
 
 // hasRoom reports whether the disk has space for the largest batch in addition to the reserve.
-func (h *health) hasRoom() bool {
+func (h *health) hasRoom() bool { return h.hasRoomFor(h.opts.MaxBatchBytes) }
+
+func (h *health) hasRoomFor(bytes int64) bool {
 	free, ok := vfs.Free(h.opts.FS, h.opts.Dir)
-	return !ok || h.opts.ReserveBytes < 0 || free >= uint64(h.opts.ReserveBytes+h.opts.MaxBatchBytes)
+	return !ok || h.opts.ReserveBytes < 0 || free >= uint64(h.opts.ReserveBytes+bytes)
 }
 
 // noteRoom ends the report of a full disk if there is space again, even if no write has arrived.
@@ -103,12 +104,12 @@ func (k *compactor) sealIfFull() error {
 	if k.health.hasRoom() {
 		return nil
 	}
-	v := &k.reader.visible
+	v, space := &k.reader.visible, k.space()
 	size, live := v.offset.Load(), v.live.clone()[v.segment.Load()].Bytes
-	if garbage := size - min(size, live); garbage < uint64(min(mib, k.opts.SegmentBytes/2)) || garbage < size/20 && live <= k.space().Free {
+	if garbage := size - min(size, live); garbage < uint64(min(mib, k.opts.SegmentBytes/2)) || garbage < size/20 && live <= space.Free && !space.Critical {
 		return nil
 	}
-	return commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})
+	return k.sealOpen()
 }
 
 func wantsNewSegment(items []item) bool {

@@ -81,9 +81,9 @@ func sweepUntilDrops(t *testing.T, b *Backend, number uint64) *sweep {
 	file, err := b.files.Acquire(s.Number)
 	noError(t, err)
 	defer file.Done()
-	w := &sweep{k: k, number: s.Number, sealed: uint32(s.Bytes) + segment.HeaderSize, file: file}
-	w.classifier, w.retention = classifier{policy: k.history, segment: s.Number, now: storetest.Now}, k.history.retention()
-	noError(t, w.copyAll(s))
+	w := k.newSweep(file, s.Number, segment.HeaderSize, uint32(s.Bytes)+segment.HeaderSize)
+	noError(t, w.examine(s))
+	noError(t, w.copyAll())
 	noError(t, w.markRemoving())
 	return w
 }

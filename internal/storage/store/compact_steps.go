@@ -1,0 +1,134 @@
+package store
+
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// A full disk has no room for a copy of a whole segment. Compaction then works from the end of the segment
+// towards its start. Each step:
+//
+//  1. Notes in [originals] that the segment holds records without index rows.
+//  2. Copies the needed records of the segment's last part to the end of the log.
+//  3. Records the horizon, deletes the rows of that part's other records, and flushes the index.
+//  4. Shortens the segment, which returns the space that the copies took.
+//
+// A crash before step 4 leaves records without rows, as an abandoned compaction does. An index rebuild
+// restores them as expired history, and step 1 keeps the tombstones above them.
+
+const (
+	maxStepBytes = 16 * mib
+	// stepSlack is the space that the smallest step leaves free. It is less than indexSlack, because deletes
+	// may have used everything else.
+	stepSlack = 2 * mib
+	// cutsPerSegment is roughly the number of offsets at which a step can begin.
+	cutsPerSegment = 1024
+)
+
+// shrinkToFit shortens a classified segment until its needed records take at most half of the free space.
+// The other half is for deletes and the index. It returns the classified sweep of the remaining records.
+func (w *sweep) shrinkToFit() (*sweep, error) {
+	k := w.k
+	if space := k.space(); w.keepBytes <= space.Free/2 || !space.Steps && w.keepBytes <= space.Free {
+		return w, nil
+	}
+	cuts, err := w.cuts()
+	if err != nil {
+		return nil, err
+	}
+	for end := w.sealed; ; {
+		budget, i := min(k.space().Free/2, maxStepBytes), len(cuts)-1
+		for i > 0 && uint64(end-cuts[i-1]) <= budget {
+			i--
+		}
+		step := k.newSweep(w.file, w.number, cuts[i], end)
+		if err := step.classifyAll(); err != nil {
+			return nil, err
+		}
+		if free, ok := vfs.Free(k.opts.FS, k.opts.Dir); ok && step.keepBytes > free-min(free, stepSlack) {
+			rest := compaction.Segment{Number: w.number, Bytes: uint64(end - segment.HeaderSize), Live: k.reader.visible.live.clone()[w.number].Bytes}
+			k.chooser.AwaitSpace(time.Since(k.began), rest, step.keepBytes)
+			return nil, errTooLittleGarbage
+		}
+		if i == 0 {
+			return step, nil
+		}
+		if err := k.originals.during(w.number, step.cutOff); err != nil {
+			return nil, err
+		}
+		end, cuts = cuts[i], cuts[:i]
+	}
+}
+
+// cuts returns ascending record offsets that divide the segment into small parts. A large record is a
+// part of its own.
+func (w *sweep) cuts() ([]uint32, error) {
+	cuts := []uint32{w.from}
+	err := w.walk(func(_ *segment.Head, loc segment.Loc) error {
+		if last := cuts[len(cuts)-1]; loc.Offset > last && loc.End().Offset-last > w.sealed/cutsPerSegment {
+			cuts = append(cuts, loc.Offset)
+		}
+		return nil
+	})
+	return cuts, err
+}
+
+// cutOff removes the sweep's records from the end of their segment.
+func (w *sweep) cutOff() error {
+	err := w.k.sealSuccessor(w.number)
+	if err == nil {
+		err = w.copyRecords()
+	}
+	if err == nil && w.hasDrops {
+		if err = w.recordHorizon(w.k.manifest.AddHorizon); err == nil {
+			err = w.drop()
+		}
+	}
+	if err == nil {
+		err = w.k.health.flushIndex()
+	}
+	if err == nil {
+		err = w.k.reader.files.Shorten(w.k.manifest, w.number, w.from)
+	}
+	if err == nil {
+		w.k.updateStats(func(c *CompactionStats) { c.Freed += uint64(w.sealed - w.from) })
+	}
+	return err
+}
+
+// sealSuccessor seals the segment after the given one, so that its header has only one writer.
+func (k *compactor) sealSuccessor(number uint64) error {
+	for {
+		if all := k.manifest.Entries(); all[len(all)-1].Number > number+1 {
+			return nil
+		}
+		if err := k.sealOpen(); err != nil {
+			return err
+		}
+	}
+}
+
+// sealOpen begins a new segment, unless the open segment is empty.
+func (k *compactor) sealOpen() error {
+	return commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})
+}
+
+// resumeShortening truncates the files that an interrupted step left longer than their segments.
+func (k *compactor) resumeShortening() error {
+	all := k.manifest.Entries()
+	for _, e := range all {
+		if e.State != segment.Live || e.Number+1 >= all[len(all)-1].Number || !k.originals.has(e.Number) || k.chooser.Excluded()[e.Number] != "" {
+			continue
+		}
+		if size, err := k.reader.files.Size(e.Number); err != nil || size <= int64(e.Sealed) {
+			continue // The scrubber reports an unreadable file.
+		}
+		if err := k.attempt(e.Number, func() error { return k.reader.files.Shorten(k.manifest, e.Number, e.Sealed) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
