@@ -85,6 +85,8 @@ type Session struct {
 	fixedTimeout bool
 	// shared reports that the heads which this view writes may list the chunks of other keys.
 	shared bool
+	// deleting reports that the chunks of this view are a copy that a delete depends on.
+	deleting bool
 	// lock is the object lock of the versions that this view writes.
 	lock record.Lock
 }
@@ -199,6 +201,9 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
 	cfg.Shared, cfg.Access = s.shared, wire.Access(s.opts.FileSystem)
+	if s.deleting {
+		cfg.Access = wire.AccessCopy
+	}
 	cfg.LockOptions = wire.LockOptions{Lock: s.lock, Bypass: s.opts.BypassGovernance}
 	if s.opts.Ask == AskAll {
 		cfg.Hedge = 0

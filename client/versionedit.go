@@ -100,12 +100,21 @@ func (s *Session) deleteVersion(ctx context.Context, n foci.Name, sel versioning
 			}
 		}
 		if c.State.BaseOp.IsVersioned() || s.isVersioned(n) {
-			v, err := editVersions(ctx, s, n, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
+			v, needsCopy, err := runVersioning(ctx, s, n, s.opts.Ack, func(cfg quorum.Config) *versioning.Machine[versioning.Version] {
 				return versioning.NewDelete(cfg, n, sel)
 			})
+			if needsCopy {
+				var deleted bool
+				if deleted, err = s.discard(ctx, n, c.ID); deleted {
+					return objectVersionOf(n.Key, &c.Version, true), nil
+				}
+				if err == nil {
+					continue
+				}
+			}
 			if foci.KindOf(err) == foci.TooLarge && !c.State.BaseOp.IsVersioned() && len(c.Meta) > safeMetaLen {
 				// The content must become a version before it is deleted, but its metadata does not fit.
-				if err = s.convertContent(ctx, n, false); err == nil {
+				if err = s.forDelete().convertContent(ctx, n, false); err == nil {
 					continue
 				}
 			}

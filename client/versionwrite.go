@@ -107,6 +107,9 @@ func (m *mutation) writeInSteps(r Result) {
 	m.mu.Unlock()
 	s, unsent, sent := m.s.unqueued(), r.unsent, r.sent
 	rec, err := m.ownedRecord()
+	if rec.Op == record.OpRemove {
+		s = s.forDelete()
+	}
 	for try, again := 0, err == nil; again; try++ {
 		switch {
 		case try == maxTries:
@@ -165,6 +168,9 @@ func (s *Session) storeChunks(ctx context.Context, n foci.Name, r io.Reader, siz
 	}
 	var p Part
 	if err := s.storePart(ctx, n, &p, r, size); err != nil {
+		if s.deleting { // The incomplete copy must not keep the reserve.
+			_ = s.free(ctx, n, record.Head{p.manifest}) // Otherwise garbage collection frees the chunks later.
+		}
 		return nil, err
 	}
 	return record.Head{p.manifest}, nil

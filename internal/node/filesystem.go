@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -36,9 +37,17 @@ func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeR
 }
 
 // checkAccess refuses an ordinary change to the bucket of a file system. In any other bucket it
-// clears m.Access, so that no write there can bypass the quota or use the disk's reserve.
+// clears m.Access, so that only the copies that [wire.AccessCopy] describes can bypass the quota or use
+// the disk's reserve.
 func checkAccess(s *layout.Snapshot, m *wire.Store) error {
-	switch bucket := m.Record.Name.Bucket; {
+	bucket := m.Record.Name.Bucket
+	if m.Access == wire.AccessCopy {
+		if m.Repair || m.Record.Op == record.OpChunk && !s.Buckets[bucket].FileSystem {
+			return nil
+		}
+		m.Access = wire.AccessObject
+	}
+	switch {
 	case !s.Buckets[bucket].FileSystem:
 		m.Access = wire.AccessObject
 	case m.Access == wire.AccessObject && m.ChangesObject():

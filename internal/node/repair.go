@@ -81,7 +81,7 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 		in.Fail(err)
 		return
 	}
-	p.Repair(id, replicaState.Base, m.Group, m.Missed, readRepairTimeout, func(_ quorum.Effort, err error) {
+	p.RepairForRead(id, replicaState.Base, m.Group, m.Missed, readRepairTimeout, func(_ quorum.Effort, err error) {
 		rs.readRepairs.release(slot)
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)

@@ -116,6 +116,8 @@ func (c *call) setDefaultEncryption(e client.Encryption) error {
 		return nil
 	case foci.KindOf(err) == foci.NotFound:
 		return s3err.NoSuchBucket.Because(err)
+	case s3err.IsFull(err):
+		return err
 	case s3err.Of(err).Status >= http.StatusInternalServerError: // The message names the node that is down or too old.
 		return s3err.ServiceUnavailable.With("%s", err.Error())
 	}

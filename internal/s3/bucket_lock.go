@@ -100,6 +100,8 @@ func (c *call) setBucket(s client.BucketSettings) error {
 		return nil
 	case kind == foci.NotFound:
 		return s3err.NoSuchBucket.Because(err)
+	case s3err.IsFull(err):
+		return err
 	case kind == foci.Unreachable, kind == foci.OutcomeUnknown:
 		return s3err.ServiceUnavailable.With("%s", err.Error())
 	case s.Versioning == client.VersioningSuspended && c.requireLock(s3err.NoLock) == nil:

@@ -41,7 +41,11 @@ func (s *Server) requireMigrated(ctx context.Context, scope versionScope) error 
 		return nil
 	}
 	if err := s.migrate(ctx, scope); err != nil {
-		return s3err.ServiceUnavailable.With("The versions of bucket %s were stored by an earlier release and have not been migrated yet: %v. Send the request again later.", scope.bucket, err)
+		fault := s3err.ServiceUnavailable
+		if s3err.IsFull(err) {
+			fault = s3err.InsufficientStorage
+		}
+		return fault.With("The versions of bucket %s were stored by an earlier release and have not been migrated yet: %v. Send the request again later.", scope.bucket, err)
 	}
 	return nil
 }

@@ -31,10 +31,20 @@ const repairRestarts = 2
 // quorum agrees, but one of the two groups still rejects a record that it lacks.
 func (p *Peer) Repair(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
 	r := &repair{p: p, id: id, from: firstVersion, groups: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
+	r.start()
+}
+
+// RepairForRead is like [Peer.Repair] for a reader that waits. The copies may use the reserve of a full disk.
+func (p *Peer) RepairForRead(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
+	r := &repair{p: p, id: id, from: firstVersion, groups: []foci.Group{one, other}, deadline: p.Now() + timeout, access: wire.AccessCopy, done: done}
+	r.start()
+}
+
+func (r *repair) start() {
 	switch {
-	case p.Layout() == nil:
+	case r.p.Layout() == nil:
 		r.finish(membership.NoLayout())
-	case one == other: // the content that the group received in a range transfer has not been confirmed
+	case r.groups[0] == r.groups[1]: // the content that the group received in a range transfer has not been confirmed
 		r.groups = r.groups[:1]
 		r.confirm()
 	default:
@@ -55,6 +65,7 @@ type repair struct {
 	from     foci.Version
 	groups   []foci.Group
 	deadline time.Duration
+	access   wire.Access
 	effort   quorum.Effort // summed over all operations of the repair
 	done     func(quorum.Effort, error)
 }
@@ -65,7 +76,7 @@ func (r *repair) finish(err error) { r.done(r.effort, err) }
 func (r *repair) config() quorum.Config {
 	return quorum.Config{
 		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.groups}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
-		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups,
+		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups, Access: r.access,
 	}
 }
 

@@ -41,7 +41,8 @@ const (
 	// Reinstate makes an existing version current. Change.Record is a put with that version's content
 	// and metadata, or a remove if the version is a delete marker.
 	Reinstate
-	// Clear records that all versions are erased. Change.Record is a remove.
+	// Clear records that all versions are erased. Change.Record is a remove. If the condition identifies
+	// unversioned content, Clear deletes that content for good, and needs no copy of it.
 	Clear
 	// Convert turns unversioned content into a version, and changes nothing else. If Change.Record
 	// is a put, it must hold a copy of the content that the condition identifies; see
@@ -65,7 +66,7 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	}
 	switch e := &c.Edit; {
 	case e.Kind == Clear:
-		if h.Older = p.migrating; !p.migrating && !p.cfg.Plan.Locked { // otherwise versions with lower IDs may still be imported
+		if h.Older = p.migrating; !p.migrating && !p.cfg.Plan.Locked && !h.Prev.IsZero() { // otherwise versions with lower IDs may still be imported
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		}
 		op = record.OpEmpty

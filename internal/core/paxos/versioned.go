@@ -16,7 +16,8 @@ import (
 //  1. A change is stored only on top of a record that a quorum holds. If the replicas
 //     differ, the proposer first confirms the newest record and then starts again. Every record that
 //     has a successor is therefore durable, and the successor's header may state that it is a version.
-//  2. Unversioned content is confirmed as a versioned record before it is replaced.
+//  2. Unversioned content is confirmed as a versioned record before it is replaced, unless [Clear]
+//     deletes it.
 //  3. An unversioned record never takes precedence over a versioned one; see [newestVersioned].
 
 // isVersioned reports whether the proposer must store versioned records.
@@ -51,6 +52,11 @@ func (p *Proposer) changeVersioned(now time.Duration) quorum.Out {
 		return p.confirm(now)
 	case c.Edit.Kind == Convert && c.Record.Op == record.OpPut:
 		return p.keep(now, []record.Record{c.Record}, c.Record.Meta)
+	case c.Edit.Kind == Clear && c.If.Is != nil && (p.migrating || p.cfg.Plan.Locked): // Only an erasure can delete the content.
+		p.needsCopy = true
+		return p.fail(foci.Errorf(foci.TooLarge, "the object must be stored as one version before it is deleted"))
+	case c.Edit.Kind == Clear && c.If.Is != nil && p.mustConvert(u):
+		return p.apply(now, nil, nil)
 	case p.mustConvert(u) && u.truncated:
 		p.needsCopy = true
 		return p.fail(foci.Errorf(foci.TooLarge, "the object has too many appends to be stored as one version"))

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -25,6 +26,7 @@ type Read struct {
 	repairDeadline time.Duration // time at which a stalled write-back restarts without the silent replicas
 	content        awaited
 	restarts       int
+	full           []foci.Group                    // full lists the groups that have refused a write-back because their disks are full.
 	watermarks     map[foci.Group]record.Watermark // watermarks reported before the current version query
 	found          Found
 	effort         Effort
@@ -277,6 +279,11 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 	case foci.KindOf(err) == foci.BelowWatermark:
 		r.restart(now, nil) // no group failed, but a record was destroyed during the read
 	case err != nil:
+		// The next query prefers the other groups. If the read still needs this group, the write-back may use
+		// the disk's reserve. Background repair must leave the reserve to reads.
+		if errors.Is(err, foci.ErrNoSpace) && !r.compareLogs {
+			r.full = append(r.full, g)
+		}
 		r.restart(now, []foci.Group{g})
 	case done && r.compareLogs && r.reconcile.lagging && r.from.Less(r.reconcile.base):
 		r.restart(now, nil) // every replica has the base now; repeat to copy the voids below it

@@ -28,6 +28,7 @@ type reconcile struct {
 	union      record.ReplicaState
 	pending    map[RequestID]repairTask
 	copies     int
+	full       []foci.Group   // full is a copy of Read.full.
 	effort     *Effort        // effort accumulates over the entire read.
 	lagging    bool           // lagging reports whether a replica lacked the base.
 	kept       []foci.Version // records that a Keep fact has named and that the merge has not reached yet
@@ -68,7 +69,7 @@ type repairTask struct {
 func newReconcile(o *op, read *Read) *reconcile {
 	o.begin()
 	states := read.query.states
-	r := &reconcile{id: read.query.id, pending: map[RequestID]repairTask{}, effort: &read.effort}
+	r := &reconcile{id: read.query.id, pending: map[RequestID]repairTask{}, effort: &read.effort, full: read.full}
 	for i := range states {
 		v := &states[i].reply.ReplicaState
 		if r.base.Less(v.Base) {
@@ -340,9 +341,13 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 	}
 	for _, i := range t.to {
 		v := &r.responders[i]
+		access := o.cfg.Access
+		if slices.Contains(r.full, v.group) {
+			access = wire.AccessCopy
+		}
 		request := o.ask(v.group, &wire.Store{
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
-			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec, Access: o.cfg.Access,
+			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec, Access: access,
 		})
 		r.pending[request] = repairTask{transfer: t, storing: true}
 		t.open++

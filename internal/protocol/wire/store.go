@@ -30,7 +30,8 @@ type Store struct {
 	// it if the message lacks the Shared field.
 	OldSender bool
 	// Access marks a write by a file system, and gives its priority. It is omitted from the
-	// encoding when zero. A replica ignores it unless the bucket holds a file system.
+	// encoding when zero. A replica ignores it unless the bucket holds a file system, or the
+	// value is [AccessCopy].
 	Access Access
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
@@ -75,7 +76,7 @@ func (s *Store) Decode(r *codec.Reader) {
 	s.OldSender = !r.More()
 	s.Shared = r.More() && r.Bool()
 	if s.Access = AccessObject; r.More() {
-		if a := Access(r.U8()); a <= AccessMetadata { // an unknown value grants nothing
+		if a := Access(r.U8()); a <= AccessCopy { // an unknown value grants nothing
 			s.Access = a
 		}
 	}
@@ -96,6 +97,10 @@ const (
 	AccessAccepted Access = 2 // file content that the file system has already accepted from an application
 	AccessMetadata Access = 3 // a write that the file system needs in order to delete files
 )
+
+// AccessCopy marks a copy of stored data that a read or a delete depends on. It is valid in every bucket,
+// but only for a repair or a chunk.
+const AccessCopy Access = 4
 
 // StoreReply acknowledges that the record is fsynced and visible.
 type StoreReply struct {

@@ -76,6 +76,7 @@ var (
 	NoSuchUpload            = of("NoSuchUpload", http.StatusNotFound, "The specified multipart upload does not exist. The upload ID may be invalid, or the upload may have been aborted or completed.")
 	NoSuchVersion           = of("NoSuchVersion", http.StatusNotFound, "The specified version does not exist.")
 	Internal                = of("InternalError", http.StatusInternalServerError, "We encountered an internal error, please try again.")
+	InsufficientStorage     = of("InsufficientStorage", http.StatusInsufficientStorage, "The disk of a storage node is full. Delete objects or add disks, and send the request again.")
 	SlowDown                = of("SlowDown", http.StatusServiceUnavailable, "Please reduce your request rate.")
 	ServiceUnavailable      = of("ServiceUnavailable", http.StatusServiceUnavailable, "Too few nodes are reachable. Please try again.")
 )

@@ -22,6 +22,10 @@ func Of(err error) *Fault {
 		return Locked.Because(err)
 	case isOverQuota(err):
 		return QuotaExceeded.With("%s", err.Error())
+	case IsFull(err) && foci.KindOf(err) == foci.OutcomeUnknown:
+		return InsufficientStorage.With("%s A node with free space may have stored the change.", InsufficientStorage.Msg).Because(err)
+	case IsFull(err):
+		return InsufficientStorage.Because(err)
 	case errors.As(err, &large):
 		return EntityTooLarge.Because(err)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled):
@@ -47,6 +51,9 @@ func Of(err error) *Fault {
 	}
 	return Internal.Because(err)
 }
+
+// IsFull reports whether a replica refused a failed request because its disk is full.
+func IsFull(err error) bool { return errors.Is(err, foci.ErrNoSpace) }
 
 // isOverQuota reports whether a quota refused a write. While a group is down, such a write has an
 // unknown outcome, because that group did not respond. It still counts as refused if most groups

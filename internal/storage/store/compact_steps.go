@@ -32,8 +32,14 @@ const (
 // The other half is for deletes and the index. It returns the classified sweep of the remaining records.
 func (w *sweep) shrinkToFit() (*sweep, error) {
 	k := w.k
-	if space := k.space(); w.keepBytes <= space.Free/2 || !space.Steps && w.keepBytes <= space.Free {
+	space := k.space()
+	// Steps may keep more records than one sweep would. To ensure that a round ends, it does not shorten
+	// the segments that it has written itself.
+	switch mayStep := space.Steps && w.number <= k.newestAtStart; {
+	case w.keepBytes <= space.Free/2, !mayStep && w.keepBytes <= space.Free:
 		return w, nil
+	case !mayStep:
+		return nil, w.awaitSpace()
 	}
 	cuts, err := w.cuts()
 	if err != nil {
@@ -49,10 +55,11 @@ func (w *sweep) shrinkToFit() (*sweep, error) {
 			return nil, err
 		}
 		if free, ok := vfs.Free(k.opts.FS, k.opts.Dir); ok && step.keepBytes > free-min(free, stepSlack) {
-			rest := compaction.Segment{Number: w.number, Bytes: uint64(end - segment.HeaderSize), Live: k.reader.visible.live.clone()[w.number].Bytes}
-			k.chooser.AwaitSpace(time.Since(k.began), rest, step.keepBytes)
-			return nil, errTooLittleGarbage
+			return nil, step.awaitSpace()
 		}
+		// The epoch and the watermarks are rewritten only once for the whole segment.
+		step.epoch, step.watermark, w.epoch, w.watermark = w.epoch, w.watermark, false, false
+		step.hasControl = w.hasControl
 		if i == 0 {
 			return step, nil
 		}
@@ -61,6 +68,13 @@ func (w *sweep) shrinkToFit() (*sweep, error) {
 		}
 		end, cuts = cuts[i], cuts[:i]
 	}
+}
+
+// awaitSpace skips the segment until the disk has room for the sweep's copies.
+func (w *sweep) awaitSpace() error {
+	s := compaction.Segment{Number: w.number, Bytes: uint64(w.sealed - segment.HeaderSize), Live: w.k.reader.visible.live.clone()[w.number].Bytes}
+	w.k.chooser.AwaitSpace(time.Since(w.k.began), s, w.keepBytes)
+	return errTooLittleGarbage
 }
 
 // cuts returns ascending record offsets that divide the segment into small parts. A large record is a

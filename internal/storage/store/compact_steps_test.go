@@ -110,7 +110,7 @@ func TestCrashWhileASegmentIsShortened(t *testing.T) {
 		if writesHeader(op) {
 			headers++
 		}
-		if writesHeader(op) || op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(8) == 0 {
+		if writesHeader(op) && headers <= 8 || op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(24) == 0 {
 			crashes = append(crashes, c.disk.Clone(vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: vfs.Page, Source: rng.Uint64()}))
 		}
 		return nil

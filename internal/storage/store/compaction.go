@@ -52,6 +52,8 @@ type compactor struct {
 	thorough *atomic.Bool // Compaction.thorough
 	// lastEligible, if not zero, is the newest segment that the running compaction may rewrite.
 	lastEligible uint64
+	// newestAtStart is the newest sealed segment at the start of the running round.
+	newestAtStart uint64
 
 	manifest   *segment.Manifest
 	chooser    compaction.Chooser
@@ -233,6 +235,7 @@ func (k *compactor) compactAll() error {
 	if err := k.sealIfFull(); err != nil { // other segments may still be removable
 		k.log.Debug("cannot seal the open segment of a full disk", "err", err)
 	}
+	k.newestAtStart = max(k.reader.visible.segment.Load(), 1) - 1
 	for {
 		s, ok, err := k.choose()
 		if err != nil || !ok {

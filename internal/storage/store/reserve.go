@@ -11,6 +11,7 @@ import (
 // the records that free space:
 //
 //   - File content that a file system has already accepted may use a quarter of the reserve.
+//   - Copies that a read or a delete depends on may use three eighths of the reserve.
 //   - Large records that a deletion needs may use half of the reserve. This includes a file system's
 //     metadata, because deleting a file changes the metadata first.
 //   - Small metadata records of a file system may use three quarters of the reserve.
@@ -32,6 +33,8 @@ func (i *item) spaceToLeave(reserve int64) int64 {
 		return reserve
 	case !deletes && i.store.Access == wire.AccessAccepted:
 		return reserve - reserve/4
+	case !deletes && i.store.Access == wire.AccessCopy:
+		return reserve - 3*reserve/8
 	case i.bytes > smallRecordBytes:
 		return reserve / 2
 	case !deletes:
