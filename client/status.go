@@ -184,6 +184,7 @@ type CompactionReport struct {
 	Dropped  uint64    `json:"dropped"`          // history records dropped since the node started
 	Left     int       `json:"left"`             // segments that cannot be compacted because they are partly unreadable
 	Why      string    `json:"why,omitempty"`    // the read error of one of the segments that Left counts
+	Full     bool      `json:"full,omitempty"`   // the disk was still full when the last requested compaction ended
 }
 
 // ComparisonReport is the anti-entropy status of a pair of backends in different groups.
