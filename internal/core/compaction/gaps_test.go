@@ -34,3 +34,36 @@ func TestGapsDropABaseAboveAnOlderRecord(t *testing.T) {
 		}
 	}
 }
+
+// Readers trust the history from the cut on. If the retention counts bases, deleting versions moves the
+// cut back, and a gap above the cut would make a read at a past time return older content.
+func TestGapsStayBelowTheCutWhenVersionsAreDeleted(t *testing.T) {
+	const puts = 6
+	var log []record.Entry
+	retention := compaction.Retention{Versions: 2}
+	cut := retention.Cut(100)
+	for i := range puts + 3 {
+		log = append(log, record.Entry{Op: record.OpPut, Version: foci.Version{Time: int64(i + 1), Nonce: 1}})
+		if i >= puts {
+			log[i].Op = record.OpVersion
+		}
+		cut.Add(&log[i])
+	}
+	reach := cut.Reach()
+	for i := range puts {
+		reach.Add(&log[i], i > 0)
+	}
+	var gap foci.Version
+	later := retention.Cut(100)
+	for i := range puts {
+		if i > 0 && reach.Drops(&log[i]) {
+			gap = log[i].Version
+		} else {
+			later.Add(&log[i])
+		}
+	}
+	later.Add(&log[len(log)-1]) // The other versions have been deleted.
+	if gap.IsZero() || !gap.Less(later.Version()) {
+		t.Errorf("the newest dropped put has time %d, want a time above 0 and below the cut at %d", gap.Time, later.Version().Time)
+	}
+}

@@ -28,6 +28,9 @@ type Cut struct {
 	keep  int            // keep is the number of bases to keep, including the current base.
 	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
 	at    foci.Version
+	// counted is the oldest base that would be kept if the object's versions were deleted. It is zero unless
+	// the retention counts bases and the object has versions.
+	counted foci.Version
 	Fenced
 }
 
@@ -52,6 +55,9 @@ func (c *Cut) Add(e *record.Entry) {
 		c.at = e.Version
 		return
 	}
+	if e.Op.IsVersioned() && c.keep > 1 && len(c.bases) > 0 && c.counted.IsZero() {
+		c.counted = c.bases[0]
+	}
 	if len(c.bases) == c.keep {
 		c.bases = append(c.bases[:0], c.bases[1:]...)
 	}
@@ -70,7 +76,7 @@ func (c *Cut) Settled() bool { return len(c.bases) == c.keep && c.bases[0].Time 
 func (c *Cut) Version() foci.Version { return c.at }
 
 // Reach returns a Reach for one segment. Call it after all transactions have been added.
-func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At} }
+func (c *Cut) Reach() Reach { return Reach{cut: c.at, fenced: c.Fenced.At, counted: c.counted} }
 
 // Fenced finds the record that holds an object's fencing tokens, which compaction must keep.
 // Usually that is the current base. After a range transfer it can be in the history, below a
@@ -95,6 +101,7 @@ func (f *Fenced) Add(e *record.Entry) {
 type Reach struct {
 	cut        foci.Version
 	fenced     foci.Version
+	counted    foci.Version
 	oldestKept foci.Version
 	hasKept    bool
 
@@ -112,6 +119,9 @@ func (r *Reach) Add(e *record.Entry, inSegment bool) {
 	}
 	if e.Op.IsBase() {
 		r.base = e.Version
+		if !r.counted.IsZero() && !e.Version.Less(r.counted) {
+			r.addSeparator()
+		}
 	}
 	switch {
 	case e.Op.IsFenced():
@@ -141,11 +151,13 @@ func (r *Reach) droppable(e *record.Entry) bool {
 // Waits reports whether a transaction is kept only because an older transaction remains.
 func (r *Reach) Waits(e *record.Entry) bool { return r.droppable(e) && !r.Drops(e) }
 
-// Drops reports whether a transaction may be dropped with the segment. Two kinds of base are kept
+// Drops reports whether a transaction may be dropped with the segment. Three kinds of base are kept
 // while an older record remains:
 //
 //   - A base with a remaining append. The append would otherwise attach to the older record.
 //   - The first unfenced ballot above a fenced record. It shows that the record's tokens do not apply.
+//   - A base that the retention counts again if versions are deleted. Without the base, the cut would move
+//     back to the older record, and readers would trust a history with gaps.
 func (r *Reach) Drops(e *record.Entry) bool {
 	if !r.droppable(e) {
 		return false
