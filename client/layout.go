@@ -151,6 +151,7 @@ func (c *Client) addProgress(ctx context.Context, s *LayoutStatus, l *layout.Sna
 			r.Stuck, r.Why = true, "the backend's node does not respond: "+p.Error
 		} else if j := slices.IndexFunc(p.Is.Moves, func(r MoveReport) bool { return r.Backend == m.To }); j >= 0 {
 			r = p.Is.Moves[j]
+			r.Stuck = r.Stuck && p.Is.Epoch >= l.Epoch // The newer layout may have resolved the cause.
 		}
 		r.Node, r.Share = p.Name, m.Fraction()
 		s.Moves = append(s.Moves, r)

@@ -73,7 +73,7 @@ type filling struct {
 	woken chan struct{} // signals a layout change
 	moved atomic.Int64  // number of objects copied
 	why   atomic.Pointer[string]
-	stuck atomic.Bool // stuck reports whether too few old owners are usable.
+	stuck atomic.Pointer[layout.Move] // stuck is the move for which too few old owners are usable, or nil.
 }
 
 // paceOf returns the throttle for a move's current stage, or nil for full speed. The merge stage
@@ -189,7 +189,7 @@ func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *l
 			l = now
 		}
 		step := machine.Next(time.Since(began))
-		w.report(step.Why, machine.Stuck())
+		w.report(m, step.Why, machine.Stuck())
 		switch step.Do {
 		case rangetransfer.Pull:
 			p := puller{cfg: &f.cfg, pace: w.paceOf(m), to: w.to, from: step.From, epoch: now.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), history: cfg.Switched, promises: at.promises, sets: now.SharedSets(m.Group, step.From.Group)}

@@ -4,14 +4,24 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
 // report records why the move is waiting and why it is stuck. Either reason may be empty.
-func (w *filling) report(waiting, stuck string) {
+func (w *filling) report(m *layout.Move, waiting, stuck string) {
 	why := cmp.Or(stuck, waiting)
 	w.why.Store(&why)
-	w.stuck.Store(stuck != "")
+	if stuck == "" {
+		m = nil
+	}
+	w.stuck.Store(m)
+}
+
+// isStuck reports whether m is stuck. It ignores a report from before an administrator changed the move.
+func (w *filling) isStuck(m *layout.Move) bool {
+	stuck := w.stuck.Load()
+	return sameStage(stuck, m) && stuck.Accepted == m.Accepted
 }
 
 // Status describes the moves to this node's backends.
@@ -29,7 +39,7 @@ func (f *Filler) Status() []status.Move {
 		if w == nil {
 			continue // work on this move has not started yet
 		}
-		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load(), Stuck: w.stuck.Load()}
+		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load(), Stuck: w.isStuck(m)}
 		if why := w.why.Load(); why != nil {
 			s.Why = *why
 		}
