@@ -132,6 +132,9 @@ func (c *Call) Freeze() (err error) {
 	return m.freezeErr.asError()
 }
 
+// OwnsFreeze reports whether the current freeze belongs to this mount. Freeze then waits only for acknowledgments.
+func (c *Call) OwnsFreeze() bool { return c.m.freeze.Owner != 0 && c.m.freeze.Owner == c.m.id }
+
 // Thaw lets mounts make changes again, while deletion stays paused. It fails with ESTALE if the freeze has expired.
 func (c *Call) Thaw() error { return c.advanceFreeze(thawed) }
 

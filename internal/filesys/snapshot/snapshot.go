@@ -81,17 +81,40 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Sna
 		}
 		return nil, err
 	}
-	if err := s.copyFrozen(ctx); err != nil {
+	if err := s.copyFrozen(ctx, c); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-func (s *Snapshot) copyFrozen(ctx context.Context) error {
+// ErrMountStalled reports that a running mount did not acknowledge the freeze, although the cluster responds.
+var ErrMountStalled = errors.New("a mount has not stored its changes")
+
+func (s *Snapshot) freeze(ctx context.Context, c *client.Client) error {
+	owned := false
+	err := s.call(ctx, "pause the mounts", func(call *mount.Call) error {
+		owned = owned || call.OwnsFreeze()
+		return call.Freeze()
+	})
+	if err == nil || foci.KindOf(err) != foci.Busy || !owned {
+		return err
+	}
+	probing, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	if _, outage := volume.Superblock(probing, c, s.bucket); outage != nil {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.Busy, Msg: "cannot pause the mounts within " + s.patience.String(), Err: ErrMountStalled,
+		Fix: "run foci fs stat " + s.bucket + " to list the mounts; if a mount logs that it has no space, delete files through that mount or add space",
+	}
+}
+
+func (s *Snapshot) copyFrozen(ctx context.Context, c *client.Client) error {
 	began := time.Now()
 	s.frozen = true
-	if err := s.call(ctx, "pause the mounts", (*mount.Call).Freeze); err != nil {
+	if err := s.freeze(ctx, c); err != nil {
 		return err
 	}
 	s.Time = time.Now()
