@@ -31,6 +31,7 @@ type openFile struct {
 	changedIn uint64        // changedIn is the slot of the last change.
 	locks     []fsformat.Lock
 	origins   lockOrigins
+	original  bool  // original reports that the file counts among the [originals].
 	kept      bool  // kept reports that Inode.Keeper names this session.
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
 }
@@ -139,7 +140,11 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	c.prefetch(ino.Page(), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)
-	return c.newHandle(ino), c.attr(n), nil
+	h = c.newHandle(ino)
+	if c.m.stalled == 0 && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
+		h.file.original = true
+	}
+	return h, c.attr(n), nil
 }
 
 // CheckPath fails with ESTALE if a step of a path was out of date when the call began.
@@ -238,7 +243,7 @@ func (c *Call) awaitFile(f *openFile) Errno {
 	switch slot := c.syncSlot - 1; {
 	case slot <= m.committed:
 	case !m.cfg.SyncClose && !m.spaceIsLow():
-		m.closedIn = max(m.closedIn, slot)
+		m.noteUnflushedClose(slot)
 	case m.denied:
 		return EACCES
 	case c.refusal() != 0:
@@ -261,6 +266,9 @@ func (c *Call) Release(h *Handle) error {
 	}
 	if h.file.handles--; h.file.handles == 0 && c.m.files[h.ino] == h.file {
 		delete(c.m.files, h.ino)
+		if h.file.original {
+			c.m.noteReleasedOriginal(h.ino)
+		}
 	}
 	h.file = nil
 	return err

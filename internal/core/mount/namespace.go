@@ -116,7 +116,7 @@ func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 	} else {
 		n := c.leaseRemovable(at.Ino, wantDir)
 		c.dropName(n)
-		c.m.noteUnlink(Link{dirIno, name, n.ino}, at, n)
+		c.noteUnlink(Link{dirIno, name, n.ino}, at, n)
 	}
 	c.setEntry(dir, at, fsformat.Entry{})
 	return nil

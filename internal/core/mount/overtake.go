@@ -27,10 +27,10 @@ type unlink struct {
 }
 
 // noteUnlink lets the removal of a name overtake a stalled batch. A removal that was made before space became low
-// stays in order. Otherwise a program such as gzip could have its input deleted before its output is stored,
-// because closing the output did not wait.
-func (m *Machine) noteUnlink(l Link, at place, n *node) {
-	if !m.spaceIsLow() || l.Ino.IsDir() {
+// stays in order. So does the removal of one of the [originals].
+func (c *Call) noteUnlink(l Link, at place, n *node) {
+	m := c.m
+	if !m.spaceIsLow() || l.Ino.IsDir() || c.mayBeReplaced(l.Ino) {
 		return
 	}
 	_, open := at.page.undoOpen[at.key]

@@ -28,6 +28,7 @@ type session struct {
 	journal
 	uploads
 	stall
+	originals
 	checkpoints
 	allocator
 	defragmenter

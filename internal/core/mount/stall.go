@@ -24,6 +24,7 @@ import (
 //  2. The lease of a page with stalled changes stays open, so that this mount can delete the page's files.
 type stall struct {
 	stalled        Errno         // stalled is the store's reason, or 0 if there is no stall.
+	stalledAt      time.Duration // stalledAt is when the stall began.
 	blockRefusedAt time.Duration // blockRefusedAt is when the last refused block was sent.
 	waitingBytes   int           // waitingBytes is the size of the batch that waits for its blocks.
 }
@@ -34,6 +35,7 @@ const maxStalledBytes = 3 * maxBatchBytes
 
 func (m *Machine) noteRefusedBlock(b *block, errno Errno, sent time.Duration) {
 	if m.stalled == 0 {
+		m.stalledAt = m.now
 		m.emit(Event{Kind: StallBegan, Session: m.id, Err: errno})
 		m.wakeJanitor()
 	}

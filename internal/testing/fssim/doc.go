@@ -21,5 +21,9 @@
 //   - When the store shows that a session has ended, the changes in its uncommitted slots are removed
 //     from the model. All other changes must still succeed without them, and no Sync may have covered them.
 //
+// On a full store, an unlink may be committed before earlier changes. That unlink must succeed without those
+// changes, and must leave a name to every file that was not deleted. Readers may see the resulting tree, as the
+// tests in overtake_test.go of package mount show.
+//
 // Workers are coroutines, and only one of them runs at a time. There are no locks.
 package fssim

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/testing/fsmodel"
 )
 
 // makeRoom deletes files, as a user would when the mount has run out of space. Sometimes the host then crashes.
@@ -64,6 +65,10 @@ func (h *history) noteStored(unlink *change) {
 				h.sim.fail("%v depends on a stalled change: %v", c.call, err)
 			}
 		}
+	}
+	removed, _ := unlink.before.Lookup(fsmodel.Ino(unlink.call.unlinks.ino), unlink.call.unlinks.name)
+	if n := h.current().Inode(removed); n != nil && n.Nlink > 0 && fs.Inode(removed).Nlink == 0 {
+		h.sim.fail("%v removes the last stored name of a file that was not deleted", unlink.call)
 	}
 	s := &h.states[h.changes[first].state]
 	s.stored = append(s.stored, fs)
