@@ -26,9 +26,9 @@ type Space struct {
 
 func (s Space) fits(bytes uint64) bool { return s.Steps || bytes <= s.Free }
 
-// criticalGarbageBytes is the garbage threshold if space is critical. It exceeds the garbage that a
+// CriticalGarbageBytes is the garbage threshold if space is critical. It exceeds the garbage that a
 // compaction itself writes, so compaction ends.
-const criticalGarbageBytes = 64 << 10
+const CriticalGarbageBytes = 64 << 10
 
 // Chooser chooses the segment to compact next: the one with the lowest share of live data among
 // those with enough garbage.
@@ -85,7 +85,7 @@ func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
 	if !looked || now >= b.until || b.needs > 0 && b.needs <= space.Free {
 		return true
 	}
-	if space.Critical && b.needs == 0 && b.drops >= criticalGarbageBytes {
+	if space.Critical && b.needs == 0 && b.drops >= CriticalGarbageBytes {
 		return true
 	}
 	// Examine the segment again early if enough new garbage has appeared, and that garbage
@@ -99,7 +99,7 @@ func (c *Chooser) enough(garbage, bytes uint64, space Space) bool {
 	if space.Tight {
 		least = min(least, tightGarbagePercent)
 	}
-	return garbage*100 >= uint64(least)*bytes || space.Critical && garbage >= criticalGarbageBytes
+	return garbage*100 >= uint64(least)*bytes || space.Critical && garbage >= CriticalGarbageBytes
 }
 
 // Examined reports whether a segment is worth compacting and the disk has room for the copy. If

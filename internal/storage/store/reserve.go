@@ -1,6 +1,7 @@
 package store
 
 import (
+	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -109,7 +110,11 @@ func (k *compactor) sealIfFull() error {
 	}
 	v, space := &k.reader.visible, k.space()
 	size, live := v.offset.Load(), v.live.clone()[v.segment.Load()].Bytes
-	if garbage := size - min(size, live); garbage < uint64(min(mib, k.opts.SegmentBytes/2)) || garbage < size/20 && live <= space.Free && !space.Critical {
+	least := uint64(min(mib, k.opts.SegmentBytes/2))
+	if space.Critical {
+		least = min(least, compaction.CriticalGarbageBytes)
+	}
+	if garbage := size - min(size, live); garbage < least || garbage < size/20 && live <= space.Free && !space.Critical {
 		return nil
 	}
 	return k.sealOpen()
