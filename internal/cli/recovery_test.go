@@ -52,6 +52,7 @@ func TestReplaceTwoOfThreeMachines(t *testing.T) {
 	c.loseTwoNodes()
 	d, e := c.join(), c.join()
 	names := strings.NewReplacer("foci ", "", "10.0.0.21", d, "10.0.0.22", e, " b c ", " n2 n3 ")
+	// # Replace two of three machines
 	for line := range strings.Lines(recipeCommands(t, "Replace two of three machines")) {
 		c.foci(names.Replace(line))
 	}
