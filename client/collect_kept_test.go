@@ -35,15 +35,15 @@ func TestContentInUseDoesNotBlockCollection(t *testing.T) {
 	c.awaitLogs(0, true)
 }
 
-// An old upload may have lost chunks before the cluster had reference records. A collector that has
-// only begun to release the upload leaves a record, which must not count as proof of the chunks.
+// An old upload may have lost chunks before the cluster had reference records. A collector that has only begun to
+// release the upload leaves a record, which must not count as proof that the chunks exist.
 func TestClosingRecordDoesNotProveOldUpload(t *testing.T) {
 	t.Parallel()
 	c, ctx := newCollected(t, nil), t.Context()
 	peer := c.Nodes[0].Peer()
 	checked(0, peer.EnableObjectModel(ctx, "test"))(t)
 	uploads, u := peer.Uploads(foci.Reg), claims.Upload{Bucket: name("key").Bucket, ID: foci.UploadID{1}}
-	other := foci.ObjectID(name("other")) // Adding and removing this claim leaves the record of the origin alone.
+	other := foci.ObjectID(name("other")) // Adding and removing this claim leaves a record with only the origin's claim.
 	checked(uploads.Admit(ctx, u, claims.Admission{Object: other, Shared: true}))(t)
 	testwait.Until(t, patience, "the claim is removed", func() error { return failed(uploads.Release(ctx, u, claims.Release{Object: other})) })
 	if checked(uploads.Admit(ctx, u, claims.Admission{Object: foci.ObjectID(name("key")), Unproven: true}))(t) {

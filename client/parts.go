@@ -179,8 +179,8 @@ func (u *Upload) partFinished(p Part, err error) (late bool) {
 // same consistency as [Session.Put]. If parts is nil, Complete uses all parts that u has stored,
 // ordered by number.
 //
-// If the options, the session and the bucket set no encryption but a part is encrypted, the object gets
-// that part's encryption. Complete then stores the parts with any other encryption again.
+// If the options, the session and the bucket set no encryption but a part is encrypted, the object gets that
+// part's encryption. Complete then rewrites each part whose encryption differs.
 //
 // Complete fails as Put does, and also with:
 //   - Invalid if a part belongs to another object or its fields were modified, or if the object's

@@ -108,8 +108,8 @@ func eachManifest(ctx context.Context, head record.Head, do func(context.Context
 	return eg.Wait()
 }
 
-// releaseLocked releases parts in a bucket with object lock. Only storage nodes may change the reference
-// records there, and they do so before they let a client free a chunk.
+// releaseLocked releases parts in a bucket with object lock. Only storage nodes may change the reference records
+// there, and they update the records before they let a client free a chunk.
 func (s *Session) releaseLocked(ctx context.Context, n foci.Name, parts []Part) error {
 	for i := range parts {
 		if err := s.free(ctx, n, []record.Manifest{parts[i].manifest}); err != nil && !errors.Is(err, foci.ErrLocked) {

@@ -35,8 +35,8 @@ func TestGapsDropABaseAboveAnOlderRecord(t *testing.T) {
 	}
 }
 
-// Readers trust the history from the cut on. If the retention counts bases, deleting versions moves the
-// cut back, and a gap above the cut would make a read at a past time return older content.
+// Readers trust the history at and above the cut. If the retention counts bases, deleting versions moves the cut
+// back, and a gap above the cut would make a read at a past time return older content.
 func TestGapsStayBelowTheCutWhenVersionsAreDeleted(t *testing.T) {
 	const puts = 6
 	var log []record.Entry

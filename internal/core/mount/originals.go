@@ -2,13 +2,14 @@ package mount
 
 import "time"
 
-// originals remembers the files that programs have opened recently. A program such as gzip deletes such a file once
-// it has closed a copy. If that close did not wait, the deletion must not overtake the copy during a [stall], because
-// a crash would lose both files. Opens count instead of reads, because the kernel serves reads from its cache.
+// originals remembers the files that programs have opened recently. A program such as gzip deletes such a file
+// once it has closed a copy. If that close did not wait, the deletion must not overtake the copy during a
+// [stall], because a crash would lose both files. The mount tracks opens instead of reads, because the kernel
+// serves reads from its cache.
 type originals struct {
 	// released and releasedEarlier hold the times at which the files were last open.
 	released, releasedEarlier map[Ino]time.Duration
-	// closedSince is when the oldest close that journal.closedIn covers succeeded, or an earlier time.
+	// closedSince is no later than the oldest successful close that journal.closedIn covers.
 	closedSince time.Duration
 }
 
@@ -34,8 +35,9 @@ func (m *Machine) noteReleasedOriginal(ino Ino) {
 	m.released[ino] = m.now
 }
 
-// mayBeReplaced reports whether a closed file that is not durable may be the replacement for the given file. A call
-// that began before the stall cannot be meant to end the stall, so every file counts for such a call.
+// mayBeReplaced reports whether a closed file that is not durable may be the replacement for the given file. A
+// call that began before the stall is not an attempt to end the stall, so mayBeReplaced treats every file as an
+// original for such a call.
 func (c *Call) mayBeReplaced(ino Ino) bool {
 	m := c.m
 	if m.closedIn <= m.committed {

@@ -111,7 +111,7 @@ func (p *Proposer) newVersion(op record.Op, h record.VersionHeader) (record.Op, 
 		return op, h
 	}
 	if p.versioning == record.VersioningOff && !p.migrating {
-		h.Older = false // A removed bucket of this name had object lock, which sets the flag in every header.
+		h.Older = false // The flag is left over from a removed bucket of this name, where object lock set it in every header.
 	}
 	h.Older = h.Older || !h.PrevID.IsZero() && h.PrevID != h.NullID
 	if !h.NullID.IsZero() {

@@ -51,7 +51,7 @@ func (s *sizeRange) add(size int64) {
 	s.low, s.high = min(s.low, size), max(s.high, size+1)
 }
 
-// mayBeEnd reports whether the kernel could have chosen an offset for an append.
+// mayBeEnd reports whether the kernel could have chosen the given offset for an append.
 func (t *nodeTable) mayBeEnd(f *openFile, off int64) (may bool) {
 	t.update(f.ino, func(n *node) { may = off >= n.size || f.ends.low <= off && off < f.ends.high })
 	return may

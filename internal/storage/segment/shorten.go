@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Shorten removes the records from the given offset on from a sealed segment, and frees their disk space.
-// No durable index row may point to these records, and the next segment must be sealed or removed.
+// Shorten removes a sealed segment's records at and after the given offset, and frees their disk space. No
+// durable index row may point to these records, and the next segment must be sealed or removed.
 //
 // The length of a segment is stored in three places, which change in this order:
 //

@@ -30,7 +30,7 @@ type originals struct {
 	mu        sync.Mutex // guards the fields below and the file
 	sources   []uint64   // content of the file: segments from which records were copied
 	remaining []uint64   // the noted segments that still exist after the compaction or repair that copied from them
-	temporary uint64     // the segment that is noted only because of a running call of during; 0: none
+	temporary uint64     // temporary is the segment that is noted only while originals.during runs, or 0.
 }
 
 // read loads the list of segments from its file. If that fails, any segment is assumed to hold

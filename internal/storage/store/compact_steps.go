@@ -33,8 +33,8 @@ const (
 func (w *sweep) shrinkToFit() (*sweep, error) {
 	k := w.k
 	space := k.space()
-	// Steps may keep more records than one sweep would. To ensure that a round ends, it does not shorten
-	// the segments that it has written itself.
+	// Steps may keep more records than one sweep would. To ensure that a round ends, the round does not shorten the
+	// segments that it has written itself.
 	switch mayStep := space.Steps && w.number <= k.newestAtStart; {
 	case w.keepBytes <= space.Free/2, !mayStep && w.keepBytes <= space.Free:
 		return w, nil

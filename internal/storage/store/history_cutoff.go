@@ -93,7 +93,8 @@ func (w *sweep) markRemoving() error {
 	return w.recordHorizon(func(h segment.Horizon) error { return m.MarkRemoving(w.number, h) })
 }
 
-// recordHorizon stores the horizon of the sweep's drops with the given function, and shows it to readers.
+// recordHorizon uses the given function to store the horizon of the history that the sweep drops, and publishes
+// the horizon to readers.
 func (w *sweep) recordHorizon(store func(segment.Horizon) error) error {
 	r := w.retention
 	if err := store(segment.Horizon{Until: w.classifier.now - int64(r.Age), Keep: r.Versions}); err != nil {
