@@ -125,6 +125,8 @@ var minioObjects = []deviation{
 	differs("GetObjectAttributes", "/ObjectParts/MaxParts", "1000", "10000", "A page has at most 1,000 parts.").seldom(),
 	differs("(HeadObject after )?CopyObject", "x-amz-server-side-encryption", "AES256", none, "AWS never stores a copy unencrypted.").
 		onlyIf(func(x *exchange, field string) bool { return x.run.sourceEncryption == x.foci[field] }).diverging(),
+	differs("UploadPartCopy", "x-amz-server-side-encryption", "AES256", none, "AWS never stores a copied part unencrypted.").
+		onlyIf(func(x *exchange, field string) bool { return x.run.sourceEncryption == x.foci[field] }),
 	differs("CopyObject", "etag|"+sumHeaders, none, ".+", "AWS returns the ETag and the checksum of a copy only in the body."),
 	differs("CopyObject", "/Checksum("+algorithms+")", base64Sum, none, "A copy keeps the checksum algorithm of its source."),
 	differs("HeadObject after CopyObject", sumHeaders, base64Sum, none, "A copy keeps the checksum algorithm of its source.").diverging(),

@@ -140,7 +140,7 @@ func (c *comparison) do(r *request) {
 
 // noteState sets hadNoObject and sourceEncryption before a write.
 func (c *comparison) noteState(r *request) {
-	if r.op == "CopyObject" {
+	if r.op == "CopyObject" || r.op == "UploadPartCopy" {
 		c.sourceEncryption = c.minio.exchange(r.subject, c.step)["x-amz-server-side-encryption"]
 	}
 	c.hadNoObject = map[string]bool{}
