@@ -34,7 +34,7 @@ type Bucket struct {
 	ObjectLock *BucketLock `json:"object_lock,omitempty"`
 	// FileSystem reports that the bucket holds a file system; see [BucketOptions].
 	FileSystem bool `json:"file_system,omitempty"`
-	// Migrating reports that versions which release 4d0204f6 stored are still being imported.
+	// Migrating reports that versions which release 0.3.0 stored are still being imported.
 	Migrating bool `json:"migrating,omitempty"`
 	// Created is when an S3 client or [Session.RegisterBucket] created the bucket, or when the bucket got
 	// its first S3 setting. It is zero if that time is not known.

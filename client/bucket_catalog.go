@@ -19,7 +19,7 @@ import (
 //  1. The layout lists the bucket: it has its own groups, retention, versioning or quota, or
 //     CreateBucket created it.
 //  2. The bucket has a marker, which is an empty record in the reserved bucket.
-//  3. The bucket has objects, or versions that release 4d0204f6 stored in the reserved bucket.
+//  3. The bucket has objects, or versions that release 0.3.0 stored in the reserved bucket.
 
 // BucketExists reports whether a bucket exists: it was created and not removed, or it has objects or
 // versions. It needs the right to read the bucket, unless the layout lists the bucket.
@@ -160,7 +160,7 @@ func (s *Session) hasLegacyVersions(ctx context.Context, name string) (bool, err
 // maxLegacySetting is the size limit of a setting that a gateway has stored, in bytes.
 const maxLegacySetting = 64 << 10
 
-// legacyVersioning returns the versioning state that a gateway of release 4d0204f6 has stored. Only an
+// legacyVersioning returns the versioning state that a gateway of release 0.3.0 has stored. Only an
 // administrator can read that state; any other client gets VersioningOff.
 func (s *Session) legacyVersioning(ctx context.Context, name string) (Versioning, error) {
 	r, err := s.Get(ctx, reserved.Name(reserved.Versioning, name), GetOptions{})

@@ -77,7 +77,7 @@ func (r *s3Records) hasSettings() bool {
 	return slices.ContainsFunc(r.settings[:], func(v foci.Version) bool { return !v.IsZero() })
 }
 
-// hasLegacyVersioning reports whether a gateway of release 4d0204f6 has kept versions of the bucket.
+// hasLegacyVersioning reports whether a gateway of release 0.3.0 has kept versions of the bucket.
 func (r *s3Records) hasLegacyVersioning() bool {
 	return r.hasVersions || !r.settings[slices.Index(reserved.Settings[:], reserved.Versioning)].IsZero()
 }
@@ -196,7 +196,7 @@ func (r *s3Records) awaitGateways(ctx context.Context) error {
 }
 
 // clearLeftovers removes the settings and uploads that an earlier bucket of this name left behind.
-// RemoveBucket of release 4d0204f6 leaves such records. A bucket that still exists for S3 keeps its
+// RemoveBucket of release 0.3.0 leaves such records. A bucket that still exists for S3 keeps its
 // records. The check callback runs before anything is removed, and must fail if the layout would
 // refuse the new bucket.
 func (r *s3Records) clearLeftovers(ctx context.Context, check func() error) error {

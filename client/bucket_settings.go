@@ -51,7 +51,7 @@ const KeepLimit = -1
 // complete under the earlier versioning state. If SetBucket fails with OutcomeUnknown, repeat the call.
 //
 // The first call in a cluster needs every node to be up and upgraded, and nodes cannot be downgraded to
-// release 4d0204f6 afterwards.
+// release 0.3.0 afterwards.
 func (c *Client) SetBucket(ctx context.Context, name string, s BucketSettings) error {
 	change, err := s.change(name)
 	if err != nil {

@@ -46,7 +46,7 @@ type bucketPage struct {
 	names   []string
 	next    string               // next is the last name of the range, or "" if the range is open-ended.
 	created map[string]time.Time // created has the time of each bucket's marker.
-	legacy  map[string]time.Time // legacy has the buckets with a versioning setting of release 4d0204f6.
+	legacy  map[string]time.Time // legacy has the buckets with a versioning setting of release 0.3.0.
 }
 
 // bucketPage returns one page of the bucket names that sort after startAfter. The names come from a

@@ -12,7 +12,7 @@ import (
 )
 
 // ImportVersion adds a version with a given ID to an object, and reads its content from r. Nodes call
-// it to migrate the versions that release 4d0204f6 stored; applications do not need it. It fails with
+// it to migrate the versions that release 0.3.0 stored; applications do not need it. It fails with
 // Invalid unless the bucket is migrating; see [Bucket].
 //
 // ImportVersion uses these fields of v: Cursor is the ID, ID is [NullVersion] for the null version,

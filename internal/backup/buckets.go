@@ -62,7 +62,7 @@ func (r *restoring) applySettings(ctx context.Context) error {
 	return nil
 }
 
-// The migration of release 4d0204f6's versions moves each version from one key to another. A backup
+// The migration of release 0.3.0's versions moves each version from one key to another. A backup
 // that ran at the same time could read the new key before the move and the old key after it.
 
 // refuseMigration fails while a bucket's versions are being migrated.

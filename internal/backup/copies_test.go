@@ -25,7 +25,7 @@ func TestManyCopiesOfOneObject(t *testing.T) {
 	}
 	saved, err := Save(ctx, from, dir, Options{})
 	must(t, err)
-	if saved.Chunks != saved.Live { // Release 725c9d01 calls a file damaged unless each object has its own chunks.
+	if saved.Chunks != saved.Live { // Release 0.3.1 calls a file damaged unless each object has its own chunks.
 		t.Errorf("the backup has %d chunks for %d objects", saved.Chunks, saved.Live)
 	}
 	_, to := start(t, 1, 1)

@@ -17,7 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// The backup has two locks: one that no cluster accepts, and one with a date that release a5f9a8e0 has
+// The backup has two locks: one that no cluster accepts, and one with a date that release 0.4.0 has
 // rounded into the year 10000.
 func TestRestoreContinuesAfterAFailedItem(t *testing.T) {
 	_, from, files := startHome(t, 1)

@@ -28,7 +28,7 @@ const maxProgress = 1 << 20 // bytes of JSON
 type progress struct {
 	Backup archive.ID `json:"backup"`
 	Done   []byte     `json:"done"` // a bit for each file of the manifest, in order
-	// Began is the start time of the first run of the restore. It is zero if that run used release 4d0204f6.
+	// Began is the start time of the first run of the restore. It is zero if that run used release 0.3.0.
 	Began time.Time `json:"began,omitzero"`
 	// Counted reports that the number of objects has been checked, or cannot be checked.
 	Counted bool `json:"counted,omitempty"`

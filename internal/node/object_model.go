@@ -97,7 +97,7 @@ func (ls *layoutService) takeTurn(ctx context.Context) (leave func(), err error)
 	}
 }
 
-// checkOldRequest refuses to remove a versioned bucket for a client of release 4d0204f6, which cannot
+// checkOldRequest refuses to remove a versioned bucket for a client of release 0.3.0, which cannot
 // check whether the bucket still has versions.
 func (ls *layoutService) checkOldRequest(q *status.ChangeRequest) error {
 	l := ls.layout.Load()

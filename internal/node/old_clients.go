@@ -44,7 +44,7 @@ func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 	return nil
 }
 
-// isNewOp reports whether release 4d0204f6 does not know the operation.
+// isNewOp reports whether release 0.3.0 does not know the operation.
 func isNewOp(op record.Op) bool { return op.IsVersioned() || op.IsFact() }
 
 // checkState fails if the requester could not decode a replica state.

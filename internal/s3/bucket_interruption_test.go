@@ -39,7 +39,7 @@ func (d *door) hasRecord(prefix, bucket string) bool {
 	return foci.KindOf(err) != foci.NotFound
 }
 
-// configuredBucket creates a bucket as release 4d0204f6 did with foci bucket create and S3
+// configuredBucket creates a bucket as release 0.3.0 did with foci bucket create and S3
 // settings: the layout lists the bucket, and it has no marker.
 func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
 	t.Helper()

@@ -25,7 +25,7 @@ func (s *Server) tidySettingsOnce() {
 	})
 }
 
-// tidySettings handles the settings that release 4d0204f6 stored for buckets without a marker. If the
+// tidySettings handles the settings that release 0.3.0 stored for buckets without a marker. If the
 // bucket exists, it gets a marker, so that it keeps its settings when it becomes empty. Otherwise the
 // setting is removed, so that a bucket which an object creates later does not inherit the setting.
 func (s *Server) tidySettings(ctx context.Context) error {

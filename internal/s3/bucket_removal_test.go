@@ -102,7 +102,7 @@ func TestBucketWithVersionsIsNotEmpty(t *testing.T) {
 }
 
 // orphan removes only the record of a bucket, which leaves what foci bucket rm of release
-// 4d0204f6 left.
+// 0.3.0 left.
 func (d *door) orphan(bucket string) {
 	d.t.Helper()
 	_, err := d.s.s.Remove(d.t.Context(), foci.Name{Bucket: "foci.s3", Key: "bucket/" + bucket})
@@ -110,7 +110,7 @@ func (d *door) orphan(bucket string) {
 	d.s.buckets.Forget(bucket)
 }
 
-// A bucket that an object creates inherits no setting that release 4d0204f6 left behind, and a bucket
+// A bucket that an object creates inherits no setting that release 0.3.0 left behind, and a bucket
 // that exists keeps its settings.
 func TestOrphanedSettingsAreRemoved(t *testing.T) {
 	d := newDoor(t)

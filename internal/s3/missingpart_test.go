@@ -7,7 +7,7 @@ import (
 )
 
 // TestPartWithoutContentIsRefused completes an upload whose part is listed but has no chunks,
-// as after a restore by release 4d0204f6.
+// as after a restore by release 0.3.0.
 func TestPartWithoutContentIsRefused(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("missing-part")

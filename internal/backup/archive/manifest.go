@@ -81,7 +81,7 @@ type BucketSettings struct {
 	ObjectLock   record.BucketLock `json:"object_lock,omitzero"`
 }
 
-// objectModelFormat is the format of a manifest that has ObjectModel set. Release 4d0204f6 refuses it.
+// objectModelFormat is the format of a manifest that has ObjectModel set. Release 0.3.0 refuses it.
 const objectModelFormat = 2
 
 // fileSystemFormat is the format of a manifest that lists file systems. Earlier releases refuse it.

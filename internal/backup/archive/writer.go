@@ -91,7 +91,7 @@ func (w *Writer) Add(r *record.Record) error {
 func (w *Writer) Chunks(id foci.UploadID) int { return w.tally.held(id) }
 
 // NeedsNewFile reports whether a new file should begin with r, whose list of chunks is head. That is so if r
-// begins an object that shares chunks with the preceding object, because release 725c9d01 reports such a file
+// begins an object that shares chunks with the preceding object, because release 0.3.1 reports such a file
 // as damaged. Objects with the same ID prefix cannot be separated.
 func (w *Writer) NeedsNewFile(r *record.Record, head record.Head) bool {
 	return w.tally.borrows(r, head) && r.ID.Prefix() != w.tally.object.Prefix()

@@ -41,7 +41,7 @@ type Bucket struct {
 
 	// Versioning says whether writes keep the versions that they replace.
 	Versioning record.Versioning `json:"versioning,omitempty"`
-	// Migrating is set while the versions that release 4d0204f6 stored outside the objects' logs are
+	// Migrating is set while the versions that release 0.3.0 stored outside the objects' logs are
 	// being imported.
 	Migrating bool  `json:"migrating,omitempty"`
 	Quota     Quota `json:"quota,omitzero"`

@@ -25,7 +25,7 @@ type BucketChange struct {
 	// Encryption replaces [Bucket.Encryption]. The layout must have a data key for the name.
 	Encryption *string `json:"encryption,omitempty"`
 
-	// Legacy reports that release 4d0204f6 has kept versions of the bucket outside the objects' logs.
+	// Legacy reports that release 0.3.0 has kept versions of the bucket outside the objects' logs.
 	// If this change gives the bucket its first versioning state, it also sets [Bucket.Migrating].
 	Legacy bool `json:"legacy,omitempty"`
 	// IfOff applies Versioning only if the bucket has no versioning state yet. A migration uses IfOff

@@ -89,7 +89,7 @@ func TestReducedLayout(t *testing.T) {
 		text, _ := l.Marshal()
 		for _, field := range []string{"versioning", "migrating", "quota", "object_model"} {
 			if strings.Contains(string(text), field) {
-				t.Errorf("release 4d0204f6 cannot parse %s in the layout of epoch %d", field, l.Epoch)
+				t.Errorf("release 0.3.0 cannot parse %s in the layout of epoch %d", field, l.Epoch)
 			}
 		}
 	}

@@ -38,7 +38,7 @@ type Layout struct {
 	History []Event    `json:"history,omitempty"` // the latest changes, oldest first
 
 	// ObjectModel reports that all nodes support versioned records and shared chunks. It is never
-	// cleared. Release 4d0204f6 rejects the field, and prints its JSON name as the cause.
+	// cleared. Release 0.3.0 rejects the field, and prints its JSON name as the cause.
 	ObjectModel bool `json:"needs_release_with_object_model,omitempty"`
 	// Protection reports that all nodes support encryption at rest and object lock. It is never cleared.
 	// Releases before protocol 5 reject the field, and print its JSON name as the cause.

@@ -3,7 +3,7 @@ package layout
 import "github.com/foci-store/foci"
 
 // reducedMark is the name of the bucket entry that marks the result of [Layout.Reduced]. The mark has
-// the form of a removed bucket, because release 4d0204f6 rejects unknown fields, but keeps and ignores
+// the form of a removed bucket, because release 0.3.0 rejects unknown fields, but keeps and ignores
 // such an entry. Users cannot create a bucket with this name, which is reserved.
 const reducedMark = "foci.reduced-layout"
 
@@ -15,7 +15,7 @@ func (l *Layout) EnableObjectModel() (*Layout, error) {
 	return next.validated()
 }
 
-// Reduced returns the layout in the form that clients of release 4d0204f6 can parse: without
+// Reduced returns the layout in the form that clients of release 0.3.0 can parse: without
 // ObjectModel and the bucket settings that depend on it. The caller must not modify the result.
 func (l *Layout) Reduced() *Layout {
 	if !l.ObjectModel {

@@ -147,7 +147,7 @@ func (p *Proposer) confirmation(meta []byte) (record.Op, record.VersionHeader) {
 	return record.OpVersion, record.VersionHeader{ID: newest, Written: written, Null: true, NullID: newest, Older: p.migrating}
 }
 
-// gatewayID returns the version ID that the S3 gateway of release 4d0204f6 stored in an object's
+// gatewayID returns the version ID that the S3 gateway of release 0.3.0 stored in an object's
 // metadata, or zero.
 func gatewayID(meta []byte) foci.Version {
 	var fields struct {

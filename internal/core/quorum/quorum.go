@@ -74,7 +74,7 @@ type Plan struct {
 	Groups []foci.Group // Groups are the bucket's groups, nearest first.
 
 	Versioning record.Versioning // Versioning is the bucket's versioning state in this epoch.
-	Migrating  bool              // Migrating reports that versions of release 4d0204f6 are still being imported.
+	Migrating  bool              // Migrating reports that versions of release 0.3.0 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unmarked records, if any.

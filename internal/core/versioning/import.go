@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Import is a version that the S3 gateway of release 4d0204f6 stored outside the object's log.
+// Import is a version that the S3 gateway of release 0.3.0 stored outside the object's log.
 type Import struct {
 	Record  record.Record // a sealed put with the content and metadata, or a remove for a delete marker
 	ID      foci.Version

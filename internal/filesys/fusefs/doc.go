@@ -12,7 +12,7 @@
 // of a stat or a similar query may use the volume's cache.
 //
 // Two requests check their path afterwards. A stat does so before it reports a missing name. An open does so
-// while the kernel caches names, because mounts of release a5f9a8e0 do not wait for the name lease.
+// while the kernel caches names, because mounts of release 0.4.0 do not wait for the name lease.
 //
 //  1. The node table remembers the names that the kernel knows, and the volume revalidates them.
 //  2. If a name is outdated, the request fails with ESTALE. The kernel then repeats the system call once and

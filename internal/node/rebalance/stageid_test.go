@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// TestStageIDIsStable pins the stage ID that release 4d0204f6 stores in a checkpoint.
+// TestStageIDIsStable pins the stage ID that release 0.3.0 stores in a checkpoint.
 // With another ID, a node that is upgraded during a move would start the stage again.
 func TestStageIDIsStable(t *testing.T) {
 	move := &layout.Move{Began: 3, Switched: 4, Birth: foci.Birth{5}}

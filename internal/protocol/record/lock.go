@@ -118,5 +118,5 @@ func (b *BucketLock) End(start int64) int64 {
 }
 
 // MaxUntil is the last microsecond of the year 9999, which is the latest date that RFC 3339 can represent.
-// Release a5f9a8e0 may have rounded a stored date up to the next microsecond.
+// Release 0.4.0 may have rounded a stored date up to the next microsecond.
 const MaxUntil = 253402300800_000000 - 1

@@ -89,7 +89,7 @@ func (m Migrator) run(ctx context.Context, n foci.Name, create func(quorum.Confi
 }
 
 // keepDeleted adds a delete marker above the newest old record if the object does not exist. Release
-// 4d0204f6 left no marker when a native client removed an object, and the object must stay deleted.
+// 0.3.0 left no marker when a native client removed an object, and the object must stay deleted.
 //
 // A native client may also have deleted the current version since the migration began. The next
 // older version then becomes current, as usual. The object's log tells the two cases apart.
@@ -138,7 +138,7 @@ func (m Migrator) chooseID(ctx context.Context, e *oldversions.Entry, v *client.
 		return err == nil && has.Latest, nil
 	}
 	// The object has a null version with another ID. It is the same version if the times match, because
-	// release 4d0204f6 kept the time of the first write when it restored or tagged a null version.
+	// release 0.3.0 kept the time of the first write when it restored or tagged a null version.
 	written := objmeta.Decode(has.Meta).Written
 	return has.DeleteMarker == e.Marker && (has.Cursor.Time == e.Version.Time || written == e.Version.Time), nil
 }

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const bucket = "photos"
 
-// oldBucket writes a bucket as the gateway of release 4d0204f6 did.
+// oldBucket writes a bucket as the gateway of release 0.3.0 did.
 type oldBucket struct {
 	*testing.T
 	s     *client.Session

@@ -11,7 +11,7 @@ import (
 )
 
 // TestProtocol2IsSpoken fails if a build drops protocol 2, the protocol of the releases
-// 5ae06f98 and 4d0204f6. It connects in both directions to a peer that speaks nothing else.
+// 0.2.0 and 0.3.0. It connects in both directions to a peer that speaks nothing else.
 func TestProtocol2IsSpoken(t *testing.T) {
 	release := func(c *Config) { c.Protocols = wire.Protocols{Min: 2, Max: 2} }
 	current := func(*Config) {}
