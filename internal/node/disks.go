@@ -14,7 +14,7 @@ import (
 )
 
 // This file keeps a hung disk from blocking requests that do not need it.
-// See docs/adr/0080-a-hung-disk-leaves-the-quorum.md.
+// See docs/adr/0020-full-and-hung-disks.md.
 
 // newDisk returns the watcher of a directory.
 func (e *env) newDisk(dir string) *diskwatch.Disk {

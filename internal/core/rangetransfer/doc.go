@@ -15,7 +15,7 @@
 // layout. The backend then has every acknowledged write and may join quorums.
 //
 // A node may restart before a pass ends. Fragments are therefore cut into parts, and a [Checkpoint]
-// records which parts came from which owners (docs/adr/0054).
+// records which parts came from which owners (docs/adr/0036).
 //
 // The package has no goroutines, locks or clock. The caller (the shell) does the following, in
 // order:

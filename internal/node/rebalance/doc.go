@@ -16,7 +16,7 @@
 //
 // A pull descends the digest tree, lists the objects of the cells that differ, and fetches the logs
 // of the differing objects in batches. Data that is already present therefore costs little, and an
-// interrupted pull resumes where it stopped. A move also resumes after a restart (docs/adr/0054).
+// interrupted pull resumes where it stopped. A move also resumes after a restart (docs/adr/0036).
 //
 // Filling is throttled, because the nodes keep serving regular requests. A backend either obeys the
 // configured rate or idles most of the time.

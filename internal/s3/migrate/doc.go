@@ -1,5 +1,5 @@
 // Package migrate moves the versions that the S3 gateway of release 4d0204f6 stored (see package
-// oldversions) into the logs of their objects. ADR 0087 explains the design.
+// oldversions) into the logs of their objects. ADR 0083 explains the design.
 //
 // A bucket is migrated in these steps:
 //

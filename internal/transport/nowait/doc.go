@@ -7,7 +7,7 @@
 // monitor then polls every 20 µs for calls that have lasted that long, and
 // hands their processors to other threads. In a process that serves small
 // requests this costs 10 to 20% of the CPU time, and gains nothing if no call
-// blocks (docs/adr/0078-non-blocking-calls-bypass-the-scheduler.md).
+// blocks (docs/adr/0015-cheap-requests.md).
 //
 // Outside Linux, and under the race detector, the package uses ordinary calls.
 //
