@@ -41,7 +41,7 @@ They are part of the protocol, the same on all nodes. What is over one fails wit
 	}
 	b.WriteString("\nThe practical number of nodes is much lower than the limit; see [Scale](../concepts/scale.md).\n\nObjects in a bucket, and buckets, have no limit of their own; `foci bucket create` makes at most 100,000. What one client may hold of a node's\nmemory and connections is an eighth: `foci mesh` shows it.\n")
 	b.WriteString("\nAn administrator can give a bucket a quota of bytes and objects. Noncurrent versions and unfinished uploads count towards it, and deletes are\nnever refused. A bucket can exceed its quota by a few seconds of writes; see [ADR 0085](../adr/0085-bucket-settings.md).\n")
-	b.WriteString("\nThe S3 gateway has further [limits on requests](../guides/s3.md#limits) and [on memory and queues](../guides/s3.md#overload).\n")
+	b.WriteString("\nThe S3 gateway has further [limits on requests](s3.md#limits) and [on memory and queues](s3.md#overload).\n")
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)

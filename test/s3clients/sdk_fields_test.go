@@ -50,17 +50,18 @@ func TestSDKFields(t *testing.T) {
 	}
 }
 
-// supportedCalls returns the calls that the S3 guide lists as supported, and that the SDK can make.
+// supportedCalls returns the calls that the S3 reference lists as supported, and that the SDK can make.
 func supportedCalls(t *testing.T) (calls []string) {
-	page, err := os.ReadFile("../../docs/guides/s3.md")
+	page, err := os.ReadFile("../../docs/reference/s3.md")
 	must(t, err)
-	for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \| yes \|`).FindAllStringSubmatch(string(page), -1) {
+	table, _, _ := strings.Cut(string(page), "**Unsupported calls:**")
+	for _, row := range regexp.MustCompile(`(?m)^\| (\w+) \|`).FindAllStringSubmatch(table, -1) {
 		if row[1] != "PostObject" {
 			calls = append(calls, row[1])
 		}
 	}
 	if len(calls) < 50 {
-		t.Fatalf("the guide lists only these calls: %v", calls)
+		t.Fatalf("the reference lists only these calls: %v", calls)
 	}
 	return calls
 }
