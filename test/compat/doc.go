@@ -1,5 +1,5 @@
 // Package compat checks that programs written for a release keep working with this tree.
-// The releases are listed in releases.txt.
+// It covers the releases in internal/base/release from 0.3.0 on.
 //
 // TestGoAPI compares every public Go package with each release by running apidiff. It needs
 // the git history and downloads apidiff, so it runs only with FOCI_APIDIFF=1.

@@ -16,16 +16,16 @@ const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
 func TestGoAPI(t *testing.T) {
 	tool := installAPIDiff(t)
 	current := tool.export(t, workingTree)
-	for _, commit := range releases(t) {
-		t.Run(commit, func(t *testing.T) {
-			released := tool.export(t, checkout(t, commit))
+	for _, r := range releases(t) {
+		t.Run(r.Version, func(t *testing.T) {
+			released := tool.export(t, checkout(t, r.Commit))
 			for _, pkg := range []string{".", "client", "blobfoci"} {
 				if released[pkg] == "" {
 					t.Errorf("package %s was not found in the release", pkg)
 				}
 			}
 			if changes := tool.incompatible(t, released, current); changes != "" {
-				t.Errorf("the Go API of release %s is broken. Restore these names, and mark them as deprecated if they are obsolete:\n%s", commit, changes)
+				t.Errorf("the Go API of release %s is broken. Restore these names, and mark them as deprecated if they are obsolete:\n%s", r.Version, changes)
 			}
 		})
 	}

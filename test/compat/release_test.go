@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/base/release"
 )
 
 const (
@@ -19,14 +21,15 @@ const (
 	workingTree = "../.."
 )
 
-// releases returns the commits in releases.txt.
-func releases(t *testing.T) []string {
+// releases returns the releases whose Go API and surface every later build must keep.
+func releases(t *testing.T) []release.Release {
 	t.Helper()
-	commits := readLines(t, "releases.txt")
-	if len(commits) == 0 {
-		t.Fatal("releases.txt lists no release")
+	const first = "0.3.0"
+	covered := release.Since(first)
+	if len(covered) == 0 {
+		t.Fatalf("release.Earlier does not list %s", first)
 	}
-	return commits
+	return covered
 }
 
 // readLines returns the lines of a file without blank lines and comments.

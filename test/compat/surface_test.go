@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/base/release"
 )
 
 var record = flag.Bool("record", false, "record the surface of each release that has no file in testdata/surface")
@@ -16,11 +18,11 @@ var record = flag.Bool("record", false, "record the surface of each release that
 // environment variable, metric or HTTP route of a release is missing from the working tree.
 func TestSurface(t *testing.T) {
 	current := surface(t, workingTree)
-	for _, commit := range releases(t) {
-		t.Run(commit, func(t *testing.T) {
-			if lost := missing(recorded(t, commit), current); len(lost) > 0 {
+	for _, r := range releases(t) {
+		t.Run(r.Version, func(t *testing.T) {
+			if lost := missing(recorded(t, r), current); len(lost) > 0 {
 				t.Errorf("release %s has these, and this tree does not. Restore them, and mark them as deprecated if they are obsolete:\n%s",
-					commit, strings.Join(lost, "\n"))
+					r.Version, strings.Join(lost, "\n"))
 			}
 		})
 	}
@@ -29,7 +31,7 @@ func TestSurface(t *testing.T) {
 // TestRecordsAreComplete guards against recording a release with an extraction that has
 // stopped finding one kind of entry.
 func TestRecordsAreComplete(t *testing.T) {
-	for _, commit := range releases(t) {
+	for _, r := range releases(t) {
 		want := []string{
 			"command foci bucket create",
 			"flag foci put --timeout VALUE",
@@ -48,7 +50,7 @@ func TestRecordsAreComplete(t *testing.T) {
 			"metric foci_backend_bytes gauge",
 			"metric foci_backend_bytes label group",
 		}
-		if commit != "4d0204f6" && commit != "725c9d01" { // These two records have no defaults or routes.
+		if r.Version != "0.3.0" && r.Version != "0.3.1" { // These two records have no defaults or routes.
 			want = append(want,
 				`default foci lock --ttl "10s"`,
 				"route console POST /buckets/upload",
@@ -56,8 +58,8 @@ func TestRecordsAreComplete(t *testing.T) {
 				"route s3 GET /BUCKET?versions = ListObjectVersions",
 			)
 		}
-		if lost := missing(want, recorded(t, commit)); len(lost) > 0 {
-			t.Errorf("the record of %s lacks:\n%s", commit, strings.Join(lost, "\n"))
+		if lost := missing(want, recorded(t, r)); len(lost) > 0 {
+			t.Errorf("the record of %s lacks:\n%s", r.Version, strings.Join(lost, "\n"))
 		}
 	}
 }
@@ -86,15 +88,15 @@ func missing(released, current []string) []string {
 }
 
 // recorded returns the surface of a release. With -record, it first writes a missing record.
-func recorded(t *testing.T, commit string) []string {
+func recorded(t *testing.T, r release.Release) []string {
 	t.Helper()
-	path := filepath.Join("testdata", "surface", commit+".txt")
+	path := filepath.Join("testdata", "surface", r.Version+".txt")
 	if _, err := os.Stat(path); err != nil {
 		if !*record {
 			t.Fatalf("%v; record the release with: go test ./test/compat -record", err)
 		}
-		header := "# Recorded from commit " + commit + " by go test ./test/compat -record. Do not edit.\n"
-		writeFile(t, path, header+strings.Join(surface(t, checkout(t, commit)), "\n")+"\n")
+		header := "# Recorded from release " + r.Version + " by go test ./test/compat -record. Do not edit.\n"
+		writeFile(t, path, header+strings.Join(surface(t, checkout(t, r.Commit)), "\n")+"\n")
 	}
 	return readLines(t, path)
 }

@@ -6,19 +6,17 @@ import (
 	"path/filepath"
 	"testing"
 
+	releases "github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/test/process"
 )
 
-// releases lists every release. Never remove a line: each build must open the data of all of them.
-var releases = []struct {
-	commit string
-	has    features
-}{
-	{"2a03f4d15c7a96a7c91a9ae4f0c51b77eba55d1b", objects},
-	{"5ae06f981fa566642f00ff7a5c3c657728addcc4", protocol2},
-	{"4d0204f609e3630ab9ebd7d659a879e2c2916c88", s3},
-	{"725c9d01ad1d3e46f7b7c27fe1ff04748ac43736", fileSystems},
-	{"a5f9a8e051ad526eeb29f160bcb2deb86766a794", protection},
+// featuresOf has the features of each release. Each build must open the data of all releases.
+var featuresOf = map[string]features{
+	"0.1.0": objects,
+	"0.2.0": protocol2,
+	"0.3.0": s3,
+	"0.3.1": fileSystems,
+	"0.4.0": protection,
 }
 
 // features names what a release supports. Each value includes the earlier ones.
@@ -47,13 +45,13 @@ func TestReleases(t *testing.T) {
 	current, err := process.Build(t.TempDir())
 	must(t, err)
 	tree := withPrograms(t, release{has: protection, binary: current}, "../../..")
-	built := make([]release, len(releases))
-	for i, r := range releases {
-		built[i] = buildRelease(t, r.commit, r.has)
+	built := make([]release, len(releases.Earlier))
+	for i, r := range releases.Earlier {
+		built[i] = buildRelease(t, r.Version)
 	}
 	for i, old := range built {
 		run := func(name string, test func(*testing.T)) {
-			t.Run(releases[i].commit[:8]+"/"+name, func(t *testing.T) {
+			t.Run(releases.Earlier[i].Version+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				test(t)
 			})
@@ -86,10 +84,15 @@ func TestReleases(t *testing.T) {
 }
 
 // buildRelease builds a release. A missing commit is a failure, so that CI cannot pass by skipping.
-func buildRelease(t *testing.T, commit string, has features) release {
+func buildRelease(t *testing.T, version string) release {
 	t.Helper()
+	rows := releases.Since(version)
+	has, ok := featuresOf[version]
+	if !ok || len(rows) == 0 {
+		t.Fatalf("add release %s to both featuresOf and internal/base/release", version)
+	}
 	dir := t.TempDir()
-	binary, why, err := process.BuildAt(commit, dir)
+	binary, why, err := process.BuildAt(rows[0].Commit, dir)
 	must(t, err)
 	if why != "" {
 		t.Fatalf("%s; the test needs a clone with the full history", why)
@@ -115,12 +118,12 @@ func withPrograms(t *testing.T, r release, module string) release {
 	}
 	r.writer = r.binary + "-writer"
 	if r.has < protocol2 {
-		build("testdata/writer_2a03f4d1.go", r.writer)
+		build("testdata/writer_0.1.0.go", r.writer)
 	} else {
-		build("testdata/writer_5ae06f98.go", r.writer)
+		build("testdata/writer_0.2.0.go", r.writer)
 	}
 	if r.has >= protection {
-		build("testdata/files_a5f9a8e0.go", r.binary+filesSuffix)
+		build("testdata/files_0.4.0.go", r.binary+filesSuffix)
 	}
 	return r
 }

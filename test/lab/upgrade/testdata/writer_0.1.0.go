@@ -1,4 +1,4 @@
-// This program is compiled inside the source tree of 2a03f4d1. It stores an object with
+// This program is compiled inside the source tree of 0.1.0. It stores an object with
 // metadata, which the command of that release cannot do.
 //
 // Arguments: a node's address, a credential file, a bucket and the metadata.

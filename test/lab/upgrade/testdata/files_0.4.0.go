@@ -1,4 +1,4 @@
-// This program is compiled inside the source tree of a5f9a8e0 or a later build. It describes every file of
+// This program is compiled inside the source tree of 0.4.0 or a later build. It describes every file of
 // a file system. If a folder is given, it first fills that folder, and exits like a crashed mount:
 // its last changes are only in its journal.
 //

@@ -1,4 +1,4 @@
-// This program is compiled inside the source tree of 5ae06f98 or a later release. It stores an
+// This program is compiled inside the source tree of 0.2.0 or a later release. It stores an
 // object with metadata. It also stores its standard input as the first part of an upload that it
 // leaves open, and prints the part's text.
 //

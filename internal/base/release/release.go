@@ -1,0 +1,49 @@
+// Package release holds the version of this source tree and the table of earlier releases. The version
+// is a constant, so that a build reports it without git tags or linker flags.
+package release
+
+import "strings"
+
+// Version is the version of this source tree. deploy/release.sh reads this line.
+const Version = "0.5.0"
+
+// Release is an earlier release.
+type Release struct {
+	Version string
+	Commit  string
+}
+
+// Earlier lists the releases before Version, oldest first. Never remove a row, because the compatibility
+// and upgrade tests check this tree against these commits.
+var Earlier = []Release{
+	{"0.1.0", "2a03f4d15c7a96a7c91a9ae4f0c51b77eba55d1b"},
+	{"0.2.0", "5ae06f981fa566642f00ff7a5c3c657728addcc4"},
+	{"0.3.0", "4d0204f609e3630ab9ebd7d659a879e2c2916c88"},
+	{"0.3.1", "725c9d01ad1d3e46f7b7c27fe1ff04748ac43736"},
+	{"0.4.0", "a5f9a8e051ad526eeb29f160bcb2deb86766a794"},
+}
+
+// Since returns the rows of Earlier from the given version on, or nil if the version has no row.
+func Since(version string) []Release {
+	for i, r := range Earlier {
+		if r.Version == version {
+			return Earlier[i:]
+		}
+	}
+	return nil
+}
+
+// reportedDigits is the length of the commit ID in a Go pseudo-version.
+const reportedDigits = 12
+
+// Name returns the version number for the build that a node reports. Releases before 0.5.0 report their
+// commit, as "(devel) COMMIT" or as the pseudo-version "v0.0.0-TIME-COMMIT". Name returns any other
+// build unchanged, including a pseudo-version that ends in "+dirty".
+func Name(build string) string {
+	for _, r := range Earlier {
+		if strings.HasSuffix(build, r.Commit[:reportedDigits]) {
+			return r.Version
+		}
+	}
+	return build
+}
