@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Bucket describes a bucket and the groups that store its objects.
@@ -254,7 +255,7 @@ func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones 
 
 // requireNoVersions fails if a bucket has noncurrent versions or delete markers.
 func (c *Client) requireNoVersions(ctx context.Context, name string) error {
-	if !c.layout.Load().ObjectModel {
+	if !c.layout.Load().Allows(feature.ObjectModel) {
 		return nil
 	}
 	for v, err := range c.Session(SessionOptions{}).ListVersions(ctx, name, ListVersionsOptions{Limit: 1}) {

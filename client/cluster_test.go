@@ -41,7 +41,13 @@ func newClusterWith(t testing.TB, n, groups int, change func(i int, c *node.Conf
 // newClusterIn starts a node for each list of tables, with an address in each.
 func newClusterIn(t testing.TB, tables [][]foci.Table, groups int, change func(i int, c *node.Config)) *cluster {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: tables, Groups: groups, Change: change})
+	return startCluster(t, testcluster.Config{Tables: tables, Groups: groups, Change: change})
+}
+
+func startCluster(t testing.TB, cfg testcluster.Config) *cluster {
+	t.Helper()
+	cfg.Dir = t.TempDir()
+	c, err := testcluster.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

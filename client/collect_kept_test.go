@@ -41,7 +41,6 @@ func TestClosingRecordDoesNotProveOldUpload(t *testing.T) {
 	t.Parallel()
 	c, ctx := newCollected(t, nil), t.Context()
 	peer := c.Nodes[0].Peer()
-	checked(0, peer.EnableObjectModel(ctx, "test"))(t)
 	uploads, u := peer.Uploads(foci.Reg), claims.Upload{Bucket: name("key").Bucket, ID: foci.UploadID{1}}
 	other := foci.ObjectID(name("other")) // Adding and removing this claim leaves a record with only the origin's claim.
 	checked(uploads.Admit(ctx, u, claims.Admission{Object: other, Shared: true}))(t)

@@ -72,7 +72,7 @@ func (o *Object) CopyTo(ctx context.Context, to foci.Name, options PutOptions) (
 	if err != nil {
 		return Result{}, annotate("copy to", to, o.orDeleted(err))
 	}
-	if c.meta = Meta(meta); head != nil && o.s.client.peer.CanShare(ctx, to.Bucket) {
+	if c.meta = Meta(meta); head != nil && o.s.client.peer.CanShare() {
 		res, err := s.sharing().commitHead(ctx, c.transaction(), head, c.condition, c.meta)
 		if res.Shared = err == nil; !sharingRefused(err) {
 			return res, annotate("copy to", to, err)
@@ -146,7 +146,7 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 			return Part{}, annotate(fmt.Sprintf("copy part %d of", number), u.name, from.orDeleted(err))
 		}
 	}
-	if len(head) == 0 || len(head) > maxSharedParts || !u.canShare(ctx, head) {
+	if len(head) == 0 || len(head) > maxSharedParts || u.hold(ctx, head) != nil {
 		r := from.Range(off, length)
 		defer r.Close()
 		p, err := u.part(ctx, s, number, r, length)
@@ -160,17 +160,6 @@ func (u *Upload) CopyPart(ctx context.Context, number int, from *Object, off, le
 		return Part{}, errComplete
 	}
 	return p, nil
-}
-
-// gateTimeout limits how long a part waits for the cluster to allow sharing.
-const gateTimeout = 2 * time.Second
-
-// canShare claims the chunks of a head for the upload, and reports whether that succeeded. The first
-// shared part of a cluster asks the nodes to allow sharing, which they do once all are upgraded.
-func (u *Upload) canShare(ctx context.Context, head record.Head) bool {
-	gate, cancel := context.WithTimeout(ctx, gateTimeout)
-	defer cancel()
-	return u.s.client.peer.EnableObjectModel(gate, "share chunks between objects") == nil && u.hold(ctx, head) == nil
 }
 
 // completeParts returns the parts that make up exactly the given range, or nil.

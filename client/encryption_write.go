@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -58,7 +59,7 @@ func (s *Session) requireEncryption(ctx context.Context, bucket string) error {
 	case e.Customer && e.Key != "":
 		return errTwoEncryptions
 	}
-	if l := s.client.layout.Load(); l.Protection && (e.Customer || l.CurrentKey(e.Key) != nil) {
+	if l := s.client.layout.Load(); l.Allows(feature.Protection) && (e.Customer || l.CurrentKey(e.Key) != nil) {
 		return nil
 	}
 	if s.opts.Timeout > 0 {
@@ -92,7 +93,7 @@ var errAppendUnseen = &foci.Error{
 // encrypt an append to an encrypted object, but cannot tell which object a chunk will belong to.
 func (s *Session) forLargeAppend(ctx context.Context, n foci.Name) (*Session, error) {
 	l := s.client.layout.Load()
-	if !l.Protection {
+	if !l.Allows(feature.Protection) {
 		return s, nil
 	}
 	info, err := s.stat(ctx, n, selection{})

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -46,7 +47,7 @@ func (c *Client) checkNewFileSystem(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	return c.peer.CheckFileSystems(ctx, c.layout.Load())
+	return c.peer.CheckLevel(ctx, c.layout.Load(), feature.ObjectModel)
 }
 
 // awaitFileSystem waits until no ordinary write to a new file system's bucket can reach a quorum.

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // checkDefault validates the default encryption of a bucket.
@@ -30,7 +31,7 @@ func (c *Client) CheckEncryption(ctx context.Context, e Encryption) error {
 	if err := e.checkDefault(); err != nil || e.IsZero() || l.CurrentKey(e.Key) != nil {
 		return err
 	}
-	if err := c.peer.CheckProtection(ctx, l); err != nil {
+	if err := c.peer.CheckLevel(ctx, l, feature.Protection); err != nil {
 		return err
 	}
 	_, err := peer.AgreedKey(c.peer.KeyReports(ctx, l.Nodes), e.Key)

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
@@ -38,7 +39,7 @@ func TestConcurrentFirstUsesCreateOneDataKey(t *testing.T) {
 
 func TestFirstUseNeedsTheSameKeyOnEveryNode(t *testing.T) {
 	t.Parallel()
-	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
+	c := newClusterAt(t, feature.Base, func(i int, cfg *node.Config) {
 		if cfg.MasterKeys = cfg.MasterKeys.Join(keyring.Generate("differs")); i < 2 {
 			cfg.MasterKeys = cfg.MasterKeys.Join(keyring.Generate("partial"))
 		}
@@ -61,7 +62,7 @@ func TestFirstUseNeedsTheSameKeyOnEveryNode(t *testing.T) {
 	}
 	c.stop(2)
 	refused(client.DefaultKey, foci.Unreachable, "n3")
-	if l := c.Nodes[0].Layout(); l.Protection || l.ObjectModel {
+	if l := c.Nodes[0].Layout(); l.Level() != feature.Base {
 		t.Error("a refused request ended the downgrade path")
 	}
 }

@@ -21,7 +21,7 @@ const claimWindow = 8
 // content, or the completion fails with Gone.
 //
 // Release needs a node client, and a response from every group of the bucket. It may be repeated after
-// an error. Until all nodes are upgraded it frees nothing, and the nodes free the parts by age.
+// an error. At feature level 0 it frees nothing, and the nodes free the parts by age.
 func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error {
 	if err := n.Validate(); err != nil {
 		return err
@@ -29,7 +29,7 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 	if err := (&Upload{name: n}).check(parts); err != nil {
 		return annotate("release", n, err)
 	}
-	if len(parts) == 0 || !s.client.peer.CanShare(ctx, n.Bucket) {
+	if len(parts) == 0 || !s.client.peer.CanShare() {
 		return nil
 	}
 	if s.client.layout.Load().IsLocked(n.Bucket) {
@@ -45,7 +45,7 @@ func (s *Session) Release(ctx context.Context, n foci.Name, parts ...Part) error
 // client. It fails with Gone if the chunks were freed.
 func (u *Upload) hold(ctx context.Context, head record.Head) error {
 	peer, bucket := u.s.client.peer, u.name.Bucket
-	if !peer.CanShare(ctx, bucket) {
+	if !peer.CanShare() {
 		return claims.ErrSharingOff
 	}
 	u.mu.Lock()

@@ -10,12 +10,13 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 // describeBuckets adds the buckets' groups and settings to a manifest.
 func describeBuckets(m *archive.Manifest, l *layout.Snapshot) {
-	m.ObjectModel, m.Protection, m.DataKeys = l.ObjectModel, l.Protection, l.DataKeys
+	m.ObjectModel, m.Protection, m.DataKeys = l.Allows(feature.ObjectModel), l.Allows(feature.Protection), l.DataKeys
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
 	for name, b := range l.Buckets {
 		if b.FileSystem && !slices.ContainsFunc(m.FileSystems, func(s archive.FileSystem) bool { return s.Bucket == name }) {
@@ -33,8 +34,8 @@ func describeBuckets(m *archive.Manifest, l *layout.Snapshot) {
 // repair.
 func (r *restoring) applySettings(ctx context.Context) error {
 	const why = "foci restore"
-	if r.m.ObjectModel {
-		if err := r.peer.EnableObjectModel(ctx, why); err != nil {
+	if r.m.ObjectModel && !r.peer.Layout().Allows(feature.ObjectModel) {
+		if err := r.peer.SetBucket(ctx, &layout.BucketChange{}, why); err != nil { // The empty change raises the level.
 			return err
 		}
 	}
@@ -80,7 +81,7 @@ func refuseMigration(l *layout.Snapshot) error {
 
 // checkNoMigration fails if a version has been migrated since the backup began.
 func checkNoMigration(ctx context.Context, s *client.Session, l *layout.Snapshot, began time.Time) error {
-	if err := refuseMigration(l); err != nil || !l.ObjectModel {
+	if err := refuseMigration(l); err != nil || !l.Allows(feature.ObjectModel) {
 		return err
 	}
 	for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Versions, Removed: true}) {

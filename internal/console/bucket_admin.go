@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
@@ -161,9 +162,9 @@ func (s *Server) confirmBucketChange(w http.ResponseWriter, r *http.Request, b *
 	c.Items = append(c.Items, consequences(b, change, usage)...)
 	l := peerclient.Peer(s.client).Layout()
 	switch protects := change.ObjectLock != nil || change.Encryption != nil && !change.Encryption.IsZero(); {
-	case protects && !l.Protection:
+	case protects && !l.Allows(feature.Protection):
 		c.Items = append(c.Items, "This is the cluster's first use of encryption or object lock. Afterwards, no node can be downgraded to a release without them.")
-	case *change != client.BucketSettings{} && !l.ObjectModel:
+	case *change != client.BucketSettings{} && !l.Allows(feature.ObjectModel):
 		c.Items = append(c.Items, "This is the cluster's first use of versioning or quotas. Afterwards, no node can be downgraded to a release without them.")
 	}
 	if lock := change.ObjectLock; lock != nil && (b.ObjectLock == nil || lock.Mode == client.Compliance) {

@@ -39,7 +39,7 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 		return ad.cfg.Events.Since(time.Unix(0, ns)), nil
 	}
 	if strings.HasPrefix(name, wire.AskSharing) {
-		return ad.enableSharing()
+		return ad.layout.Epoch(), nil
 	}
 	if request, is := strings.CutPrefix(name, wire.AskKey); is {
 		return ad.layouts.requireKey(request)

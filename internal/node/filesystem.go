@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -26,7 +27,7 @@ func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeR
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		next, err := l.CreateFileSystem(q.Bucket.Name, q.Bucket.Groups)
 		if err == nil {
-			err = ls.peer.Load().CheckFileSystems(ctx, l)
+			err = ls.peer.Load().CheckLevel(ctx, l, feature.ObjectModel)
 		}
 		return next, err
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/versioning"
-	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -17,9 +17,6 @@ import (
 // admitAndStore stores a complete record and responds. A head must first be admitted, which waits for
 // other nodes and therefore runs on its own goroutine.
 func (rs *replicaService) admitAndStore(in *mesh.Incoming, m *wire.Store) {
-	if m.Record.Op == record.OpChunk && !rs.layout.Load().ObjectModel {
-		rs.collector.SawChunk()
-	}
 	if !claims.NeedsAdmission(m) {
 		rs.storeRecord(in, m, func() {})
 		return
@@ -69,19 +66,7 @@ func (ad *adminService) collect(text string, start bool) (any, error) {
 	return ad.collector.Report(), nil
 }
 
-// enableSharing returns the epoch of a layout that allows shared chunks.
-func (ad *adminService) enableSharing() (any, error) {
-	if err := ad.layouts.requireObjectModel(ad.running); err != nil {
-		return nil, err
-	}
-	return ad.layout.Load().Epoch, nil
-}
-
 func (h gcHost) Uploads(class foci.Class) peer.Uploads { return h.n.peer.Load().Uploads(class) }
-
-func (h gcHost) RequireObjectModel(ctx context.Context) error {
-	return h.n.layouts.requireObjectModel(ctx)
-}
 
 func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) error {
 	p, id := h.n.peer.Load(), foci.ObjectID(n)
@@ -98,6 +83,5 @@ func (h gcHost) Settle(ctx context.Context, n foci.Name, timeout time.Duration) 
 // collectsPromptly reports whether the collector finds unused chunks through expired heads. If so,
 // compaction must keep those heads until the collector has released them.
 func (bs *backendSet) collectsPromptly() bool {
-	l := bs.layout.Load()
-	return l != nil && l.ObjectModel && bs.cfg.UploadAge >= 0
+	return bs.allows(feature.ObjectModel) && bs.cfg.UploadAge >= 0
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // This file creates and rotates data keys. Three invariants keep stored data readable:
@@ -51,7 +52,7 @@ func (c *keyCheck) agreed(name string) (keyring.Master, error) {
 	}
 	if c.reports == nil {
 		p := c.ls.peer.Load()
-		if err := p.CheckProtection(c.ctx, c.layout); err != nil {
+		if err := p.CheckLevel(c.ctx, c.layout, feature.Protection); err != nil {
 			return keyring.Master{}, err
 		}
 		c.reports = p.KeyReports(c.ctx, c.layout.Nodes)
@@ -125,7 +126,8 @@ func (ls *layoutService) rotateKey(ctx context.Context, q *status.ChangeRequest,
 // keyFailure is a failed attempt to create a data key.
 type keyFailure struct {
 	name string
-	gateFailure
+	err  error
+	at   time.Time
 }
 
 // requireKey serves a writer's first use of a master key. The request has the form "bucket/name", and an empty
@@ -154,14 +156,14 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 		why = "first use of master key " + name
 	}
 	next, err := ls.changeLayout(ctx, true, why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		if l.Protection && (name == "" || l.CurrentKey(name) != nil) {
+		if l.Allows(feature.Protection) && (name == "" || l.CurrentKey(name) != nil) {
 			return l.Layout, errKeysUnchanged
 		}
 		if name == "" {
-			if err := ls.peer.Load().CheckProtection(ctx, l); err != nil {
+			if err := ls.peer.Load().CheckLevel(ctx, l, feature.Protection); err != nil {
 				return nil, err
 			}
-			return l.EnableProtection()
+			return l.Raise(feature.Protection)
 		}
 		check := keyCheck{ctx: ctx, ls: ls, layout: l}
 		keys, err := check.firstKey(name)
@@ -171,7 +173,7 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 		return l.PutKeys(keys)
 	})
 	if err != nil && !errors.Is(err, errKeysUnchanged) {
-		ls.keyFailed = keyFailure{name, gateFailure{err, time.Now()}}
+		ls.keyFailed = keyFailure{name, err, time.Now()}
 		return 0, err
 	}
 	return next.Epoch, nil

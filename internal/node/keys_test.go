@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -18,7 +19,7 @@ import (
 func withProtection(t *testing.T) *guarded {
 	t.Helper()
 	g := guard(t)
-	next, err := g.layout.EnableProtection()
+	next, err := g.layout.Raise(feature.Protection)
 	if err == nil {
 		err = g.node.Adopt(next)
 	}

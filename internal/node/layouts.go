@@ -40,9 +40,8 @@ type layoutService struct {
 	recovering atomic.Bool                   // true during a keeper recovery
 	adopting   atomic.Uint64                 // epoch that the backends have adopted or are adopting
 
-	turn       chan struct{} // capacity 1; see takeTurn
-	gateFailed gateFailure   // guarded by turn
-	keyFailed  keyFailure    // guarded by turn
+	turn      chan struct{} // capacity 1; see takeTurn
+	keyFailed keyFailure    // guarded by turn
 }
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
@@ -144,6 +143,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	defer cancel()
 	if q.Recover != nil {
 		return ls.recoverKeepers(ctx, q, commit)
+	}
+	if q.Finalize != nil {
+		return ls.finalize(ctx, q, commit)
 	}
 	if q.RotateKey != "" {
 		return ls.rotateKey(ctx, q, commit)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -20,7 +21,7 @@ func TestOldBackupIsRefusedOnceChunksMayBeShared(t *testing.T) {
 	if err := pull(); err != nil {
 		t.Fatalf("without the object model: %v", err)
 	}
-	next, err := g.layout.EnableObjectModel()
+	next, err := g.layout.Raise(feature.ObjectModel)
 	if err == nil {
 		err = g.node.Adopt(next)
 	}

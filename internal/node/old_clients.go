@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/versionset"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -28,17 +29,17 @@ var errOldFileSystemBackup = &foci.Error{
 // errOldProtectedBackup refuses a backup by a release without encryption and object lock. It would write
 // encrypted objects to the backup in plain text, and would lose the locks.
 var errOldProtectedBackup = &foci.Error{
-	Kind: foci.Invalid, Msg: "the cluster uses encryption or object lock, which this client's release cannot back up", Fix: "upgrade the client",
+	Kind: foci.Invalid, Msg: "the cluster may use encryption or object lock, which this client's release cannot back up", Fix: "upgrade the client",
 }
 
 // checkOldBackup fails if the requester's release could not make a complete backup. The layout may be nil.
 func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 	switch {
-	case l != nil && l.ObjectModel && wire.PredatesObjectModel(in.From.Protocol):
+	case l != nil && l.Allows(feature.ObjectModel) && wire.PredatesObjectModel(in.From.Protocol):
 		return errOldBackup
 	case l != nil && wire.PredatesFileSystems(in.From.Protocol) && l.HasFileSystems():
 		return errOldFileSystemBackup
-	case l != nil && l.Protection && wire.PredatesProtection(in.From.Protocol):
+	case l != nil && l.Allows(feature.Protection) && wire.PredatesProtection(in.From.Protocol):
 		return errOldProtectedBackup
 	}
 	return nil
@@ -71,26 +72,4 @@ func checkListed(in *mesh.Incoming, keys []wire.Listed) error {
 		}
 	}
 	return nil
-}
-
-// checkAddedNodes fails if a new node is known to lack a feature that the layout uses.
-func (ls *layoutService) checkAddedNodes(l *layout.Snapshot, added []layout.Node) error {
-	for _, n := range added {
-		var features string
-		switch link := ls.peer.Load().Paths().Link(n.ID); {
-		case link != nil && l.ObjectModel && wire.PredatesObjectModel(link.Peer().Protocol):
-			features = "versions, quotas and shared copies"
-		case link != nil && wire.PredatesFileSystems(link.Peer().Protocol) && l.HasFileSystems():
-			features = "file systems"
-		case link != nil && l.Protection && wire.PredatesProtection(link.Peer().Protocol):
-			features = "encryption or object lock"
-		default:
-			continue
-		}
-		return &foci.Error{
-			Kind: foci.Invalid, Where: "node " + foci.Clip(n.Name),
-			Msg: "the node's release does not support the " + features + " that this cluster uses", Fix: "upgrade the node, then add it",
-		}
-	}
-	return ls.checkAddedKeys(l, added)
 }

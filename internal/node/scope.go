@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/core/access"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -54,7 +55,7 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) {
 		return wrongGroupError(bucket, m.Group)
 	}
-	if m.Record.Encryption != "" && !s.Protection && m.Record.HoldsContent() {
+	if m.Record.Encryption != "" && !s.Allows(feature.Protection) && m.Record.HoldsContent() {
 		return errMarkTooEarly
 	}
 	return checkAccess(s, m)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -38,19 +39,22 @@ type BucketChange struct {
 	ObjectLock *record.BucketLock `json:"object_lock,omitempty"`
 }
 
-// NeedsProtection reports whether the change sets [Layout.Protection], and so needs protocol 5 on every node.
-func (c *BucketChange) NeedsProtection() bool {
-	return c.ObjectLock != nil || c.Encryption != nil && *c.Encryption != ""
+// Level returns the feature level that the change needs.
+func (c *BucketChange) Level() feature.Level {
+	if c.ObjectLock != nil || c.Encryption != nil && *c.Encryption != "" {
+		return feature.Protection
+	}
+	return feature.ObjectModel
 }
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
-// list is added, on the groups that it already uses. SetBucket also sets [Layout.ObjectModel], so the
-// caller must have checked that all nodes support the object model. A zero change only sets that flag.
+// list is added, on the groups that it already uses. SetBucket also raises the level to c.Level, so the
+// caller must have checked that all nodes support that level. A zero change only raises the level.
 //
 // If the versioning state, Migrating or the default encryption changes, every request with an older epoch becomes stale.
 func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 	if *c == (BucketChange{}) {
-		return l.EnableObjectModel()
+		return l.Raise(c.Level())
 	}
 	next := l.next()
 	old, known := next.Buckets[c.Name]
@@ -73,10 +77,7 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption {
 		next.recordSwitch([]TokenRange{{}}) // the whole ring
 	}
-	next.ObjectModel = true
-	if c.NeedsProtection() {
-		next.protect()
-	}
+	next.raise(c.Level())
 	next.setBucket(c.Name, b)
 	return next.validated()
 }
@@ -107,7 +108,7 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 	return b
 }
 
-// hasSettings reports whether the bucket uses a field that needs [Layout.ObjectModel].
+// hasSettings reports whether the bucket uses a field that needs [feature.ObjectModel].
 func (b *Bucket) hasSettings() bool {
 	return b.Versioning != record.VersioningOff || b.Migrating || b.Quota != Quota{} || b.FileSystem || b.Encryption != ""
 }
@@ -122,7 +123,7 @@ func (b *Bucket) clearSettings() {
 func (l *Layout) checkSettings(name string, b *Bucket) error {
 	var problem string
 	switch {
-	case b.Creating != nil && b.Creating.FileSystem && (!l.ObjectModel || b.Creating.Retention != nil):
+	case b.Creating != nil && b.Creating.FileSystem && (!l.Allows(feature.ObjectModel) || b.Creating.Retention != nil):
 		problem = "a new file system needs the support of all nodes, and cannot have its own retention"
 	case b.FileSystem && (b.Versioning != record.VersioningOff || b.Retention != nil):
 		problem = "a file system cannot have versioning or its own retention"
@@ -136,7 +137,7 @@ func (l *Layout) checkSettings(name string, b *Bucket) error {
 		problem = "a bucket without versioning has no versions to migrate"
 	case b.Removed || b.Creating != nil:
 		problem = "a bucket that is removed or being created cannot have versioning or a quota, or hold a file system"
-	case !l.ObjectModel:
+	case !l.Allows(feature.ObjectModel):
 		problem = "versioning and quotas need the support of all nodes, which the layout does not record"
 	default:
 		return nil

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -38,8 +39,8 @@ func TestBucketSettings(t *testing.T) {
 		s.want(s.now.Epoch, true, 1, 2, 3)
 	}
 	s.step(s.now.RemoveBucket("photos"))
-	if b := s.now.Buckets["photos"]; b.hasSettings() || snapshot(t, s.now).LastSwitch() != s.now.Epoch || !s.now.ObjectModel {
-		t.Errorf("after the removal: %+v, last switch %d, object model %v", b, snapshot(t, s.now).LastSwitch(), s.now.ObjectModel)
+	if b := s.now.Buckets["photos"]; b.hasSettings() || snapshot(t, s.now).LastSwitch() != s.now.Epoch || !s.now.Allows(feature.ObjectModel) {
+		t.Errorf("after the removal: %+v, last switch %d, object model %v", b, snapshot(t, s.now).LastSwitch(), s.now.Allows(feature.ObjectModel))
 	}
 }
 

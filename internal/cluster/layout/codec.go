@@ -53,14 +53,13 @@ func Parse(b []byte) (*Layout, error) {
 	}
 	var f file
 	if err := decodeStrict(b, &f); err != nil {
-		return nil, invalid("not a layout", err)
+		return nil, parseError(b, err)
 	}
 	l := &Layout{
 		Cluster: f.Cluster, Epoch: f.Epoch, DefaultGroups: f.DefaultGroups,
 		Nodes: make([]Node, len(f.Nodes)), Backends: make([]Backend, len(f.Backends)), Buckets: f.Buckets,
 		Keepers: f.Keepers, Moves: f.Moves, Since: f.Since, Recent: f.Recent,
-		Lineage: f.Lineage, Ended: f.Ended, History: f.History, ObjectModel: f.ObjectModel,
-		Protection: f.Protection, DataKeys: f.DataKeys,
+		Lineage: f.Lineage, Ended: f.Ended, History: f.History, StoredLevel: f.StoredLevel, DataKeys: f.DataKeys,
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -91,9 +90,8 @@ type file struct {
 	Ended         endedList   `json:"ended"`
 	History       eventList   `json:"history"`
 
-	ObjectModel bool    `json:"needs_release_with_object_model"`
-	Protection  bool    `json:"needs_release_with_encryption_and_object_lock"`
-	DataKeys    keyList `json:"data_keys"`
+	StoredLevel
+	DataKeys keyList `json:"data_keys"`
 }
 
 type fileNode struct {

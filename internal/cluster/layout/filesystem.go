@@ -5,21 +5,17 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
-
-// hiddenFileSystemsMark names a placeholder bucket. A layout has this bucket if its FileSystem fields were
-// cleared for an older client. It differs from reducedMark, because clients of protocol 3 must accept the
-// layout.
-const hiddenFileSystemsMark = "foci.hidden-file-systems"
 
 // fileSystemRetention is the retention of a file system's bucket. A file system rewrites its metadata
 // all the time, and delays the removal of content itself, so history would only use up space.
 var fileSystemRetention = compaction.Retention{}
 
 // CreateFileSystem is like [Layout.CreateBucket], and marks the new bucket as a file system. It also
-// sets [Layout.ObjectModel]. The caller must have checked that all nodes support file systems, and that
-// the bucket has no objects.
+// raises the level to [feature.ObjectModel]. The caller must have checked that all nodes support that level,
+// and that the bucket has no objects.
 //
 // Every request with an older epoch becomes stale, so that all clients learn of the mark.
 func (l *Layout) CreateFileSystem(name string, groups []foci.Group) (*Layout, error) {
@@ -37,7 +33,8 @@ func (l *Layout) CreateFileSystem(name string, groups []foci.Group) (*Layout, er
 	if len(next.Buckets) > MaxBuckets-2 { // Reduced needs two entries
 		return nil, refuse(foci.TooLarge, "bucket "+name, "the layout has "+strconv.Itoa(len(l.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
 	}
-	next.Buckets[name], next.ObjectModel = b, true
+	next.Buckets[name] = b
+	next.raise(feature.ObjectModel)
 	return next.validated()
 }
 
@@ -49,39 +46,6 @@ func (l *Layout) HasFileSystems() bool {
 		}
 	}
 	return false
-}
-
-// ForProtocol returns the layout in a form that a client of the given protocol version can parse. The
-// result is l itself if nothing has to be removed. The caller must not modify the result.
-func (l *Layout) ForProtocol(protocol uint16) *Layout {
-	switch {
-	case wire.PredatesObjectModel(protocol):
-		return l.Reduced()
-	case wire.PredatesFileSystems(protocol) && l.HasFileSystems():
-		r := l.Clone()
-		r.hideProtection()
-		r.hideFileSystems()
-		return r
-	case wire.PredatesProtection(protocol) && l.Protection:
-		r := l.Clone()
-		r.hideProtection()
-		return r
-	}
-	return l
-}
-
-// hideFileSystems removes the file system marks from a copy of a layout.
-func (l *Layout) hideFileSystems() {
-	if !l.HasFileSystems() {
-		return
-	}
-	for name, b := range l.Buckets {
-		if b.FileSystem = false; b.Creating != nil {
-			b.Creating.FileSystem = false
-		}
-		l.Buckets[name] = b
-	}
-	l.setBucket(hiddenFileSystemsMark, Bucket{Groups: l.DefaultGroups, Removed: true})
 }
 
 // CheckRemoval validates a request to remove a bucket. The request must state correctly whether the bucket

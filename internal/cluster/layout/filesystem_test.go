@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -43,7 +44,7 @@ func TestFileSystemMark(t *testing.T) {
 // Old clients must be able to parse their form of the layout and compute the same checksum from it, and
 // no current process may adopt that form.
 func TestFileSystemsAreHiddenFromOldClients(t *testing.T) {
-	plain := must(t)(made(t, plan(3, 3)).EnableObjectModel())
+	plain := must(t)(made(t, plan(3, 3)).Raise(feature.ObjectModel))
 	if plain.ForProtocol(3) != plain {
 		t.Error("a layout without file systems was changed for protocol 3")
 	}

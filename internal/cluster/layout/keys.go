@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // CurrentKey returns the data key that encrypts new records under the named master key, or nil if that
@@ -41,7 +42,7 @@ func (l *Layout) MasterKeys() (all []keyring.Master) {
 func (s *Snapshot) EncryptionOf(bucket string) string { return s.Buckets[bucket].Encryption }
 
 // PutKeys returns a layout with the given data keys. A key replaces the key that has the same ID. No change
-// removes a data key, because a stored record may need it. PutKeys also sets [Layout.Protection], so the
+// removes a data key, because a stored record may need it. PutKeys also raises the feature level, so the
 // caller must have checked that all nodes support encryption.
 //
 // Every request with an older epoch becomes stale, so that all clients learn of the keys.
@@ -53,7 +54,7 @@ func (l *Layout) PutKeys(keys []keyring.DataKey) (*Layout, error) {
 }
 
 func (l *Layout) putKeys(keys []keyring.DataKey) {
-	l.protect()
+	l.raise(feature.Protection)
 	for _, d := range keys {
 		if old := l.DataKey(d.ID); old != nil {
 			*old = d
@@ -86,9 +87,7 @@ func (l *Layout) WithKeysOf(other *Layout, available []keyring.Master) *Layout {
 			own.Master, own.Wrapped = d.Master, d.Wrapped
 		}
 	}
-	if other.Protection {
-		c.protect()
-	}
+	c.raise(other.Level()) // Records of that level may already exist.
 	return c
 }
 
@@ -102,7 +101,7 @@ func (l *Layout) checkKeys() error {
 		if err := d.Check(); err != nil {
 			return err
 		}
-		if ids[d.ID] || !l.Protection {
+		if ids[d.ID] || !l.Allows(feature.Protection) {
 			return foci.Errorf(foci.Invalid, "data key %v is listed twice, or the layout does not record that all nodes support encryption", d.ID)
 		}
 		if ids[d.ID] = true; !d.Retired {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {
@@ -62,7 +63,7 @@ func TestEncryptionIsHiddenFromOldClients(t *testing.T) {
 func TestInvalidDataKeys(t *testing.T) {
 	second := newDataKey(t, keyring.Generate(keyring.Default))
 	for name, damage := range map[string]func(*Layout){
-		"no protection":         func(l *Layout) { l.Protection = false },
+		"no protection":         func(l *Layout) { l.StoredLevel = StoreLevel(feature.ObjectModel) },
 		"default without a key": func(l *Layout) { l.DataKeys = nil },
 		"two current keys":      func(l *Layout) { l.DataKeys = append(l.DataKeys, second) },
 		"no current key":        func(l *Layout) { l.DataKeys[0].Retired = true },

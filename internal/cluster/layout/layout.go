@@ -37,12 +37,7 @@ type Layout struct {
 	Ended   []Ended    `json:"ended,omitempty"`
 	History []Event    `json:"history,omitempty"` // the latest changes, oldest first
 
-	// ObjectModel reports that all nodes support versioned records and shared chunks. It is never
-	// cleared. Release 0.3.0 rejects the field, and prints its JSON name as the cause.
-	ObjectModel bool `json:"needs_release_with_object_model,omitempty"`
-	// Protection reports that all nodes support encryption at rest and object lock. It is never cleared.
-	// Releases before protocol 5 reject the field, and print its JSON name as the cause.
-	Protection bool `json:"needs_release_with_encryption_and_object_lock,omitempty"`
+	StoredLevel
 	// DataKeys are the wrapped keys that encrypt records. A key is never removed.
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
 }

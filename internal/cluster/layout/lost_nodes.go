@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // RemoveLostNodes removes nodes that will never return, and accepts the loss of data that only they held.
@@ -20,6 +21,11 @@ import (
 //
 // RemoveLostNodes fails if a group would have no backend left.
 func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
+	if !l.Allows(feature.Recovery) {
+		err := feature.Recovery.Refuse("removing lost nodes")
+		err.Fix = "upgrade the remaining nodes, then run foci upgrade finalize with --skip for each lost node"
+		return nil, err
+	}
 	next := l.next()
 	for i := range next.Nodes { // Mark all nodes first, so that no lost node replaces another as a keeper.
 		if n := &next.Nodes[i]; slices.Contains(nodes, n.ID) {

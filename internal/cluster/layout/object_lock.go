@@ -2,13 +2,14 @@ package layout
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // HasObjectLock reports whether any bucket has object lock.
 func (l *Layout) HasObjectLock() bool {
-	if !l.Protection {
+	if !l.Allows(feature.Protection) {
 		return false
 	}
 	for _, b := range l.Buckets {
@@ -21,7 +22,7 @@ func (l *Layout) HasObjectLock() bool {
 
 // IsLocked reports whether a bucket has object lock.
 func (l *Layout) IsLocked(bucket string) bool {
-	return l.Protection && l.Buckets[bucket].ObjectLock.Enabled
+	return l.Allows(feature.Protection) && l.Buckets[bucket].ObjectLock.Enabled
 }
 
 // IsNodeOwned reports whether only storage nodes may write to a bucket. That is true for all lock records,
@@ -62,7 +63,7 @@ func (l *Layout) checkObjectLock(name string, b *Bucket) error {
 		return refuse(foci.Invalid, where, err.Error(), "")
 	case !b.ObjectLock.Enabled:
 		return nil
-	case !l.Protection:
+	case !l.Allows(feature.Protection):
 		return refuse(foci.Invalid, where, "object lock needs the support of all nodes, which the layout does not record", "")
 	case b.Versioning == record.VersioningSuspended:
 		return refuse(foci.Invalid, where, "versioning cannot be suspended in a bucket with object lock", "keep versioning enabled")

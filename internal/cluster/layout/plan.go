@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Plan is the content of the nodes file, which an operator writes to create a cluster.
@@ -72,10 +73,10 @@ func ParsePlan(b []byte) (*Plan, error) {
 	}
 }
 
-// Init returns the first layout of a cluster, which has epoch 1. It generates IDs from the random
-// argument (crypto/rand.Reader outside tests) and computes the ring points.
+// Init returns the first layout of a cluster, which has epoch 1 and the newest feature level. It generates
+// IDs from the random argument (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
-	l := &Layout{Cluster: p.Cluster, Epoch: 1, DefaultGroups: slices.Clone(p.DefaultGroups)}
+	l := &Layout{Cluster: p.Cluster, Epoch: 1, DefaultGroups: slices.Clone(p.DefaultGroups), StoredLevel: StoreLevel(feature.Newest)}
 	groups := make(map[foci.Group]bool)
 	for i := range p.Nodes {
 		pn := &p.Nodes[i]

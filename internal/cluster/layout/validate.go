@@ -33,7 +33,7 @@ func (l *Layout) check() error {
 	if err := l.checkKeepers(nodes); err != nil {
 		return err
 	}
-	for _, list := range []func() error{l.checkRecent, l.checkEnded, l.checkHistory, l.checkProtection, l.checkKeys} {
+	for _, list := range []func() error{l.checkRecent, l.checkEnded, l.checkHistory, l.checkLevel, l.checkKeys} {
 		if err := list(); err != nil {
 			return err
 		}

@@ -65,12 +65,7 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	}
 	l := s.ForProtocol(in.From.Protocol)
 	if l != s.Layout && in.From.Role == foci.RoleData {
-		err := errOldNode
-		if s.Protection {
-			err = errNoProtection
-		} else if !wire.PredatesObjectModel(in.From.Protocol) {
-			err = errNoFileSystems
-		}
+		err := s.Level().RefuseNode()
 		if run := uint64(in.From.Incarnation); m.refusedOld.Swap(run) != run {
 			m.log.Warn("a node cannot join the cluster", "peer", in.From.Node, "err", err)
 		}
@@ -89,14 +84,6 @@ func (m *Members) serveLayout(in *mesh.Incoming, _ *wire.AskLayout) {
 	in.Reply(nil, bytes.Clone(b)) // Reply takes ownership, and the compact form is shared
 }
 
-var errOldNode error = &foci.Error{
-	Kind: foci.Invalid, Msg: "the node's release does not support the versions, quotas and shared copies that this cluster uses", Fix: "upgrade the node",
-}
-
-var errNoFileSystems error = &foci.Error{
-	Kind: foci.Invalid, Msg: "the node's release does not support the file systems that this cluster holds", Fix: "upgrade the node",
-}
-
 func (v *view) requestedRoutes(q *wire.Routes, proofs bool) []wire.Route {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -107,8 +94,4 @@ func (v *view) versions(sums []uint64) wire.Versions {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.routes.Versions(sums)
-}
-
-var errNoProtection error = &foci.Error{
-	Kind: foci.Invalid, Msg: "the node's release does not support the encryption or object lock that this cluster uses", Fix: "upgrade the node",
 }

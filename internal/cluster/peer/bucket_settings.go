@@ -9,12 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 const (
@@ -48,7 +45,7 @@ func (p *Peer) AnyNode(call func(foci.NodeID) error) error {
 	return first
 }
 
-// SetBucket changes the settings of a bucket in the layout, and enables the object model if
+// SetBucket changes the settings of a bucket in the layout, and raises the feature level if
 // necessary. It retries while the keepers are busy with other changes. It returns when this process has
 // the new layout and no majority of any object's owners accepts a write under an older layout.
 func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string) error {
@@ -57,19 +54,9 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 	if err := p.CheckBucketChange(ctx, p.Layout(), c); err != nil { // an old node would not understand the request
 		return err
 	}
-	var done *status.Change
-	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
-		err := p.AnyNode(func(n foci.NodeID) (err error) {
-			done, err = p.ChangeLayout(ctx, n, &status.ChangeRequest{SetBucket: c, Why: why}, false)
-			return err
-		})
-		if err == nil {
-			break
-		}
-		// The change is idempotent, so an unknown outcome is also a reason to retry.
-		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
-			return err
-		}
+	done, err := p.changeIdempotently(ctx, &status.ChangeRequest{SetBucket: c, Why: why})
+	if err != nil {
+		return err
 	}
 	if err := p.AwaitLayout(ctx, done.Epoch, p.Now()+setBucketTimeout); err != nil {
 		return errNotInEffect(c.Name, "this client has not received the new layout", err)
@@ -77,26 +64,26 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 	return p.AwaitOwners(ctx, c.Name, done.Epoch)
 }
 
-// CheckBucketChange fails unless every node of l supports the settings that c changes.
-func (p *Peer) CheckBucketChange(ctx context.Context, l *layout.Snapshot, c *layout.BucketChange) error {
-	switch {
-	case c.ObjectLock != nil && !l.IsLocked(c.Name):
-		return p.checkProtocol(ctx, l, wire.ProtocolProtection, "locked versions", "enabling object lock for a bucket needs all nodes")
-	case c.NeedsProtection():
-		return p.CheckProtection(ctx, l)
-	case !l.ObjectModel:
-		return p.CheckObjectModel(ctx, l)
+// changeIdempotently requests a layout change that is safe to repeat. It retries while the keepers are busy,
+// and after an unknown outcome.
+func (p *Peer) changeIdempotently(ctx context.Context, q *status.ChangeRequest) (done *status.Change, err error) {
+	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+		err = p.AnyNode(func(n foci.NodeID) (err error) {
+			done, err = p.ChangeLayout(ctx, n, q, false)
+			return err
+		})
+		if k := foci.KindOf(err); err == nil || k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
+			return done, err
+		}
 	}
-	return nil
 }
 
-// EnableObjectModel sets [layout.Layout.ObjectModel] without changing a bucket. It needs administrator
-// rights, and fails as [Peer.SetBucket] does.
-func (p *Peer) EnableObjectModel(ctx context.Context, why string) error {
-	if p.Layout().ObjectModel {
-		return nil
+// CheckBucketChange fails unless every node of l supports the settings that c changes.
+func (p *Peer) CheckBucketChange(ctx context.Context, l *layout.Snapshot, c *layout.BucketChange) error {
+	if c.ObjectLock != nil && !l.IsLocked(c.Name) {
+		return p.checkNodes(ctx, l.Nodes, c.Level(), "enabling object lock for a bucket needs all nodes")
 	}
-	return p.SetBucket(ctx, &layout.BucketChange{}, why)
+	return p.CheckLevel(ctx, l, c.Level())
 }
 
 // AwaitOwners waits until no majority of the owners of any object of a bucket has a layout older than
@@ -162,81 +149,6 @@ func (p *Peer) pollEpoch(ctx context.Context, node foci.NodeID, epoch foci.Epoch
 			return false
 		}
 	}
-}
-
-// releaseReport holds the fields of [status.Node] that this file needs.
-type releaseReport struct {
-	Epoch     foci.Epoch     `json:"epoch"`
-	Protocols wire.Protocols `json:"protocols"`
-}
-
-func (p *Peer) reportOf(ctx context.Context, node foci.NodeID) (s releaseReport, err error) {
-	if node == p.cfg.Mesh.Node {
-		return releaseReport{Epoch: p.cfg.Layout.Epoch(), Protocols: wire.Spoken()}, nil
-	}
-	err = p.Ask(ctx, node, status.AskNode, &s)
-	return s, err
-}
-
-// CheckObjectModel asks every node of l whether it supports versioned records and shared chunks. It
-// fails with Invalid if a node runs an older release, and with Unreachable if a node does not respond.
-// The error names these nodes.
-func (p *Peer) CheckObjectModel(ctx context.Context, l *layout.Snapshot) error {
-	return p.checkProtocol(ctx, l, wire.ProtocolObjectModel, "versioning, quotas and shared copies", "only the first use of these features needs all nodes")
-}
-
-// CheckFileSystems is like [Peer.CheckObjectModel], for the support of file systems. It asks no node if l
-// already has a file system, because older nodes cannot use such a layout.
-func (p *Peer) CheckFileSystems(ctx context.Context, l *layout.Snapshot) error {
-	if l.HasFileSystems() {
-		return nil
-	}
-	return p.checkProtocol(ctx, l, wire.ProtocolFileSystems, "file systems", "only the creation of the first file system needs all nodes")
-}
-
-// CheckProtection is like [Peer.CheckObjectModel], for the support of encryption and object lock. It asks
-// no node if l already records that support.
-func (p *Peer) CheckProtection(ctx context.Context, l *layout.Snapshot) error {
-	if l.Protection {
-		return nil
-	}
-	return whileUnreachable(ctx, func() error {
-		return p.checkProtocol(ctx, l, wire.ProtocolProtection, "encryption and object lock", "only the first use of these features needs all nodes")
-	})
-}
-
-// checkProtocol fails unless every node of l speaks the protocol version that the named features need.
-func (p *Peer) checkProtocol(ctx context.Context, l *layout.Snapshot, protocol uint16, features, note string) error {
-	reports, errs := make([]releaseReport, len(l.Nodes)), make([]error, len(l.Nodes))
-	var eg errgroup.Group
-	eg.SetLimit(maxAsked)
-	for i := range l.Nodes {
-		eg.Go(func() error {
-			reports[i], errs[i] = p.reportOf(ctx, l.Nodes[i].ID)
-			return nil
-		})
-	}
-	_ = eg.Wait() // The goroutines return no errors.
-	var old, silent []string
-	for i := range l.Nodes {
-		switch {
-		case errs[i] != nil:
-			silent = append(silent, l.Nodes[i].Name)
-		case reports[i].Protocols.Max < protocol:
-			old = append(old, l.Nodes[i].Name)
-		}
-	}
-	need := features + " need the support of every node, but "
-	switch {
-	case len(old) > 0:
-		return &foci.Error{Kind: foci.Invalid, Msg: need + "these nodes run an older release: " + nameList(old), Fix: "upgrade these nodes"}
-	case len(silent) > 0:
-		return &foci.Error{
-			Kind: foci.Unreachable, Msg: need + "these nodes did not report their release: " + nameList(silent), Err: cmp.Or(errs...),
-			Fix: "start these nodes or remove them from the layout; " + note,
-		}
-	}
-	return nil
 }
 
 // nameList formats the first few names in sorted order.

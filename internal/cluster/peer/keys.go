@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -25,7 +26,7 @@ import (
 // with Invalid if a node lacks the master key or runs an older release.
 func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 	l := p.Layout()
-	if l.Protection && (name == "" || l.CurrentKey(name) != nil) {
+	if l.Allows(feature.Protection) && (name == "" || l.CurrentKey(name) != nil) {
 		return nil
 	}
 	if name != "" {
@@ -66,7 +67,7 @@ func (p *Peer) RotateKey(ctx context.Context, name, why string) (foci.Epoch, err
 func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.NodeID) (foci.Epoch, error)) (epoch foci.Epoch, err error) {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
-	if err := p.CheckProtection(ctx, p.Layout()); err != nil { // an old node would not understand the request
+	if err := p.CheckLevel(ctx, p.Layout(), feature.Protection); err != nil { // an old node would not understand the request
 		return 0, err
 	}
 	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {

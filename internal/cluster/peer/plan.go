@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -31,6 +32,7 @@ func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time
 	return quorum.Config{
 		Plan: l.PlanFor(bucket, epoch, groups), Level: level, Deadline: deadline, Hedge: hedge,
 		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names, NewSalt: newSalt,
+		Unmarked: !l.Allows(feature.Recovery),
 	}, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -19,8 +20,8 @@ const (
 	freeWindow    = 16               // number of chunks of one upload that are freed at a time
 )
 
-// Uploads runs the operations of package claims. They need the rights of a member, and a layout in
-// which ObjectModel is set.
+// Uploads runs the operations of package claims. They need the rights of a member, and a layout that
+// allows [feature.ObjectModel].
 type Uploads struct {
 	p     *Peer
 	class foci.Class
@@ -30,7 +31,7 @@ type Uploads struct {
 func (p *Peer) Uploads(class foci.Class) Uploads { return Uploads{p, class} }
 
 func runClaims[T any](ctx context.Context, us Uploads, u claims.Upload, machine func(quorum.Config) *claims.Machine[T]) (none T, err error) {
-	if l := us.p.Layout(); l == nil || !l.ObjectModel {
+	if l := us.p.Layout(); l == nil || !l.Allows(feature.ObjectModel) {
 		return none, claims.ErrSharingOff
 	}
 	id := foci.ObjectID(u.RecordName())
@@ -145,21 +146,6 @@ func (us Uploads) free(ctx context.Context, origin foci.Name, m *record.Manifest
 	return err == nil, err
 }
 
-// sharingTimeout limits how long a copy waits for the layout change that allows shared chunks.
-const sharingTimeout = 3 * time.Second
-
-// CanShare reports whether the layout allows a head to be sent as shared. If it does not, CanShare asks a
-// node to change the layout, which needs the right to write to the bucket. A shared head must never reach
+// CanShare reports whether the layout allows a head to be sent as shared. A shared head must never reach
 // an old replica, which would store the head without a claim.
-func (p *Peer) CanShare(ctx context.Context, bucket string) bool {
-	if p.Layout().ObjectModel {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, sharingTimeout)
-	defer cancel()
-	var epoch foci.Epoch
-	if p.AnyNode(func(n foci.NodeID) error { return p.Ask(ctx, n, wire.AskSharing+bucket, &epoch) }) == nil {
-		_ = p.AwaitLayout(ctx, epoch, p.Now()+sharingTimeout) // on failure, the layout still lacks the flag
-	}
-	return p.Layout().ObjectModel
-}
+func (p *Peer) CanShare() bool { return p.Layout().Allows(feature.ObjectModel) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Move is the progress of a backend that is taking over token ranges, as seen
@@ -60,12 +61,21 @@ type ChangeRequest struct {
 	// older node would ignore the unknown condition. An older node refuses this request as empty.
 	Conditional *ConditionalChange `json:"conditional,omitempty"`
 
+	// Finalize raises the feature level. It may be combined only with Why.
+	Finalize *Finalize `json:"finalize,omitempty"`
+
 	// RotateKey names a master key whose newest generation takes over. It may be combined only with Why.
 	RotateKey string `json:"rotate_key,omitempty"`
 
 	Bucket  *BucketRequest `json:"bucket,omitempty"`
 	Recover *Recover       `json:"recover,omitempty"` // may be combined only with Why
 	Why     string         `json:"why,omitempty"`     // the command, recorded in the layout's history
+}
+
+// Finalize is an operator's request to raise the feature level.
+type Finalize struct {
+	Level feature.Level `json:"level"`
+	Skip  []foci.NodeID `json:"skip,omitempty"` // Skip lists the nodes that need not respond.
 }
 
 // ConditionalChange is a layout change that fails unless the layout has the given epoch.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -55,7 +56,7 @@ type Source interface {
 // Serve responds to a status request. If it fails the request, it also returns the error.
 func Serve(in *mesh.Incoming, q *wire.Ask, s Source) error {
 	v, err := answer(s, q.What)
-	if l, is := v.(*Layout); is && err == nil && wire.PredatesProtection(in.From.Protocol) {
+	if l, is := v.(*Layout); is && err == nil && feature.OfPeer(in.From.Protocol) < feature.Newest {
 		err = l.reduce(in.From.Protocol)
 	}
 	var b []byte

@@ -108,6 +108,9 @@ type Config struct {
 	// group to send the content only if the content is at least this large. The default is 16 KiB.
 	LeastAwaited uint64
 
+	// Unmarked omits the mark of [record.Op.Nonce], so that releases up to 0.4.0 compute the same ETag.
+	Unmarked bool
+
 	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
 	// Access is the value of [wire.Store.Access] in the operation's writes.
 	Access wire.Access

@@ -207,7 +207,11 @@ func (w *Write) choose() {
 	}
 	w.cfg.AddSalt(&w.rec)
 	seen := w.query.seen()
-	v, err := version.Next(seen, w.cfg.Clock(), w.query.clocks(), w.rec.Op.Nonce(w.cfg.Nonce()))
+	nonce := w.cfg.Nonce()
+	if !w.cfg.Unmarked {
+		nonce = w.rec.Op.Nonce(nonce)
+	}
+	v, err := version.Next(seen, w.cfg.Clock(), w.query.clocks(), nonce)
 	if err != nil {
 		w.finish(err)
 		return

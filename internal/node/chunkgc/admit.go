@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -29,7 +30,7 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 	}
 	now := c.cfg.Now() // read once, so the watermark covers every upload reported below
 	if m.Refuse {
-		if l.ObjectModel { // the collector's layout is outdated, and it would free chunks that copies share
+		if l.Allows(feature.ObjectModel) { // the collector's layout is outdated, and it would free chunks that copies share
 			return nil, errMoving
 		}
 		if err := c.raise(l, b, m, now); err != nil {

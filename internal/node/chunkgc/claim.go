@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -96,7 +97,7 @@ func (c *Collector) Admit(ctx context.Context, b *store.Backend, s *wire.Store) 
 	}
 	end = land
 	switch {
-	case c.cfg.Host.Layout().ObjectModel:
+	case c.cfg.Host.Layout().Allows(feature.ObjectModel):
 		err = c.claimAll(ctx, b, s, head)
 	case s.Shared:
 		err = claims.ErrSharingOff

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -55,9 +56,6 @@ type Host interface {
 	Store(ctx context.Context, chunk *record.Record, timeout time.Duration) error
 	// Uploads returns the operations on reference records, in the given traffic class.
 	Uploads(foci.Class) peer.Uploads
-	// RequireObjectModel returns nil if the layout allows reference records. It changes the layout if all
-	// nodes support them.
-	RequireObjectModel(ctx context.Context) error
 	// Settle lets the replicas of a versioned object decide which of its records are versions.
 	Settle(ctx context.Context, n foci.Name, timeout time.Duration) error
 }
@@ -86,7 +84,6 @@ type Collector struct {
 
 	admissions admissions
 	requests   requests
-	chunkSeen  chan struct{}                 // chunkSeen signals that reference records would be useful.
 	lists      map[*store.Backend]*watchlist // Only Collector.runPrompt uses the map.
 }
 
@@ -96,7 +93,7 @@ func AgeOf(setting time.Duration) time.Duration { return cmp.Or(setting, Default
 // New returns a Collector. It frees nothing until Run is called.
 func New(cfg Config) *Collector {
 	cfg.Age = AgeOf(cfg.Age)
-	c := &Collector{cfg: cfg, chunkSeen: make(chan struct{}, 1)}
+	c := &Collector{cfg: cfg}
 	c.admissions.heads, c.requests.wake = map[headKey]int{}, make(chan struct{}, 1)
 	return c
 }
@@ -111,7 +108,6 @@ func (c *Collector) Destroyed() uint64 { return c.destroyed.Load() }
 func (c *Collector) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { c.enableSharing(ctx) })
 	if c.cfg.Age < 0 {
 		return
 	}
@@ -143,23 +139,6 @@ func (c *Collector) runPrompt(ctx context.Context) {
 			c.serveRequest(ctx)
 		case <-every.C:
 			c.releaseExpired(ctx, false)
-		}
-	}
-}
-
-// SawChunk reports that the node received a chunk while the layout does not allow reference records.
-// The collector then tries to change the layout. SawChunk does not block.
-func (c *Collector) SawChunk() { signal(c.chunkSeen) }
-
-func (c *Collector) enableSharing(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-c.chunkSeen:
-		}
-		if err := c.cfg.Host.RequireObjectModel(ctx); err != nil {
-			c.cfg.Log.Debug("copies cannot share chunks yet", "err", err)
 		}
 	}
 }
@@ -224,7 +203,7 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 // must also have been unreferenced in the previous round.
 func (c *Collector) collect(ctx context.Context, all []*upload, lastRound map[foci.UploadID]bool) {
 	all = c.ask(ctx, all, false)
-	if c.cfg.Host.Layout().ObjectModel {
+	if c.cfg.Host.Layout().Allows(feature.ObjectModel) {
 		// The origins do not reference these uploads, but copies may. Those uploads appear in every
 		// round, and would fill c.unreferenced. A restore may have begun since the round began.
 		if len(all) > 0 && c.checkReady(ctx) == nil {

@@ -27,9 +27,8 @@ type sweepHost struct {
 	examined  atomic.Int64
 }
 
-func (h *sweepHost) Layout() *layout.Snapshot                 { return h.layout }
-func (h *sweepHost) Reachable(foci.Group, foci.ID) bool       { return true }
-func (h *sweepHost) RequireObjectModel(context.Context) error { return nil }
+func (h *sweepHost) Layout() *layout.Snapshot           { return h.layout }
+func (h *sweepHost) Reachable(foci.Group, foci.ID) bool { return true }
 
 func (h *sweepHost) Restoring(context.Context, time.Duration) (bool, error) { return h.restoring, nil }
 
@@ -56,7 +55,6 @@ func TestRenamedObjectsDoNotHideAbandonedUploads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.ObjectModel = true
 	h := new(sweepHost)
 	if h.layout, err = layout.NewSnapshot(l); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import "strconv"
 // build. See docs/operations/upgrade.md.
 const (
 	MinProtocol = 1
-	MaxProtocol = 6
+	MaxProtocol = 7
 )
 
 // ProtocolObjectModel is the first protocol version with versioned records, shared chunks and the

@@ -14,8 +14,8 @@ const AskNode = "node"
 // it responds.
 const Do = "do "
 
-// AskSharing, followed by a bucket's name, asks a node to enable shared chunks if all nodes support them.
-// The response is the epoch of a layout that allows them. The prefix is short so that any name fits.
+// AskSharing, followed by a bucket's name, asks for the node's epoch. Clients up to 0.4.0 send it before a
+// copy, and share chunks if the layout of that epoch allows it. The request needs the right to write to the bucket.
 const AskSharing = "+"
 
 // AskKey, followed by a bucket's name, a slash and the name of a master key, asks a node to create the data

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -47,7 +48,7 @@ type Creation struct {
 func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
 	if c.Lock != nil {
 		p := peerclient.Peer(cl)
-		if err := p.CheckProtection(ctx, p.Layout()); err != nil {
+		if err := p.CheckLevel(ctx, p.Layout(), feature.Protection); err != nil {
 			return err
 		}
 	}

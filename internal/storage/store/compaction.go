@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -324,7 +325,7 @@ func (k *compactor) space() compaction.Space {
 	return compaction.Space{
 		Free:  free - min(free, indexSlack),
 		Tight: free < uint64(max(k.opts.ReserveBytes, 0)+2*k.opts.SegmentBytes),
-		Steps: free > stepSlack,
+		Steps: free > stepSlack && (k.opts.Allows == nil || k.opts.Allows(feature.Recovery)),
 		// Scattered deletes can use up the reserve before any segment has much garbage.
 		Critical: free < uint64(max(k.opts.ReserveBytes, 0)/2) || k.lastEligible != 0 && !k.health.hasRoom(),
 	}

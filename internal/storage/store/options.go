@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -52,6 +53,10 @@ type Options struct {
 	// HoldHeads, if not nil, reports whether compaction must keep each expired head of a large object
 	// until [Garbage.Release]. It must not block.
 	HoldHeads func() bool
+
+	// Allows reports whether the formats of a feature level may be written. It must not block. If Allows
+	// is nil, all formats may be written.
+	Allows func(feature.Level) bool
 
 	Logger *slog.Logger // nil: slog.Default
 

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -33,6 +34,7 @@ type Config struct {
 	Tables [][]foci.Table                // by node: the route tables in which it has an address
 	Groups int                           // number of groups; nodes are assigned round-robin
 	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
+	Level  *feature.Level                // Level is the first feature level. If it is nil, the cluster has the newest level.
 }
 
 // Nodes returns a Config.Tables value for n nodes with one address each.
@@ -78,6 +80,9 @@ func (c *Cluster) init(port int) error {
 	var err error
 	if c.Layout, err = layout.Init(plan, rand.Reader); err != nil {
 		return err
+	}
+	if c.cfg.Level != nil {
+		c.Layout.StoredLevel = layout.StoreLevel(*c.cfg.Level)
 	}
 	for i := range c.Nodes {
 		if err := c.Start(i); err != nil {

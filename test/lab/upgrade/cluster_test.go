@@ -123,12 +123,26 @@ type outcome struct {
 	status         int
 }
 
+// command prepares a program to run as a client of the cluster.
+func (c *cluster) command(binary string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(c.t.Context(), binary, args...)
+	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.Remotes(), ","), "FOCI_CREDENTIAL="+c.credential)
+	return cmd
+}
+
+// refuses runs a program that must fail with the given text in its error.
+func (c *cluster) refuses(binary, want string, args ...string) {
+	c.t.Helper()
+	if o := c.try(binary, []byte("lost"), args...); o.status == 0 || !strings.Contains(string(o.stderr), want) {
+		c.t.Errorf("%q: exit status %d, %s; want an error with %q", args, o.status, o.stderr, want)
+	}
+}
+
 // try runs a program as a client of the cluster.
 func (c *cluster) try(binary string, stdin []byte, args ...string) outcome {
 	c.t.Helper()
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(c.t.Context(), binary, args...)
-	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.Remotes(), ","), "FOCI_CREDENTIAL="+c.credential)
+	cmd := c.command(binary, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &stdout, &stderr
 	if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
 		must(c.t, err)

@@ -9,12 +9,6 @@ import (
 // must keep working on ordinary buckets, and its nodes must refuse to start.
 func usesObjectModel(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
-	fails := func(binary, want string, args ...string) {
-		t.Helper()
-		if o := c.try(binary, []byte("lost"), args...); o.status == 0 || !strings.Contains(string(o.stderr), want) {
-			t.Errorf("%q: exit status %d, %s; want an error with %q", args, o.status, o.stderr, want)
-		}
-	}
 	reads := func(binary, name, want string) {
 		t.Helper()
 		if got := string(c.run(binary, nil, "get", name)); got != want {
@@ -24,7 +18,7 @@ func usesObjectModel(t *testing.T, old release, current string) {
 	c.run(old.binary, []byte("one"), "put", "kept/a")
 	enable := []string{"bucket", "set", "kept", "--versioning", "enabled"}
 	for _, n := range c.Nodes {
-		fails(current, "run an older release", enable...)
+		c.refuses(current, "run an older release", enable...)
 		c.restart(n, current)
 	}
 	c.run(current, nil, enable...)
@@ -39,10 +33,10 @@ func usesObjectModel(t *testing.T, old release, current string) {
 
 	const upgrade = "the bucket keeps versions"
 	reads(old.binary, "kept/a", "one")
-	fails(old.binary, upgrade, "put", "kept/a")
+	c.refuses(old.binary, upgrade, "put", "kept/a")
 	c.run(current, []byte("two"), "put", "kept/a")
 	for _, args := range [][]string{{"get", "kept/a"}, {"ls", "kept"}, {"rm", "kept/a"}, {"put", "kept/a", "--if-absent"}, {"bucket", "rm", "kept"}} {
-		fails(old.binary, upgrade, args...)
+		c.refuses(old.binary, upgrade, args...)
 	}
 	reads(current, "kept/a", "two")
 

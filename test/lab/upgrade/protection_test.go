@@ -11,12 +11,6 @@ import (
 // refuse both while it has a node of the release. Afterwards, the release must neither serve nor save the data.
 func usesProtection(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
-	fails := func(binary, want string, args ...string) {
-		t.Helper()
-		if o := c.try(binary, []byte("lost"), args...); o.status == 0 || !strings.Contains(string(o.stderr), want) {
-			t.Errorf("%q: exit status %d, %s; want an error with %q", args, o.status, o.stderr, want)
-		}
-	}
 	keyFile := filepath.Join(t.TempDir(), "master.key")
 	c.run(current, nil, "key", "create", "--master-key-file", keyFile)
 	uses := [][]string{
@@ -27,9 +21,9 @@ func usesProtection(t *testing.T, old release, current string) {
 	for i, n := range c.Nodes {
 		if i == len(c.Nodes)-1 {
 			for _, args := range uses {
-				fails(current, "older release: "+filepath.Base(n.Dir), args...)
+				c.refuses(current, "older release: "+filepath.Base(n.Dir), args...)
 			}
-			fails(current, "no such object", "get", "ordinary/secret")
+			c.refuses(current, "no such object", "get", "ordinary/secret")
 			c.run(old.binary, nil, "backup", filepath.Join(t.TempDir(), "mixed")) // The refusals have not ended the downgrade path.
 		}
 		c.configure(n, fmt.Sprintf("[encryption]\nmaster_key_file = %q\n", keyFile))
@@ -46,13 +40,13 @@ func usesProtection(t *testing.T, old release, current string) {
 	if got := string(c.run(old.binary, nil, "get", "sealed/a")); got != "old" {
 		t.Errorf("the release reads %q", got)
 	}
-	fails(old.binary, "upgrade the client", "get", "ordinary/secret")
+	c.refuses(old.binary, "upgrade the client", "get", "ordinary/secret")
 
 	backup := filepath.Join(t.TempDir(), "backup")
-	fails(old.binary, "upgrade", "backup", backup)
+	c.refuses(old.binary, "upgrade", "backup", backup)
 	c.run(current, nil, "backup", backup)
-	fails(old.binary, "later version of foci", "backup", "--verify", backup)
-	fails(old.binary, "later version of foci", "restore", backup)
+	c.refuses(old.binary, "later version of foci", "backup", "--verify", backup)
+	c.refuses(old.binary, "later version of foci", "restore", backup)
 
 	n := c.Nodes[0]
 	must(t, n.Stop(patience))

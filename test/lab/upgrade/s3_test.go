@@ -50,8 +50,17 @@ type response struct {
 // send sends an S3 request. header holds names and values in turn.
 func (c *cluster) send(u user, method, target string, body []byte, header ...string) response {
 	c.t.Helper()
-	r, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+c.s3+target, bytes.NewReader(body))
+	r, err := c.sendTo(c.s3, u, method, target, body, header...)
 	must(c.t, err)
+	return r
+}
+
+// sendTo is like send for any gateway, and returns connection errors.
+func (c *cluster) sendTo(addr string, u user, method, target string, body []byte, header ...string) (response, error) {
+	r, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+addr+target, bytes.NewReader(body))
+	if err != nil {
+		return response{}, err
+	}
 	r.Close = true // nodes are restarted between requests
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Set(pair[0], pair[1])
@@ -60,11 +69,12 @@ func (c *cluster) send(u user, method, target string, body []byte, header ...str
 		sigv4.Sign(r, u.AccessKey, u.SecretKey, "", time.Now())
 	}
 	resp, err := http.DefaultClient.Do(r)
-	must(c.t, err)
+	if err != nil {
+		return response{}, err
+	}
 	defer resp.Body.Close()
 	got, err := io.ReadAll(resp.Body)
-	must(c.t, err)
-	return response{resp.StatusCode, resp.Header, got}
+	return response{resp.StatusCode, resp.Header, got}, err
 }
 
 // call sends a request of alice that must succeed.

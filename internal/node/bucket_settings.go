@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -11,53 +9,6 @@ import (
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
-
-// gateRetry is how long requireObjectModel returns its cached error without asking the nodes again.
-const gateRetry = 5 * time.Second
-
-// gateFailure is a failed attempt to enable the object model.
-type gateFailure struct {
-	err error
-	at  time.Time
-}
-
-var errGateOpen = errors.New("the layout has already enabled the object model")
-
-// requireObjectModel returns nil if the layout allows versioned records and shared chunks. Otherwise it
-// tries to change the layout, which blocks and succeeds only if every node reports support. The error
-// names the nodes that are too old or do not respond.
-func (ls *layoutService) requireObjectModel(ctx context.Context) error {
-	if l := ls.layout.Load(); l != nil && l.ObjectModel {
-		return nil
-	}
-	if ls.keeper.Load() == nil {
-		return errStarting
-	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	leave, err := ls.takeTurn(ctx)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	_, err = ls.changeLayout(ctx, true, "all nodes support versions and shared copies", func(l *layout.Snapshot) (*layout.Layout, error) {
-		if l.ObjectModel {
-			return nil, errGateOpen
-		}
-		if f := ls.gateFailed; f.err != nil && time.Since(f.at) < gateRetry {
-			return nil, f.err
-		}
-		if err := ls.peer.Load().CheckObjectModel(ctx, l); err != nil {
-			ls.gateFailed = gateFailure{err, time.Now()}
-			return nil, err
-		}
-		return l.EnableObjectModel()
-	})
-	if errors.Is(err, errGateOpen) {
-		return nil
-	}
-	return err
-}
 
 // setBucket serves a request to change the settings of a bucket.
 func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {

@@ -1,0 +1,109 @@
+package layout
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// reductions says how to hide each feature level from an older client, which rejects unknown fields.
+//
+// A placeholder bucket marks the result. The placeholder is a removed bucket with a reserved name, which
+// older releases keep and ignore. A row must never change after its release, because [Snapshot.Sum] has
+// to be equal in all releases.
+var reductions = [feature.Newest + 1]struct {
+	mark string
+	hide func(*Layout) // hide clears the layout fields that the level adds.
+}{
+	feature.ObjectModel: {"foci.reduced-layout", func(l *Layout) {
+		l.hideFileSystems()
+		l.editBuckets((*Bucket).clearSettings)
+	}},
+	feature.Protection: {"foci.hidden-protection", func(l *Layout) {
+		l.DataKeys = nil
+		l.editBuckets((*Bucket).clearProtection)
+	}},
+	feature.Recovery: {"foci.hidden-level-3", func(*Layout) {}},
+}
+
+// hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.
+const hiddenFileSystemsMark = "foci.hidden-file-systems"
+
+// ForProtocol returns the layout in a form that a client of the given protocol version can parse. The
+// result is l itself if nothing has to be removed. The caller must not modify the result.
+func (l *Layout) ForProtocol(protocol uint16) *Layout {
+	if protocol != wire.ProtocolObjectModel {
+		return l.reducedTo(feature.OfPeer(protocol))
+	}
+	// This protocol has all of feature.ObjectModel except file systems.
+	r := l.reducedTo(feature.ObjectModel)
+	if r.HasFileSystems() {
+		r = r.Clone()
+		r.hideFileSystems()
+	}
+	return r
+}
+
+// Reduced returns the layout in the form that clients of 0.3.0 can parse. The caller must not modify the
+// result.
+func (l *Layout) Reduced() *Layout { return l.reducedTo(feature.Base) }
+
+func (l *Layout) reducedTo(level feature.Level) *Layout {
+	if l.Level() <= level {
+		return l
+	}
+	r := l.Clone()
+	for hidden := l.Level(); hidden > level; hidden-- {
+		reductions[hidden].hide(r)
+		r.addMark(reductions[hidden].mark)
+	}
+	r.StoredLevel = StoreLevel(level)
+	return r
+}
+
+func (l *Layout) addMark(name string) {
+	l.setBucket(name, Bucket{Groups: l.DefaultGroups, Removed: true})
+}
+
+func (l *Layout) editBuckets(edit func(*Bucket)) {
+	for name, b := range l.Buckets {
+		edit(&b)
+		l.Buckets[name] = b
+	}
+}
+
+// hideFileSystems removes the file system marks from a copy of a layout.
+func (l *Layout) hideFileSystems() {
+	if !l.HasFileSystems() {
+		return
+	}
+	l.editBuckets(func(b *Bucket) {
+		if b.FileSystem = false; b.Creating != nil {
+			b.Creating.FileSystem = false
+		}
+	})
+	l.addMark(hiddenFileSystemsMark)
+}
+
+// clearProtection clears the settings that need [feature.Protection].
+func (b *Bucket) clearProtection() { b.ObjectLock, b.Encryption = record.BucketLock{}, "" }
+
+// IsReduced reports whether [Layout.ForProtocol] has removed fields from the layout. An old node client
+// stores such a layout and offers it to its peers. No process may adopt the layout, because its feature
+// level is too low, and it may show protected buckets as ordinary buckets.
+func (l *Layout) IsReduced() bool {
+	for _, r := range reductions[feature.Base+1:] {
+		if _, marked := l.Buckets[r.mark]; marked {
+			return true
+		}
+	}
+	_, marked := l.Buckets[hiddenFileSystemsMark]
+	return marked
+}
+
+// ErrReduced is the error for an attempt to use a layout for which [Layout.IsReduced] is true.
+var ErrReduced error = &foci.Error{
+	Kind: foci.NotReady, Msg: "the layout comes from a client of an older release, and lacks the newer settings of the buckets",
+	Fix: "get the layout from a storage node, using this release",
+}

@@ -1,0 +1,93 @@
+// Package feature lists the feature levels. A cluster's level is stored in its layout, and limits the
+// formats that nodes and clients may write. The level never falls. A node can run any release that
+// supports the current level, so an upgrade is reversible until the level rises.
+//
+// To add a stored format:
+//
+//  1. Unless the newest level is still unreleased, append a level to the constants and to the table.
+//     Give the level a new protocol version, and raise wire.MaxProtocol.
+//  2. Write the format only if the layout allows the level. Otherwise return [Level.Refuse].
+//  3. If the layout gains a field, hide the field from older clients in the table layout.reductions.
+//  4. If an older client would misread the format, make the nodes refuse its requests for that data.
+//
+// The package has no state, goroutines or locks.
+package feature
+
+import (
+	"fmt"
+
+	"github.com/foci-store/foci"
+)
+
+// Level is a feature level. Each level includes all lower levels. The numbers are stored.
+type Level uint8
+
+// The feature levels. The table below says what each level adds.
+const (
+	Base Level = iota
+	ObjectModel
+	Protection
+	Recovery
+
+	// Newest is the level of a new cluster, and of a cluster whose upgrade is finalized.
+	Newest = Recovery
+	// MaxAutomatic is the highest level that the use of a feature may set. Only an operator sets higher levels.
+	MaxAutomatic = Protection
+)
+
+// Info describes a level.
+type Info struct {
+	Release  string // Release is the first release that supports the level.
+	Protocol uint16 // Protocol is the version that a process must speak to support the level.
+	Adds     string // Adds lists the features of the level, for users.
+}
+
+var table = [Newest + 1]Info{
+	Base: {"0.3.0", 0, "objects, buckets, locks and S3"},
+
+	// The log may hold versioned records and reference records, and the layout may hold bucket settings.
+	ObjectModel: {"0.3.1", 4, "versioning, quotas, shared copies and file systems"},
+
+	// The log may hold encrypted records and lock records, and the layout may hold data keys.
+	Protection: {"0.4.0", 5, "encryption and object lock"},
+
+	// Compaction may shorten a sealed segment. Moves may start from lost nodes. The nonce of an append has
+	// a mark that changes the object's ETag, and S3 metadata may name a storage class.
+	Recovery: {"0.5.0", 7, "compaction of full disks, removal of lost nodes, exact ETags for appends, and storage classes"},
+}
+
+// Info describes the level, which must not be above [Newest].
+func (l Level) Info() Info { return table[l] }
+
+// Supported returns the highest level of a process that speaks the given protocol version.
+func Supported(protocol uint16) Level {
+	l := Newest
+	for table[l].Protocol > protocol {
+		l--
+	}
+	return l
+}
+
+// OfPeer is like [Supported] for the sender of a request. Protocol 0 stands for this process.
+func OfPeer(protocol uint16) Level {
+	if protocol == 0 {
+		return Newest
+	}
+	return Supported(protocol)
+}
+
+// Refuse returns the error for an action that needs level l in a cluster whose level is lower.
+func (l Level) Refuse(action string) *foci.Error {
+	return &foci.Error{
+		Kind: foci.Invalid, Msg: fmt.Sprintf("%s needs feature level %d, and the cluster's upgrade is not finalized", action, l),
+		Fix: "upgrade all nodes, then run foci upgrade finalize",
+	}
+}
+
+// RefuseNode returns the error for a storage node whose release does not support level l.
+func (l Level) RefuseNode() *foci.Error {
+	return &foci.Error{
+		Kind: foci.Invalid, Msg: fmt.Sprintf("the node's release does not support the cluster's feature level %d (%s)", l, table[l].Adds),
+		Fix: "upgrade the node to " + table[l].Release + " or later",
+	}
+}

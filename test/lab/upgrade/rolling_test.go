@@ -1,0 +1,117 @@
+package upgrade
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/test/process"
+)
+
+// rollsBackAndFinalizes upgrades a cluster under load, downgrades it, upgrades it again and finalizes the
+// upgrade. A gateway, a mount and commands of the release work all the time.
+func rollsBackAndFinalizes(t *testing.T, old release, current string) {
+	c := startRelease(t, old)
+	d := store(c, old)
+	level := c.upgradeStatus(current).Current
+	w := startTraffic(c, d.gateway.alice, old.binary, current)
+	roll := func(binary string) {
+		for i, n := range c.Nodes {
+			if binary == current {
+				c.refuses(current, "run an older release", "upgrade", "finalize", "--yes")
+			}
+			w.restart(i, func() {
+				must(t, n.Stop(patience))
+				w.progress()
+				must(t, n.Start(binary, patience))
+			})
+			w.progress()
+		}
+	}
+	putWithClass := func() response {
+		return c.send(d.gateway.alice, "PUT", "/sealed/cold", nil, "X-Amz-Storage-Class", "STANDARD_IA")
+	}
+
+	roll(current)
+	if r := putWithClass(); r.status != http.StatusNotImplemented || !bytes.Contains(r.body, []byte("foci upgrade finalize")) {
+		t.Errorf("a new feature before finalizing: %d %s", r.status, r.body)
+	}
+	roll(old.binary)
+	w.paused(func() { d.compare(c, old.binary) })
+	roll(current)
+	if s := c.upgradeStatus(current); s.Current != level || !s.Ready {
+		t.Fatalf("before finalizing: %+v, want to be ready at level %d", s, level.Level)
+	}
+	c.run(current, nil, "upgrade", "finalize", "--yes")
+	if s := c.upgradeStatus(current); s.Current.Level != int(feature.Newest) {
+		t.Fatalf("after finalizing: %+v", s)
+	}
+	if r := putWithClass(); r.status != http.StatusOK {
+		t.Errorf("a new feature after finalizing: %d %s", r.status, r.body)
+	}
+	w.progress()
+	// Object lock makes older layouts stale, so the running processes of the release must adopt a finalized layout.
+	c.run(old.binary, nil, "bucket", "create", "late", "--object-lock")
+	w.progress()
+	w.stop()
+
+	w.compareObjects(c)
+	w.compareFiles(c.mount(old.binary, trafficFiles))
+	d.compare(c, current)
+	d.compare(c, old.binary)
+	c.run(old.binary, nil, "layout", "show")
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.run(old.binary, nil, "backup", backup)
+	restored := newCluster(t, release{has: old.has, binary: current}, c.keys)
+	restored.start(current)
+	restored.run(current, nil, "restore", backup)
+	w.compareObjects(restored)
+	w.compareFiles(restored.mount(old.binary, trafficFiles))
+
+	must(t, c.Nodes[2].Stop(patience))
+	if err := c.Nodes[2].Start(old.binary, patience); err == nil || !strings.Contains(c.Said(), "needs_release_with_feature_level") {
+		t.Errorf("a node of the release must refuse the finalized layout, and its start returned %v", err)
+	}
+}
+
+// staysReversible checks that large objects do not end the way back to a release without shared copies.
+func staysReversible(t *testing.T, old release, current string) {
+	c := startRelease(t, old)
+	c.stop()
+	c.start(current)
+	c.run(current, random(large), "put", "videos/a")
+	c.run(current, nil, "mv", "videos/a", "videos/b")
+	c.run(old.binary, nil, "backup", filepath.Join(t.TempDir(), "backup"))
+	c.stop()
+	c.start(old.binary)
+	if got := c.run(old.binary, nil, "get", "videos/b"); !bytes.Equal(got, random(large)) {
+		t.Errorf("the release reads %s, want %s", digest(got), digest(random(large)))
+	}
+	c.stop()
+	c.start(current)
+	c.run(current, nil, "upgrade", "finalize", "--yes")
+	c.run(old.binary, random(large), "put", "videos/c")
+}
+
+func (c *cluster) upgradeStatus(binary string) client.UpgradeStatus {
+	return lines[client.UpgradeStatus](c.t, c.run(binary, nil, "upgrade", "status", "--json"))[0]
+}
+
+// startGateway starts an S3 gateway that stores nothing, and returns its address.
+func (c *cluster) startGateway(binary string) string {
+	port, config := testports.Reserve(c.t, 2), filepath.Join(c.t.TempDir(), "foci.toml")
+	addr := fmt.Sprintf("127.0.0.1:%d", port)
+	const settings = "cluster = \"test\"\nrole = \"client\"\nkey = %q\nseeds = [%q]\n[s3]\nlisten = %q\n[[address]]\naddr = \"127.0.0.1:%d:2-0\"\n"
+	must(c.t, os.WriteFile(config, fmt.Appendf(nil, settings, filepath.Join(c.keys, "cluster.key"), c.Remotes()[0], addr, port+1), 0o600))
+	gateway, err := process.Serve(binary, config, c.t.Output(), patience)
+	must(c.t, err)
+	c.t.Cleanup(gateway.Kill)
+	return addr
+}
