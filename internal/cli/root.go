@@ -148,7 +148,7 @@ var commandGroups = []struct {
 	{"Cluster", []func(*app) *cobra.Command{
 		upCommand, downCommand, initCommand, serveCommand, contextCommand, consoleCommand,
 		nodesCommand, usageCommand, nodeCommand, backendCommand, layoutCommand,
-		backupCommand, restoreCommand, scrubCommand, repairCommand, compactCommand, gcCommand,
+		backupCommand, restoreCommand, upgradeCommand, scrubCommand, repairCommand, compactCommand, gcCommand,
 	}},
 	{"Diagnostics", []func(*app) *cobra.Command{
 		doctorCommand, eventsCommand, routeCommand, meshCommand, txnsCommand, traceCommand, benchCommand,

@@ -11,7 +11,7 @@
 //     upload only when the upload is too old to be in progress.
 //   - [Collector.Request] releases expired heads and sweeps immediately. It can abort younger uploads.
 //
-// Until all nodes support reference records, only the sweep runs, and it works by age (ADR 0084):
+// Until the feature level allows reference records, only the sweep runs, and it works by age (ADR 0037):
 //
 //  1. Ask every group of the object whether any retained record references the upload.
 //  2. If none does, ask again in the next round. This time each replica first raises the watermark

@@ -12,7 +12,7 @@ func (c *cluster) mount(binary, name string) string {
 		c.t.Skip("a mount needs root and /dev/fuse")
 	}
 	dir := c.t.TempDir()
-	cmd := c.command(binary, "mount", "--foreground", name, dir)
+	cmd := c.command(binary, "mount", name, dir)
 	cmd.Stderr = c.t.Output()
 	m, err := process.Mount(cmd, dir, patience)
 	must(c.t, err)
