@@ -55,7 +55,7 @@ func TestFileSystemsAreHiddenFromOldClients(t *testing.T) {
 			t.Fatalf("protocol %d: %v\n%s", protocol, err, text)
 		}
 		old := must(t)(Parse(text))
-		_, refusedByProtocol3 := old.Buckets[reducedMark]
+		_, refusedByProtocol3 := old.Buckets[reductions[feature.ObjectModel].mark]
 		if !old.IsReduced() || old.sum() != l.sum() || refusedByProtocol3 != (protocol == 2) {
 			t.Errorf("protocol %d: checksum %x, want %x; buckets %+v", protocol, old.sum(), l.sum(), old.Buckets)
 		}
