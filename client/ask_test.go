@@ -6,7 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestAskAll counts the version queries of a read: two of three groups are enough, and a session
@@ -16,7 +16,7 @@ func TestAskAll(t *testing.T) {
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	put(t, conn.Session(ackAll), "first", nil) // All nodes are linked and ready afterwards.
-	transmitted := func() uint64 { return peerclient.Peer(conn).Txns().Counters.Transmitted }
+	transmitted := func() uint64 { return peer.Of(conn).Txns().Counters.Transmitted }
 	for ask, want := range map[client.AskMode]uint64{0: 2, client.AskAll: 3} {
 		s := conn.Session(client.SessionOptions{Ask: ask})
 		var queries []uint64

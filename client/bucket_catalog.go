@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // This file decides which buckets exist, for the CLI, the Go client and the S3 gateway alike. A bucket

@@ -64,8 +64,10 @@ const defaultTimeout = 30 * time.Second
 // Client is a connection to a cluster. [Dial] returns a transport client, and [Join] returns a node
 // client. A Client is safe for concurrent use.
 type Client struct {
+	peerRef // peerRef makes the client a Host, and gives peer.Of access to its peer.
+
 	peer         *peer.Peer
-	borrowed     bool // borrowed reports whether the peer field belongs to a node in this process, which then closes the peer.
+	borrowed     bool // borrowed reports whether the peer field belongs to a Host, which then closes the peer.
 	layout       *layout.Holder
 	defaults     SessionOptions // defaults are the default session options; no field is zero.
 	fixedTimeout bool           // fixedTimeout reports whether Config.Timeout was set.
@@ -104,8 +106,8 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	c := &Client{layout: new(layout.Holder), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest()}
-	c.fixedTimeout = cfg.Timeout != 0
+	c := newClient(&cfg)
+	c.layout = new(layout.Holder)
 	pc.Mesh.Cluster = cfg.Cluster
 	pc.Tables, pc.Layout, pc.Stall, pc.Resends, pc.Logger = cfg.Tables, c.layout, cfg.Stall, cfg.Resends, cfg.Logger
 	pc.MaxOps, pc.MaxHeld, pc.Forward = cfg.Pending, cfg.MaxHeld, cfg.Forward
@@ -120,11 +122,20 @@ func connect(ctx context.Context, cfg Config, pc peer.Config) (*Client, error) {
 	if c.peer, err = peer.New(pc); err != nil {
 		return nil, err
 	}
+	c.peerRef = c.peer.Ref()
 	if err := c.peer.Ready(ctx); err != nil {
 		_ = c.peer.Close() // The error from Ready is the one to report.
 		return nil, err
 	}
 	return c, nil
+}
+
+// newClient returns a client that has no peer and no layout yet.
+func newClient(cfg *Config) *Client {
+	return &Client{
+		defaults: cfg.defaults(), fixedTimeout: cfg.Timeout != 0,
+		uploads: make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest(),
+	}
 }
 
 // credential loads the file cfg.Credential. It returns nil if that path is empty.
@@ -164,7 +175,7 @@ func (c *Config) validate() error {
 
 // Close fails pending operations with Closed or OutcomeUnknown and closes all connections. When it
 // returns, all futures have completed, but their callbacks may still be running. Close may be
-// called more than once, and from a callback. It has no effect on a client returned by [Of].
+// called more than once, and from a callback. It has no effect on a client returned by [Hosted].
 func (c *Client) Close() error {
 	if c.borrowed {
 		return nil
@@ -175,23 +186,3 @@ func (c *Client) Close() error {
 // Done returns a channel that is closed when the client is closed. A retry loop can use it to tell a
 // closed client from a cluster without a quorum.
 func (c *Client) Done() <-chan struct{} { return c.peer.Done() }
-
-// Process returns the client's underlying mesh peer. It is meant for other packages of this module,
-// which know the peer's type.
-//
-// Deprecated: The result has an internal type that other modules cannot use.
-func (c *Client) Process() any { return c.peer }
-
-// Of returns a client that runs its operations on an existing mesh peer, such as a node's. Like
-// Process, it is meant for other packages of this module. It fails with Invalid if process is not a
-// mesh peer.
-//
-// Deprecated: Use [Dial] or [Join]. Other modules cannot create a mesh peer.
-func Of(process any) (*Client, error) {
-	p, ok := process.(*peer.Peer)
-	if !ok {
-		return nil, foci.Errorf(foci.Invalid, "a %T is not a mesh peer", process)
-	}
-	cfg := Config{}
-	return &Client{peer: p, borrowed: true, layout: p.Holder(), defaults: cfg.defaults(), uploads: make(chan struct{}, maxUploads), readAhead: readAheadWindow * cfg.Tables.Widest()}, nil
-}

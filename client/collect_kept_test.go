@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -17,7 +16,7 @@ func TestContentInUseDoesNotBlockCollection(t *testing.T) {
 	c, ctx := newCollected(t, nil), t.Context()
 	content := random(twoChunks, 1)
 	put(t, c.s, "key", content)
-	member := checked(peerclient.New(c.Nodes[0].Peer()))(t)
+	member := client.Hosted(c.Nodes[0].Peer())
 	defer member.Close()
 	s := member.Session(client.SessionOptions{})
 	source := checked(s.Open(ctx, name("key"), client.OpenOptions{}))(t)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -25,7 +25,7 @@ func TestEncryptionWithLimitedRights(t *testing.T) {
 	admin.want("log", defaultKey, smallSecret, smallSecret, largeSecret)
 	admin.wantHidden()
 
-	p := peerclient.Peer(admin.s.Client())
+	p := peer.Of(admin.s.Client())
 	dataKey := p.Layout().CurrentKey(client.DefaultKey)
 	created := checked(p.BackupKey(t.Context(), dataKey, nil))(t)
 	if got := checked(p.BackupKey(t.Context(), dataKey, created.Wrapped))(t); !bytes.Equal(got.Key, created.Key) {
@@ -33,7 +33,7 @@ func TestEncryptionWithLimitedRights(t *testing.T) {
 	}
 	wantKind(t, foci.Invalid, failed(p.BackupKey(t.Context(), dataKey, dataKey.Wrapped)))
 	for _, rights := range []string{"*=rw", "photos=r,admin"} {
-		wantKind(t, foci.Denied, failed(peerclient.Peer(as(rights).s.Client()).BackupKey(t.Context(), dataKey, created.Wrapped)))
+		wantKind(t, foci.Denied, failed(peer.Of(as(rights).s.Client()).BackupKey(t.Context(), dataKey, created.Wrapped)))
 	}
 }
 

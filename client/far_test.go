@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -132,7 +132,7 @@ func TestDatacentersFarApart(t *testing.T) {
 	testwait.Until(t, patience, "every operation asks the farthest node last", func() error {
 		for i := range 20 {
 			n := name(fmt.Sprint(i))
-			if order := peerclient.Peer(conn).Nearest(n.Bucket, foci.ObjectID(n)); order[2] != 3 {
+			if order := peer.Of(conn).Nearest(n.Bucket, foci.ObjectID(n)); order[2] != 3 {
 				return fmt.Errorf("the order of the groups is %v", order)
 			}
 		}

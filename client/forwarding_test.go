@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/errno"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -167,7 +167,7 @@ func TestForwarderIsCutOff(t *testing.T) {
 			})
 			wantContent(t, s, fault, client.GetOptions{}, content)
 			c.awaitRecords(t, before, 1)
-			if k := peerclient.Peer(conn).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks == 0 {
+			if k := peer.Of(conn).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks == 0 {
 				t.Errorf("%d copies were forwarded and %d fell back, want 2 and at least 1", k.Forwarded, k.ForwardFallbacks)
 			}
 		})
@@ -183,7 +183,7 @@ func TestPendingCopiesAreShown(t *testing.T) {
 	held := c.holdForwarder(t, 1<<20, func() {
 		write = conn.Session(ackAll).PutAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil)
 	})
-	pending, forwarder := peerclient.Peer(conn).Txns().Pending, c.Nodes[held.node].ID()
+	pending, forwarder := peer.Of(conn).Txns().Pending, c.Nodes[held.node].ID()
 	held.resume()
 	uploads, copies := 0, 0
 	for _, p := range pending {
@@ -248,7 +248,7 @@ func TestForwarderWithAFullDisk(t *testing.T) {
 	if got := c.records(); got != want {
 		t.Errorf("the groups have %v records, want %v", got, want)
 	}
-	if k := peerclient.Peer(s.Client()).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks != 0 {
+	if k := peer.Of(s.Client()).Txns().Counters; k.Forwarded != 2 || k.ForwardFallbacks != 0 {
 		t.Errorf("%d copies were forwarded and %d fell back, want 2 and 0", k.Forwarded, k.ForwardFallbacks)
 	}
 }
@@ -263,7 +263,7 @@ func TestForwardingDuringALayoutChange(t *testing.T) {
 	held := c.holdForwarder(t, 1<<20, func() {
 		write = s.AppendAsync(t.Context(), name("key"), bytes.NewReader(content), int64(len(content)), nil)
 	})
-	if n := peerclient.Peer(s.Client()).Txns().Counters.Forwarded; n != 2 {
+	if n := peer.Of(s.Client()).Txns().Counters.Forwarded; n != 2 {
 		t.Errorf("%d copies are being forwarded, want 2", n)
 	}
 	checked(c.Nodes[0].ChangeLayout(t.Context(), &layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}}, true))(t)

@@ -30,7 +30,7 @@ const costBucket = "cost"
 func newListMeter(tb testing.TB, nodes, groups int) *listMeter {
 	c := newCluster(tb, nodes, groups)
 	conn := c.dialWith(client.Config{})
-	return &listMeter{tb, c, conn.Session(client.SessionOptions{}), conn.Process().(*peer.Peer), groups/2 + 1}
+	return &listMeter{tb, c, conn.Session(client.SessionOptions{}), peer.Of(conn), groups/2 + 1}
 }
 
 // store puts n empty objects, and then removes the objects for which key returns true. It uses

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 // TestErrorsSayWhatEachReplicaDid: with two of three nodes down, the error of
@@ -21,7 +21,7 @@ func TestErrorsSayWhatEachReplicaDid(t *testing.T) {
 	c.stop(1)
 	c.stop(2)
 	soon(t, "the client has noticed both failures", func() bool {
-		paths := peerclient.Peer(s.Client()).Paths()
+		paths := peer.Of(s.Client()).Paths()
 		return !paths.IsUp(c.Layout.Nodes[1].ID) && !paths.IsUp(c.Layout.Nodes[2].ID)
 	})
 	for what, do := range map[string]func(context.Context) error{

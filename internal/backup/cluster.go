@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -32,7 +31,7 @@ type cluster struct {
 }
 
 func newCluster(c *client.Client, o *Options) *cluster {
-	return &cluster{client: c, peer: peerclient.Peer(c), patience: o.Patience, extendTimeout: o.defaultPatience}
+	return &cluster{client: c, peer: peer.Of(c), patience: o.Patience, extendTimeout: o.defaultPatience}
 }
 
 // retry calls f until it succeeds, fails permanently, or has failed for longer than c.patience. f

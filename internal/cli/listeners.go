@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3"
@@ -107,10 +106,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 	if err != nil {
 		return nil, err
 	}
-	own, err := peerclient.New(n.Peer())
-	if err != nil {
-		return nil, err
-	}
+	own := client.Hosted(n.Peer())
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -136,10 +132,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	if err != nil {
 		return nil, err
 	}
-	own, err := peerclient.New(n.Peer())
-	if err != nil {
-		return nil, err
-	}
+	own := client.Hosted(n.Peer())
 	if c.Traces != "" {
 		f.traces = otlp.New(c.Traces, own.Trace, log)
 		n.traces = f.traces

@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -52,12 +51,9 @@ func startKeyed(t *testing.T, key auth.Key) *keyedCluster {
 
 // find looks up a user as a newly started gateway with the given key would.
 func (c *keyedCluster) find(user string, key auth.Key) error {
-	own, err := peerclient.New(c.Nodes[0].Peer())
-	if err != nil {
-		return err
-	}
+	own := client.Hosted(c.Nodes[0].Peer())
 	defer own.Close()
-	_, err = account.NewDirectory(auth.FixedKeys(key), account.Users{Session: own.Session(client.SessionOptions{})}).Find(c.t.Context(), user, time.Now())
+	_, err := account.NewDirectory(auth.FixedKeys(key), account.Users{Session: own.Session(client.SessionOptions{})}).Find(c.t.Context(), user, time.Now())
 	return err
 }
 

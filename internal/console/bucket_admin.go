@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
@@ -46,7 +46,7 @@ func (s *Server) currentBucket(r *http.Request) (*client.Bucket, error) {
 	if err := foci.ValidateBucket(name); err != nil {
 		return nil, err
 	}
-	p := peerclient.Peer(s.client)
+	p := peer.Of(s.client)
 	var l *layout.Layout
 	err := p.AnyNode(func(n foci.NodeID) (err error) {
 		l, err = p.LayoutOf(ctx, n)
@@ -160,7 +160,7 @@ func (s *Server) confirmBucketChange(w http.ResponseWriter, r *http.Request, b *
 		usage = s.bucketUsage(r.Context(), b)
 	}
 	c.Items = append(c.Items, consequences(b, change, usage)...)
-	l := peerclient.Peer(s.client).Layout()
+	l := peer.Of(s.client).Layout()
 	switch protects := change.ObjectLock != nil || change.Encryption != nil && !change.Encryption.IsZero(); {
 	case protects && !l.Allows(feature.Protection):
 		c.Items = append(c.Items, "This is the cluster's first use of encryption or object lock. Afterwards, no node can be downgraded to a release without them.")

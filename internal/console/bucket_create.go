@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -32,7 +32,7 @@ func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
 	v := r.URL.Query()
 	if !v.Has("bucket") {
 		v = url.Values{}
-		for _, g := range peerclient.Peer(s.client).Layout().DefaultGroups {
+		for _, g := range peer.Of(s.client).Layout().DefaultGroups {
 			v.Add("group", strconv.Itoa(int(g)))
 		}
 	}
@@ -41,7 +41,7 @@ func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
 
 func (s *Server) renderNewBucket(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
 	nodes := map[foci.Group]map[foci.NodeID]bool{}
-	backends := peerclient.Peer(s.client).Layout().Backends
+	backends := peer.Of(s.client).Layout().Backends
 	for i := range backends {
 		b := &backends[i]
 		if nodes[b.Group] == nil {
@@ -112,7 +112,7 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 		return s.renderNewBucket(w, r, f)
 	}
 	c := confirmation{Title: "Create bucket " + b.Name + "?", Button: "Create bucket", Cancel: cancelLink("/buckets/new", r.PostForm)}
-	if n := len(o.Groups); n < 3 && n < len(peerclient.Peer(s.client).Layout().DefaultGroups) {
+	if n := len(o.Groups); n < 3 && n < len(peer.Of(s.client).Layout().DefaultGroups) {
 		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. The groups cannot change while the bucket contains anything.")
 	}
 	if keep := o.Retention; keep != nil {

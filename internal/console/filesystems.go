@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -45,7 +45,7 @@ func (s *Server) pollFileSystems(ctx context.Context) ([]*fileSystemCard, error)
 	var cards []*fileSystemCard
 	var eg errgroup.Group
 	eg.SetLimit(fileSystemsAtOnce)
-	for _, name := range slices.Sorted(maps.Keys(peerclient.Peer(s.client).Layout().Buckets)) {
+	for _, name := range slices.Sorted(maps.Keys(peer.Of(s.client).Layout().Buckets)) {
 		if !s.client.Bucket(name).FileSystem || !s.rights.Allows(rights.Read, name) {
 			continue
 		}

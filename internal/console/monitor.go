@@ -7,7 +7,6 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 )
 
 // monitor polls the cluster on behalf of all pages.
@@ -28,7 +27,7 @@ type monitor struct {
 }
 
 func newMonitor(c *client.Client) *monitor {
-	m := &monitor{client: c, peer: peerclient.Peer(c)}
+	m := &monitor{client: c, peer: peer.Of(c)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.nodes = &source[[]client.NodeStatus]{interval: 2 * watchInterval, wake: make(chan struct{}, 1)}
 	m.guests = newSource(m, 2*time.Second, partial(c.Guests))

@@ -11,7 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -68,7 +68,7 @@ func TestTransactionsPage(t *testing.T) {
 
 func showsForwardedWrite(t *testing.T, c *testCluster) {
 	f := open(t, c.configWith(t, "*=rw", client.Config{Forward: foci.ForwardAlways, Stall: patience}), &http.Transport{})
-	own, id := peerclient.Peer(f.client), foci.TraceID(4).Note()
+	own, id := peer.Of(f.client), foci.TraceID(4).Note()
 	testwait.True(t, patience, "the console is linked to every node", func() bool {
 		return own.Paths().IsUp(c.Nodes[0].ID()) && own.Paths().IsUp(c.Nodes[1].ID()) && own.Paths().IsUp(c.Nodes[2].ID())
 	})

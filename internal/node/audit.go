@@ -8,9 +8,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/s3/reserved"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -168,8 +167,7 @@ func TestHungKeeperLeaderIsReplaced(t *testing.T) {
 // TestHungDiskDoesNotBlockTheNodesOwnClient covers the S3 gateway, before the disk is reported.
 func TestHungDiskDoesNotBlockTheNodesOwnClient(t *testing.T) {
 	c := startHangingCluster(t, time.Hour)
-	own, err := peerclient.New(c.Nodes[1].Peer())
-	c.must(err)
+	own := client.Hosted(c.Nodes[1].Peer())
 	t.Cleanup(func() { c.must(own.Close()) })
 	c.disks[1].hang(t, segmentReads)
 	testwait.True(t, hungPatience, "a get asks the node's own disk first", func() bool {

@@ -10,16 +10,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // TestEachCallIsTold: with its context, its name and its status, also when it is refused.
 func TestEachCallIsTold(t *testing.T) {
-	own, err := peerclient.New(cluster.Nodes[0].Peer())
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := client.Hosted(cluster.Nodes[0].Peer())
 	type mark struct{}
 	var told []string
 	session := own.Session(client.SessionOptions{})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -22,10 +21,7 @@ import (
 // Puts and gets by S3 and, to compare, by the Go client in the same process: 16 callers,
 // three nodes in this process, too.
 func BenchmarkObjects(b *testing.B) {
-	own, err := peerclient.New(cluster.Nodes[0].Peer())
-	if err != nil {
-		b.Fatal(err)
-	}
+	own := client.Hosted(cluster.Nodes[0].Peer())
 	session := own.Session(client.SessionOptions{})
 	s, err := Serve(Config{
 		Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true },

@@ -8,7 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -32,7 +32,7 @@ func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) (
 	d.check(codec.Unmarshal([]byte(chunksOf(d.t, p)), &m))
 	testwait.True(d.t, time.Minute, "the claim is removed", func() bool {
 		var err error
-		outcome, _, err = peerclient.Peer(d.s.s.Client()).Uploads(foci.Reg).Reclaim(d.t.Context(), n, &m, 0)
+		outcome, _, err = peer.Of(d.s.s.Client()).Uploads(foci.Reg).Reclaim(d.t.Context(), n, &m, 0)
 		return err == nil && outcome != claims.Kept
 	})
 	return outcome

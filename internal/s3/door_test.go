@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -56,10 +55,7 @@ func newDoor(t *testing.T) *door {
 func newDoorWith(t testing.TB, change func(*Config)) *door {
 	t.Helper()
 	n := cluster.Nodes[0]
-	own, err := peerclient.New(n.Peer())
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := client.Hosted(n.Peer())
 	session := own.Session(client.SessionOptions{})
 	cfg := Config{
 		Listen: "127.0.0.1:0", Domain: "s3.test", Session: session, Ready: func() bool { return true },

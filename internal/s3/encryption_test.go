@@ -14,7 +14,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -254,10 +253,7 @@ func TestEncryptionWithoutMasterKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = bare.Close() })
-	own, err := peerclient.New(bare.Nodes[0].Peer())
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := client.Hosted(bare.Nodes[0].Peer())
 	d, c := newSecureDoor(t, func(c *Config) { c.Session = own.Session(client.SessionOptions{}) }), newCustomer()
 	d.bucket("bare")
 	d.want(d.do("PUT", "/bare/a", "x", useS3...), 501, "needs a master key")

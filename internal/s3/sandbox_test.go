@@ -14,7 +14,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -57,8 +56,7 @@ func newSandbox(t sandboxT) *sandbox {
 	}})
 	s.check(err)
 	t.Cleanup(func() { s.check(c.Close()) })
-	own, err := peerclient.New(c.Nodes[0].Peer())
-	s.check(err)
+	own := client.Hosted(c.Nodes[0].Peer())
 	s.session = own.Session(client.SessionOptions{})
 	s.server, err = Serve(Config{
 		Listen: "127.0.0.1:0", Session: s.session, Ready: func() bool { return true }, Denied: c.Nodes[0].Denied,

@@ -10,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -20,10 +19,7 @@ import (
 
 func users(t *testing.T) account.Users {
 	t.Helper()
-	c, err := peerclient.New(cluster.Nodes[1].Peer())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := client.Hosted(cluster.Nodes[1].Peer())
 	return account.Users{Session: c.Session(client.SessionOptions{})}
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -103,7 +103,7 @@ func TestForwarderIsKilledOrStopped(t *testing.T) {
 		s := conn.Session(client.SessionOptions{})
 		before, hit := recordsOf(t, conn)[0], make(chan *process.Member, 1)
 		source := &interruptedContent{Reader: bytes.NewReader(content), interrupt: func() {
-			own := peerclient.Peer(conn)
+			own := peer.Of(conn)
 			for _, p := range own.Txns().Pending {
 				for i, member := range c.Nodes {
 					if p.Copies > 0 && own.Layout().NodeName(p.Peer) == fmt.Sprint("n", i+1) && syscall.Kill(member.PID(), signal) == nil {

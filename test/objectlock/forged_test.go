@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/objectlock"
@@ -29,14 +28,14 @@ func (c *cluster) gateway() *peer.Peer {
 	m, err := client.Join(c.t.Context(), client.Member{Config: client.Config{Remotes: c.Addrs}, Key: key, Addresses: []client.Address{{Addr: testports.Addr(c.t) + ":2-0"}}})
 	c.must(err)
 	c.t.Cleanup(func() { c.must(m.Close()) })
-	return peerclient.Peer(m)
+	return peer.Of(m)
 }
 
 // recordOf returns the first record of a version, from the first group that has it. A put may return before
 // its last replica has stored the record.
 func (c *cluster) recordOf(v version) record.Record {
 	c.t.Helper()
-	p := peerclient.Peer(c.admin)
+	p := peer.Of(c.admin)
 	at, err := foci.ParseVersion(string(v.id))
 	c.must(err)
 	for g := range foci.Group(3) {
@@ -145,7 +144,7 @@ func (c *cluster) wantRefused(p *peer.Peer, what string, r *record.Record) {
 
 func TestForgedRecordsDestroyNothing(t *testing.T) {
 	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
-	gateway, admin := c.gateway(), peerclient.Peer(c.admin)
+	gateway, admin := c.gateway(), peer.Of(c.admin)
 	c.must(c.Stop(2)) // This replica misses the versions and their locks.
 	old, current := c.put("doc", []byte("one"), client.ObjectLock{}), c.put("doc", []byte("two"), client.ObjectLock{})
 	big := c.put("big", large(1), client.ObjectLock{})
@@ -196,7 +195,7 @@ func TestLayoutChangesCannotEndALock(t *testing.T) {
 	v := c.put("doc", []byte("one"), retained(client.Governance, time.Hour))
 	marker, err := c.s.Delete(ctx, v.name, client.Condition{})
 	c.must(err)
-	p := peerclient.Peer(c.admin)
+	p := peer.Of(c.admin)
 	node, yes := p.Layout().Nodes[0].ID, true
 	for what, q := range map[string]status.ChangeRequest{ // These requests skip the client's own checks.
 		"remove":        {Bucket: &status.BucketRequest{Name: bucket, Remove: true}},

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/objectlock"
 	"github.com/foci-store/foci/internal/core/route"
@@ -27,7 +27,7 @@ import (
 
 // send stores a record in one group with an administrator's credential.
 func (c *cluster) send(g foci.Group, r record.Record) error {
-	p := peerclient.Peer(c.admin)
+	p := peer.Of(c.admin)
 	_, _, err := p.Call(c.t.Context(), &wire.Store{Target: wire.Target{Epoch: p.Layout().Epoch, Group: g}, Record: r}, foci.Reg, p.Now()+patience)
 	return err
 }
@@ -49,7 +49,7 @@ func TestNullVersionKeepsItsName(t *testing.T) {
 	} {
 		h.Older = true
 		r := versioned(null.name, record.OpVersion, at, h, "ransom")
-		c.wantRefused(peerclient.Peer(c.admin), what, &r)
+		c.wantRefused(peer.Of(c.admin), what, &r)
 	}
 	c.wantIntact(null, c.put("doc", []byte("two"), client.ObjectLock{}))
 }
@@ -114,7 +114,7 @@ func TestGatewayCannotAddItselfToTheLayout(t *testing.T) {
 	_, err = p.Paths().Call(ctx, nodes[1].ID, foci.State, wire.MethodRelayed, claimed.Append(nil))
 	c.wantKind("add a node for an invented requester", foci.Denied, err)
 
-	_, err = peerclient.Peer(c.admin).ChangeLayout(ctx, nodes[0].ID, &q, true)
+	_, err = peer.Of(c.admin).ChangeLayout(ctx, nodes[0].ID, &q, true)
 	c.must(err)
 }
 
@@ -147,6 +147,6 @@ func TestLockRecordDoesNotRevealEncryptedContent(t *testing.T) {
 
 	id := c.recordOf(secret).Version
 	decrypted := versioned(secret.name, record.OpVersion, soon(), record.VersionHeader{ID: id, Written: id, Older: true}, "1234")
-	c.wantRefused(peerclient.Peer(c.admin), "the same content without encryption", &decrypted)
+	c.wantRefused(peer.Of(c.admin), "the same content without encryption", &decrypted)
 	c.wantIntact(secret)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -30,7 +30,7 @@ func (c *cluster) restart(change func(*node.Config), nodes ...int) {
 		c.must(c.Stop(i))
 		c.must(c.Start(i))
 	}
-	p := peerclient.Peer(c.admin)
+	p := peer.Of(c.admin)
 	for _, g := range p.Layout().GroupsOf(bucket) {
 		testwait.Until(c.t, patience, "the group is in quorum", func() error {
 			_, _, err := p.Call(c.t.Context(), &wire.Query{Target: wire.Target{Epoch: p.Layout().Epoch, Group: g}}, foci.Reg, p.Now()+time.Second)

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/snapshot"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
-	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // RemoveOptions are the settings of [Remove].

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/upload"
@@ -47,7 +47,7 @@ type Creation struct {
 // the nodes support these settings, so that a refusal does not leave an unprotected bucket behind.
 func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
 	if c.Lock != nil {
-		p := peerclient.Peer(cl)
+		p := peer.Of(cl)
 		if err := p.CheckLevel(ctx, p.Layout(), feature.Protection); err != nil {
 			return err
 		}

@@ -13,11 +13,10 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/oldversions"
-	"github.com/foci-store/foci/internal/s3/reserved"
 )
 
 const (
@@ -30,7 +29,7 @@ const (
 // Migrator migrates versions. Its session needs the rights of a node or an administrator.
 type Migrator struct{ Session *client.Session }
 
-func (m Migrator) peer() *peer.Peer       { return peerclient.Peer(m.Session.Client()) }
+func (m Migrator) peer() *peer.Peer       { return peer.Of(m.Session.Client()) }
 func (m Migrator) old() oldversions.Store { return oldversions.Store{Session: m.Session} }
 
 // Begin starts the migration of a bucket, unless the layout already has the bucket's versioning state

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/s3/reserved"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // Reserved is the bucket that holds the S3 gateway's records. Only members and administrators can read

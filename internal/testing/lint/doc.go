@@ -37,6 +37,7 @@ type Rule struct {
 // Rules are all rules, in the order in which they are reported.
 var Rules = []Rule{
 	{"layers", Layers},
+	{"folder order", FolderOrder},
 	{"machines are pure", PureMachines},
 	{"package comments", PackageComments},
 	{"file length", FileLength},

@@ -53,7 +53,6 @@ var layers = []layer{
 	{"internal/cluster/layout", 12},
 	{"internal/cluster/serve", 13},
 	{"internal/cluster/status", 13},
-	{"internal/cluster/peerclient", 17},
 	{"internal/cluster/peer", 15},
 	{"internal/cluster", 14},
 
@@ -70,7 +69,6 @@ var layers = []layer{
 
 	{"internal/s3/s3err", 1},
 	{"internal/s3/checksum", 1},
-	{"internal/s3/reserved", 1},
 	{"internal/s3/ttlcache", 1},
 	{"internal/s3/ssec", 3},
 	{"internal/s3/limit", 5},

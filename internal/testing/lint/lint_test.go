@@ -42,6 +42,11 @@ func TestRulesCanFail(t *testing.T) {
 			"internal/core/ring: imports internal/core/txn, which is not below it",
 			"internal/nowhere: this folder is not in the layer table",
 		},
+		"folder order": {
+			"internal/core/txn: imports client, but folder client is not below folder internal/core",
+			"client: imports internal/node, but folder internal/node is not below folder client",
+			"internal/nowhere: this folder has no place in the folder order",
+		},
 		"machines are pure": {
 			"internal/core/ring: imports os:",
 			"internal/core/ring: imports example.com/broken/internal/core/txn:",

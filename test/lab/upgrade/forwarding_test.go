@@ -5,7 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cluster/peerclient"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -16,7 +16,7 @@ func (c *cluster) forwardedPut(old release) (copies uint64) {
 	cl, err := client.Dial(c.t.Context(), client.Config{Remotes: c.Remotes(), Credential: c.credential, Forward: foci.ForwardAlways, Stall: patience})
 	must(c.t, err)
 	defer cl.Close()
-	s, own, content := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), peerclient.Peer(cl), random(100<<10)
+	s, own, content := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: patience}), peer.Of(cl), random(100<<10)
 	n := foci.Name{Bucket: "other", Key: "forwarded"}
 	_, err = s.Remove(c.t.Context(), n) // All nodes are now reachable and accept writes.
 	must(c.t, err)

@@ -1,0 +1,40 @@
+package client
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+)
+
+// Host owns connections to a cluster, which [Hosted] can share. A *Client is a Host, and so is the mesh
+// peer of a node. Other modules cannot implement the interface.
+type Host interface{ peer.Owner }
+
+// peerRef lets Client embed a peer.Ref under an unexported name.
+type peerRef = peer.Ref
+
+// Hosted returns a client that uses the connections, credential and limits of h, with default session
+// options. Services inside a node, such as the S3 gateway, use it to reach the cluster. Most programs
+// need [Dial] instead. The client works until h is closed, and closing the client has no effect.
+func Hosted(h Host) *Client {
+	p, c := peer.Of(h), newClient(&Config{})
+	c.peer, c.peerRef, c.layout, c.borrowed = p, p.Ref(), p.Holder(), true
+	return c
+}
+
+// Process returns the client's underlying mesh peer.
+//
+// Deprecated: The result has an internal type that other modules cannot use. To share the client's
+// connections, pass the client to [Hosted].
+func (c *Client) Process() any { return c.peer }
+
+// Of is like [Hosted] for the result of [Client.Process]. It fails with Invalid if process is not a mesh
+// peer.
+//
+// Deprecated: Use [Hosted].
+func Of(process any) (*Client, error) {
+	p, ok := process.(*peer.Peer)
+	if !ok {
+		return nil, foci.Errorf(foci.Invalid, "a %T is not a mesh peer", process)
+	}
+	return Hosted(p), nil
+}
