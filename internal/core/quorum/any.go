@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -15,10 +16,8 @@ import (
 type Any struct {
 	op
 	fetch      wire.Fetch
-	asked      int
-	open       int
+	groups     fanOut
 	lack       int
-	hedge      time.Duration
 	hedgeSkips int             // how often hedging was postponed since the last request
 	askedAt    []time.Duration // askedAt holds the time of each request, by RequestID.
 	took       time.Duration
@@ -50,11 +49,8 @@ func HoldsVersion(id foci.Version) func(*wire.FetchedEntry) bool {
 
 // Start implements [Machine].
 func (y *Any) Start(now time.Duration) Out {
-	y.begin()
-	y.asked, y.open, y.lack = 0, 0, 0
-	for y.asked == 0 || y.cfg.Hedge == 0 && y.asked < len(y.cfg.Plan.Groups) {
-		y.askNext(now)
-	}
+	y.lack = 0
+	y.groups.start(&y.op, now, y, y.cfg.Plan.Groups, 1)
 	return y.output()
 }
 
@@ -64,7 +60,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	if !current || y.done || y.awaiting != 0 || y.stale(&a) {
 		return y.output()
 	}
-	y.open--
+	y.groups.answered()
 	m, ok := a.Msg.(*wire.FetchReply)
 	switch {
 	case foci.KindOf(a.Err) == foci.NotFound && a.Err != nil, a.Err == nil && ok && (len(m.Entries) == 0 || y.wanted != nil && !y.wanted(&m.Entries[0])):
@@ -80,9 +76,9 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 		return y.output()
 	}
 	switch {
-	case y.asked < len(y.cfg.Plan.Groups):
-		y.askNext(now)
-	case y.open > 0:
+	case y.groups.hasUnasked():
+		y.groups.askNext(&y.op, now)
+	case y.groups.open > 0:
 	case y.lack == len(y.cfg.Plan.Groups):
 		y.finish(foci.Errorf(foci.NotFound, "no group has the requested record"))
 	default:
@@ -95,20 +91,20 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 // postponed, because a second copy from the next group would slow both down. The shell calls
 // Arriving before Wake.
 func (y *Any) Arriving(now time.Duration) {
-	if now >= y.hedge && y.hedgeSkips < maxHedgeSkips && !mutant.On(mutant.ArrivingIsLate) {
+	if now >= y.groups.hedgeAt && y.hedgeSkips < maxHedgeSkips && !mutant.On(mutant.ArrivingIsLate) {
 		y.hedgeSkips++
-		y.hedge = now + y.cfg.Hedge
+		y.groups.hedgeAt = now + y.cfg.Hedge
 	}
 }
 
 // Wake must be called at the time in Out.Wake.
 func (y *Any) Wake(now time.Duration) Out {
 	switch {
-	case y.done || y.awaiting != 0 && !y.expired(now):
+	case y.done:
 	case y.expired(now):
 		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record before the deadline", "run foci nodes to see which nodes are down"))
-	case now >= y.hedge && y.asked < len(y.cfg.Plan.Groups):
-		y.askNext(now)
+	default:
+		y.groups.hedge(&y.op, now)
 	}
 	return y.output()
 }
@@ -131,22 +127,14 @@ func (y *Any) Result() (*wire.FetchReply, []byte, error) {
 // wait for groups that were asked earlier.
 func (y *Any) Took() time.Duration { return y.took }
 
-func (y *Any) askNext(now time.Duration) {
+func (y *Any) request(now time.Duration, to wire.Target) codec.Message {
+	y.askedAt, y.hedgeSkips = append(y.askedAt, now), 0
 	f := y.fetch
-	g := y.cfg.Plan.Groups[y.asked]
-	f.Target = wire.Target{Epoch: y.cfg.Plan.Epoch, Group: g}
-	y.ask(g, &f)
-	y.askedAt = append(y.askedAt, now)
-	y.asked++
-	y.open++
-	y.hedge, y.hedgeSkips = now+y.cfg.Hedge, 0
+	f.Target = to
+	return &f
 }
 
 func (y *Any) output() Out {
-	next := time.Duration(0)
-	if y.asked < len(y.cfg.Plan.Groups) && y.cfg.Hedge > 0 && y.awaiting == 0 {
-		next = y.hedge
-	}
-	y.wakeAt(next)
+	y.wakeAt(y.groups.nextHedge(&y.op))
 	return y.take()
 }

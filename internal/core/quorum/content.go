@@ -38,7 +38,7 @@ const (
 // record that is large enough to wait for and small enough to be sent inline.
 func (r *Read) expects() bool {
 	q, v := &r.query, &r.query.states[0].reply.ReplicaState
-	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.order[0]) && !mutant.On(mutant.ArrivingIsLate)
+	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.groups.order[0]) && !mutant.On(mutant.ArrivingIsLate)
 }
 
 // asking reports whether a group has not responded in the current phase.
@@ -62,7 +62,7 @@ func (r *Read) contentWait() time.Duration {
 // answerContent ends the wait when the first group responds. That group's replica state does
 // not affect the result, because a quorum has already agreed.
 func (r *Read) answerContent(g foci.Group, a *Answer) {
-	if g != r.query.order[0] {
+	if g != r.query.groups.order[0] {
 		return
 	}
 	reply, ok := a.Msg.(*wire.QueryReply)

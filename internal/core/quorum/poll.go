@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -12,9 +13,7 @@ import (
 type VersionPoll struct {
 	op
 	msg     wire.VersionSet
-	asked   int
-	open    int
-	hedge   time.Duration // time at which the next group is asked
+	groups  fanOut
 	replies []*wire.VersionSetReply
 }
 
@@ -25,21 +24,15 @@ func NewVersionPoll(cfg Config, m wire.VersionSet) *VersionPoll {
 
 // Start implements [Machine].
 func (p *VersionPoll) Start(now time.Duration) Out {
-	p.begin()
-	p.asked, p.open, p.replies = 0, 0, nil
-	for p.asked < min(p.cfg.needs(), len(p.cfg.Plan.Groups)) || p.cfg.Hedge == 0 && p.asked < len(p.cfg.Plan.Groups) {
-		p.askNext(now)
-	}
+	p.replies = nil
+	p.groups.start(&p.op, now, p, p.cfg.Plan.Groups, p.cfg.needs())
 	return p.output()
 }
 
-func (p *VersionPoll) askNext(now time.Duration) {
-	m, g := p.msg, p.cfg.Plan.Groups[p.asked]
-	m.Target = wire.Target{Epoch: p.cfg.Plan.Epoch, Group: g}
-	p.ask(g, &m)
-	p.asked++
-	p.open++
-	p.hedge = now + p.cfg.Hedge
+func (p *VersionPoll) request(_ time.Duration, to wire.Target) codec.Message {
+	m := p.msg
+	m.Target = to
+	return &m
 }
 
 // Answer handles the result of a replica request.
@@ -48,7 +41,7 @@ func (p *VersionPoll) Answer(now time.Duration, request RequestID, a Answer) Out
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
 		return p.output()
 	}
-	p.open--
+	p.groups.answered()
 	r, ok := a.Msg.(*wire.VersionSetReply)
 	switch {
 	case a.Err != nil:
@@ -61,10 +54,8 @@ func (p *VersionPoll) Answer(now time.Duration, request RequestID, a Answer) Out
 		}
 		return p.output()
 	}
-	if p.asked < len(p.cfg.Plan.Groups) {
-		p.askNext(now)
-	}
-	if len(p.replies)+p.open < p.cfg.needs() {
+	p.groups.askNext(&p.op, now)
+	if len(p.replies)+p.groups.open < p.cfg.needs() {
 		p.finish(p.noQuorum(len(p.replies)))
 	}
 	return p.output()
@@ -76,8 +67,8 @@ func (p *VersionPoll) Wake(now time.Duration) Out {
 	case p.done:
 	case p.expired(now):
 		p.finish(p.noQuorum(len(p.replies)))
-	case p.awaiting == 0 && now >= p.hedge && p.asked < len(p.cfg.Plan.Groups):
-		p.askNext(now)
+	default:
+		p.groups.hedge(&p.op, now)
 	}
 	return p.output()
 }
@@ -94,10 +85,6 @@ func (p *VersionPoll) Replan(now time.Duration, plan Plan) Out {
 func (p *VersionPoll) Result() ([]*wire.VersionSetReply, error) { return p.replies, p.err }
 
 func (p *VersionPoll) output() Out {
-	next := time.Duration(0)
-	if p.awaiting == 0 && p.asked < len(p.cfg.Plan.Groups) {
-		next = p.hedge
-	}
-	p.wakeAt(next)
+	p.wakeAt(p.groups.nextHedge(&p.op))
 	return p.take()
 }

@@ -17,9 +17,7 @@ import (
 type Prepare struct {
 	op
 	msg             wire.Prepare
-	asked           int
-	open            int
-	hedge           time.Duration // time at which the next group is asked (hedging)
+	groups          fanOut
 	promises        []Promise
 	outbid          foci.Version
 	refusalDeadline time.Duration // after a refusal, when to stop waiting for the other groups
@@ -40,25 +38,18 @@ func NewPrepare(cfg Config, m wire.Prepare) *Prepare { return &Prepare{op: op{cf
 
 // Start implements [Machine].
 func (p *Prepare) Start(now time.Duration) Out {
-	p.begin()
-	p.asked, p.open, p.outbid = 0, 0, foci.Version{}
+	p.outbid = foci.Version{}
 	if !mutant.On(mutant.KeepVotes) {
 		p.promises = nil
 	}
-	for p.asked < min(p.cfg.needs(), len(p.cfg.Plan.Groups)) || p.cfg.Hedge == 0 && p.asked < len(p.cfg.Plan.Groups) {
-		p.askNext(now)
-	}
+	p.groups.start(&p.op, now, p, p.cfg.Plan.Groups, p.cfg.needs())
 	return p.output()
 }
 
-func (p *Prepare) askNext(now time.Duration) {
+func (p *Prepare) request(_ time.Duration, to wire.Target) codec.Message {
 	m := p.msg
-	g := p.cfg.Plan.Groups[p.asked]
-	m.Target = wire.Target{Epoch: p.cfg.Plan.Epoch, Group: g}
-	p.ask(g, codec.Message(&m))
-	p.asked++
-	p.open++
-	p.hedge = now + p.cfg.Hedge
+	m.Target = to
+	return &m
 }
 
 // Answer handles the result of a replica request.
@@ -67,7 +58,7 @@ func (p *Prepare) Answer(now time.Duration, request RequestID, a Answer) Out {
 	if !current || p.done || p.awaiting != 0 || p.stale(&a) {
 		return p.output()
 	}
-	p.open--
+	p.groups.answered()
 	r, ok := a.Msg.(*wire.PrepareReply)
 	switch {
 	case a.Err != nil:
@@ -85,11 +76,9 @@ func (p *Prepare) Answer(now time.Duration, request RequestID, a Answer) Out {
 		p.count(g, r)
 		return p.output()
 	}
-	if p.asked < len(p.cfg.Plan.Groups) {
-		p.askNext(now)
-	}
+	p.groups.askNext(&p.op, now)
 	switch {
-	case len(p.promises)+p.open >= p.cfg.needs():
+	case len(p.promises)+p.groups.open >= p.cfg.needs():
 	case !p.outbid.IsZero():
 		p.finish(nil)
 	default:
@@ -115,8 +104,8 @@ func (p *Prepare) Wake(now time.Duration) Out {
 		p.finish(p.noQuorum(len(p.promises)))
 	case p.awaiting == 0 && !p.outbid.IsZero() && now >= p.refusalDeadline:
 		p.finish(nil)
-	case p.awaiting == 0 && now >= p.hedge && p.asked < len(p.cfg.Plan.Groups):
-		p.askNext(now)
+	default:
+		p.groups.hedge(&p.op, now)
 	}
 	return p.output()
 }
@@ -144,10 +133,7 @@ func (p *Prepare) Result() (all []Promise, outbid foci.Version, err error) {
 func (p *Prepare) Refused() foci.Version { return p.outbid }
 
 func (p *Prepare) output() Out {
-	next := time.Duration(0)
-	if p.awaiting == 0 && p.asked < len(p.cfg.Plan.Groups) {
-		next = p.hedge
-	}
+	next := p.groups.nextHedge(&p.op)
 	if p.awaiting == 0 && !p.outbid.IsZero() && (next == 0 || p.refusalDeadline < next) {
 		next = p.refusalDeadline
 	}

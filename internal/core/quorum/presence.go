@@ -38,13 +38,13 @@ func (p *Presence) Answer(now time.Duration, request RequestID, a Answer) Out {
 	if _, err := p.query.answer(&p.op, now, g, &a); err != nil {
 		p.finish(err)
 	} else if len(p.query.states) >= p.cfg.needs() {
-		p.decide()
+		p.decide(now)
 	}
 	return p.output()
 }
 
 // decide ends the operation if the responses allow it, and otherwise asks the remaining groups.
-func (p *Presence) decide() {
+func (p *Presence) decide(now time.Duration) {
 	q, found := &p.query, false
 	for i := range q.states {
 		newest := q.states[i].reply.ReplicaState.Newest
@@ -57,13 +57,13 @@ func (p *Presence) decide() {
 	switch {
 	case found:
 		p.finish(nil)
-	case len(q.states) == len(q.order):
+	case len(q.states) == len(q.groups.order):
 		p.finish(foci.Errorf(foci.Gone, "the chunk is not stored in this cluster"))
-	case q.asked == len(q.order) && q.open == 0:
+	case !q.groups.hasUnasked() && q.groups.open == 0:
 		p.finish(p.undecided())
 	default:
-		for q.asked < len(q.order) {
-			q.askNext(&p.op)
+		for q.groups.hasUnasked() {
+			q.groups.askNext(&p.op, now)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -12,13 +13,11 @@ import (
 // one, including voids. Different pages may come from different quorums.
 type Survey struct {
 	op
-	id    foci.ID
-	from  foci.Version
-	asked int
-	open  int
-	hedge time.Duration // time at which the next group is asked (hedging)
-	pages []surveyPage
-	found Surveyed
+	id     foci.ID
+	from   foci.Version
+	groups fanOut
+	pages  []surveyPage
+	found  Surveyed
 }
 
 // surveyPage is one group's page of its log.
@@ -57,11 +56,8 @@ func NewSurvey(cfg Config, id foci.ID, from foci.Version) *Survey {
 
 // Start implements [Machine].
 func (s *Survey) Start(now time.Duration) Out {
-	s.begin()
-	s.asked, s.open, s.pages, s.found = 0, 0, nil, Surveyed{}
-	for s.asked < min(s.cfg.needs(), len(s.cfg.Plan.Groups)) || s.cfg.Hedge == 0 && s.asked < len(s.cfg.Plan.Groups) {
-		s.askNext(now)
-	}
+	s.pages, s.found = nil, Surveyed{}
+	s.groups.start(&s.op, now, s, s.cfg.Plan.Groups, s.cfg.needs())
 	return s.output()
 }
 
@@ -71,7 +67,7 @@ func (s *Survey) Answer(now time.Duration, request RequestID, a Answer) Out {
 	if !current || s.done || s.awaiting != 0 || s.stale(&a) {
 		return s.output()
 	}
-	s.open--
+	s.groups.answered()
 	failed := s.add(g, &a)
 	if failed != nil {
 		s.fail(g, &a, failed)
@@ -80,9 +76,9 @@ func (s *Survey) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case len(s.pages) >= need:
 		s.merge()
 		s.finish(nil)
-	case failed != nil && s.asked < len(s.cfg.Plan.Groups):
-		s.askNext(now)
-	case len(s.pages)+s.open < need:
+	case failed != nil && s.groups.hasUnasked():
+		s.groups.askNext(&s.op, now)
+	case len(s.pages)+s.groups.open < need:
 		s.finish(s.noQuorum(len(s.pages)))
 	}
 	return s.output()
@@ -94,8 +90,8 @@ func (s *Survey) Wake(now time.Duration) Out {
 	case s.done:
 	case s.expired(now):
 		s.finish(s.noQuorum(len(s.pages)))
-	case s.awaiting == 0 && now >= s.hedge && s.asked < len(s.cfg.Plan.Groups):
-		s.askNext(now)
+	default:
+		s.groups.hedge(&s.op, now)
 	}
 	return s.output()
 }
@@ -111,15 +107,8 @@ func (s *Survey) Replan(now time.Duration, p Plan) Out {
 // Result returns the page after Out.Done.
 func (s *Survey) Result() (Surveyed, error) { return s.found, s.err }
 
-func (s *Survey) askNext(now time.Duration) {
-	g := s.cfg.Plan.Groups[s.asked]
-	s.ask(g, &wire.Fetch{
-		Target: wire.Target{Epoch: s.cfg.Plan.Epoch, Group: g},
-		ID:     s.id, From: s.from, Limit: wire.MaxFetchEntries,
-	})
-	s.asked++
-	s.open++
-	s.hedge = now + s.cfg.Hedge
+func (s *Survey) request(_ time.Duration, to wire.Target) codec.Message {
+	return &wire.Fetch{Target: to, ID: s.id, From: s.from, Limit: wire.MaxFetchEntries}
 }
 
 // add validates a group's page.
@@ -181,10 +170,6 @@ func (s *Survey) merge() {
 }
 
 func (s *Survey) output() Out {
-	next := time.Duration(0)
-	if s.asked < len(s.cfg.Plan.Groups) && s.awaiting == 0 {
-		next = s.hedge
-	}
-	s.wakeAt(next)
+	s.wakeAt(s.groups.nextHedge(&s.op))
 	return s.take()
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -40,12 +41,9 @@ type versionQuery struct {
 	inline  uint32 // maximum content bytes to request inline from the first group
 	intent  wire.Purpose
 	appends bool // the write is an append
-	order   []foci.Group
-	asked   int
-	open    int
+	groups  fanOut
 	states  []state
-	hedge   time.Duration // time at which the next group is asked (hedging)
-	unused  []wire.Query  // preallocated requests; never reused, as an earlier one may still be in flight
+	unused  []wire.Query // preallocated requests; never reused, as an earlier one may still be in flight
 }
 
 // queryStorage is inline storage for an operation's first requests and responses.
@@ -59,44 +57,36 @@ func (q *versionQuery) useStorage(r *queryStorage) { q.unused, q.states = r.quer
 
 // start begins a new phase and queries the first groups.
 func (q *versionQuery) start(o *op, now time.Duration, order []foci.Group) {
-	o.begin()
-	kept := q.states
-	*q = versionQuery{id: q.id, inline: q.inline, intent: q.intent, appends: q.appends, order: order, states: q.states[:0], unused: q.unused}
-	if mutant.On(mutant.KeepVotes) {
-		q.states = kept
+	if !mutant.On(mutant.KeepVotes) {
+		q.states = q.states[:0]
 	}
-	for q.asked < min(o.cfg.needs(), len(order)) || o.cfg.Hedge == 0 && q.asked < len(order) {
-		q.askNext(o)
-	}
-	q.hedge = now + o.cfg.Hedge
+	q.groups.start(o, now, q, order, o.cfg.needs())
 }
 
-func (q *versionQuery) askNext(o *op) {
+func (q *versionQuery) request(_ time.Duration, to wire.Target) codec.Message {
 	if len(q.unused) == 0 {
 		q.unused = make([]wire.Query, 1)
 	}
 	m := &q.unused[0]
 	q.unused = q.unused[1:]
-	m.ID, m.Epoch, m.Group, m.For = q.id, o.cfg.Plan.Epoch, q.order[q.asked], q.intent
+	m.ID, m.Epoch, m.Group, m.For = q.id, to.Epoch, to.Group, q.intent
 	m.Appends = q.appends
-	if m.For == wire.ForStat && q.asked > 0 {
+	if m.For == wire.ForStat && q.groups.asked > 0 {
 		m.For = wire.ForRead // only one response needs to carry the metadata
 	}
 	switch {
-	case q.asked == 0:
+	case q.groups.asked == 0:
 		m.Inline = q.inline
 	case q.inline > 0 && !mutant.On(mutant.WriterStats):
 		m.Inline = 1 // a replica that ignores the purpose field then requires the right to read
 	}
-	o.ask(q.order[q.asked], m)
-	q.asked++
-	q.open++
+	return m
 }
 
 // answer counts one response and reports whether the quorum is complete. It fails once a quorum
 // has become impossible.
 func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer) (enough bool, err error) {
-	q.open--
+	q.groups.answered()
 	reply, ok := a.Msg.(*wire.QueryReply)
 	switch {
 	case a.Err != nil:
@@ -108,11 +98,8 @@ func (q *versionQuery) answer(o *op, now time.Duration, g foci.Group, a *Answer)
 		q.states = append(q.states, state{group: g, reply: *reply, body: a.Body})
 		return len(q.states) >= o.cfg.needs(), nil
 	}
-	if q.asked < len(q.order) {
-		q.askNext(o)
-		q.hedge = now + o.cfg.Hedge
-	}
-	if len(q.states)+q.open < o.cfg.needs() {
+	q.groups.askNext(o, now)
+	if len(q.states)+q.groups.open < o.cfg.needs() {
 		return false, o.noQuorum(len(q.states))
 	}
 	return false, nil
@@ -130,20 +117,13 @@ func (q *versionQuery) wake(o *op, now time.Duration) {
 	case o.done:
 	case o.expired(now):
 		o.finish(o.noQuorum(len(q.states)))
-	case o.awaiting == 0 && now >= q.hedge && q.asked < len(q.order):
-		q.askNext(o)
-		q.hedge = now + o.cfg.Hedge
+	default:
+		q.groups.hedge(o, now)
 	}
 }
 
-// next returns the time of the next hedge, or 0 if the operation is suspended or every group
-// has been queried.
-func (q *versionQuery) next(o *op) time.Duration {
-	if o.awaiting != 0 || q.asked >= len(q.order) {
-		return 0
-	}
-	return q.hedge
-}
+// next returns the time of the next hedge, or 0 if there is none.
+func (q *versionQuery) next(o *op) time.Duration { return q.groups.nextHedge(o) }
 
 // seen returns the newest version that any responding replica knows of.
 func (q *versionQuery) seen() foci.Version {
