@@ -1,0 +1,38 @@
+package client_test
+
+import (
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// TestHostedClientLivesAsLongAsItsHost also covers the deprecated way to create such a client.
+func TestHostedClientLivesAsLongAsItsHost(t *testing.T) {
+	host := newCluster(t, 1, 1).dialWith(client.Config{})
+	//lint:ignore SA1019 released calls must keep working
+	of, process := client.Of, host.Process()
+	if _, err := of("text"); foci.KindOf(err) != foci.Invalid {
+		t.Errorf("Of a string: %v, want Invalid", err)
+	}
+	hosted := map[string]*client.Client{
+		"hosted": client.Hosted(host), "nested": client.Hosted(client.Hosted(host)), "deprecated": checked(of(process))(t),
+	}
+	for key, c := range hosted {
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		put(t, c.Session(ackAll), key, nil)
+		checked(host.Session(ackAll).Stat(t.Context(), name(key)))(t)
+	}
+	if err := host.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for key, c := range hosted {
+		select {
+		case <-c.Done():
+		default:
+			t.Errorf("the %s client is open after its host was closed", key)
+		}
+	}
+}
