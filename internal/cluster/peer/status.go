@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cluster/membership"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -15,7 +16,7 @@ import (
 func (p *Peer) Status() status.Node {
 	s := status.Node{
 		ID: p.cfg.Mesh.Node, Incarnation: p.cfg.Mesh.Incarnation, Role: p.cfg.Mesh.Role, Epoch: p.cfg.Layout.Epoch(),
-		Uptime: p.Now(), Protocols: wire.Spoken(), Build: status.Build(), Backends: []status.Backend{},
+		Uptime: p.Now(), Protocols: wire.Spoken(), Build: release.Version, Backends: []status.Backend{},
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
 		s.Certificate, s.DenyError = certs.Ends(), certs.DenyError()
