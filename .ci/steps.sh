@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions shared by .ci/run and .ci/nightly.
 
 set -euo pipefail
@@ -27,7 +28,7 @@ step() {
 }
 
 # aside FUNCTION runs steps in the background at the lowest priority, so that they use the processor
-# while other tests wait. Such steps must not depend on timing or change the tree. Only one function
+# while other tests wait. Such steps must not depend on timing or change tracked files. Only one function
 # can run at a time.
 aside() {
   aside_log=$(mktemp)
@@ -80,7 +81,7 @@ generated() {
 }
 
 # compatible fails if the tree lacks a Go name, command, flag, exit code, JSON field, setting,
-# environment variable or metric of a release in test/compat/releases.txt. It needs the git history.
+# environment variable or metric of a release in internal/base/release. It needs the git history.
 compatible() { FOCI_APIDIFF=1 go test -timeout 40m ./test/compat; }
 
 # cross_compiled builds for the platforms in docs/getting-started/install.md on which no test runs. On Windows
@@ -95,6 +96,16 @@ cross_compiled() {
 build_for() {
   echo "build for $1/$2"
   GOOS=$1 GOARCH=$2 go build "${@:3}" && GOOS=$1 GOARCH=$2 go -C blobfoci build ./...
+}
+
+# packaged builds the files of a release in dist/ and checks them. After cross_compiled, the build cache
+# has every package, so the binaries only have to be linked.
+packaged() { deploy/release.sh --no-image && FOCI_DIST=$PWD/dist go test -run TestReleaseFiles ./test/deploy; }
+
+# scripts_checked lints the shell scripts, the GitHub workflows and the configuration of GoReleaser.
+scripts_checked() {
+  git ls-files -z '*.sh' .ci/run .ci/nightly | xargs -0 shellcheck --external-sources --source-path=SCRIPTDIR &&
+    actionlint && goreleaser check
 }
 
 # These packages run under the race detector. The slowest is first, so that the others run in parallel with it.
@@ -184,29 +195,34 @@ need_postgres() {
   return $status
 }
 
-# need_minio copies the release of MinIO that TestDifferential needs out of conda-forge's package, if
-# micromamba is available.
-need_minio() {
-  ! command -v minio >/dev/null && command -v micromamba >/dev/null || return 0
-  local at status=0
+# need_conda PROGRAM=PACKAGE… copies each missing program out of its conda-forge package, if micromamba
+# is available. The programs must not depend on other files of their packages.
+need_conda() {
+  local pair at programs=() packages=() status=0
+  for pair; do
+    command -v "${pair%%=*}" >/dev/null || { programs+=("${pair%%=*}"); packages+=("${pair#*=}"); }
+  done
+  [ ${#programs[@]} -gt 0 ] || return 0
+  command -v micromamba >/dev/null || { echo "micromamba is missing, so install these yourself: ${programs[*]}" >&2; return 0; }
   at=$(mktemp -d)
-  (micromamba create -q -y -p "$at/env" -c conda-forge minio-server=2025.01.20.14.49.07 &&
-    install "$at/env/bin/minio" /usr/local/bin/minio) >/dev/null || status=1
+  (micromamba create -q -y -p "$at/env" -c conda-forge "${packages[@]}" &&
+    cd "$at/env/bin" && install "${programs[@]}" /usr/local/bin/) >/dev/null || status=1
   rm -rf "$at"
   return $status
 }
 
-# tools installs the programs without which some tests are skipped. With the argument "helm", it also
-# builds Helm, which takes minutes.
+# release_tools installs the programs that deploy/release.sh needs.
+release_tools() { need_conda goreleaser=goreleaser=2.11.2 syft=syft=1.44.0 helm=kubernetes-helm=4.2.0; }
+
+# tools installs the programs that the steps need, and those without which some tests are skipped.
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
     stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 npm=npm || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
-  need_nginx && need_postgres && need_minio || return 1
-  if [ "${1:-}" = helm ] && ! command -v helm >/dev/null; then
-    go install helm.sh/helm/v3/cmd/helm@v3.22.2 && PATH=$PATH:$(go env GOPATH)/bin
-  fi
+  need_nginx && need_postgres && release_tools || return 1
+  # TestDifferential needs exactly this release of MinIO.
+  need_conda minio=minio-server=2025.01.20.14.49.07 actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0
 }
 
 # in_lab LENGTH TIMEOUT runs the scenarios in network namespaces.
@@ -264,20 +280,11 @@ reproducible() {
   )
   same=0
   cmp "$at/a" "$at/b" || same=1
-  mkdir -p dist
-  mv "$at/a" dist/foci
   rm -rf "$at"
   return $same
 }
 
-# bill writes dist/foci.cdx.json, a CycloneDX bill of materials for the binary that reproducible
-# built. It fails if a module of the binary is missing from that file. It also lists the direct
-# dependencies that have newer versions.
-bill() {
-  local mod version rest
-  go run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0 bin -json -std -output dist/foci.cdx.json dist/foci || return 1
-  go version -m dist/foci | awk '$1 == "dep" { print $2, $3 }' | while read -r mod version rest; do
-    grep -qF "\"pkg:golang/$mod@$version" dist/foci.cdx.json || { echo "$mod $version is not in the bill of materials" >&2; return 1; }
-  done || return 1
+# outdated lists the direct dependencies that have newer versions.
+outdated() {
   go list -m -u -f '{{if not .Indirect}}{{if .Update}}{{.Path}} {{.Version}}: {{.Update.Version}} is there{{end}}{{end}}' all
 }

@@ -5,6 +5,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # from release.yml
   schedule:
     - cron: "17 3 * * *" # new advisories can appear without a commit
 
@@ -22,11 +23,12 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs some programs from conda-forge
       - run: sudo -E env "PATH=$PATH" .ci/run # the lab needs root to create network namespaces
       - uses: actions/upload-artifact@v4
         with:
           name: sbom
-          path: dist/foci.cdx.json
+          path: dist/*.cdx.json
 
   vulnerabilities:
     runs-on: ubuntu-latest

@@ -2,30 +2,30 @@ package deploy
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
 
-// TestDebPackage unpacks the Debian package: its program serves with its configuration, and
-// systemd has nothing to say against its unit.
+// TestDebPackage builds and unpacks the Debian package. It starts a node with the packaged binary and
+// configuration, and verifies the systemd unit.
 func TestDebPackage(t *testing.T) {
 	if !process.System() {
 		t.Skip(process.SystemOff)
 	}
 	dpkg := need(t, "dpkg-deb")
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
-	out, err := exec.Command("../../deploy/deb/build.sh", "1.2.3", deb, binary).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "does not report version 1.2.3") {
-		t.Errorf("packaging a binary without the version: %v: %s; want success and a warning", err, out)
-	}
-	run(t, "../../deploy/deb/build.sh", "1.2.3", deb)
-	if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" {
+	need(t, "goreleaser")
+	run(t, "../../deploy/deb/build.sh", deb)
+	if got := run(t, dpkg, "-f", deb, "Version"); got != release.Version+"\n" {
 		t.Errorf("version %q", got)
+	}
+	if got := run(t, dpkg, "-I", deb, "conffiles"); strings.TrimSpace(got) != "/etc/foci/foci.toml" {
+		t.Errorf("an upgrade keeps the edits of %q, want foci.toml", got)
 	}
 	run(t, dpkg, "-x", deb, root)
 	for _, want := range []string{"usr/share/man/man1/foci-put.1.gz", "usr/share/bash-completion/completions/foci", "usr/lib/sysusers.d/foci.conf"} {
@@ -42,7 +42,7 @@ func TestDebPackage(t *testing.T) {
 		t.Errorf("the package recommends %q", got)
 	}
 	foci, dir := filepath.Join(root, "usr/bin/foci"), filepath.Join(t.TempDir(), "foci")
-	if got := run(t, foci, "version"); !strings.HasPrefix(got, "foci 1.2.3 ") {
+	if got := run(t, foci, "version"); !strings.HasPrefix(got, "foci "+release.Version+" ") {
 		t.Errorf("foci version prints %q", got)
 	}
 	layout(t, dir, "a", testports.Addr(t)+":2-0")
@@ -50,6 +50,12 @@ func TestDebPackage(t *testing.T) {
 	write(t, filepath.Join(dir, "foci.toml"), config)
 	serves(t, foci, filepath.Join(dir, "foci.toml"))
 
+	t.Run("version argument", func(t *testing.T) {
+		out := run(t, "../../deploy/deb/build.sh", "1.2.3", deb)
+		if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" || !strings.Contains(out, "but foci reports "+release.Version) {
+			t.Errorf("the package has version %q, want 1.2.3 and a warning:\n%s", got, out)
+		}
+	})
 	t.Run("unit", func(t *testing.T) {
 		analyze := need(t, "systemd-analyze")
 		unit := filepath.Join(t.TempDir(), "foci.service")

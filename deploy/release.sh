@@ -1,0 +1,62 @@
+#!/bin/sh
+# release.sh builds a release of this tree in dist/: an archive and a bill of materials for each
+# platform, the Debian packages, the Helm chart and their checksums. It also builds the image
+# foci:VERSION. It needs neither a git tag nor a remote.
+#
+#   --no-image  skips the image.
+#   --publish   uploads the files to a GitHub release, and skips the image. The release workflow uses
+#               this option, and pushes the image itself. HEAD must have the tag vVERSION.
+#   --version   prints the version and builds nothing.
+set -eu
+umask 022
+cd "$(dirname "$0")/.."
+
+fail() {
+  echo "release.sh: $*" >&2
+  exit 1
+}
+
+# build_files FLAG… runs GoReleaser with the given flags.
+build_files() {
+  for program in go goreleaser helm syft; do
+    command -v $program >/dev/null || fail "$program is not in PATH; see \"Making a release\" in CONTRIBUTING.md"
+  done
+  # GoReleaser requires an empty dist/, so its inputs wait in another folder.
+  rm -rf .release
+  trap 'rm -rf .release' EXIT
+  helm package deploy/helm/foci --destination .release >/dev/null
+  chart=.release/foci-$version.tgz
+  [ -f "$chart" ] || fail "the chart's version is not $version; update deploy/helm/foci/Chart.yaml"
+  FOCI_VERSION=$version FOCI_MANUALS=.release/share goreleaser release --clean --timeout 1h "$@"
+  mv "$chart" dist/
+  echo "release.sh: the files of Foci $version are in dist/"
+}
+
+# build_image uses the first engine that works. GoReleaser's own image step cannot use Podman.
+build_image() {
+  for engine in podman docker; do
+    if $engine info >/dev/null 2>&1; then
+      $engine build -f deploy/Containerfile --label "org.opencontainers.image.version=$version" -t "foci:$version" -t foci:latest .
+      return
+    fi
+  done
+  echo "release.sh: skipped the image, because neither podman nor docker works here" >&2
+}
+
+version=$(sed -n 's/^const Version = "\(.*\)".*/\1/p' internal/base/release/release.go)
+[ -n "$version" ] || fail "internal/base/release/release.go does not declare the constant Version"
+
+case $* in
+"")
+  build_files --snapshot
+  build_image
+  ;;
+--no-image) build_files --snapshot ;;
+--publish)
+  git tag --points-at HEAD | grep -qxF "v$version" || fail "the source has version $version, but HEAD lacks the tag v$version; correct the tag or the version"
+  export GORELEASER_CURRENT_TAG="v$version"
+  build_files
+  ;;
+--version) echo "$version" ;;
+*) fail "usage: deploy/release.sh [--no-image | --publish | --version]" ;;
+esac
