@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -38,7 +39,7 @@ func sealed(c *node.Config) { c.Auth = auth.WithKey(auth.Key{1}) }
 
 func guard(t *testing.T) *guarded {
 	t.Helper()
-	cfg := config(t)
+	cfg := atLevel(config(t), feature.Base) // The client speaks protocol 2.
 	sealed(&cfg)
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
 	g.become(t, "*=rw,admin", 2)

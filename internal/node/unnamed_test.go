@@ -9,13 +9,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -54,7 +55,7 @@ func dialUploader(t *testing.T, n *node.Node) *mesh.Link {
 // its chunks are freed. Then it must refuse a head that names it, whether that has waited for
 // days or gets its version from a slow clock.
 func TestFreedUploadIsNotNamed(t *testing.T) {
-	cfg, m := config(t), began(8*24*time.Hour)
+	cfg, m := atLevel(config(t), feature.Base), began(8*24*time.Hour)
 	link := dialUploader(t, start(t, cfg))
 	denied(t, link, &cfg, m)
 	if _, err := call(t, link, headOf(&cfg, m, 8*24*time.Hour)); !errors.Is(err, foci.Gone) {
@@ -70,7 +71,7 @@ func TestFreedUploadIsNotNamed(t *testing.T) {
 // node: an object that named the upload now would have no content.
 func TestFreedUploadStaysSo(t *testing.T) {
 	for _, later := range []time.Duration{30 * 24 * time.Hour, -1} {
-		cfg, m := config(t), began(8*24*time.Hour)
+		cfg, m := atLevel(config(t), feature.Base), began(8*24*time.Hour)
 		cfg.UploadAge = 24 * time.Hour
 		n := start(t, cfg)
 		denied(t, dialUploader(t, n), &cfg, m)
@@ -90,7 +91,11 @@ func TestFreedUploadStaysSo(t *testing.T) {
 // TestLargeContentAheadOfTheClocks: a key was written while the clocks were far ahead. Large
 // content replaces it all the same.
 func TestLargeContentAheadOfTheClocks(t *testing.T) {
-	cfg := config(t)
+	replacesAheadOfTheClocks(t, atLevel(onlyNode(t), feature.Base))
+	replacesAheadOfTheClocks(t, onlyNode(t))
+}
+
+func replacesAheadOfTheClocks(t *testing.T, cfg node.Config) {
 	var ahead atomic.Int64
 	cfg.Now = func() int64 { return time.Now().UnixNano() + ahead.Load() }
 	n := start(t, cfg)
@@ -113,26 +118,21 @@ func TestLargeContentAheadOfTheClocks(t *testing.T) {
 // TestFreedByAgeStaysSoWithReferenceRecords: an upload that was freed by age has no reference record.
 // Neither its own key nor a copy may reference it later, and collection by age must stop.
 func TestFreedByAgeStaysSoWithReferenceRecords(t *testing.T) {
-	only := layout.PlanNode{Name: "a", Addrs: []route.Address{address(t)}, Backends: []layout.PlanBackend{{Group: 1}}}
-	l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{only}}, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg, m := node.Config{Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable()}, began(8*24*time.Hour)
-	if err := node.MakeSettled(&cfg, l.Backends[0].ID); err != nil {
-		t.Fatal(err)
-	}
-	link := dialUploader(t, start(t, cfg))
+	cfg, m := atLevel(onlyNode(t), feature.Base), began(8*24*time.Hour)
+	n := start(t, cfg)
+	link := dialUploader(t, n)
 	denied(t, link, &cfg, m)
 	head := headOf(&cfg, m, 8*24*time.Hour)
 	head.Shared = true
 	if _, err := call(t, link, head); !errors.Is(err, foci.TooLarge) {
 		t.Errorf("a shared head before the layout allows it: %v", err)
 	}
-	testwait.Until(t, 20*time.Second, "sharing is enabled", func() error {
-		_, err := call(t, link, &wire.Ask{What: wire.AskSharing + head.Record.Name.Bucket})
-		return err
-	})
+	if _, err := call(t, link, &wire.Ask{What: wire.AskSharing + head.Record.Name.Bucket}); err != nil || n.Layout().Level() != feature.Base {
+		t.Errorf("an older client's copy has set level %d: %v", n.Layout().Level(), err)
+	}
+	if err := n.Peer().Finalize(t.Context(), &status.Finalize{Level: feature.Newest}, "test"); err != nil {
+		t.Fatal(err)
+	}
 	for _, head.Shared = range []bool{false, true} {
 		if _, err := call(t, link, head); !errors.Is(err, foci.Gone) {
 			t.Errorf("shared %v: %v, want %v", head.Shared, err, foci.Gone)
@@ -142,4 +142,24 @@ func TestFreedByAgeStaysSoWithReferenceRecords(t *testing.T) {
 	if _, err := call(t, link, byAge); !errors.Is(err, foci.Conflict) {
 		t.Errorf("a collector with an old layout: %v, want %v", err, foci.Conflict)
 	}
+}
+
+// onlyNode returns the configuration of a cluster's only node.
+func onlyNode(t *testing.T) node.Config {
+	only := layout.PlanNode{Name: "a", Addrs: []route.Address{address(t)}, Backends: []layout.PlanBackend{{Group: 1}}}
+	l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{only}}, rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := node.Config{Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable()}
+	if err := node.MakeSettled(&cfg, l.Backends[0].ID); err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+// atLevel sets the feature level of a node's first layout.
+func atLevel(cfg node.Config, level feature.Level) node.Config {
+	cfg.Layout.StoredLevel = layout.StoreLevel(level)
+	return cfg
 }

@@ -84,7 +84,7 @@ func TestInvalidBucketSettings(t *testing.T) {
 }
 
 func TestReducedLayout(t *testing.T) {
-	before, limit := made(t, plan(3, 3)), int64(1)
+	before, limit := atLevel(t, feature.Base), int64(1)
 	full := must(t)(before.SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled, Legacy: true, QuotaBytes: &limit}))
 	for _, l := range []*Layout{before, full.Reduced()} {
 		text, _ := l.Marshal()

@@ -44,7 +44,7 @@ func TestFileSystemMark(t *testing.T) {
 // Old clients must be able to parse their form of the layout and compute the same checksum from it, and
 // no current process may adopt that form.
 func TestFileSystemsAreHiddenFromOldClients(t *testing.T) {
-	plain := must(t)(made(t, plan(3, 3)).Raise(feature.ObjectModel))
+	plain := atLevel(t, feature.ObjectModel)
 	if plain.ForProtocol(3) != plain {
 		t.Error("a layout without file systems was changed for protocol 3")
 	}

@@ -22,7 +22,7 @@ func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {
 // encrypting returns a layout whose bucket "secret" has a default encryption.
 func encrypting(t *testing.T) *Layout {
 	t.Helper()
-	l := must(t)(made(t, plan(3, 3)).PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
+	l := must(t)(atLevel(t, feature.Base).PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
 	return must(t)(l.SetBucket(&BucketChange{Name: "secret", Encryption: new(keyring.Default)}))
 }
 
@@ -39,7 +39,7 @@ func TestDefaultEncryptionMakesOlderEpochsStale(t *testing.T) {
 }
 
 func TestEncryptionIsHiddenFromOldClients(t *testing.T) {
-	if plain := made(t, plan(3, 3)); plain.ForProtocol(4) != plain {
+	if plain := atLevel(t, feature.Base); plain.ForProtocol(4) != plain {
 		t.Error("a layout without encryption was changed for protocol 4")
 	}
 	for _, l := range []*Layout{encrypting(t), must(t)(encrypting(t).CreateFileSystem("home", nil))} {
@@ -84,7 +84,7 @@ func TestInvalidDataKeys(t *testing.T) {
 func TestKeysOfADiscardedRotation(t *testing.T) {
 	old, next := keyring.Generate(keyring.Default), keyring.Generate(keyring.Default)
 	first := newDataKey(t, old)
-	before := must(t)(made(t, plan(3, 3)).PutKeys([]keyring.DataKey{first}))
+	before := must(t)(atLevel(t, feature.Base).PutKeys([]keyring.DataKey{first}))
 	rewrapped, err := next.Join(old).Rewrap(first, next.List()[0].Fingerprint)
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -26,6 +27,7 @@ func TestDeniedOnlyAboveTheWatermark(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.StoredLevel = layout.StoreLevel(feature.Base) // Only this level frees chunks by age.
 	s, err := layout.NewSnapshot(l)
 	if err != nil {
 		t.Fatal(err)

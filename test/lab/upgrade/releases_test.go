@@ -59,8 +59,9 @@ func TestReleases(t *testing.T) {
 		if old.has < fileSystems { // To save time, "mixed" covers the clean stop of later releases.
 			run("stopped", func(t *testing.T) { opensData(t, old, current, (*cluster).stop) })
 		}
-		if old.has == tree.has { // The release must also open everything that this tree stores.
-			run("downgrade", func(t *testing.T) { opensData(t, tree, old.binary, (*cluster).Kill) })
+		if old.has >= protection {
+			run("downgrade", func(t *testing.T) { opensUnfinalizedData(t, old, tree) })
+			run("rolling", func(t *testing.T) { rollsBackAndFinalizes(t, old, current) })
 		}
 		run("killed", func(t *testing.T) { opensData(t, old, current, (*cluster).Kill) })
 		if old.has < protocol2 {
@@ -77,6 +78,7 @@ func TestReleases(t *testing.T) {
 			run("backup of copies", func(t *testing.T) { readsBackupOfCopies(t, old, current) })
 		}
 		if old.has == s3 {
+			run("reversible", func(t *testing.T) { staysReversible(t, old, current) })
 			run("object model", func(t *testing.T) { usesObjectModel(t, old, current) })
 			run("file system", func(t *testing.T) { usesFileSystem(t, old, current) })
 		}
@@ -130,8 +132,20 @@ func withPrograms(t *testing.T, r release, module string) release {
 
 // opensData ends all nodes of a release and starts the current build on their directories.
 func opensData(t *testing.T, old release, current string, end func(*cluster)) {
+	storesAndOpens(startRelease(t, old), old, current, end)
+}
+
+// opensUnfinalizedData checks that a release opens everything that this tree stores in the release's cluster.
+func opensUnfinalizedData(t *testing.T, old, tree release) {
 	c := startRelease(t, old)
-	d := store(c, old)
+	c.stop()
+	c.start(tree.binary)
+	storesAndOpens(c, tree, old.binary, (*cluster).Kill)
+}
+
+// storesAndOpens stores data with the running build, ends all nodes, and compares the data with another build.
+func storesAndOpens(c *cluster, old release, current string, end func(*cluster)) {
+	t, d := c.t, store(c, old)
 	end(c)
 	c.start(current)
 	if old.has < protocol2 {
