@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -16,7 +17,7 @@ import (
 // encrypting returns a node that has the key "default", which is the default of the bucket "photos".
 func encrypting(t *testing.T) *guarded {
 	t.Helper()
-	cfg, name := config(t), "default"
+	cfg, name := atLevel(config(t), feature.Base), "default"
 	cfg.MasterKeys = keyring.Generate(name)
 	sealed(&cfg)
 	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
