@@ -26,18 +26,6 @@ type CollectOptions struct {
 	Progress func([]ProcessStatus[CollectionReport])
 }
 
-// CollectionReport is a node's part of a garbage collection. Each object is counted by one node.
-type CollectionReport struct {
-	Running      bool      `json:"running"`                // the collection has not finished
-	WaitingUntil time.Time `json:"waiting_until,omitzero"` // the end of the retention that the collection waits for
-	Ended        time.Time `json:"ended,omitzero"`         // when the collection finished
-	Released     int       `json:"released"`               // deleted or replaced large objects whose chunks were released
-	Abandoned    uint64    `json:"abandoned_bytes"`        // bytes of unfinished uploads that were freed
-	Retained     int       `json:"retained"`               // deleted or replaced large objects whose retention has not passed
-	Blocked      int       `json:"blocked"`                // objects and uploads that could not be freed, counted by every node that tried
-	Why          string    `json:"why,omitempty"`          // the error of one such object or upload
-}
-
 const (
 	collectPoll    = 100 * time.Millisecond // interval at which Collect asks the nodes for progress
 	collectTimeout = 10 * time.Second       // timeout of one such request

@@ -11,15 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// Event is a state change that a node has logged.
-type Event struct {
-	At    time.Time         `json:"at"`
-	Part  string            `json:"part"`  // peer, disk, layout, role or certificate
-	Level string            `json:"level"` // INFO, WARN or ERROR
-	What  string            `json:"what"`
-	About map[string]string `json:"about,omitempty"`
-}
-
 // Events returns the recent events of every node, oldest first, at most a few hundred per node. To
 // get only new events, pass a map with the time of the last event seen from each node. The map may
 // be nil.

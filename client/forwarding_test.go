@@ -189,7 +189,7 @@ func TestPendingCopiesAreShown(t *testing.T) {
 	for _, p := range pending {
 		if p.Peer == forwarder && p.Copies == 2 && !p.Forwarded {
 			uploads++
-		} else if p.Peer != forwarder && p.Relay == forwarder && p.Forwarded {
+		} else if p.Peer != forwarder && p.Via == forwarder && p.Forwarded {
 			copies++
 		}
 	}

@@ -41,17 +41,11 @@ func (c *Client) CheckEncryption(ctx context.Context, e Encryption) error {
 // EncryptionKeys returns the sorted names of the master keys: the keys that are in use, and the unused keys
 // that one of the nodes reports. The first write with an unused key fails unless every node has that key.
 func (c *Client) EncryptionKeys(ctx context.Context) ([]string, error) {
-	var s status.Node
+	var s status.Keys // A node report includes these fields.
 	if err := c.peer.AnyNode(func(n foci.NodeID) error { return c.peer.Ask(ctx, n, status.AskNode, &s) }); err != nil {
 		return nil, err
 	}
 	return keyring.Names(slices.Concat(c.layout.Load().MasterKeys(), s.MasterKeys)), nil
-}
-
-// KeyFingerprint identifies one generation of a master key. It reveals nothing about the key.
-type KeyFingerprint struct {
-	Name        string `json:"name"`
-	Fingerprint string `json:"fingerprint"`
 }
 
 // KeyState says whether the cluster needs a generation of a master key.
@@ -77,7 +71,7 @@ type MasterKey struct {
 // MasterKeys lists the master keys that the layout uses or that any node has, sorted by name. It needs the right
 // to read all buckets.
 func (c *Client) MasterKeys(ctx context.Context) ([]MasterKey, error) {
-	var latest status.Node
+	var latest NodeReport
 	if err := c.peer.AnyNode(func(n foci.NodeID) error { return c.peer.Ask(ctx, n, status.AskNode, &latest) }); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -56,20 +55,6 @@ type LayoutBackend struct {
 	Weight uint32         `json:"weight"`
 	Dir    string         `json:"dir,omitempty"` // empty unless the layout sets the directory
 	Share  float64        `json:"share"`         // fraction of the group's objects, 0 to 1
-}
-
-// MoveReport describes a range transfer, in which a backend takes over a part of its group's data.
-type MoveReport struct {
-	Backend foci.BackendID `json:"backend"`
-	Node    string         `json:"node,omitempty"` // Node is the name of the backend's node. It is set only in a LayoutStatus.
-	Group   foci.Group     `json:"group"`
-	Share   float64        `json:"share,omitempty"`   // Share is the fraction of the group's objects. It is set only in a LayoutStatus.
-	Lost    bool           `json:"lost,omitempty"`    // Lost means that the backend lost its directory and is being refilled.
-	Merging bool           `json:"merging,omitempty"` // Merging means that the backend owns the ranges but is out of quorum for them. Otherwise it is copying.
-	Began   time.Time      `json:"began,omitzero"`    // Began is when the transfer started or resumed after a restart, or zero.
-	Objects int64          `json:"objects"`           // Objects is the number of objects transferred since Began.
-	Why     string         `json:"why,omitempty"`     // Why says what the transfer is waiting for.
-	Stuck   bool           `json:"stuck,omitempty"`   // Stuck means that the transfer cannot finish with the backends that respond.
 }
 
 // Layout fetches the cluster layout from any reachable node, and adds the progress of the running

@@ -64,7 +64,7 @@ func TestRefill(t *testing.T) {
 	}
 	c.start(0)
 	all.check(t, s)
-	if why := c.Nodes[0].Status().Backends[0].Stats.NotReady; !strings.Contains(why, "does not exist now") {
+	if why := c.Nodes[0].Status().Backends[0].NotReady; !strings.Contains(why, "does not exist now") {
 		t.Fatalf("not ready: %q", why)
 	}
 	soon(t, "the new directory has its place", func() bool { // the keepers may be electing a leader

@@ -13,11 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
-	"golang.org/x/sync/errgroup"
 )
 
 // content of some objects of all kinds, by key; nil: removed.
@@ -90,7 +91,7 @@ func (c *cluster) change(l *layout.Change) {
 func (c *cluster) objects(i int, g foci.Group) (n int64) {
 	for _, b := range c.Nodes[i].Status().Backends {
 		if b.Group == g {
-			n += int64(b.Stats.Objects)
+			n += int64(b.Objects)
 		}
 	}
 	return n
@@ -186,7 +187,7 @@ func TestMoveWithoutOneNode(t *testing.T) {
 	soon(t, "nothing is kept for others", func() bool {
 		for _, n := range c.Nodes {
 			for _, b := range n.Status().Backends {
-				if b.Stats.Hints > 0 {
+				if b.Hints > 0 {
 					return false
 				}
 			}

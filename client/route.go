@@ -35,26 +35,6 @@ type RouteAddr struct {
 	Used  bool       `json:"used"` // whether this client keeps a path to the node over this address's route table
 }
 
-// TableStatus is the health of the path to a node over one route table.
-type TableStatus struct {
-	Table foci.Table    `json:"table"`
-	State string        `json:"state"`         // healthy, returning (recently recovered), failed or unknown
-	Why   string        `json:"why,omitempty"` // why the path is not healthy
-	RTT   time.Duration `json:"rtt_ns"`        // smoothed ping time; 0 if no ping was answered
-	Loss  float64       `json:"loss"`          // share of the last pings that were answered late or not at all
-	Heard time.Duration `json:"heard_ns"`      // time since the last response; 0 if there was none
-}
-
-// ClassTable is the route table that a traffic class currently uses.
-type ClassTable struct {
-	Class foci.Class `json:"class"`
-	Table foci.Table `json:"table"`
-	Why   string     `json:"why"`
-
-	// Failover reports that the class uses Table only because a preferred table is or was unhealthy.
-	Failover bool `json:"failover,omitempty"`
-}
-
 // Routes returns the route table of this client.
 func (c *Client) Routes() []Route {
 	snap := c.layout.Load()
@@ -92,10 +72,7 @@ func (r *Route) hasUsablePath(t foci.Table) bool {
 
 // links returns this client's links, keyed by node ID.
 func (c *Client) links() map[foci.NodeID]*LinkStatus {
-	own, err := recode[MeshStatus](c.peer.Mesh())
-	if err != nil {
-		return nil // This process produced the JSON, so decoding should not fail.
-	}
+	own := c.peer.Mesh()
 	links := make(map[foci.NodeID]*LinkStatus, len(own.Links))
 	for i := range own.Links {
 		links[own.Links[i].Peer.Node] = &own.Links[i]
@@ -183,36 +160,19 @@ func (c *Client) ownerPath(snap *layout.Snapshot, links map[foci.NodeID]*LinkSta
 	return o
 }
 
-// PathsStatus has a process's route table settings, and the results of probing every node address
-// in those tables.
-type PathsStatus struct {
-	Tables  []foci.Table                `json:"tables"`            // the tables that the process uses
-	Classes map[foci.Class][]foci.Table `json:"classes,omitempty"` // the configured table preference of each class, best first
-	Probes  []PathProbe                 `json:"probes"`
-}
-
-// PathProbe is the result of probing one address of a node.
-type PathProbe struct {
-	Node  foci.NodeID `json:"node"`
-	Addr  string      `json:"addr"`
-	Table foci.Table  `json:"table"`
-	Error string      `json:"error,omitempty"` // why the probe failed; empty on success
-	Long  string      `json:"long,omitempty"`  // evidence that the path drops large packets; otherwise empty
-}
-
 // ProbePaths makes this client and every node probe all node addresses. It takes several seconds if
 // an address does not respond.
 func (c *Client) ProbePaths(ctx context.Context) ([]ProcessStatus[PathsStatus], error) {
-	own := make(chan status.Paths, 1)
+	own := make(chan PathsStatus, 1)
 	go func() { own <- c.peer.ProbePaths() }()
-	all, err := processes[PathsStatus](ctx, c, status.AskPaths, nil)
+	all, err := processes(ctx, c, status.AskPaths, PathsStatus{})
 	if err != nil {
 		return nil, err
 	}
 	select {
 	case is := <-own:
-		all[0].Is, err = recode[PathsStatus](is)
-		return all, err
+		all[0].Is = &is
+		return all, nil
 	case <-ctx.Done():
 		return nil, foci.Errorf(foci.Canceled, "%w", context.Cause(ctx))
 	}

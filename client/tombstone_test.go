@@ -43,7 +43,7 @@ func TestTombstonesAreDestroyed(t *testing.T) {
 	began := time.Now()
 	soon(t, "only tombstones are left of the removed objects, and they are old enough", func() bool {
 		sometimes()
-		return time.Since(began) > 3*time.Second && c.Nodes[0].Status().Backends[0].Stats.Records < objects+10
+		return time.Since(began) > 3*time.Second && c.Nodes[0].Status().Backends[0].Records < objects+10
 	})
 	if n := c.objects(0, 1); n != objects+1 {
 		t.Fatalf("%d objects are left while a group is away, want %d", n, objects+1)

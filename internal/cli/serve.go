@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/report"
 )
 
 func serveCommand(a *app) *cobra.Command {
@@ -174,12 +175,12 @@ func (a *app) serve(ctx context.Context, s *serveFlags) error {
 }
 
 // printServing announces that the node is ready.
-func (a *app) printServing(st status.Node, s3 string) error {
+func (a *app) printServing(st report.NodeReport, s3 string) error {
 	ready := struct {
 		Event string `json:"event"`
 		PID   int    `json:"pid"`
 		S3    string `json:"s3,omitempty"`
-		status.Node
+		report.NodeReport
 	}{"ready", os.Getpid(), s3, st}
 	if st.Epoch == 0 {
 		a.message("no layout yet: this node stores no objects until it has a layout (copy the layout.json from foci init into the node's directory, or give the address of a member with --seed)")

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/report"
 )
 
 // adminService serves status requests, and starts scrubs, compactions and repairs on request. It has
@@ -85,8 +86,8 @@ func (ad *adminService) eachBackend(start bool, task func(*store.Backend) error,
 }
 
 // scrubs describes the scrub of each backend.
-func (ad *adminService) scrubs(start bool) []status.Scrub {
-	all := []status.Scrub{}
+func (ad *adminService) scrubs(start bool) []report.ScrubReport {
+	all := []report.ScrubReport{}
 	request := func(b *store.Backend) error { return b.Integrity().RequestScrub() }
 	ad.eachBackend(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
 		s := scrubOf(b)
@@ -97,13 +98,13 @@ func (ad *adminService) scrubs(start bool) []status.Scrub {
 }
 
 // compactions describes the compaction of each backend.
-func (ad *adminService) compactions(start bool) []status.Compaction {
-	all := []status.Compaction{}
+func (ad *adminService) compactions(start bool) []report.CompactionReport {
+	all := []report.CompactionReport{}
 	request := func(b *store.Backend) error { return b.Compaction().Request() }
 	ad.eachBackend(start, request, func(lb *layout.Backend, b *store.Backend, why string) {
 		c := b.Compaction().Stats()
 		segments := ad.backends.find(lb.ID).stats().Segments
-		all = append(all, status.Compaction{
+		all = append(all, report.CompactionReport{
 			Backend: lb.ID, Group: lb.Group, Dir: ad.backends.find(lb.ID).dir, Error: why,
 			Asked: c.Asked, Ended: unixTime(time.Duration(c.Ended)), Segment: c.Running, Paused: c.Paused, Segments: segments, Log: c.Log, Live: c.Live,
 			Copied: c.Copied, Freed: c.Freed, Removed: c.Removed, Dropped: c.Dropped, Left: c.Left, Why: c.Why, Full: c.Full,
@@ -112,16 +113,16 @@ func (ad *adminService) compactions(start bool) []status.Compaction {
 	return all
 }
 
-func scrubOf(b *store.Backend) status.Scrub {
+func scrubOf(b *store.Backend) report.ScrubReport {
 	st := b.Integrity().ScrubStatus()
-	s := status.Scrub{
+	s := report.ScrubReport{
 		Pass: st.Pass, Phase: st.Phase.String(), Asked: st.Wanted, Began: unixTime(st.Began), Ended: unixTime(st.Ended), Next: unixTime(st.Next),
 		Done: st.Done, Total: st.Total, Records: st.Records, Found: st.State.Bad, Limit: st.Limit, Late: st.Late,
-		IndexWrong: st.Wrong, Bad: make([]status.BadRecord, len(st.Bad)), MoreBad: st.Over,
+		IndexWrong: st.Wrong, Bad: make([]report.BadRecord, len(st.Bad)), MoreBad: st.Over,
 	}
 	for i := range st.Bad {
 		r := &st.Bad[i]
-		s.Bad[i] = status.BadRecord{Segment: r.Segment, Offset: r.Offset, Seen: unixTime(time.Duration(r.Seen))}
+		s.Bad[i] = report.BadRecord{Segment: r.Segment, Offset: r.Offset, Seen: unixTime(time.Duration(r.Seen))}
 		if r.ID != (foci.ID{}) {
 			s.Bad[i].ID, s.Bad[i].Version = r.ID.String(), r.Version.String()
 		}

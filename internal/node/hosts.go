@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // The types in this file adapt a Node to the Host interfaces of its components, which document the
@@ -147,6 +147,6 @@ func (h peerHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) {
 	h.n.slow.start(in, handler)
 }
 
-func (h peerHost) Describe(s *status.Node) { h.n.admin.describe(s) }
+func (h peerHost) Describe(s *report.NodeReport) { h.n.admin.describe(s) }
 
 func (h peerHost) Task(name string, start bool) (any, error) { return h.n.admin.task(name, start) }

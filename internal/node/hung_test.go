@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 const (
@@ -80,7 +81,7 @@ func segmentReads(op vfs.Op) bool {
 }
 
 func anyHung(n *node.Node) bool {
-	return slices.ContainsFunc(n.Status().Backends, func(b status.Backend) bool { return b.Hung })
+	return slices.ContainsFunc(n.Status().Backends, func(b report.BackendReport) bool { return b.Hung })
 }
 
 // twoDisks is a node with a backend in each of the groups 1 and 2.

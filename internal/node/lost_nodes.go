@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/report"
 )
 
 // silentNodes returns those of the given nodes that do not respond within lostAfter. It sends a request
@@ -23,7 +24,7 @@ func (ls *layoutService) silentNodes(ctx context.Context, nodes []foci.NodeID) (
 	for i, id := range nodes {
 		asking.Go(func() {
 			for ctx.Err() == nil {
-				if id == ls.self || p.Paths().IsUp(id) || p.Ask(ctx, id, status.AskNode, new(status.Node)) == nil {
+				if id == ls.self || p.Paths().IsUp(id) || p.Ask(ctx, id, status.AskNode, new(report.NodeReport)) == nil {
 					responds[i] = true
 					return
 				}

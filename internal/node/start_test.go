@@ -237,7 +237,7 @@ func TestEmptiedBackend(t *testing.T) {
 		}
 		n := start(t, cfg)
 		all := n.Status().Backends
-		if len(all) != 1 || all[0].Dir != dir || !strings.Contains(all[0].Stats.NotReady, want) || !strings.Contains(all[0].Stats.NotReady, "foci backend refill") {
+		if len(all) != 1 || all[0].Dir != dir || !strings.Contains(all[0].NotReady, want) || !strings.Contains(all[0].NotReady, "foci backend refill") {
 			t.Fatalf("backends are %+v, want one that says %q", all, want)
 		}
 		if err := n.Close(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/base/usage"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -13,13 +14,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // Status describes this node and its backends.
-func (n *Node) Status() status.Node { return n.peer.Load().Status() }
+func (n *Node) Status() report.NodeReport { return n.peer.Load().Status() }
 
 // describe adds the node's resource usage, quorum state and backends to s.
-func (ad *adminService) describe(s *status.Node) {
+func (ad *adminService) describe(s *report.NodeReport) {
 	s.Processor, s.Resident = usage.Processor(), usage.Resident()
 	s.OpenFiles, s.MaxFiles = usage.Files()
 	clocks, _ := ad.guard.clockOffsets()
@@ -35,7 +37,7 @@ func (ad *adminService) describe(s *status.Node) {
 	if err := ad.home.Refusal(); err != nil {
 		s.DirHung = err.Error()
 	}
-	s.Keys = ad.keyFile.report()
+	ad.keyFile.report().AddTo(s)
 	s.Moves = ad.moves()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
@@ -44,12 +46,16 @@ func (ad *adminService) describe(s *status.Node) {
 		if err := cmp.Or(hung, ad.backends.detector.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
 			stats.NotReady = err.Error()
 		}
-		s.Backends = append(s.Backends, status.Backend{ID: lb.ID, Group: lb.Group, Dir: o.dir, Hung: hung != nil, Stats: stats})
+		if stats.Syncs.Buckets == nil { // The backend has not returned any statistics.
+			stats.Syncs = latency.Empty()
+		}
+		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
+		s.Backends = append(s.Backends, stats)
 	})
 	l := ad.layout.Load()
 	for id, r := range ad.backends.refusals() {
 		if lb := l.Backend(id); lb != nil {
-			s.Backends = append(s.Backends, status.Backend{ID: id, Group: lb.Group, Dir: r.dir, Stats: status.Stats{NotReady: r.why.Error()}})
+			s.Backends = append(s.Backends, report.BackendReport{ID: id, Group: lb.Group, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()})
 		}
 	}
 }
@@ -69,7 +75,7 @@ func (ad *adminService) describeLayout() (*status.Layout, error) {
 }
 
 // moves describes the moves to this node's backends, including backends that the node does not serve.
-func (ad *adminService) moves() []status.Move {
+func (ad *adminService) moves() []report.MoveReport {
 	l, all := ad.layout.Load(), ad.filler.Status()
 	if l == nil {
 		return all
@@ -83,22 +89,25 @@ func (ad *adminService) moves() []status.Move {
 		if r := ad.backends.refusal(m.To); r.why != nil {
 			why = r.why.Error()
 		}
-		all = append(all, status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Why: why})
+		all = append(all, report.MoveReport{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Why: why})
 	}
 	return all
 }
 
 // Mesh describes this node's links and channels.
-func (n *Node) Mesh() mesh.Stats { return n.peer.Load().Mesh() }
+func (n *Node) Mesh() report.MeshStatus { return n.peer.Load().Mesh() }
+
+// PingTimes returns the round-trip times of this node's pings, by path.
+func (n *Node) PingTimes() mesh.PingTimes { return n.peer.Load().PingTimes() }
 
 // Txns describes the pending transactions that this node has started.
-func (n *Node) Txns() status.Txns { return n.peer.Load().Txns() }
+func (n *Node) Txns() report.TxnStatus { return n.peer.Load().Txns() }
 
 // ProbePaths tests the addresses of the other nodes.
-func (n *Node) ProbePaths() status.Paths { return n.peer.Load().ProbePaths() }
+func (n *Node) ProbePaths() report.PathsStatus { return n.peer.Load().ProbePaths() }
 
 // Comparisons describes how this node's replicas compare with those of other groups.
-func (n *Node) Comparisons() []status.Comparison { return n.repairer.Status() }
+func (n *Node) Comparisons() []report.ComparisonReport { return n.repairer.Status() }
 
 // NameOf returns a node's name in the layout, or its id if it has no name.
 func (n *Node) NameOf(id foci.NodeID) string { return n.nameOf(id) }

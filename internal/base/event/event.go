@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/foci-store/foci/report"
 )
 
 // Part is the subsystem that a log line belongs to.
@@ -43,15 +45,6 @@ const partKey = "part"
 // Of returns a logger that labels its lines with the part p.
 func Of(log *slog.Logger, p Part) *slog.Logger { return log.With(partKey, string(p)) }
 
-// Event is a change of the state of a process.
-type Event struct {
-	At    time.Time         `json:"at"` // unique within a ring
-	Part  Part              `json:"part"`
-	Level slog.Level        `json:"level"`
-	What  string            `json:"what"`
-	About map[string]string `json:"about,omitempty"`
-}
-
 // These limits keep a ring below 1.5 MB, whatever peers cause the process to
 // log.
 const (
@@ -63,14 +56,14 @@ const (
 // Ring holds the most recent events of a process. Its zero value is empty and ready for use.
 type Ring struct {
 	mu   sync.Mutex
-	last []Event // guarded by mu; oldest first
+	last []report.Event // guarded by mu; oldest first
 }
 
 // Since returns the events that occurred after t, oldest first.
-func (r *Ring) Since(t time.Time) []Event {
+func (r *Ring) Since(t time.Time) []report.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := []Event{}
+	all := []report.Event{}
 	for _, e := range r.last {
 		if e.At.After(t) {
 			all = append(all, e)
@@ -79,7 +72,7 @@ func (r *Ring) Since(t time.Time) []Event {
 	return all
 }
 
-func (r *Ring) add(e Event) {
+func (r *Ring) add(e report.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.At = e.At.Round(0).UTC()
@@ -116,7 +109,7 @@ func (k *recorder) Enabled(ctx context.Context, l slog.Level) bool {
 // Handle implements slog.Handler.
 func (k *recorder) Handle(ctx context.Context, rec slog.Record) error {
 	if k.events && rec.Level >= slog.LevelInfo {
-		e := Event{At: rec.Time, Part: k.part, Level: rec.Level, What: short(rec.Message), About: map[string]string{}}
+		e := report.Event{At: rec.Time, Part: string(k.part), Level: rec.Level.String(), What: short(rec.Message), About: map[string]string{}}
 		addAttr := func(a slog.Attr) bool {
 			if len(e.About) < maxAbout {
 				e.About[a.Key] = short(a.Value.String())

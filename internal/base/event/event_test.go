@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/report"
 )
 
 // TestRing: lines about a part are events, whatever the level of the log; others are not.
@@ -20,7 +22,7 @@ func TestRing(t *testing.T) {
 	disk.Error("is full", "err", strings.Repeat("x", 2*maxText))
 	all := r.Since(time.Time{})
 	if len(all) != 2 || all[0].What != "has space again" || all[0].About["dir"] != "/disk1" || all[0].About["free"] != "7" ||
-		all[1].Part != Disk || all[1].Level != slog.LevelError || len(all[1].About["err"]) > maxText+3 {
+		all[1].Part != "disk" || all[1].Level != "ERROR" || len(all[1].About["err"]) > maxText+3 {
 		t.Errorf("%+v", all)
 	}
 	if got := out.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "part=disk") {
@@ -36,7 +38,7 @@ func TestRingIsBounded(t *testing.T) {
 	var r Ring
 	now := time.Now()
 	for range maxEvents + 10 {
-		r.add(Event{At: now})
+		r.add(report.Event{At: now})
 	}
 	all := r.Since(now)
 	if len(all) != maxEvents || all[0].At.Sub(now) != 10 || cap(r.last) > 2*maxEvents {

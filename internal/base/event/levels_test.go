@@ -42,7 +42,7 @@ func TestLevelsOfParts(t *testing.T) {
 		t.Errorf("logged: %s", got)
 	}
 	for _, e := range r.Since(time.Time{}) {
-		if e.Part == Mesh {
+		if e.Part == "mesh" {
 			t.Errorf("%+v is no event", e)
 		}
 	}

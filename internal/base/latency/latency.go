@@ -7,14 +7,12 @@ package latency
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/foci-store/foci/report"
 )
 
 // Bounds are the upper bounds of the buckets. An overflow bucket counts longer durations.
-var Bounds = [...]time.Duration{
-	100 * time.Microsecond, 300 * time.Microsecond,
-	time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond,
-	time.Second, 3 * time.Second, 10 * time.Second,
-}
+var Bounds = report.LatencyBounds()
 
 // Histogram counts durations. Its zero value is empty and ready for use.
 type Histogram struct {
@@ -33,34 +31,19 @@ func (h *Histogram) Observe(d time.Duration) {
 }
 
 // Counts is a snapshot of a histogram.
-type Counts struct {
-	Buckets [len(Bounds) + 1]uint64 `json:"buckets"` // non-cumulative counts per entry of [Bounds], then the overflow bucket
-	Sum     time.Duration           `json:"sum_ns"`
-}
+type Counts = report.Latencies
+
+// Empty returns the snapshot of an empty histogram. Unlike the zero Counts, it lists every bucket.
+func Empty() Counts { return Counts{Buckets: make([]uint64, len(Bounds)+1)} }
 
 // Counts returns a snapshot.
 func (h *Histogram) Counts() Counts {
-	c := Counts{Sum: time.Duration(h.sum.Load())}
+	c := Empty()
+	c.Sum = time.Duration(h.sum.Load())
 	for i := range h.buckets {
 		c.Buckets[i] = h.buckets[i].Load()
 	}
 	return c
-}
-
-// Total returns the number of recorded durations.
-func (c *Counts) Total() (n uint64) {
-	for _, b := range c.Buckets {
-		n += b
-	}
-	return n
-}
-
-// Add adds the durations of another histogram.
-func (c *Counts) Add(o *Counts) {
-	for i := range c.Buckets {
-		c.Buckets[i] += o.Buckets[i]
-	}
-	c.Sum += o.Sum
 }
 
 var start = time.Now()

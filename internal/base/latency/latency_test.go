@@ -1,6 +1,7 @@
 package latency
 
 import (
+	"reflect"
 	"testing"
 	"time"
 )
@@ -11,9 +12,9 @@ func TestBuckets(t *testing.T) {
 		h.Observe(d)
 	}
 	c := h.Counts()
-	want := Counts{Sum: time.Hour + time.Minute + time.Second + 201*time.Microsecond}
+	want := Counts{Buckets: Empty().Buckets, Sum: time.Hour + time.Minute + time.Second + 201*time.Microsecond}
 	want.Buckets[0], want.Buckets[1], want.Buckets[8], want.Buckets[len(Bounds)] = 2, 1, 1, 2
-	if c != want || c.Total() != 6 {
+	if !reflect.DeepEqual(c, want) || c.Total() != 6 {
 		t.Errorf("%+v, want %+v", c, want)
 	}
 	if n := testing.AllocsPerRun(100, func() { h.Observe(Now()) }); n != 0 {

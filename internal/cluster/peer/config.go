@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // Host is the node that a Peer belongs to. Its methods may be called before New returns.
@@ -24,7 +25,7 @@ type Host interface {
 	// request.
 	RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming))
 	// Describe adds storage details to the status of the process.
-	Describe(*status.Node)
+	Describe(*report.NodeReport)
 	// Task implements the Task method of [status.Source].
 	Task(name string, start bool) (any, error)
 }

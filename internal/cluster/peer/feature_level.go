@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// releaseReport holds the fields of [status.Node] that this file needs.
+// releaseReport holds the fields of [report.NodeReport] that this file needs.
 type releaseReport struct {
 	Epoch     foci.Epoch     `json:"epoch"`
 	Protocols wire.Protocols `json:"protocols"`

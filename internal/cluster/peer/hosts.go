@@ -5,8 +5,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // The types in this file adapt a Peer to the Host interfaces of its parts, which document the methods.
@@ -58,7 +58,7 @@ func (clientHost) PeerUp(foci.NodeID) {}
 
 func (clientHost) RunSlow(in *mesh.Incoming, handler func(*mesh.Incoming)) { handler(in) }
 
-func (clientHost) Describe(*status.Node) {}
+func (clientHost) Describe(*report.NodeReport) {}
 
 func (clientHost) Task(string, bool) (any, error) {
 	return nil, foci.Errorf(foci.NotFound, "this process stores nothing")

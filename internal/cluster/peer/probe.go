@@ -1,13 +1,14 @@
 package peer
 
 import (
+	"maps"
 	"slices"
 	"sync"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/probe"
+	"github.com/foci-store/foci/report"
 )
 
 // prober lets concurrent callers of ProbePaths share one probe.
@@ -18,18 +19,18 @@ type prober struct {
 
 type probeRun struct {
 	done  chan struct{} // closed when paths is set
-	paths status.Paths
+	paths report.PathsStatus
 }
 
 // ProbePaths tests the addresses of the other nodes in the route tables that
 // this process uses. It takes seconds if an address does not respond.
-func (p *Peer) ProbePaths() status.Paths {
+func (p *Peer) ProbePaths() report.PathsStatus {
 	t := &p.prober
 	t.mu.Lock()
 	if run := t.running; run != nil {
 		t.mu.Unlock()
 		<-run.done
-		return run.paths
+		return run.result()
 	}
 	run := &probeRun{done: make(chan struct{})}
 	t.running = run
@@ -39,11 +40,20 @@ func (p *Peer) ProbePaths() status.Paths {
 	t.running = nil
 	t.mu.Unlock()
 	close(run.done)
-	return run.paths
+	return run.result()
 }
 
-func (p *Peer) probePaths() status.Paths {
-	s := status.Paths{Tables: p.OwnTables(), Classes: map[foci.Class][]foci.Table{}}
+// result returns a copy of the finished run's report, because several callers share one run.
+func (r *probeRun) result() report.PathsStatus {
+	s := report.PathsStatus{Tables: slices.Clone(r.paths.Tables), Classes: maps.Clone(r.paths.Classes), Probes: slices.Clone(r.paths.Probes)}
+	for class, tables := range s.Classes {
+		s.Classes[class] = slices.Clone(tables)
+	}
+	return s
+}
+
+func (p *Peer) probePaths() report.PathsStatus {
+	s := report.PathsStatus{Tables: p.OwnTables(), Classes: map[foci.Class][]foci.Table{}}
 	for class := range p.cfg.Mesh.Classes {
 		if t := p.cfg.Mesh.Classes[class].Tables; len(t) > 0 {
 			s.Classes[foci.Class(class)] = t.List()

@@ -7,16 +7,16 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cluster/membership"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // Status describes this process.
-func (p *Peer) Status() status.Node {
-	s := status.Node{
+func (p *Peer) Status() report.NodeReport {
+	s := report.NodeReport{
 		ID: p.cfg.Mesh.Node, Incarnation: p.cfg.Mesh.Incarnation, Role: p.cfg.Mesh.Role, Epoch: p.cfg.Layout.Epoch(),
-		Uptime: p.Now(), Protocols: wire.Spoken(), Build: release.Version, Backends: []status.Backend{},
+		Uptime: p.Now(), Protocols: report.Protocols(wire.Spoken()), Build: release.Version, Backends: []report.BackendReport{},
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
 		s.Certificate, s.DenyError = certs.Ends(), certs.DenyError()
@@ -35,11 +35,11 @@ func (p *Peer) Status() status.Node {
 
 // servedByClass sums request statistics by class. Pings do not count as
 // requests.
-func servedByClass(all []mesh.ServedStats) (sums []status.Served) {
+func servedByClass(all []report.ServedStatus) (sums []report.ServedClass) {
 	for i := range all {
 		one := &all[i]
 		if n := len(sums); n == 0 || sums[n-1].Class != one.Class { // the input is sorted by class
-			sums = append(sums, status.Served{Class: one.Class})
+			sums = append(sums, report.ServedClass{Class: one.Class})
 		}
 		sum := &sums[len(sums)-1]
 		if one.Result == "done" {
@@ -53,7 +53,7 @@ func servedByClass(all []mesh.ServedStats) (sums []status.Served) {
 }
 
 // Mesh describes this process's links, channels and relays.
-func (p *Peer) Mesh() mesh.Stats {
+func (p *Peer) Mesh() report.MeshStatus {
 	s := p.mesh.Stats()
 	seen := map[foci.NodeID]bool{p.cfg.Mesh.Node: true}
 	add := func(node foci.NodeID) {
@@ -62,7 +62,7 @@ func (p *Peer) Mesh() mesh.Stats {
 		}
 		seen[node] = true
 		if via := p.paths.Relay(node); !via.IsZero() {
-			s.Relays = append(s.Relays, mesh.RelayPath{Node: node, Via: via})
+			s.Relays = append(s.Relays, report.RelayPath{Node: node, Via: via})
 		}
 	}
 	if l := p.Layout(); l != nil {
@@ -76,8 +76,11 @@ func (p *Peer) Mesh() mesh.Stats {
 	return s
 }
 
+// PingTimes returns the round-trip times of this process's pings, by path.
+func (p *Peer) PingTimes() mesh.PingTimes { return p.mesh.PingTimes() }
+
 // Txns describes the pending replica requests of this process, oldest first.
-func (p *Peer) Txns() status.Txns {
+func (p *Peer) Txns() report.TxnStatus {
 	s := p.ops.Status()
 	node := p.Status()
 	s.Served = node.Served
@@ -88,7 +91,7 @@ func (p *Peer) Txns() status.Txns {
 }
 
 // Trace returns the steps of an operation that this process has recorded.
-func (p *Peer) Trace(id foci.TraceID) []status.Step { return p.traces.Of(id) }
+func (p *Peer) Trace(id foci.TraceID) []report.TraceStep { return p.traces.Of(id) }
 
 // Task describes a background storage task. If start is set, Task starts it
 // first.

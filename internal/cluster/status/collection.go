@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// AskCollect requests a [Collection]. To start a collection, use [CollectRequest.Topic].
+// AskCollect requests a [report.CollectionReport]. To start a collection, use [CollectRequest.Topic].
 const AskCollect = "collect "
 
 // CollectRequest asks a node to free unreferenced chunks now. Its JSON names are short, because a
@@ -36,16 +36,4 @@ func ParseCollectRequest(text string) (q CollectRequest, err error) {
 		return CollectRequest{}, foci.Errorf(foci.Invalid, "the collection request %.80q is malformed or unsupported", text)
 	}
 	return q, nil
-}
-
-// Collection is the state of a node's latest requested garbage collection.
-type Collection struct {
-	Running      bool      `json:"running"`                // the collection has not finished
-	WaitingUntil time.Time `json:"waiting_until,omitzero"` // the end of the retention that the collection waits for
-	Ended        time.Time `json:"ended,omitzero"`         // when the collection finished
-	Released     int       `json:"released"`               // deleted or replaced large objects whose chunks were released
-	Abandoned    uint64    `json:"abandoned_bytes"`        // bytes of unfinished uploads that were freed
-	Retained     int       `json:"retained"`               // deleted or replaced large objects that a retention or an upload still keeps
-	Blocked      int       `json:"blocked"`                // objects and uploads that could not be freed
-	Why          string    `json:"why,omitempty"`          // the error of one such object or upload
 }

@@ -3,25 +3,11 @@ package status
 import (
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
-
-// Move is the progress of a backend that is taking over token ranges, as seen
-// by its node.
-type Move struct {
-	Backend foci.BackendID `json:"backend"`
-	Group   foci.Group     `json:"group"`
-	Lost    bool           `json:"lost,omitempty"`    // the old directory is lost, so the backend refills all its ranges
-	Merging bool           `json:"merging,omitempty"` // the backend owns the ranges but is out of quorum; false in the copy phase
-	Began   time.Time      `json:"began,omitzero"`    // start time, reset by a node restart; zero if not started (see Why)
-	Objects int64          `json:"objects"`           // objects copied since Began
-	Why     string         `json:"why,omitempty"`     // what the move is waiting for
-	Stuck   bool           `json:"stuck,omitempty"`   // Stuck means that the transfer cannot finish with the backends that respond.
-}
 
 // Layout reports a node's layout and the keepers that decide on the next layout.
 type Layout struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // These constants are the names of the status requests. AskTrace is followed by a trace ID.
@@ -42,12 +43,12 @@ const DoRepair = wire.Do + AskRepair
 // Source is a process that reports its status. Its methods may be called at any time,
 // by several goroutines.
 type Source interface {
-	Status() Node
-	Mesh() mesh.Stats
-	Txns() Txns
-	Trace(foci.TraceID) []Step
+	Status() report.NodeReport
+	Mesh() report.MeshStatus
+	Txns() report.TxnStatus
+	Trace(foci.TraceID) []report.TraceStep
 	// ProbePaths tests the addresses of the other nodes, which may take seconds.
-	ProbePaths() Paths
+	ProbePaths() report.PathsStatus
 	// Task describes the background storage task with the given request name. If
 	// start is set, Task starts it first.
 	Task(name string, start bool) (any, error)

@@ -7,17 +7,17 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // told is a process that answers with what it was made of.
 type told struct{ traces Traces }
 
-func (*told) Status() Node                   { return Node{Name: "n1", Role: foci.RoleClient} }
-func (*told) Mesh() mesh.Stats               { return mesh.Stats{Cluster: "c"} }
-func (*told) Txns() Txns                     { return Txns{Hints: 7} }
-func (*told) ProbePaths() Paths              { return Paths{Tables: []foci.Table{2}} }
-func (s *told) Trace(id foci.TraceID) []Step { return s.traces.Of(id) }
+func (*told) Status() report.NodeReport                  { return report.NodeReport{Name: "n1", Role: foci.RoleClient} }
+func (*told) Mesh() report.MeshStatus                    { return report.MeshStatus{Cluster: "c"} }
+func (*told) Txns() report.TxnStatus                     { return report.TxnStatus{Hints: 7} }
+func (*told) ProbePaths() report.PathsStatus             { return report.PathsStatus{Tables: []foci.Table{2}} }
+func (s *told) Trace(id foci.TraceID) []report.TraceStep { return s.traces.Of(id) }
 
 func (*told) Task(name string, start bool) (any, error) { return fmt.Sprint(name, " ", start), nil }
 

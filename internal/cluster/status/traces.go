@@ -6,28 +6,22 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/report"
 )
 
 // maxSteps is the total number of steps that a process keeps across all traces.
 const maxSteps = 4096
 
-// Step is one event of an operation.
-type Step struct {
-	Trace foci.TraceID `json:"trace"`
-	At    time.Time    `json:"at"` // by the clock of the process
-	What  string       `json:"what"`
-}
-
 // Traces holds the last steps that a process has recorded. The zero value is ready for use.
 type Traces struct {
 	mu   sync.Mutex
-	ring []Step // guarded by mu
-	next int    // guarded by mu; the oldest step, once the ring is full
+	ring []report.TraceStep // guarded by mu
+	next int                // guarded by mu; the oldest step, once the ring is full
 }
 
 // Note records a step.
 func (t *Traces) Note(id foci.TraceID, format string, args ...any) {
-	s := Step{Trace: id, At: time.Now(), What: fmt.Sprintf(format, args...)}
+	s := report.TraceStep{Trace: id, At: time.Now(), What: fmt.Sprintf(format, args...)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.ring) < maxSteps {
@@ -39,10 +33,10 @@ func (t *Traces) Note(id foci.TraceID, format string, args ...any) {
 }
 
 // Of returns the recorded steps of one trace, oldest first.
-func (t *Traces) Of(id foci.TraceID) []Step {
+func (t *Traces) Of(id foci.TraceID) []report.TraceStep {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var found []Step
+	var found []report.TraceStep
 	for i := range t.ring {
 		if s := &t.ring[(t.next+i)%len(t.ring)]; s.Trace.Same(id) {
 			found = append(found, *s)

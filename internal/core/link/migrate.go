@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/report"
 )
 
 // retired is a channel that was replaced by a channel in a better route table. It accepts no new
@@ -132,8 +133,8 @@ func (m *Machine) RTT(class foci.Class, now time.Duration) time.Duration {
 }
 
 // Paths describes the paths to the peer, and the route table that each class uses.
-func (m *Machine) Paths(now time.Duration) ([]path.TableStatus, []path.ClassStatus) {
-	var classes []path.ClassStatus
+func (m *Machine) Paths(now time.Duration) ([]report.TableStatus, []report.ClassTable) {
+	var classes []report.ClassTable
 	for c := range foci.NumClasses {
 		if table, ok := m.Table(c, now); ok && c != foci.Ping {
 			classes = append(classes, m.addrs.Explain(c, table, now))

@@ -11,13 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
+	"github.com/foci-store/foci/report"
 )
 
 // TestForwardersFailNoWrite runs concurrent large writes through small send windows. The replicas
 // always work, but forwarding fails in every way, or is slow, at random. Every write must succeed,
 // and must count only the acknowledgements of replicas that have the payload.
 func TestForwardersFailNoWrite(t *testing.T) {
-	var sum txn.Counters
+	var sum report.TxnCounters
 	for seed := range uint64(200) {
 		r := newForwardRun(t, seed)
 		const writes = 12

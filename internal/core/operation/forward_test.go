@@ -63,10 +63,10 @@ func declined(kind foci.Kind) txn.Delivery {
 
 // status lists the pending requests and the counters of forwarding.
 func (s *player) status() (lines []string) {
-	for p := range s.m.Pending(s.Now) {
-		line := fmt.Sprintf("%s at %s: %s", p.Ref.(*request).op.Ref, nameOf(p.Peer), p.State)
+	for p, ref := range s.m.txns.Pending(s.Now) {
+		line := fmt.Sprintf("%s at %s: %s", ref.(*request).op.Ref, nameOf(p.Peer), p.State)
 		if p.Forwarded {
-			line += ", forwarded by " + nameOf(p.Relay)
+			line += ", forwarded by " + nameOf(p.Via)
 		}
 		if p.Copies > 0 {
 			line += fmt.Sprintf(", copies %d", p.Copies)

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/report"
 )
 
 // Config holds a machine's limits, defaults and callbacks.
@@ -189,17 +190,18 @@ func (m *Machine) NextWake() (time.Duration, bool) {
 func (m *Machine) Lingering() int { return m.lingering }
 
 // Counters returns the counters of the transaction machine.
-func (m *Machine) Counters() txn.Counters { return m.txns.Counters() }
+func (m *Machine) Counters() report.TxnCounters { return m.txns.Counters() }
 
 // Bytes returns the number of payload bytes that pending requests hold in memory.
 func (m *Machine) Bytes() int64 { return m.txns.Bytes() }
 
 // Pending yields the pending requests with the traces of their operations, in any order. The
 // machine must not be used during the iteration.
-func (m *Machine) Pending(now time.Duration) iter.Seq2[txn.Status, foci.TraceID] {
-	return func(yield func(txn.Status, foci.TraceID) bool) {
-		for s := range m.txns.Pending(now) {
-			if !yield(s, s.Ref.(*request).op.Trace) {
+func (m *Machine) Pending(now time.Duration) iter.Seq[report.PendingTxn] {
+	return func(yield func(report.PendingTxn) bool) {
+		for s, ref := range m.txns.Pending(now) {
+			s.Trace = ref.(*request).op.Trace
+			if !yield(s) {
 				return
 			}
 		}

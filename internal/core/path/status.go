@@ -7,27 +7,18 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/report"
 )
 
-// TableStatus is the health of the path to a peer in one route table.
-type TableStatus struct {
-	Table foci.Table    `json:"table"`
-	State string        `json:"state"`         // State is healthy, returning, failed, or unknown (no ping response yet).
-	Why   string        `json:"why,omitempty"` // the reason, if the table is not healthy
-	RTT   time.Duration `json:"rtt_ns"`        // RTT is the smoothed round-trip time.
-	Loss  float64       `json:"loss"`          // Loss is the fraction of recent pings with a late or missing response.
-	Heard time.Duration `json:"heard_ns"`      // Heard is the time since the last response, or 0 if there was none.
-}
-
 // Status returns the health of the path to the peer in each route table.
-func (a *Addresses) Status(now time.Duration) []TableStatus {
-	var all []TableStatus
+func (a *Addresses) Status(now time.Duration) []report.TableStatus {
+	var all []report.TableStatus
 	for i := range a.tables {
 		t := &a.tables[i]
 		if !t.present {
 			continue
 		}
-		s := TableStatus{Table: t.id, State: "healthy", RTT: t.rtt, Loss: max(t.loss, t.slow)}
+		s := report.TableStatus{Table: t.id, State: "healthy", RTT: t.rtt, Loss: max(t.loss, t.slow)}
 		if t.heard > 0 {
 			s.Heard = max(now-t.heard, 1)
 		}
@@ -46,22 +37,12 @@ func (a *Addresses) Status(now time.Duration) []TableStatus {
 	return all
 }
 
-// ClassStatus describes which route table a class currently uses, and why.
-type ClassStatus struct {
-	Class foci.Class `json:"class"`
-	Table foci.Table `json:"table"`
-	Why   string     `json:"why"`
-
-	// Failover reports that the class uses Table only because a preferred table is or was unhealthy.
-	Failover bool `json:"failover,omitempty"`
-}
-
 // Explain returns the reason why a class uses a route table.
-func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duration) ClassStatus {
-	s := ClassStatus{Class: class, Table: taken, Why: "the only table that both ends share"}
+func (a *Addresses) Explain(class foci.Class, taken foci.Table, now time.Duration) report.ClassTable {
+	s := report.ClassTable{Class: class, Table: taken, Why: "the only table that both ends share"}
 	rank := a.classes[class].Rank(taken)
 	all := a.Status(now)
-	if !slices.ContainsFunc(all, func(t TableStatus) bool { return t.State != "failed" }) {
+	if !slices.ContainsFunc(all, func(t report.TableStatus) bool { return t.State != "failed" }) {
 		s.Why = "no table is healthy; this table is tried next"
 		return s
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/report"
 )
 
 const (
@@ -131,33 +132,15 @@ func (p *Pool) Limit() int64 { return p.limit }
 // Parts returns the number of parts in the pool.
 func (p *Pool) Parts() int { return len(p.parts) }
 
-// Held reports one peer's usage.
-type Held struct {
-	Principal rights.Principal `json:"principal,omitempty"` // empty for unauthenticated peers
-	Member    bool             `json:"member,omitempty"`
-	Used      int64            `json:"used"`
-}
-
-// Name returns the principal, or a description of the peer if the principal is empty.
-func (h *Held) Name() string {
-	switch {
-	case h.Principal != "":
-		return string(h.Principal)
-	case h.Member:
-		return "members"
-	}
-	return "-"
-}
-
 // Top returns the n peers that hold the most.
-func (p *Pool) Top(n int) []Held {
-	var all []Held
+func (p *Pool) Top(n int) []report.ShareHolder {
+	var all []report.ShareHolder
 	for w, h := range p.parts {
 		if h.used > 0 {
-			all = append(all, Held{w.Principal, w.Member, h.used})
+			all = append(all, report.ShareHolder{Principal: string(w.Principal), Member: w.Member, Used: h.used})
 		}
 	}
-	slices.SortFunc(all, func(a, b Held) int {
+	slices.SortFunc(all, func(a, b report.ShareHolder) int {
 		return cmp.Or(cmp.Compare(b.Used, a.Used), cmp.Compare(a.Principal, b.Principal))
 	})
 	return all[:min(n, len(all))]

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/report"
 )
 
 var (
@@ -124,10 +126,10 @@ func TestTop(t *testing.T) {
 	}
 	p.Join(Who{Principal: "client/idle"})
 	top := p.Top(2)
-	if len(top) != 2 || top[0] != (Held{Principal: "client/web", Used: 11}) || top[1].Principal != "client/db" {
+	if len(top) != 2 || top[0] != (report.ShareHolder{Principal: "client/web", Used: 11}) || top[1].Principal != "client/db" {
 		t.Errorf("%+v", top)
 	}
-	if all := p.Top(9); len(all) != 4 || all[3] != (Held{Used: 1}) {
+	if all := p.Top(9); len(all) != 4 || all[3] != (report.ShareHolder{Used: 1}) {
 		t.Errorf("%+v", all)
 	}
 }

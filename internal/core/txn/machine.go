@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/report"
 )
 
 // Machine holds the pending requests of one process. It is not safe for concurrent
@@ -30,7 +31,7 @@ type Machine struct {
 	down       int        // number of peers that are not up
 	scratch    []*pending // temporary storage within one call
 	uploaded   int64      // uploaded counts the bytes of long payloads that were sent.
-	stats      Counters
+	stats      report.TxnCounters
 }
 
 // slot holds one pending request. A ReplicaRequestID combines the slot's index and generation, so the ID

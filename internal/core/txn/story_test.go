@@ -229,9 +229,9 @@ func (s *player) outcome(o Outcome) string {
 
 func (s *player) pending(now time.Duration) []string {
 	lines := []string{fmt.Sprintf("%d legs, %d bytes", s.m.Len(), s.m.Bytes())}
-	for p := range s.m.Pending(now) {
+	for p, ref := range s.m.Pending(now) {
 		lines = append(lines, fmt.Sprintf("%v: %s, %s, %d bytes, peer %s, table %d, age %v, %d attempts, %d left",
-			p.Ref, p.Class, p.State, p.Size, s.name(p.Peer), p.Table, p.Age, p.Attempts, p.Left))
+			ref, p.Class, p.State, p.Size, s.name(p.Peer), p.Table, p.Age, p.Attempts, p.Left))
 	}
 	return lines
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/report"
 )
 
 const (
@@ -67,7 +67,7 @@ type Repairer struct {
 	pending atomic.Int64 // calls of Ask that no round has served yet
 
 	mu      sync.Mutex // guards the fields below
-	reports map[pair]*status.Comparison
+	reports map[pair]*report.ComparisonReport
 	failed  map[pair]foci.Kind         // error kind of the last comparison, if it failed
 	known   map[pair][]ring.TokenRange // token ranges of the last successful comparison
 	layout  *layout.Snapshot           // layout from which the field "all" was computed
@@ -79,7 +79,7 @@ func New(cfg Config) *Repairer {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
 	}
-	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*status.Comparison{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{}}
+	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{}}
 }
 
 // Ask requests an immediate round, and clears the errors of earlier rounds.
@@ -97,10 +97,10 @@ func (c *Repairer) Ask() {
 }
 
 // Status describes the comparisons under the current layout.
-func (c *Repairer) Status() []status.Comparison {
-	all := []status.Comparison{}
+func (c *Repairer) Status() []report.ComparisonReport {
+	all := []report.ComparisonReport{}
 	for _, t := range c.tasks() {
-		all = append(all, c.report(&t, func(*status.Comparison) {}))
+		all = append(all, c.report(&t, func(*report.ComparisonReport) {}))
 	}
 	return all
 }
@@ -143,12 +143,12 @@ func (c *Repairer) Run(ctx context.Context) {
 }
 
 // report applies change to a pair's report and returns a copy of the report.
-func (c *Repairer) report(t *task, change func(*status.Comparison)) status.Comparison {
+func (c *Repairer) report(t *task, change func(*report.ComparisonReport)) report.ComparisonReport {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.reports[t.pair]
 	if r == nil {
-		r = &status.Comparison{Backend: t.own.Backend, Group: t.own.Group, With: t.other.Backend, WithGroup: t.other.Group}
+		r = &report.ComparisonReport{Backend: t.own.Backend, Group: t.own.Group, With: t.other.Backend, WithGroup: t.other.Group}
 		c.reports[t.pair] = r
 	}
 	r.WithNode, r.Asked = t.node, c.pending.Load() > 0

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/report"
 )
 
 // retryFailed retries the comparisons that failed for a transient reason. An operator who requests a
@@ -73,7 +73,7 @@ func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool)
 
 // recordResult records the result of a comparison in the pair's report.
 func (c *Repairer) recordResult(t *task, d difference, repaired int) {
-	c.report(t, func(r *status.Comparison) {
+	c.report(t, func(r *report.ComparisonReport) {
 		r.Ended, r.Error = time.Now(), ""
 		delete(c.failed, t.pair)
 		r.Repaired += uint64(repaired)

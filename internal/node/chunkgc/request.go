@@ -16,10 +16,11 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/report"
 )
 
 // Report describes the latest requested collection.
-type Report = status.Collection
+type Report = report.CollectionReport
 
 const (
 	maxAwaited     = 2 * compaction.DefaultAge // longest wait for a retention to pass

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 var (
@@ -88,7 +89,7 @@ func (c collector) mesh(out chan<- prometheus.Metric) {
 		one := &s.Served[i]
 		meshServed.emitCounts(out, &one.Took, one.Method, one.Class.String(), one.Result)
 	}
-	for path, trips := range s.Trips {
+	for path, trips := range c.source.PingTimes() {
 		pathTrips.emitCounts(out, &trips, c.source.NameOf(path.Peer), fmt.Sprint(path.Table))
 	}
 	shares(out, &s.Shares)
@@ -111,8 +112,8 @@ func (c collector) mesh(out chan<- prometheus.Metric) {
 }
 
 // shares emits the usage of the limits that are divided among peers.
-func shares(out chan<- prometheus.Metric, s *mesh.SharesStats) {
-	s.Each(func(limit string, is *mesh.ShareStats) {
+func shares(out chan<- prometheus.Metric, s *report.SharesStatus) {
+	for limit, is := range s.All() {
 		meshShare.emit(out, float64(is.Used), limit)
 		meshShareMost.emit(out, float64(is.Limit), limit)
 		names := map[string]int64{}
@@ -122,13 +123,16 @@ func shares(out chan<- prometheus.Metric, s *mesh.SharesStats) {
 		for name, used := range names {
 			meshShareTop.emit(out, float64(used), limit, name)
 		}
-	})
+	}
 }
 
 // link emits a link's metrics and returns its open channels.
-func (c collector) link(out chan<- prometheus.Metric, l *mesh.LinkStats, peer string) []*mesh.ChannelStats {
+func (c collector) link(out chan<- prometheus.Metric, l *report.LinkStatus, peer string) []*report.ChannelStatus {
 	linkUp.emit(out, number(l.Up), peer)
-	linkState.emit(out, float64(l.State), peer)
+	var state mesh.PeerState
+	if state.UnmarshalText([]byte(l.State)) == nil {
+		linkState.emit(out, float64(state), peer)
+	}
 	linkOneWay.emit(out, number(l.OneWay), peer)
 	linkMoved.emit(out, float64(l.Moved), peer)
 	if l.RTT > 0 {
@@ -150,7 +154,7 @@ func (c collector) link(out chan<- prometheus.Metric, l *mesh.LinkStats, peer st
 		}
 		pathLoss.emit(out, t.Loss, peer, table)
 	}
-	var open []*mesh.ChannelStats
+	var open []*report.ChannelStatus
 	for i := range l.Channels {
 		if ch := &l.Channels[i]; ch.Age > 0 {
 			open = append(open, ch)
@@ -159,7 +163,7 @@ func (c collector) link(out chan<- prometheus.Metric, l *mesh.LinkStats, peer st
 	return open
 }
 
-func channelSeries(out chan<- prometheus.Metric, ch *mesh.ChannelStats, peer string) {
+func channelSeries(out chan<- prometheus.Metric, ch *report.ChannelStatus, peer string) {
 	labels := []string{peer, ch.Class.String(), strconv.Itoa(ch.Index), fmt.Sprint(ch.Peer.Table)}
 	seconds := func(m *metric, d time.Duration) {
 		if d > 0 {
@@ -181,7 +185,7 @@ func channelSeries(out chan<- prometheus.Metric, ch *mesh.ChannelStats, peer str
 
 // incoming emits totals for the channels that peers have opened. They get no series of their own,
 // because there may be thousands of clients.
-func incoming(out chan<- prometheus.Metric, channels []mesh.ChannelStats) {
+func incoming(out chan<- prometheus.Metric, channels []report.ChannelStatus) {
 	type kind struct {
 		class foci.Class
 		table foci.Table

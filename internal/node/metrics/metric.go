@@ -59,7 +59,9 @@ func (m *metric) kindName() string {
 func (m *metric) emitCounts(out chan<- prometheus.Metric, c *latency.Counts, labels ...string) {
 	below, n := make(map[float64]uint64, len(latency.Bounds)), uint64(0)
 	for i, bound := range latency.Bounds {
-		n += c.Buckets[i]
+		if i < len(c.Buckets) { // The zero Counts has no buckets.
+			n += c.Buckets[i]
+		}
 		below[bound.Seconds()] = n
 	}
 	out <- prometheus.MustNewConstHistogram(m.desc, c.Total(), c.Sum.Seconds(), below, labels...)

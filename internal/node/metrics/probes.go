@@ -5,7 +5,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/report"
 )
 
 // answerProbes registers the health probes. /healthz succeeds while the process runs, and /readyz
@@ -24,7 +24,7 @@ func answerProbes(mux *http.ServeMux, source Source) {
 }
 
 // unready returns why a node is not ready for reads and writes, or "" if it is ready.
-func unready(s *status.Node) string {
+func unready(s *report.NodeReport) string {
 	if s.Epoch == 0 {
 		return "no layout yet"
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/report"
 )
 
 // TestProbes: probes need no token, where scrapers do.
@@ -38,14 +38,14 @@ func TestProbes(t *testing.T) {
 }
 
 func TestUnready(t *testing.T) {
-	backend := func(s status.Stats) []status.Backend { return []status.Backend{{}, {Stats: s}} }
-	for want, s := range map[string]status.Node{
-		"":                          {Epoch: 1, Backends: backend(status.Stats{})},
+	backend := func(s report.BackendReport) []report.BackendReport { return []report.BackendReport{{}, s} }
+	for want, s := range map[string]report.NodeReport{
+		"":                          {Epoch: 1, Backends: backend(report.BackendReport{})},
 		"no layout yet":             {},
-		"not voting":                {Epoch: 1, NotVoting: "its clock is wrong", Backends: backend(status.Stats{NotReady: "damaged"})},
-		"a backend is not ready":    {Epoch: 1, Backends: backend(status.Stats{NotReady: "damaged", ReadOnly: "damaged"})},
-		"a disk is hung":            {Epoch: 1, Backends: []status.Backend{{Hung: true, Stats: status.Stats{NotReady: "hung"}}}},
-		"a backend takes no writes": {Epoch: 1, Backends: backend(status.Stats{ReadOnly: "the disk is full"})},
+		"not voting":                {Epoch: 1, NotVoting: "its clock is wrong", Backends: backend(report.BackendReport{NotReady: "damaged"})},
+		"a backend is not ready":    {Epoch: 1, Backends: backend(report.BackendReport{NotReady: "damaged", ReadOnly: "damaged"})},
+		"a disk is hung":            {Epoch: 1, Backends: []report.BackendReport{{Hung: true, NotReady: "hung"}}},
+		"a backend takes no writes": {Epoch: 1, Backends: backend(report.BackendReport{ReadOnly: "the disk is full"})},
 	} {
 		if got := unready(&s); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -7,16 +7,17 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // Source provides the snapshots that are exported. A node implements it.
 type Source interface {
-	Status() status.Node
-	Mesh() mesh.Stats
-	Txns() status.Txns
-	Comparisons() []status.Comparison
+	Status() report.NodeReport
+	Mesh() report.MeshStatus
+	PingTimes() mesh.PingTimes
+	Txns() report.TxnStatus
+	Comparisons() []report.ComparisonReport
 	// NameOf returns a node's name in the layout, or its id if it has no name.
 	NameOf(foci.NodeID) string
 }
@@ -160,7 +161,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 	}
 }
 
-func emitUsage(out chan<- prometheus.Metric, b *status.Backend, labels []string) {
+func emitUsage(out chan<- prometheus.Metric, b *report.BackendReport, labels []string) {
 	backendCurrent.emit(out, float64(b.CurrentObjects), labels...)
 	backendContent.emit(out, float64(b.ObjectBytes), labels...)
 	backendVersions.emit(out, float64(b.Versions), labels...)
@@ -170,7 +171,7 @@ func emitUsage(out chan<- prometheus.Metric, b *status.Backend, labels []string)
 	backendGarbage.emit(out, float64(b.GarbageBytes), labels...)
 }
 
-func moveOf(moves []status.Move, to foci.BackendID) (state, objects float64) {
+func moveOf(moves []report.MoveReport, to foci.BackendID) (state, objects float64) {
 	for i := range moves {
 		if m := &moves[i]; m.Backend == to {
 			return 1 + number(m.Merging), float64(m.Objects)

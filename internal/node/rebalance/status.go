@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/report"
 )
 
 // report records why the move is waiting and why it is stuck. Either reason may be empty.
@@ -25,8 +25,8 @@ func (w *filling) isStuck(m *layout.Move) bool {
 }
 
 // Status describes the moves to this node's backends.
-func (f *Filler) Status() []status.Move {
-	all := []status.Move{}
+func (f *Filler) Status() []report.MoveReport {
+	all := []report.MoveReport{}
 	l := f.cfg.Host.Layout()
 	if l == nil {
 		return all
@@ -39,12 +39,12 @@ func (f *Filler) Status() []status.Move {
 		if w == nil {
 			continue // work on this move has not started yet
 		}
-		s := status.Move{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load(), Stuck: w.isStuck(m)}
+		s := report.MoveReport{Backend: m.To, Group: m.Group, Merging: m.Switched != 0, Lost: !m.Birth.IsZero(), Began: w.began, Objects: w.moved.Load(), Stuck: w.isStuck(m)}
 		if why := w.why.Load(); why != nil {
 			s.Why = *why
 		}
 		all = append(all, s)
 	}
-	slices.SortFunc(all, func(a, b status.Move) int { return cmp.Compare(a.Backend.String(), b.Backend.String()) })
+	slices.SortFunc(all, func(a, b report.MoveReport) int { return cmp.Compare(a.Backend.String(), b.Backend.String()) })
 	return all
 }

@@ -1,6 +1,8 @@
 package wire
 
-import "strconv"
+import (
+	"github.com/foci-store/foci/report"
+)
 
 // The protocol versions that this code speaks. MinProtocol must never rise above 2:
 // every release that speaks protocol 2 can be upgraded node by node to every later
@@ -43,25 +45,14 @@ func PredatesProtection(protocol uint16) bool {
 const ProtocolForwarding = 6
 
 // Protocols is a range of protocol versions, both ends included.
-type Protocols struct {
-	Min uint16 `json:"min"`
-	Max uint16 `json:"max"`
-}
+type Protocols report.Protocols
 
 // Spoken returns the protocol versions that this build supports.
 func Spoken() Protocols { return Protocols{MinProtocol, MaxProtocol} }
 
 // String returns "1-2", or "2" for a single version. The zero value prints as
 // "1", because nodes that speak only protocol 1 report no range.
-func (p Protocols) String() string {
-	switch {
-	case p == Protocols{}:
-		return "1"
-	case p.Min == p.Max:
-		return strconv.Itoa(int(p.Min))
-	}
-	return strconv.Itoa(int(p.Min)) + "-" + strconv.Itoa(int(p.Max))
-}
+func (p Protocols) String() string { return report.Protocols(p).String() }
 
 // Common returns the newest version that is in both ranges, or false if the ranges do not overlap.
 func (p Protocols) Common(o Protocols) (uint16, bool) {

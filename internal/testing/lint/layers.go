@@ -13,6 +13,7 @@ type layer struct {
 }
 
 var layers = []layer{
+	{"report", 1},
 	{"internal/core/invariant", 1},
 	{"internal/core/mutant", 1},
 	{"internal/protocol/wire", 4},

@@ -7,22 +7,31 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/report"
 )
 
 // Identity describes a peer: its claimed identity, its authenticated principal
 // and rights, and its connection.
 type Identity struct {
-	Node        foci.NodeID      `json:"node"`
-	Incarnation foci.Incarnation `json:"incarnation"`
-	Role        foci.Role        `json:"role"`
-	Table       foci.Table       `json:"table"`    // the route table of the listener that was dialled
-	Addr        string           `json:"addr"`     // remote host:port
-	Protocol    uint16           `json:"protocol"` // the protocol version negotiated for this channel
+	Node        foci.NodeID
+	Incarnation foci.Incarnation
+	Role        foci.Role
+	Table       foci.Table // the route table of the listener that was dialled
+	Addr        string     // remote host:port
+	Protocol    uint16     // the protocol version negotiated for this channel
 
-	Principal rights.Principal `json:"principal,omitempty"` // empty without authentication
-	Rights    rights.Rights    `json:"-"`                   // full rights without authentication
+	Principal rights.Principal // empty without authentication
+	Rights    rights.Rights    // full rights without authentication
 	// Relay is the member that vouches for Principal in a relayed request, and is otherwise empty.
-	Relay rights.Principal `json:"-"`
+	Relay rights.Principal
+}
+
+// Report returns the part of the identity that status reports show.
+func (id Identity) Report() report.Peer {
+	return report.Peer{
+		Node: id.Node, Incarnation: id.Incarnation, Role: id.Role, Table: id.Table,
+		Addr: id.Addr, Protocol: id.Protocol, Principal: string(id.Principal),
+	}
 }
 
 // RelaySuffix follows the relay's address in the [Identity.Addr] of a relayed request.

@@ -18,11 +18,6 @@ type (
 	HandlerFunc = stream.HandlerFunc
 	Identity    = handshake.Identity
 	PeerError   = frame.PeerError
-
-	ChannelStats = stream.Stats
-	ServedStats  = stream.ServedStats
-	SharesStats  = stream.SharesStats
-	ShareStats   = stream.ShareStats
 )
 
 // ErrSelf reports that a process has dialled itself.

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
+	"github.com/foci-store/foci/report"
 )
 
 // Within is the longest time that [All] takes.
@@ -36,23 +37,12 @@ type Target struct {
 	Addr route.Address
 }
 
-// Result is the outcome of probing one address.
-type Result struct {
-	Node  foci.NodeID `json:"node"`
-	Addr  string      `json:"addr"`
-	Table foci.Table  `json:"table"`
-	Error string      `json:"error,omitempty"` // why the node is unreachable at Addr; empty on success
-	// Long is set if small packets get a response but a long message does not,
-	// which suggests that large packets are dropped. It holds the error.
-	Long string `json:"long,omitempty"`
-}
-
 // All probes the targets, using the identity in cfg. Each probe creates its own
 // mesh.
-func All(ctx context.Context, cfg mesh.Config, targets []Target) []Result {
+func All(ctx context.Context, cfg mesh.Config, targets []Target) []report.PathProbe {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
-	all := make([]Result, len(targets))
+	all := make([]report.PathProbe, len(targets))
 	slots := make(chan struct{}, maxConcurrent)
 	var tests sync.WaitGroup
 	for i, t := range targets {
@@ -66,8 +56,8 @@ func All(ctx context.Context, cfg mesh.Config, targets []Target) []Result {
 	return all
 }
 
-func test(ctx context.Context, cfg mesh.Config, t Target) Result {
-	r := Result{Node: t.Node, Addr: t.Addr.String(), Table: t.Addr.Table}
+func test(ctx context.Context, cfg mesh.Config, t Target) report.PathProbe {
+	r := report.PathProbe{Node: t.Node, Addr: t.Addr.String(), Table: t.Addr.Table}
 	err := sendLongMessage(ctx, cfg, t)
 	switch {
 	case err == nil:

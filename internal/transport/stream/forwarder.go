@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/report"
 )
 
 // forwarder sends the bodies of incoming requests on to other nodes, so that a client uploads each body
@@ -394,24 +395,13 @@ func (f *forwarder) tick(now time.Duration) {
 	}
 }
 
-// ForwarderStats counts the payloads that a node has forwarded to other replicas.
-type ForwarderStats struct {
-	Uploads  int64 `json:"uploads"`        // Uploads counts the payloads that were accepted for forwarding.
-	Now      int64 `json:"now"`            // Now is the number of copy requests in progress.
-	Retained int64 `json:"retained_bytes"` // Retained is the memory that is kept only for unfinished copies.
-	Done     int64 `json:"done"`           // Done counts the copies that their targets acknowledged.
-	NotSent  int64 `json:"not_sent"`       // NotSent counts the copies that never left this node.
-	Failed   int64 `json:"failed"`         // Failed counts the copies that were refused by their targets, lost or canceled.
-	Bytes    int64 `json:"bytes"`          // Bytes counts the payload bytes that were sent to targets.
-}
-
 // ForwarderStats returns a snapshot of the forwarder's counters.
-func (s *Shares) ForwarderStats() ForwarderStats {
+func (s *Shares) ForwarderStats() report.ForwarderStatus {
 	s.mu.Lock()
 	retained := s.intake.Retained()
 	s.mu.Unlock()
 	f := &s.forwarder
-	return ForwarderStats{
+	return report.ForwarderStatus{
 		Uploads: f.uploadsBegun.Load(), Now: f.copiesNow.Load(), Retained: retained,
 		Done: f.copiesDone.Load(), NotSent: f.copiesNotSent.Load(), Failed: f.copiesFailed.Load(), Bytes: f.forwardedBytes.Load(),
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/report"
 )
 
 const patience = time.Minute
@@ -78,7 +79,7 @@ func (n *replicaNode) receipt(body []byte) []byte {
 	return fmt.Appendf(nil, "node %d has %d bytes with sum %x", n.id[0], len(body), frame.Checksum(0, body))
 }
 
-func (n *replicaNode) stats() ForwarderStats { return n.cfg.Shares.ForwarderStats() }
+func (n *replicaNode) stats() report.ForwarderStatus { return n.cfg.Shares.ForwarderStats() }
 
 // connect opens a channel to the node.
 func (n *replicaNode) connect(t *testing.T, who rights.Principal) by {

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/report"
 )
 
 const ample = 512 << 20
@@ -32,7 +33,7 @@ func TestForwarderPassesBackEachReply(t *testing.T) {
 		total += 2 * size
 	}
 	f.wantIdle(t)
-	if got, want := f.stats(), (ForwarderStats{Uploads: 7, Done: 14, Bytes: int64(total)}); got != want {
+	if got, want := f.stats(), (report.ForwarderStatus{Uploads: 7, Done: 14, Bytes: int64(total)}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

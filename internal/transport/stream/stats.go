@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/transport/handshake"
+	"github.com/foci-store/foci/report"
 )
 
 // counters holds a channel's statistics since it was opened.
@@ -23,35 +23,8 @@ type counters struct {
 	longOut     atomic.Int64 // the part of bytesOut that belongs to long messages
 }
 
-// Stats is the state of one channel slot.
-type Stats struct {
-	Class    foci.Class         `json:"class"`
-	Index    int                `json:"n"`
-	State    string             `json:"state"`           // open, draining, dialing, wanted, idle
-	Peer     handshake.Identity `json:"peer"`            // includes the peer's address and route table
-	Local    string             `json:"local,omitempty"` // our own address
-	Age      time.Duration      `json:"age_ns"`
-	RTT      time.Duration      `json:"rtt_ns"`     // smoothed; the RTT fields are set on the dialling side only
-	RTTp50   time.Duration      `json:"rtt_p50_ns"` // median of the last 64 pings
-	RTTp99   time.Duration      `json:"rtt_p99_ns"`
-	Queued   int                `json:"queued"`       // messages not yet written
-	QueuedB  int64              `json:"queued_bytes"` // bytes of the queued messages
-	InFlight int                `json:"in_flight"`    // requests whose reply is not complete
-	Bytes    int64              `json:"in_flight_bytes"`
-	Sent     int64              `json:"sent"`
-	Answered int64              `json:"answered"`
-	Served   int64              `json:"served"`
-	Unasked  int64              `json:"unasked"`
-	Moved    int64              `json:"moved"` // requests resent on another channel after this one was lost
-	BytesIn  int64              `json:"bytes_in"`
-	BytesOut int64              `json:"bytes_out"`
-
-	LastClose string    `json:"last_close,omitempty"` // why the slot's last channel was lost or could not be opened
-	LastAt    time.Time `json:"last_at,omitzero"`
-}
-
 // Stats returns a snapshot of the statistics that both sides of a channel keep.
-func (c *conn) Stats() Stats {
+func (c *conn) Stats() report.ChannelStatus {
 	c.mu.Lock()
 	queued, bytes, state := c.outN, int64(len(c.out)), "open"
 	if c.draining {
@@ -62,8 +35,8 @@ func (c *conn) Stats() Stats {
 	c.streams.each(func(s *stream) { inFlight += s.size() })
 	c.mu.Unlock()
 	n := &c.count
-	return Stats{
-		Class: c.Class, Index: c.Index, State: state, Peer: c.Peer, Local: c.local,
+	return report.ChannelStatus{
+		Class: c.Class, Index: c.Index, State: state, Peer: c.Peer.Report(), Local: c.local,
 		Age:    time.Since(c.openedAt),
 		Queued: queued, QueuedB: bytes + c.uncopiedBytes.Load(), InFlight: int(c.load.Load()), Bytes: inFlight,
 		Sent: n.sent.Load(), Answered: n.answered.Load(), Served: n.served.Load(), Unasked: n.unsolicited.Load(),
@@ -73,7 +46,7 @@ func (c *conn) Stats() Stats {
 }
 
 // Stats returns a snapshot of the channel's statistics.
-func (c *Client) Stats() Stats {
+func (c *Client) Stats() report.ChannelStatus {
 	s := c.conn.Stats()
 	s.RTT = time.Duration(c.pingStats.rtt.Load())
 	s.RTTp50, s.RTTp99 = c.pingStats.trips.quantiles()
@@ -94,61 +67,24 @@ func (s *stream) size() int64 {
 // topHolders is how many principals Stats lists for each limit.
 const topHolders = 5
 
-// ShareStats reports the usage of one limit and its largest users.
-type ShareStats struct {
-	Used  int64        `json:"used"`
-	Limit int64        `json:"limit"`
-	Top   []share.Held `json:"top,omitempty"`
-}
-
-func shareStats(p *share.Pool) ShareStats {
-	return ShareStats{Used: p.Used(), Limit: p.Limit(), Top: p.Top(topHolders)}
-}
-
-// SharesStats reports the usage of the limits that are divided among peers.
-type SharesStats struct {
-	Conns    ShareStats `json:"connections"`
-	Requests ShareStats `json:"requests"`
-	Bytes    ShareStats `json:"bytes"`       // memory held by requests being served
-	Replies  ShareStats `json:"reply_bytes"` // memory held by replies
-
-	Relays     ShareStats `json:"relays"`      // requests that are relayed for others
-	RelayBytes ShareStats `json:"relay_bytes"` // memory reserved for relayed requests
-}
-
-// Each calls f for each limit with its name.
-func (s *SharesStats) Each(f func(limit string, is *ShareStats)) {
-	f("connections", &s.Conns)
-	f("requests", &s.Requests)
-	f("bytes", &s.Bytes)
-	f("reply_bytes", &s.Replies)
-	f("relays", &s.Relays)
-	f("relay_bytes", &s.RelayBytes)
+func shareStats(p *share.Pool) report.ShareStatus {
+	return report.ShareStatus{Used: p.Used(), Limit: p.Limit(), Top: p.Top(topHolders)}
 }
 
 // Stats returns a snapshot of the usage of each limit.
-func (s *Shares) Stats() SharesStats {
+func (s *Shares) Stats() report.SharesStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return SharesStats{
+	return report.SharesStatus{
 		Conns: shareStats(s.conns), Requests: shareStats(s.requests), Bytes: shareStats(s.bytes), Replies: shareStats(s.replies),
 		Relays: shareStats(s.relays), RelayBytes: shareStats(s.relayed),
 	}
 }
 
-// RelayStats counts the requests that a process has relayed for other processes.
-type RelayStats struct {
-	Now    int64 `json:"now"`        // requests being relayed
-	Held   int64 `json:"held_bytes"` // memory reserved for those requests
-	Done   int64 `json:"done"`
-	Failed int64 `json:"failed"`
-	Bytes  int64 `json:"bytes"` // bytes of relayed requests and replies
-}
-
 // RelayStats returns a snapshot of the relay counters.
-func (s *Shares) RelayStats() RelayStats {
+func (s *Shares) RelayStats() report.RelayStatus {
 	now := s.Stats()
-	return RelayStats{
+	return report.RelayStatus{
 		Now: now.Relays.Used, Held: now.RelayBytes.Used,
 		Done: s.relaysDone.Load(), Failed: s.relaysFailed.Load(), Bytes: s.relayedBytes.Load(),
 	}
@@ -202,17 +138,8 @@ func (in *Incoming) count(how result) {
 	h.Observe(latency.Now() - in.began)
 }
 
-// ServedStats describes the requests that have the same method, class and result. Latency is measured
-// from the first frame of a request until its reply is ready to be sent.
-type ServedStats struct {
-	Class  foci.Class     `json:"class"`
-	Method string         `json:"method"` // "unknown" for every method that this process does not know
-	Result string         `json:"result"` // done, or the kind of the error
-	Took   latency.Counts `json:"took"`
-}
-
 // Stats returns a snapshot of the statistics of the served requests.
-func (s *Served) Stats() (all []ServedStats) {
+func (s *Served) Stats() (all []report.ServedStatus) {
 	for class := range s.by {
 		for m := range s.by[class] {
 			for how := range s.by[class][m] {
@@ -220,7 +147,7 @@ func (s *Served) Stats() (all []ServedStats) {
 				if h == nil {
 					continue
 				}
-				one := ServedStats{Class: foci.Class(class), Method: "unknown", Result: "done", Took: h.Counts()}
+				one := report.ServedStatus{Class: foci.Class(class), Method: "unknown", Result: "done", Took: h.Counts()}
 				if m > 0 {
 					one.Method = wire.Method(m).String()
 				}

@@ -1,11 +1,10 @@
-package client
+package report
 
 import (
 	"math"
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/latency"
 )
 
 // Latencies is a histogram of durations.
@@ -16,20 +15,33 @@ type Latencies struct {
 	Sum     time.Duration `json:"sum_ns"`
 }
 
+// LatencyBounds returns the upper bounds of all buckets of [Latencies] except the last.
+func LatencyBounds() [11]time.Duration {
+	return [...]time.Duration{
+		100 * time.Microsecond, 300 * time.Microsecond,
+		time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond,
+		time.Second, 3 * time.Second, 10 * time.Second,
+	}
+}
+
+// Total returns the number of recorded durations.
+func (l *Latencies) Total() (n uint64) {
+	for _, count := range l.Buckets {
+		n += count
+	}
+	return n
+}
+
 // Quantile returns the upper bound of the bucket that contains quantile q. It returns 0 for an
 // empty histogram, and [math.MaxInt64] if the quantile is above 10 s.
 func (l *Latencies) Quantile(q float64) time.Duration {
-	total := uint64(0)
-	for _, n := range l.Buckets {
-		total += n
-	}
-	below := uint64(0)
+	total, bounds, below := l.Total(), LatencyBounds(), uint64(0)
 	for i, n := range l.Buckets {
 		if below += n; n > 0 && float64(below) >= q*float64(total) {
-			if i >= len(latency.Bounds) {
+			if i >= len(bounds) {
 				return math.MaxInt64
 			}
-			return latency.Bounds[i]
+			return bounds[i]
 		}
 	}
 	return 0
@@ -53,10 +65,10 @@ type ServedClass struct {
 }
 
 // ServedStatus counts the requests with one method, class and result that a process has served
-// since it started.
+// since it started. Latency is measured from the first frame of a request until its reply is ready.
 type ServedStatus struct {
 	Class  foci.Class `json:"class"`
-	Method string     `json:"method"`
+	Method string     `json:"method"` // "unknown" for every method that the process does not know
 	Result string     `json:"result"` // "done" on success, or else the error kind
 	Took   Latencies  `json:"took"`
 }
