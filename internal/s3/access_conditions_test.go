@@ -1,9 +1,7 @@
 package s3
 
 import (
-	"crypto/tls"
 	"fmt"
-	"net/http"
 	"testing"
 	"time"
 )
@@ -92,18 +90,6 @@ func TestHeaderConditions(t *testing.T) {
 	d.denyWhen(bucket, put, "StringNotEquals", "s3:x-amz-storage-class", `"STANDARD"`)
 	d.want(d.do("PUT", part, "x", "X-Amz-Storage-Class: STANDARD"), 403, "explicit deny")
 	d.part(key, d.begun(key, "X-Amz-Storage-Class: STANDARD"), 1, "x")
-}
-
-func TestTLSVersionKey(t *testing.T) {
-	s := New(Config{})
-	for want, state := range map[string]*tls.ConnectionState{"": nil, "1.2": {Version: tls.VersionTLS12}, "1.3": {Version: tls.VersionTLS13}} {
-		r := &http.Request{TLS: state, RemoteAddr: "127.0.0.1:1"}
-		c := &call{Server: s, r: r, sent: r}
-		c.findOrigin()
-		if got := c.extendedValue(new(access), "s3:tlsversion"); got != want {
-			t.Errorf("the version is %q, want %q", got, want)
-		}
-	}
 }
 
 func TestStoredPolicyDoesNotWidenAfterAnUpgrade(t *testing.T) {

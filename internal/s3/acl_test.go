@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
@@ -136,10 +137,10 @@ func TestAccessIsDecidedOnTheVersionThatIsRead(t *testing.T) {
 	d.want(d.do("PUT", "/acl-race", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
 	d.want(d.do("PUT", "/acl-race/k", "x", "X-Amz-Acl: public-read"), 200, "")
 	r := d.request("GET", "/acl-race/k", "")
-	c := &call{Server: d.s, r: r, sent: r, bucket: "acl-race", key: "k", op: &s3op.Operation{Name: "GetObject"}, client: new(account.Client)}
-	d.check(c.authorize(rights.Read))
+	c := d.s.newCall(request.Request{HTTP: r, Sent: r, Bucket: "acl-race", Key: "k", Op: &s3op.Operation{Name: "GetObject"}, Client: new(account.Client)})
+	d.check(c.access.Authorize(rights.Read))
 	d.want(d.do("PUT", "/acl-race/k", "secret"), 200, "")
-	if _, _, err := c.open(c.name(), ""); !errors.Is(err, s3err.AccessDenied) {
+	if _, _, err := c.finder.Open(c.req.Name(), ""); !errors.Is(err, s3err.AccessDenied) {
 		t.Errorf("open returns %v, want AccessDenied", err)
 	}
 }

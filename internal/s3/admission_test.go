@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -111,7 +112,7 @@ func TestLongCopyKeepsClientWaiting(t *testing.T) {
 	var ticks atomic.Int64
 	d := newDoor(t)
 	slow := newDoorWith(t, func(cfg *Config) {
-		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * keepAliveEvery) }
+		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * request.KeepAliveEvery) }
 	})
 	copyTo := func(target string, headers ...string) answer {
 		ticks.Store(0)

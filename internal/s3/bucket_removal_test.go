@@ -107,7 +107,7 @@ func (d *door) orphan(bucket string) {
 	d.t.Helper()
 	_, err := d.s.s.Remove(d.t.Context(), foci.Name{Bucket: "foci.s3", Key: "bucket/" + bucket})
 	d.check(err)
-	d.s.buckets.Forget(bucket)
+	d.s.catalog.ForgetBucket(bucket)
 }
 
 // A bucket that an object creates inherits no setting that release 0.3.0 left behind, and a bucket
@@ -118,7 +118,7 @@ func TestOrphanedSettingsAreRemoved(t *testing.T) {
 	for _, bucket := range []string{"tidy-live", "tidy-gone"} {
 		d.plant("policy/"+bucket, policyOf(bucket, allowPublicRead))
 	}
-	d.check(d.s.tidySettings(t.Context()))
+	d.check(d.s.catalog.TidySettings(t.Context()))
 	d.putNative("tidy-gone", "secret")
 	d.wantPristine("tidy-gone")
 	d.want(d.do("DELETE", "/tidy-live/a", ""), 204, "")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // TestBucketsAtTheSameTime: of several clients that create a bucket at once one does, and its tags stay; of
@@ -74,7 +75,7 @@ func TestBucketOfObjects(t *testing.T) {
 		{func() { d.want(d.do("DELETE", "/of-objects/b", ""), 204, "") }, 404},
 	} {
 		step.do()
-		later.Add(int64(bucketCacheTime) + 1)
+		later.Add(int64(reserved.CacheTime) + 1)
 		d.want(d.do("HEAD", "/of-objects", ""), step.status, "")
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/s3/objlock"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -32,7 +34,7 @@ func TestCreateBucketAgain(t *testing.T) {
 	d.bucket("again")
 	for i, r := range []struct{ body, header string }{
 		{"", "X-Amz-Acl: public-read"},
-		{"", bucketLockHeader + ": true"},
+		{"", objlock.BucketHeader + ": true"},
 		{"", "X-Amz-Object-Ownership: ObjectWriter"},
 		{"<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>1</Value></Tag></Tags></CreateBucketConfiguration>", "X-Amz-Acl: private"},
 	} {
@@ -56,7 +58,7 @@ func TestXMLTimesAreWholeSeconds(t *testing.T) {
 	for _, query := range []string{"", "?list-type=2", "?versions"} {
 		d.want(d.do("GET", "/seconds"+query, ""), 200, at.Format("2006-01-02T15:04:05.000Z"))
 	}
-	d.want(d.do("PUT", "/seconds/copy", "", copySource+": seconds/k"), 200, ".000Z<")
+	d.want(d.do("PUT", "/seconds/copy", "", request.CopySourceHeader+": seconds/k"), 200, ".000Z<")
 }
 
 func TestEscapedVersionIDIsPartOfTheSourceKey(t *testing.T) {
@@ -66,7 +68,7 @@ func TestEscapedVersionIDIsPartOfTheSourceKey(t *testing.T) {
 	d.want(d.do("PUT", "/escaped-source/k", "wrong"), 200, "")
 	d.want(d.do("PUT", source, "right"), 200, "")
 	for _, query := range []string{"", "?versionId=null"} {
-		d.want(d.do("PUT", "/escaped-source/copy", "", copySource+": "+source+query), 200, "")
+		d.want(d.do("PUT", "/escaped-source/copy", "", request.CopySourceHeader+": "+source+query), 200, "")
 		d.want(d.do("GET", "/escaped-source/copy", ""), 200, "right")
 	}
 }
@@ -144,9 +146,9 @@ func TestStorageClassesAreLabels(t *testing.T) {
 		d.want(d.do("PUT", "/classes/k", "x", header+": "+class), 200, "")
 		d.want(d.do("DELETE", "/classes/k?tagging", ""), 204, "")
 		check("k", class)
-		d.want(d.do("PUT", "/classes/copy", "", copySource+": classes/k"), 200, "")
+		d.want(d.do("PUT", "/classes/copy", "", request.CopySourceHeader+": classes/k"), 200, "")
 		check("copy", "STANDARD")
-		d.want(d.do("PUT", "/classes/copy", "", copySource+": classes/copy", header+": "+class), 200, "")
+		d.want(d.do("PUT", "/classes/copy", "", request.CopySourceHeader+": classes/copy", header+": "+class), 200, "")
 		check("copy", class)
 	}
 	id := d.begun("/classes/parts", header+": STANDARD_IA")
@@ -176,7 +178,9 @@ func TestKMSAliasesAndARNs(t *testing.T) {
 	d := newDoor(t)
 	const bucket, name, arn = "kms-aliases", testcluster.NamedKey, "arn:aws:kms:eu-west-1:111122223333:"
 	d.bucket(bucket)
-	put := func(id string) answer { return d.do("PUT", "/"+bucket+"/k", "x", useKMS[0], kmsKeyHeader+": "+id) }
+	put := func(id string) answer {
+		return d.do("PUT", "/"+bucket+"/k", "x", useKMS[0], request.KMSKeyHeader+": "+id)
+	}
 	ids := []string{name, "alias/" + name, arn + "key/" + name, arn + "alias/" + name}
 	for _, id := range ids {
 		d.encrypted(put(id), useKMS...)
@@ -187,10 +191,10 @@ func TestKMSAliasesAndARNs(t *testing.T) {
 	d.want(d.do("GET", "/"+bucket+"?encryption", ""), 200, ids[2])
 	d.encrypted(d.do("PUT", "/"+bucket+"/k", "x"), useKMS...)
 	for operator, denied := range map[string]string{"StringEquals": name, "StringLike": ids[1], "ArnEquals": ids[2]} {
-		d.denyWhen(bucket, `"s3:PutObject"`, operator, "s3:"+strings.ToLower(kmsKeyHeader), `"`+denied+`"`)
+		d.denyWhen(bucket, `"s3:PutObject"`, operator, "s3:"+strings.ToLower(request.KMSKeyHeader), `"`+denied+`"`)
 		for _, id := range ids {
 			d.want(put(id), 403, "explicit deny")
 		}
-		d.encrypted(put("alias/aws/s3"), useKMS[0], kmsKeyHeader+": default")
+		d.encrypted(put("alias/aws/s3"), useKMS[0], request.KMSKeyHeader+": default")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -19,7 +20,7 @@ import (
 // copyPart copies a part, and returns its entry for the completion.
 func (d *door) copyPart(target, id string, number int, source string, headers ...string) string {
 	d.t.Helper()
-	a := d.want(d.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, number, id), "", append(headers, copySource+": "+source)...), 200, "")
+	a := d.want(d.do("PUT", fmt.Sprintf("%s?partNumber=%d&uploadId=%s", target, number, id), "", append(headers, request.CopySourceHeader+": "+source)...), 200, "")
 	return fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>", number, parsed[s3xml.CopiedPart](d, a).ETag)
 }
 
@@ -84,7 +85,9 @@ func TestCopiedPartsKeepTheirEncryption(t *testing.T) {
 	for _, sse := range [][]string{useS3, useKMS} {
 		content := noise(minPart + 100)
 		d.encrypted(d.do("PUT", source, content, sse...), sse...)
-		span := func(first, last int) string { return fmt.Sprintf("%s-Range: bytes=%d-%d", copySource, first, last) }
+		span := func(first, last int) string {
+			return fmt.Sprintf("%s-Range: bytes=%d-%d", request.CopySourceHeader, first, last)
+		}
 
 		id := d.begun(target)
 		parts := complete(d.copyPart(target, id, 1, source, span(0, minPart-1)), d.copyPart(target, id, 2, source, span(minPart, minPart+99)))
@@ -109,7 +112,7 @@ func TestCopyKeepsTheEncryptionOfAnAppend(t *testing.T) {
 	_, err := s.Append(t.Context(), foci.Name{Bucket: "append-sse", Key: "source"}, strings.NewReader(secret), 100)
 	d.check(err)
 	d.bucket("append-sse-copy")
-	d.encrypted(d.do("PUT", "/append-sse-copy/a", "", copySource+": append-sse/source"), useS3...)
+	d.encrypted(d.do("PUT", "/append-sse-copy/a", "", request.CopySourceHeader+": append-sse/source"), useS3...)
 	if d.holds("/append-sse-copy/a", "plain"+secret); onDisk(t, secret) {
 		t.Error("the copy is on disk in plain text")
 	}

@@ -18,6 +18,12 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
+// Values that the S3 API defines.
+const (
+	minPart              = 5 << 20
+	transitionSizeHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
+)
+
 // cluster serves all tests of this package.
 var cluster *testcluster.Cluster
 

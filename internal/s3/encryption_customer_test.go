@@ -19,8 +19,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/ssec"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // customer is a customer key, with the headers of a request, of a copy's source and of a response.
@@ -64,7 +64,7 @@ func TestCustomerKeyNeedsTLS(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("ssec-tls")
 	d.want(d.do("PUT", "/ssec-tls/a", "x", append(newCustomer().key, "X-Forwarded-Proto: https")...), 400, "secure connection")
-	d.want(d.do("PUT", "/ssec-tls/a", "", append(newCustomer().source, copySource+": ssec-tls/b")...), 400, "secure connection")
+	d.want(d.do("PUT", "/ssec-tls/a", "", append(newCustomer().source, request.CopySourceHeader+": ssec-tls/b")...), 400, "secure connection")
 }
 
 func TestCustomerEncryption(t *testing.T) {
@@ -162,7 +162,7 @@ func TestCustomerUpload(t *testing.T) {
 	open := target + "?uploadId=" + id
 	d.want(d.do("PUT", open+"&partNumber=1", "x"), 400, "must include the appropriate encryption parameters")
 	d.want(d.do("PUT", open+"&partNumber=1", "x", other.key...), 400, "did not match")
-	copied := d.encrypted(d.do("PUT", open+"&partNumber=2", "", slices.Concat(c.key, other.source, []string{copySource + ": ssec-parts/source", fmt.Sprint(copySource, "-Range: bytes=100-", minPart+99)})...), c.shown...)
+	copied := d.encrypted(d.do("PUT", open+"&partNumber=2", "", slices.Concat(c.key, other.source, []string{request.CopySourceHeader + ": ssec-parts/source", fmt.Sprint(request.CopySourceHeader, "-Range: bytes=100-", minPart+99)})...), c.shown...)
 	first := "<Part><PartNumber>2</PartNumber><ETag>" + parsed[struct{ ETag string }](d, copied).ETag + "</ETag></Part>"
 	short := d.part(target, id, 3, second[:minPart-1], c.key...)
 	end := d.part(target, id, 9, last, c.key...)
@@ -205,42 +205,6 @@ func TestCustomerUploadWithChecksums(t *testing.T) {
 	}
 }
 
-// The layout of many parts with different sizes does not fit into the metadata.
-func TestCustomerUploadWithIrregularParts(t *testing.T) {
-	d, key := newSecureDoor(t), newCustomer()
-	d.bucket("ssec-irregular")
-	const target = "/ssec-irregular/a"
-	id, content := d.begun(target, key.key...), ""
-	for i := range maxInlineLayout/3 + 1 {
-		part := noise(1 + i%2)
-		content += part
-		d.part(target, id, foci.MaxParts-2*i, part, key.key...)
-	}
-	// Calling join directly avoids the minimum part size.
-	r := d.request("POST", target+"?uploadId="+id, "")
-	c := &call{Server: d.s, r: r, query: r.URL.Query(), bucket: "ssec-irregular", key: "a", sse: encryption{mark: client.Encryption{Customer: true}}}
-	u, err := c.upload()
-	d.check(err)
-	var parts []*upload.Part
-	for p, err := range c.uploads().PartsOf(t.Context(), u, 0) {
-		d.check(err)
-		parts = append(parts, p)
-	}
-	a, err := joined(u, parts)
-	d.check(err)
-	_, err = c.join(u, parts, a, nil)
-	if d.check(err); a.Customer.Trailer == 0 {
-		t.Error("the layout is not stored after the content")
-	}
-	var want []byte
-	for i := len(parts) - 1; i >= 0; i-- { // The parts were uploaded in descending order.
-		start := i + i/2
-		want = append(want, content[start:start+1+i%2]...)
-	}
-	d.holds(target, string(want), key.key...)
-	d.holds(target, string(want[100:]), append(key.key, "Range: bytes=100-")...)
-}
-
 func TestModifiedCustomerContentIsNotServed(t *testing.T) {
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec-damage")
@@ -262,7 +226,7 @@ func TestModifiedCustomerContentIsNotServed(t *testing.T) {
 	replace(stored)
 	d.holds("/ssec-damage/a", content[:10], append(c.key, "Range: bytes=0-9")...)
 	d.want(d.do("GET", "/ssec-damage/a", "", append(c.key, "Range: bytes=-10")...), 500, "InternalError")
-	d.want(d.do("PUT", "/ssec-damage/b", "", append(c.source, copySource+": ssec-damage/a")...), 500, "InternalError")
+	d.want(d.do("PUT", "/ssec-damage/b", "", append(c.source, request.CopySourceHeader+": ssec-damage/a")...), 500, "InternalError")
 	d.want(d.do("HEAD", "/ssec-damage/b", ""), 404, "")
 	replace(stored[:ssec.StoredSize(64<<10)])
 	d.want(d.do("GET", "/ssec-damage/a", "", c.key...), 400, "cannot be decrypted")

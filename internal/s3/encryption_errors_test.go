@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/ssec"
 )
 
@@ -30,7 +31,7 @@ func TestErrorsOmitCustomerKeys(t *testing.T) {
 		text   string
 	}{
 		"header":         {wrong.do("GET", target, "", c.key...), 403, "customer-key:[redacted]"},
-		"source":         {wrong.do("PUT", target, "", append(c.source, copySource+": ssec-errors/b")...), 403, "customer-key:[redacted]"},
+		"source":         {wrong.do("PUT", target, "", append(c.source, request.CopySourceHeader+": ssec-errors/b")...), 403, "customer-key:[redacted]"},
 		"query":          {wrong.do("GET", target+"?"+ssec.Prefix+"Key="+escaped+"&z=kept", ""), 403, "Key=[redacted]&amp;z=kept"},
 		"version 2":      {d.send(version2), 403, "customer-key:[redacted]"},
 		"conflict":       {d.do("GET", target+"?"+field+"="+escaped, "", newCustomer().key...), 400, "conflicts"},

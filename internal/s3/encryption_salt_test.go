@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // The hash of a record's metadata and content is readable on disk. If that hash followed from the
@@ -36,7 +37,7 @@ func TestHashOfEncryptedObjectIsUnpredictable(t *testing.T) {
 	d.want(d.do("PUT", "/sse-salt?encryption", `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>
 		<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`), 200, "")
 	for range 2 {
-		if write("1234") || write("", copySource+": sse-salt/source") {
+		if write("1234") || write("", request.CopySourceHeader+": sse-salt/source") {
 			t.Error("a write under the bucket's default stores a predictable hash")
 		}
 	}

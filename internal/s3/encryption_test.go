@@ -16,12 +16,13 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 var (
-	useS3  = []string{sseHeader + ": AES256"}
-	useKMS = []string{sseHeader + ": aws:kms", kmsKeyHeader + ": " + testcluster.NamedKey}
+	useS3  = []string{request.SSEHeader + ": AES256"}
+	useKMS = []string{request.SSEHeader + ": aws:kms", request.KMSKeyHeader + ": " + testcluster.NamedKey}
 )
 
 // noise returns content that neither compresses nor occurs in other tests.
@@ -61,7 +62,7 @@ func (d *door) encrypted(a answer, want ...string) answer {
 	d.want(a, 200, "")
 	var got []string
 	for name := range a.header {
-		if strings.HasPrefix(name, sseHeader) {
+		if strings.HasPrefix(name, request.SSEHeader) {
 			got = append(got, name+": "+a.header.Get(name))
 		}
 	}
@@ -84,8 +85,8 @@ func (d *door) holds(target, content string, headers ...string) answer {
 func TestManagedEncryption(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("sse")
-	bucketKey, context := bucketKeyHeader+": true", contextHeader+": "+base64.StdEncoding.EncodeToString([]byte(`{"team":"a"}`))
-	defaultKMS := []string{sseHeader + ": aws:kms", kmsKeyHeader + ": default"}
+	bucketKey, context := request.BucketKeyHeader+": true", request.ContextHeader+": "+base64.StdEncoding.EncodeToString([]byte(`{"team":"a"}`))
+	defaultKMS := []string{request.SSEHeader + ": aws:kms", request.KMSKeyHeader + ": default"}
 	for i, c := range []struct{ request, written, read []string }{
 		{nil, nil, nil},
 		{useS3, useS3, useS3},
@@ -116,15 +117,15 @@ func TestInvalidEncryptionIsRefused(t *testing.T) {
 		text    string
 		headers []string
 	}{
-		{400, "KMS.NotFoundException</Code><Message>Invalid keyId &#34;other", []string{useKMS[0], kmsKeyHeader + ": alias/other"}},
-		{400, "method specified is not supported", []string{sseHeader + ": aes256"}},
-		{501, "NotImplemented", []string{sseHeader + ": aws:kms:dsse"}},
+		{400, "KMS.NotFoundException</Code><Message>Invalid keyId &#34;other", []string{useKMS[0], request.KMSKeyHeader + ": alias/other"}},
+		{400, "method specified is not supported", []string{request.SSEHeader + ": aes256"}},
+		{501, "NotImplemented", []string{request.SSEHeader + ": aws:kms:dsse"}},
 		{400, "requires HTTP header", useKMS[1:]},
 		{400, "requires HTTP header", []string{useS3[0], useKMS[1]}},
-		{400, "requires HTTP header", []string{useS3[0], contextHeader + ": e30="}},
-		{400, "string-string map", append(useKMS, contextHeader+": WzFd")},
-		{400, "true or false", append(useKMS, bucketKeyHeader+": yes")},
-		{400, "not supported for this operation", []string{sseHeader + "-Colour: red"}},
+		{400, "requires HTTP header", []string{useS3[0], request.ContextHeader + ": e30="}},
+		{400, "string-string map", append(useKMS, request.ContextHeader+": WzFd")},
+		{400, "true or false", append(useKMS, request.BucketKeyHeader+": yes")},
+		{400, "not supported for this operation", []string{request.SSEHeader + "-Colour: red"}},
 		{400, "incompatible", append(newCustomer().key, useS3...)},
 		{400, "not applicable", newCustomer().source},
 	} {
@@ -146,12 +147,12 @@ func TestEncryptedUpload(t *testing.T) {
 	d.want(d.do("PUT", "/sse-parts/plain", first), 200, "")
 	id := d.begun(target, append(useKMS, "X-Amz-Meta-Note: "+note)...)
 	part := target + "?uploadId=" + id + "&partNumber="
-	d.encrypted(d.do("PUT", part+"1", "", copySource+": sse-parts/plain"), useKMS...)
+	d.encrypted(d.do("PUT", part+"1", "", request.CopySourceHeader+": sse-parts/plain"), useKMS...)
 	etag := d.encrypted(d.do("PUT", part+"2", last), useKMS...).header.Get("ETag")
 	d.want(d.do("GET", target+"?uploadId="+id, ""), 200, strings.Trim(etag, `"`))
 	d.want(d.do("GET", "/sse-parts?uploads", ""), 200, id)
 	body := complete(listedPart(1, d.do("HEAD", "/sse-parts/plain", "")), "<Part><PartNumber>2</PartNumber><ETag>"+etag+"</ETag></Part>")
-	d.want(d.do("POST", target+"?uploadId="+id, body, append(useKMS, contextHeader+": e30=")...), 400, "did not match")
+	d.want(d.do("POST", target+"?uploadId="+id, body, append(useKMS, request.ContextHeader+": e30=")...), 400, "did not match")
 	d.encrypted(d.do("POST", target+"?uploadId="+id, body, useKMS...), useKMS...)
 	d.encrypted(d.do("POST", target+"?uploadId="+id, body), useKMS...)
 	d.wantHeaders(d.encrypted(d.holds(target, first+last, "X-Amz-Checksum-Mode: ENABLED"), useKMS...), "X-Amz-Checksum-Crc64nvme: "+sumOf(checksum.Default, first+last))
@@ -191,8 +192,8 @@ func TestBucketEncryption(t *testing.T) {
 		rule    string
 		headers []string
 	}{
-		{byDefault("aws:kms", testcluster.NamedKey) + "<BucketKeyEnabled>true</BucketKeyEnabled>", append(useKMS, bucketKeyHeader+": true")},
-		{byDefault("aws:kms", ""), []string{useKMS[0], kmsKeyHeader + ": default"}},
+		{byDefault("aws:kms", testcluster.NamedKey) + "<BucketKeyEnabled>true</BucketKeyEnabled>", append(useKMS, request.BucketKeyHeader+": true")},
+		{byDefault("aws:kms", ""), []string{useKMS[0], request.KMSKeyHeader + ": default"}},
 		{byDefault("AES256", ""), useS3},
 	} {
 		d.want(d.do("PUT", setting, encryptionConfig(c.rule)), 200, "")
@@ -282,13 +283,13 @@ func TestCopiesBetweenEncryptions(t *testing.T) {
 				if name == "kms" && other == "plain" { // The copy keeps the master key.
 					to.shown = useKMS
 				}
-				d.encrypted(d.do("PUT", "/sse-copy/to", "", slices.Concat(from.source, to.write, []string{copySource + ": sse-copy/from"})...), to.shown...)
+				d.encrypted(d.do("PUT", "/sse-copy/to", "", slices.Concat(from.source, to.write, []string{request.CopySourceHeader + ": sse-copy/from"})...), to.shown...)
 				got := d.encrypted(d.holds("/sse-copy/to", content, append(to.read, "X-Amz-Checksum-Mode: ENABLED")...), to.shown...)
 				d.wantHeaders(got, "X-Amz-Meta-A: b", "X-Amz-Checksum-Crc64nvme: "+sumOf(checksum.Default, content))
 			}
 		}
 	}
-	const self = copySource + ": sse-copy/self"
+	const self = request.CopySourceHeader + ": sse-copy/self"
 	d.want(d.do("PUT", "/sse-copy/self", "content"), 200, "")
 	d.encrypted(d.do("PUT", "/sse-copy/self", "", self, useS3[0]), useS3...)
 	d.want(d.do("PUT", "/sse-copy/self", "", self), 400, "illegal")
@@ -308,7 +309,7 @@ func TestOnlyEquallyEncryptedChunksAreShared(t *testing.T) {
 		target := "/sse-share/" + name
 		id := d.begun(target, headers...)
 		d.want(d.do("POST", target+"?uploadId="+id, complete(d.part(target, id, 1, "content"))), 200, "")
-		copied := d.want(d.do("PUT", "/sse-share/copy", "", useS3[0], copySource+": "+target), 200, "")
+		copied := d.want(d.do("PUT", "/sse-share/copy", "", useS3[0], request.CopySourceHeader+": "+target), 200, "")
 		if shared := strings.Contains(copied.body, "-1&#34;"); shared != (name == "s3") { // Only sharing keeps a multipart ETag.
 			t.Errorf("a copy from %s to s3 shares chunks: %t", name, shared)
 		}

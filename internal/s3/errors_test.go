@@ -2,6 +2,9 @@ package s3
 
 import (
 	"testing"
+
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // The order of the parts is checked before their sizes. Otherwise the short last part of a valid upload
@@ -33,7 +36,7 @@ func TestRefusedWriteHeaders(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("write-headers")
 	d.want(d.do("PUT", "/write-headers/source", "content"), 200, "")
-	const target, from = "/write-headers/a", copySource + ": write-headers/source"
+	const target, from = "/write-headers/a", request.CopySourceHeader + ": write-headers/source"
 	for _, c := range []struct {
 		header string
 		status int
@@ -65,7 +68,7 @@ func TestACLCannotChangeOwner(t *testing.T) {
 	}
 	for _, target := range []string{"/acl-owner/a?acl", "/acl-owner?acl"} {
 		d.want(d.do("PUT", target, acl("alice")), 400, "cannot change the owner")
-		d.want(d.do("PUT", target, acl(ownerID)), 200, "")
+		d.want(d.do("PUT", target, acl(iam.OwnerID)), 200, "")
 		d.want(d.do("GET", target, ""), 200, "<ID>alice</ID>")
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // A request with a field that Foci does not honor fails and changes nothing.
@@ -18,7 +19,7 @@ func TestUnsupportedFieldsAreRefused(t *testing.T) {
 	d.bucket("fields-empty")
 	d.want(d.do("PUT", "/fields/a", "content", "X-Amz-Tagging: a=1"), 200, "")
 	upload := "/fields/a?uploadId=" + d.begun("/fields/a")
-	const sse, from = "X-Amz-Server-Side-Encryption", copySource + ": fields/a"
+	const sse, from = "X-Amz-Server-Side-Encryption", request.CopySourceHeader + ": fields/a"
 	for _, c := range []struct {
 		method, target, body string
 		headers              []string
@@ -29,9 +30,9 @@ func TestUnsupportedFieldsAreRefused(t *testing.T) {
 		{"GET", "/fields/a", "", []string{sse + "-Customer-Algorithm: AES256"}, 400},
 		{"GET", upload, "", []string{sse + "-Customer-Algorithm: AES256"}, 400},
 		{"PUT", upload + "&partNumber=1", "x", []string{sse + "-Customer-Algorithm: AES256"}, 400},
-		{"PUT", "/fields/b", "", []string{from, copySource + "-Server-Side-Encryption-Customer-Algorithm: AES256"}, 400},
-		{"PUT", "/fields/b", "", []string{from, copySource + "-Range: bytes=0-1"}, 400},
-		{"PUT", "/fields/a", "", []string{copySource + ": "}, 400},
+		{"PUT", "/fields/b", "", []string{from, request.CopySourceHeader + "-Server-Side-Encryption-Customer-Algorithm: AES256"}, 400},
+		{"PUT", "/fields/b", "", []string{from, request.CopySourceHeader + "-Range: bytes=0-1"}, 400},
+		{"PUT", "/fields/a", "", []string{request.CopySourceHeader + ": "}, 400},
 		{"PUT", "/fields/a", "x", []string{"Content-Range: bytes 0-0/7"}, 501},
 		{"PUT", "/fields/a", "x", []string{"If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT"}, 501},
 		{"POST", "/fields/a?uploads", "", []string{"If-None-Match: *"}, 501},
@@ -81,8 +82,8 @@ func TestUnusualHeaderValues(t *testing.T) {
 			headers, fields[name] = append(headers, name+": "+value), value
 		}
 		d.want(d.do("PUT", "/values/put", "x", headers...), 200, "")
-		d.want(d.do("PUT", "/values/copy", "", copySource+": values/put"), 200, "")
-		d.want(d.do("PUT", "/values/replace", "", append([]string{copySource + ": values/source", "X-Amz-Metadata-Directive: REPLACE"}, headers...)...), 200, "")
+		d.want(d.do("PUT", "/values/copy", "", request.CopySourceHeader+": values/put"), 200, "")
+		d.want(d.do("PUT", "/values/replace", "", append([]string{request.CopySourceHeader + ": values/source", "X-Amz-Metadata-Directive: REPLACE"}, headers...)...), 200, "")
 		id := d.begun("/values/parts", headers...)
 		d.want(d.do("POST", "/values/parts?uploadId="+id, complete(d.part("/values/parts", id, 1, "x"))), 200, "")
 		d.want(d.postFile("values", "x", fields), 204, "")
@@ -104,7 +105,7 @@ func TestUnusualKeys(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("odd-keys")
 	for _, key := range []string{
-		" a b ", "a+b", "%41%", "a?b=c&d#e", `<&>"'\`, "/a//b/", "../.", "ä猫😀", "a\r\n\tb", "\x01\x01~", last, "a;b,*",
+		" a b ", "a+b", "%41%", "a?b=c&d#e", `<&>"'\`, "/a//b/", "../.", "ä猫😀", "a\r\n\tb", "\x01\x01~", "\U0010ffff", "a;b,*",
 		strings.Repeat("<", foci.MaxKeyLen), strings.Repeat("\x01", foci.MaxKeyLen),
 	} {
 		d.useKey("odd-keys", key)
@@ -122,7 +123,8 @@ func TestUnusualKeys(t *testing.T) {
 func (d *door) useKey(bucket, key string) {
 	d.t.Helper()
 	escaped := strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
-	target, listed := "/"+bucket+"/"+encodeKey(key), xmlElement("Key", encodeKey(key))
+	path := strings.ReplaceAll(escaped, "%2F", "/")
+	target, listed := "/"+bucket+"/"+path, xmlElement("Key", path)
 	list := "/" + bucket + "?encoding-type=url&prefix=" + escaped
 	d.want(d.postFile(bucket, "form", map[string]string{"key": key}), 204, "")
 	d.want(d.do("GET", target, ""), 200, "form")
@@ -132,7 +134,7 @@ func (d *door) useKey(bucket, key string) {
 	d.want(d.do("DELETE", target+"?tagging", ""), 204, "")
 	d.want(d.do("GET", target+"?acl", ""), 200, "FULL_CONTROL")
 	d.want(d.do("GET", target+"?attributes", "", "X-Amz-Object-Attributes: ObjectSize"), 200, "<ObjectSize>3<")
-	d.want(d.do("PUT", target, "", copySource+": "+target, "X-Amz-Metadata-Directive: REPLACE"), 200, "CopyObjectResult")
+	d.want(d.do("PUT", target, "", request.CopySourceHeader+": "+target, "X-Amz-Metadata-Directive: REPLACE"), 200, "CopyObjectResult")
 	for _, kind := range []string{"", "&list-type=2", "&versions"} {
 		d.want(d.do("GET", list+kind, ""), 200, listed)
 	}
@@ -145,7 +147,7 @@ func (d *door) useKey(bucket, key string) {
 	d.want(d.do("DELETE", target+"?uploadId="+d.begun(target), ""), 204, "")
 	id := d.begun(target)
 	d.want(d.do("GET", list+"&uploads", ""), 200, listed)
-	d.want(d.do("PUT", target+"?partNumber=2&uploadId="+id, "", copySource+": "+target), 200, "CopyPartResult")
+	d.want(d.do("PUT", target+"?partNumber=2&uploadId="+id, "", request.CopySourceHeader+": "+target), 200, "CopyPartResult")
 	part := d.part(target, id, 1, "part")
 	d.want(d.do("GET", target+"?uploadId="+id, ""), 200, "<PartNumber>2<")
 	d.want(d.do("POST", target+"?uploadId="+id, complete(part)), 200, "")

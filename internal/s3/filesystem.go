@@ -13,8 +13,8 @@ var changesObjects = map[string]bool{
 // refuseFileSystem fails if the request would change the objects of a file system. The replicas refuse
 // such writes too, but they never see the settings and the uploads' records.
 func (c *call) refuseFileSystem() error {
-	if !changesObjects[c.op.Name] {
+	if !changesObjects[c.req.Op.Name] {
 		return nil
 	}
-	return c.s.CheckWritable(c.r.Context(), c.bucket)
+	return c.server.s.CheckWritable(c.req.Context(), c.req.Bucket)
 }

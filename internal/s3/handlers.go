@@ -1,9 +1,12 @@
 package s3
 
 import (
-	"net/http"
-
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/buckets"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/multipart"
+	"github.com/foci-store/foci/internal/s3/objects"
+	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
@@ -13,96 +16,81 @@ type handler struct {
 	run   func(*call) error
 }
 
-// unsupportedSetting returns a handler for a setting that Foci does not support. The handler fails
-// with the given error, or responds with 204 if that error is nil.
-func unsupportedSetting(fault *s3err.Fault) func(*call) error {
-	return func(c *call) error {
-		if err := c.requireBucket(c.bucket); err != nil {
-			return err
-		}
-		if fault != nil {
-			return fault
-		}
-		c.w.WriteHeader(http.StatusNoContent)
-		return nil
-	}
-}
-
 // handlers maps the supported operations to their handlers. Other operations return 501.
 var handlers = map[string]handler{
-	"ListBuckets":         {rights.Read, (*call).listBuckets},
-	"CreateBucket":        {rights.Write, (*call).createBucket},
-	"HeadBucket":          {rights.Read, (*call).headBucket},
-	"DeleteBucket":        {rights.Write, (*call).deleteBucket},
-	"GetBucketLocation":   {rights.Read, (*call).getBucketLocation},
-	"GetBucketVersioning": {rights.Read, (*call).getBucketVersioning},
-	"PutBucketVersioning": {rights.Write, (*call).putBucketVersioning},
-	"GetBucketAcl":        {rights.Read, (*call).getBucketACL},
-	"PutBucketAcl":        {rights.Write, (*call).putBucketACL},
+	"ListBuckets":         {rights.Read, on(bucketHandlers, buckets.Handlers.List)},
+	"CreateBucket":        {rights.Write, on(bucketHandlers, buckets.Handlers.Create)},
+	"HeadBucket":          {rights.Read, on(bucketHandlers, buckets.Handlers.Head)},
+	"DeleteBucket":        {rights.Write, on(bucketHandlers, buckets.Handlers.Delete)},
+	"GetBucketLocation":   {rights.Read, on(bucketHandlers, buckets.Handlers.GetLocation)},
+	"GetBucketVersioning": {rights.Read, on(bucketSettings, buckets.Settings.GetVersioning)},
+	"PutBucketVersioning": {rights.Write, on(bucketSettings, buckets.Settings.PutVersioning)},
+	"GetBucketAcl":        {rights.Read, on(bucketSettings, buckets.Settings.GetACL)},
+	"PutBucketAcl":        {rights.Write, on(bucketSettings, buckets.Settings.PutACL)},
 
-	"GetBucketOwnershipControls":    {rights.Read, (*call).getOwnership},
-	"PutBucketOwnershipControls":    {rights.Write, (*call).putOwnership},
-	"DeleteBucketOwnershipControls": {rights.Write, (*call).deleteOwnership},
+	"GetBucketOwnershipControls":    {rights.Read, on(bucketSettings, buckets.Settings.GetOwnership)},
+	"PutBucketOwnershipControls":    {rights.Write, on(bucketSettings, buckets.Settings.PutOwnership)},
+	"DeleteBucketOwnershipControls": {rights.Write, on(bucketSettings, buckets.Settings.DeleteOwnership)},
 
-	"GetBucketPolicy":       {rights.Read, policyDocument.get},
-	"GetBucketPolicyStatus": {rights.Read, (*call).getPolicyStatus},
-	"PutBucketPolicy":       {rights.Write, (*call).putPolicy},
-	"DeleteBucketPolicy":    {rights.Write, policyDocument.delete},
+	"GetBucketPolicy":       {rights.Read, on(bucketSettings, buckets.GetSetting(catalog.Policy))},
+	"GetBucketPolicyStatus": {rights.Read, on(bucketSettings, buckets.Settings.GetPolicyStatus)},
+	"PutBucketPolicy":       {rights.Write, on(bucketSettings, buckets.Settings.PutPolicy)},
+	"DeleteBucketPolicy":    {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.Policy))},
 
-	"GetBucketEncryption":    {rights.Read, (*call).getBucketEncryption},
-	"PutBucketEncryption":    {rights.Write, (*call).putBucketEncryption},
-	"DeleteBucketEncryption": {rights.Write, (*call).deleteBucketEncryption},
+	"GetBucketEncryption":    {rights.Read, on(bucketSettings, buckets.Settings.GetEncryption)},
+	"PutBucketEncryption":    {rights.Write, on(bucketSettings, buckets.Settings.PutEncryption)},
+	"DeleteBucketEncryption": {rights.Write, on(bucketSettings, buckets.Settings.DeleteEncryption)},
 
-	"GetPublicAccessBlock":    {rights.Read, (*call).getPublicAccessBlock},
-	"PutPublicAccessBlock":    {rights.Write, publicAccessDocument.put},
-	"DeletePublicAccessBlock": {rights.Write, publicAccessDocument.delete},
+	"GetPublicAccessBlock":    {rights.Read, on(bucketSettings, buckets.Settings.GetPublicAccessBlock)},
+	"PutPublicAccessBlock":    {rights.Write, on(bucketSettings, buckets.PutSetting(catalog.PublicAccessBlock))},
+	"DeletePublicAccessBlock": {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.PublicAccessBlock))},
 
-	"GetBucketLifecycleConfiguration": {rights.Read, (*call).getLifecycle},
-	"PutBucketLifecycleConfiguration": {rights.Write, (*call).putLifecycle},
-	"DeleteBucketLifecycle":           {rights.Write, lifecycleDocument.delete},
+	"GetBucketLifecycleConfiguration": {rights.Read, on(bucketSettings, buckets.Settings.GetLifecycle)},
+	"PutBucketLifecycleConfiguration": {rights.Write, on(bucketSettings, buckets.Settings.PutLifecycle)},
+	"DeleteBucketLifecycle":           {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.Lifecycle))},
 
-	"GetBucketWebsite":    {rights.Read, unsupportedSetting(s3err.NoSuchWebsite)},
-	"DeleteBucketWebsite": {rights.Write, unsupportedSetting(nil)},
+	"GetBucketWebsite":    {rights.Read, on(bucketSettings, buckets.UnsupportedSetting(s3err.NoSuchWebsite))},
+	"DeleteBucketWebsite": {rights.Write, on(bucketSettings, buckets.UnsupportedSetting(nil))},
 
-	"GetObjectLockConfiguration": {rights.Read, (*call).getLockConfiguration},
-	"PutObjectLockConfiguration": {rights.Write, (*call).putLockConfiguration},
-	"GetObjectLegalHold":         {rights.Read, (*call).getLegalHold},
-	"GetObjectRetention":         {rights.Read, (*call).getRetention},
-	"PutObjectLegalHold":         {rights.Write, (*call).putLegalHold},
-	"PutObjectRetention":         {rights.Write, (*call).putRetention},
+	"GetObjectLockConfiguration": {rights.Read, on(objectLocks, (*objlock.Locks).GetConfiguration)},
+	"PutObjectLockConfiguration": {rights.Write, on(objectLocks, (*objlock.Locks).PutConfiguration)},
+	"GetObjectLegalHold":         {rights.Read, on(objectLocks, (*objlock.Locks).GetLegalHold)},
+	"GetObjectRetention":         {rights.Read, on(objectLocks, (*objlock.Locks).GetRetention)},
+	"PutObjectLegalHold":         {rights.Write, on(objectLocks, (*objlock.Locks).PutLegalHold)},
+	"PutObjectRetention":         {rights.Write, on(objectLocks, (*objlock.Locks).PutRetention)},
 
-	"GetBucketCors":       {rights.Read, corsDocument.get},
-	"PutBucketCors":       {rights.Write, corsDocument.put},
-	"DeleteBucketCors":    {rights.Write, corsDocument.delete},
-	"GetBucketTagging":    {rights.Read, tagsDocument.get},
-	"PutBucketTagging":    {rights.Write, tagsDocument.put},
-	"DeleteBucketTagging": {rights.Write, tagsDocument.delete},
+	"GetBucketCors":       {rights.Read, on(bucketSettings, buckets.GetSetting(catalog.CORS))},
+	"PutBucketCors":       {rights.Write, on(bucketSettings, buckets.PutSetting(catalog.CORS))},
+	"DeleteBucketCors":    {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.CORS))},
+	"GetBucketTagging":    {rights.Read, on(bucketSettings, buckets.GetSetting(catalog.Tags))},
+	"PutBucketTagging":    {rights.Write, on(bucketSettings, buckets.PutSetting(catalog.Tags))},
+	"DeleteBucketTagging": {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.Tags))},
 
-	"ListObjects":   {rights.Read, (*call).listObjects},
-	"ListObjectsV2": {rights.Read, (*call).listObjectsV2},
+	"ListObjects":   {rights.Read, on(objectLists, objects.Lists.Objects)},
+	"ListObjectsV2": {rights.Read, on(objectLists, objects.Lists.ObjectsV2)},
 
-	"ListObjectVersions": {rights.Read, (*call).listObjectVersions},
+	"ListObjectVersions": {rights.Read, on(objectLists, objects.Lists.Versions)},
 
-	"PutObject":     {rights.Write, (*call).putObject},
-	"GetObject":     {rights.Read, (*call).getObject},
-	"HeadObject":    {rights.Read, (*call).headObject},
-	"DeleteObject":  {rights.Write, (*call).deleteObject},
-	"DeleteObjects": {rights.Write, (*call).deleteObjects},
+	"PutObject":     {rights.Write, on(objectPuts, objects.Puts.Put)},
+	"GetObject":     {rights.Read, on(objectReads, objects.Reads.Get)},
+	"HeadObject":    {rights.Read, on(objectReads, objects.Reads.Head)},
+	"DeleteObject":  {rights.Write, on(objectDeletes, objects.Deletes.Delete)},
+	"DeleteObjects": {rights.Write, on(objectDeletes, objects.Deletes.DeleteMany)},
 	"PostObject":    {rights.Write, (*call).postObject},
-	"CopyObject":    {rights.Write, (*call).copyObject},
+	"CopyObject":    {rights.Write, on(objectCopies, objects.Copies.Copy)},
 
-	"GetObjectAcl":        {rights.Read, (*call).getObjectACL},
-	"PutObjectAcl":        {rights.Write, (*call).putObjectACL},
-	"GetObjectAttributes": {rights.Read, (*call).getObjectAttributes},
-	"GetObjectTagging":    {rights.Read, (*call).getObjectTagging},
-	"PutObjectTagging":    {rights.Write, (*call).putObjectTagging},
-	"DeleteObjectTagging": {rights.Write, (*call).deleteObjectTagging},
+	"GetObjectAcl":        {rights.Read, on(objectMetadata, objects.Metadata.GetACL)},
+	"PutObjectAcl":        {rights.Write, on(objectMetadata, objects.Metadata.PutACL)},
+	"GetObjectAttributes": {rights.Read, on(objectReads, objects.Reads.GetAttributes)},
+	"GetObjectTagging":    {rights.Read, on(objectMetadata, objects.Metadata.GetTagging)},
+	"PutObjectTagging":    {rights.Write, on(objectMetadata, objects.Metadata.PutTagging)},
+	"DeleteObjectTagging": {rights.Write, on(objectMetadata, objects.Metadata.DeleteTagging)},
 
-	"CreateMultipartUpload":   {rights.Write, (*call).createUpload},
-	"UploadPart":              {rights.Write, (*call).uploadPart},
-	"UploadPartCopy":          {rights.Write, (*call).uploadPartCopy},
-	"ListParts":               {rights.Read, (*call).listParts},
-	"ListMultipartUploads":    {rights.Read, (*call).listUploads},
-	"CompleteMultipartUpload": {rights.Write, (*call).completeUpload},
-	"AbortMultipartUpload":    {rights.Write, (*call).abortUpload},
+	"CreateMultipartUpload":   {rights.Write, on(multipartUploads, multipart.Handlers.Create)},
+	"UploadPart":              {rights.Write, on(multipartUploads, multipart.Handlers.UploadPart)},
+	"UploadPartCopy":          {rights.Write, on(multipartUploads, multipart.Handlers.UploadPartCopy)},
+	"ListParts":               {rights.Read, on(multipartUploads, multipart.Handlers.ListParts)},
+	"ListMultipartUploads":    {rights.Read, on(multipartUploads, multipart.Handlers.ListUploads)},
+	"CompleteMultipartUpload": {rights.Write, on(multipartUploads, multipart.Handlers.Complete)},
+	"AbortMultipartUpload":    {rights.Write, on(multipartUploads, multipart.Handlers.Abort)},
 }

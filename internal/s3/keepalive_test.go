@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // flushWatcher is a response that calls flushed when the gateway first flushes it.
@@ -28,7 +29,7 @@ func (w flushWatcher) Flush() {
 func longCopy(d *door, bucket string, meanwhile func()) answer {
 	d.t.Helper()
 	var ticks atomic.Int64
-	now := func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * keepAliveEvery) }
+	now := func() time.Time { return time.Now().Add(time.Duration(ticks.Add(1)) * request.KeepAliveEvery) }
 	slow := newDoorWith(d.t, func(cfg *Config) { cfg.Now = now })
 	r := slow.request("PUT", "/"+bucket+"/copy", "", "X-Amz-Copy-Source: "+bucket+"/source")
 	signed(slow, r)

@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
 // runRules applies the lifecycle rules of all buckets as of the given time.
 func (s *Server) runRules(ctx context.Context, now time.Time) error {
 	var errs []error
-	for item, err := range s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: lifecycleDocument.kind}) {
+	for item, err := range s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: catalog.Lifecycle.Prefix}) {
 		if err != nil {
 			return errors.Join(append(errs, err)...)
 		}
-		bucket := strings.TrimPrefix(item.Key, lifecycleDocument.kind)
+		bucket := strings.TrimPrefix(item.Key, catalog.Lifecycle.Prefix)
 		if err := s.runBucketRules(ctx, bucket, now); err != nil {
 			errs = append(errs, fmt.Errorf("lifecycle rules of bucket %s: %w", bucket, err))
 		}
@@ -29,12 +29,12 @@ func (s *Server) runRules(ctx context.Context, now time.Time) error {
 }
 
 func (s *Server) runBucketRules(ctx context.Context, bucket string, now time.Time) error {
-	b := lifecycle.Bucket{Name: bucket, Settings: lifecycleSettings{s}, Session: s.s, Now: now}
+	b := lifecycle.Bucket{Name: bucket, Settings: s.catalog, Session: s.s, Now: now}
 	rules, err := b.Settings.Rules(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	if err := s.requireMigrated(ctx, versionScope{bucket: bucket, prefix: true}); err != nil {
+	if err := s.catalog.RequireMigrated(ctx, catalog.Scope{Bucket: bucket, Prefix: true}); err != nil {
 		return err
 	}
 	for i, r := range rules {
@@ -44,14 +44,4 @@ func (s *Server) runBucketRules(ctx context.Context, bucket string, now time.Tim
 		}
 	}
 	return b.Run(ctx, rules)
-}
-
-// lifecycleSettings implements [lifecycle.Settings] with the server's cache of settings.
-type lifecycleSettings struct{ server *Server }
-
-// Rules implements [lifecycle.Settings].
-func (l lifecycleSettings) Rules(ctx context.Context, bucket string) ([]s3xml.LifecycleRule, error) {
-	v, err := l.server.setting(ctx, lifecycleDocument, bucket)
-	rules, _ := v.([]s3xml.LifecycleRule)
-	return rules, err
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 const (
@@ -142,7 +143,7 @@ func TestAmbiguousLifecycleRules(t *testing.T) {
 			s.beginUpload("upload")
 			before := s.listAll("versions")
 
-			_, err := s.session.Put(t.Context(), lifecycleDocument.record(sandboxBucket), strings.NewReader(c.text), int64(len(c.text)), client.PutOptions{})
+			_, err := s.session.Put(t.Context(), reserved.Name(reserved.Lifecycle, sandboxBucket), strings.NewReader(c.text), int64(len(c.text)), client.PutOptions{})
 			s.check(err)
 			s.runRulesAfter(3)
 

@@ -18,7 +18,7 @@ func TestPartWithoutContentIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for p, err := range d.s.uploads().Parts(t.Context(), id, 0) {
+	for p, err := range d.s.uploads.Parts(t.Context(), id, 0) {
 		if err == nil {
 			err = other.Abort(t.Context(), p.Part)
 		}

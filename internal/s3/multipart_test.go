@@ -1,17 +1,13 @@
 package s3
 
 import (
-	"errors"
 	"fmt"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/checksum"
-	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
@@ -99,74 +95,6 @@ func TestEmptyPartIsSentAgain(t *testing.T) {
 	d.part(target, id, 1, "")
 	d.want(d.do("POST", target+"?uploadId="+id, complete(d.part(target, id, 1, ""))), 200, "")
 	d.want(d.do("HEAD", target, ""), 200, "")
-}
-
-// A completion that comes late does not replace what was put after another one had succeeded.
-func TestLateCompletion(t *testing.T) {
-	d := newDoor(t)
-	d.bucket("late-test")
-	const target = "/late-test/a"
-	id := d.begun(target)
-	end, body := target+"?uploadId="+id, complete(d.part(target, id, 1, "joined"))
-	r := d.request("POST", end, "")
-	late := &call{Server: d.s, r: r, query: r.URL.Query(), bucket: "late-test", key: "a"}
-	named, err := s3xml.ReadComplete(strings.NewReader(body), 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	u, err := late.upload()
-	if err != nil {
-		t.Fatal(err)
-	}
-	parts, err := late.choose(u, named)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, err := joined(u, parts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.want(d.do("POST", end, body), 200, "")
-	d.want(d.do("PUT", target, "newer"), 200, "")
-	if _, err := late.join(u, parts, a, nil); !errors.Is(err, s3err.NoSuchUpload) {
-		t.Errorf("the late one: %v", err)
-	}
-	d.want(d.do("GET", target, ""), 200, "newer")
-}
-
-// A completion that has found the upload open, and then none of its parts because another one has
-// succeeded meanwhile, answers as that one did.
-func TestPartsAreGoneDuringCompletion(t *testing.T) {
-	d := newDoor(t)
-	d.bucket("gone-parts-test")
-	const target = "/gone-parts-test/a"
-	id := d.begun(target)
-	end, body := target+"?uploadId="+id, complete(d.part(target, id, 1, "joined"))
-	r, w := d.request("POST", end, ""), httptest.NewRecorder()
-	late := &call{Server: d.s, w: limit.NewWriter(w, r, limit.NewBody(w, r, limit.StallTimeout)), r: r, query: r.URL.Query(), bucket: "gone-parts-test", key: "a"}
-	u, err := late.upload()
-	if err != nil {
-		t.Fatal(err)
-	}
-	named, err := s3xml.ReadComplete(strings.NewReader(body), 1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = late.completeOnce(u, func() (*completion, error) {
-		d.want(d.do("POST", end, body), 200, "")
-		if err := d.s.uploads().Discard(t.Context(), u.Name, id, nil); err != nil {
-			t.Fatal(err)
-		}
-		a, err := late.complete(u, named, nil, "", "")
-		if !errors.Is(err, s3err.InvalidPart) {
-			t.Errorf("without its parts: %v", err)
-		}
-		return a, err
-	})
-	if err != nil || w.Code != 200 {
-		t.Errorf("the late one: %d, %v", w.Code, err)
-	}
-	d.want(d.do("GET", target, ""), 200, "joined")
 }
 
 func TestAbortedUpload(t *testing.T) {

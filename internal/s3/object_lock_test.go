@@ -15,10 +15,12 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/objlock"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 const (
-	bypass     = bypassHeader + ": true"
+	bypass     = objlock.BypassHeader + ": true"
 	holdOn     = "X-Amz-Object-Lock-Legal-Hold: ON"
 	governance = "X-Amz-Object-Lock-Mode: GOVERNANCE"
 	compliance = "X-Amz-Object-Lock-Mode: COMPLIANCE"
@@ -29,7 +31,7 @@ const (
 
 func (d *door) lockedBucket(name string) {
 	d.t.Helper()
-	d.want(d.do("PUT", "/"+name, "", bucketLockHeader+": true"), 200, "")
+	d.want(d.do("PUT", "/"+name, "", objlock.BucketHeader+": true"), 200, "")
 }
 
 // putVersion stores an object and returns the target of the new version.
@@ -60,8 +62,8 @@ func lockShown(a answer) string {
 func TestLockConfiguration(t *testing.T) {
 	d := newDoor(t)
 	const bucket, setting, versioning = "/lock-config", "/lock-config?object-lock", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
-	d.want(d.do("PUT", bucket, "", bucketLockHeader+": yes"), 400, "InvalidArgument")
-	d.want(d.do("PUT", bucket, "", bucketLockHeader+": false"), 200, "")
+	d.want(d.do("PUT", bucket, "", objlock.BucketHeader+": yes"), 400, "InvalidArgument")
+	d.want(d.do("PUT", bucket, "", objlock.BucketHeader+": false"), 200, "")
 	old := bucket + "/old?versionId=null"
 	d.putVersion(bucket + "/old")
 	d.want(d.do("GET", setting, ""), 404, "ObjectLockConfigurationNotFoundError")
@@ -104,9 +106,9 @@ func TestEveryWriteAppliesItsLock(t *testing.T) {
 	put("small", "x")
 	put("large", large)
 	put("conditional", "x", "If-None-Match: *")
-	put("copied", "", copySource+": "+b+"small")
-	put("shared", "", copySource+": "+b+"large")
-	put("streamed", "", copySource+": /lock-source/k")
+	put("copied", "", request.CopySourceHeader+": "+b+"small")
+	put("shared", "", request.CopySourceHeader+": "+b+"large")
+	put("streamed", "", request.CopySourceHeader+": /lock-source/k")
 	id := d.begun(b+"parts", lock...)
 	parts := complete(d.part(b+"parts", id, 1, "x"))
 	d.want(d.do("POST", b+"parts?uploadId="+id, parts, holdOn), 400, "does not accept this header")
@@ -124,14 +126,14 @@ func TestEveryWriteAppliesItsLock(t *testing.T) {
 		}
 		d.want(d.do("DELETE", b+key+"?versionId="+versionOf(head), "", bypass), 403, isLocked)
 	}
-	d.want(d.do("DELETE", d.putVersion(b+"plain", copySource+": "+b+"large"), ""), 204, "") // A copy does not inherit a lock.
+	d.want(d.do("DELETE", d.putVersion(b+"plain", request.CopySourceHeader+": "+b+"large"), ""), 204, "") // A copy does not inherit a lock.
 }
 
 // Tags and ACLs can change under a lock, also for encrypted objects and those of the Go client. The lock
 // calls do not need a customer's key.
 func TestLockedVersionsAcceptTagsAndACLs(t *testing.T) {
 	d := newDoorWith(t, func(cfg *Config) { cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} })
-	d.want(d.do("PUT", "/lock-meta", "", bucketLockHeader+": true", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
+	d.want(d.do("PUT", "/lock-meta", "", objlock.BucketHeader+": true", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
 	native, err := d.s.s.Put(t.Context(), foci.Name{Bucket: "lock-meta", Key: "native"}, strings.NewReader("x"), 1, client.PutOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -186,7 +188,7 @@ func TestLockPermissions(t *testing.T) {
 
 	allow(`"s3:PutObjectRetention","s3:BypassGovernanceRetention"`)
 	user.want(user.do("DELETE", version, ""), 403, isLocked)
-	user.want(user.do("DELETE", version, "", bypassHeader+": yes"), 400, "InvalidArgument")
+	user.want(user.do("DELETE", version, "", objlock.BypassHeader+": yes"), 400, "InvalidArgument")
 	user.want(user.do("PUT", version+"&retention", "<Retention/>", bypass), 200, "")
 	d.want(d.do("GET", version+"&retention", ""), 404, "NoSuchObjectLockConfiguration")
 	user.want(user.do("PUT", version+"&retention", retentionXML("GOVERNANCE", laterDate)), 200, "")

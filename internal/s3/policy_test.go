@@ -39,7 +39,8 @@ func (d *door) plant(key, text string) {
 	if _, err := d.s.s.Put(d.t.Context(), n, strings.NewReader(text), int64(len(text)), client.PutOptions{}); err != nil {
 		d.t.Fatal(err)
 	}
-	d.s.settings.Forget(key)
+	_, bucket, _ := strings.Cut(key, "/")
+	d.s.catalog.ForgetBucket(bucket)
 }
 
 // postForm uploads a file with a signed form whose policy allows the given fields.

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // split sends the comma-separated parts of a header as separate lines, which keeps a signature valid.
@@ -17,7 +19,7 @@ func TestSplitHeaderKeepsItsSignedMeaning(t *testing.T) {
 	d.bucket("split")
 	d.want(d.do("PUT", "/split/a", "secret"), 200, "")
 	d.want(d.do("PUT", "/split/a,b", "shared"), 200, "")
-	d.want(d.send(split(d.presign("PUT", "/split/copy", "", copySource+": split/a,b"), copySource)), 200, "CopyObjectResult")
+	d.want(d.send(split(d.presign("PUT", "/split/copy", "", request.CopySourceHeader+": split/a,b"), request.CopySourceHeader)), 200, "CopyObjectResult")
 	if got := d.do("GET", "/split/copy", "").body; got != "shared" {
 		t.Errorf("the copy contains %q, want the content of the signed source", got)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 )
@@ -137,7 +138,7 @@ func TestLifecycleRuleIDs(t *testing.T) {
 	d.want(put(xmlElement("ID", longest+"a")), 400, "InvalidArgument")
 	d.want(put("", xmlElement("ID", longest), "<ID/>", "<ID></ID>"), 200, "")
 	got := d.want(d.do("GET", "/rule-ids?lifecycle", ""), 200, "")
-	d.wantHeaders(got, transitionSizeHeader+": "+defaultTransitionSize)
+	d.wantHeaders(got, transitionSizeHeader+": all_storage_classes_128K")
 	rules, err := s3xml.ReadLifecycle(strings.NewReader(got.body)) // This fails if two IDs are equal.
 	if err != nil || len(rules) != 4 || rules[1].ID != longest || slices.ContainsFunc(rules, func(r s3xml.LifecycleRule) bool { return r.ID == "" }) {
 		t.Errorf("%s: %v", got.body, err)
@@ -159,7 +160,7 @@ func TestExpirationHeaders(t *testing.T) {
 	d.wantHeaders(d.do("PUT", "/expiry/kept", "x"), "X-Amz-Expiration")
 	d.wantHeaders(d.do("PUT", "/expiry/logs/a", "x"), far)
 	d.wantHeaders(d.do("GET", "/expiry/logs/a", ""), far)
-	d.wantHeaders(d.do("PUT", "/expiry/logs/b", "", copySource+": expiry/kept"), far)
+	d.wantHeaders(d.do("PUT", "/expiry/logs/b", "", request.CopySourceHeader+": expiry/kept"), far)
 
 	inADay := func(since time.Time) string {
 		return since.UTC().Truncate(24*time.Hour).AddDate(0, 0, 2).Format(http.TimeFormat)
@@ -172,7 +173,7 @@ func TestExpirationHeaders(t *testing.T) {
 	begun := d.do("POST", "/expiry/logs/c?uploads", "")
 	d.wantHeaders(begun, "X-Amz-Abort-Rule-Id: far%20off")
 	id := parsed[s3xml.UploadInitiated](d, begun).UploadID
-	u, err := d.s.uploads().Find(t.Context(), foci.Name{Bucket: "expiry", Key: "logs/c"}, id)
+	u, err := d.s.uploads.Find(t.Context(), foci.Name{Bucket: "expiry", Key: "logs/c"}, id)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,23 +19,21 @@ import (
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/ttlcache"
+	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
 // Limits of the listener.
 const (
-	maxConns        = 4096     // concurrent connections; more wait to be accepted
-	maxHeader       = 64 << 10 // bytes of a request's line and headers
-	headerTimeout   = 10 * time.Second
-	idleTimeout     = 2 * time.Minute
-	closeTimeout    = 3 * time.Second // grace period for running requests in Close
-	maxSettings     = 20_000          // size of the cache of bucket settings
-	maxCleanups     = 4               // number of uploads that are cleaned up concurrently
-	maxCleanupQueue = 1024            // number of running and waiting cleanups
+	maxConns      = 4096     // concurrent connections; more wait to be accepted
+	maxHeader     = 64 << 10 // bytes of a request's line and headers
+	headerTimeout = 10 * time.Second
+	idleTimeout   = 2 * time.Minute
+	closeTimeout  = 3 * time.Second // grace period for running requests in Close
 )
 
 // Config sets the address on which a Server listens and the cluster that it serves.
@@ -76,21 +74,16 @@ type Config struct {
 
 // Server handles S3 clients.
 type Server struct {
-	cfg      Config
-	s        *client.Session
-	budget   *limit.Budget
-	buckets  *ttlcache.Map[struct{}] // buckets caches the buckets that are known to exist.
-	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
-	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
+	cfg     Config
+	s       *client.Session
+	budget  *limit.Budget
+	catalog *catalog.Catalog
+	uploads upload.Store
+	cleaner *upload.Cleaner
 
-	// masterKeys has the names of the master keys that are known to exist.
-	masterKeys sync.Map
-
-	running      context.Context // canceled by Close
-	stop         context.CancelFunc
-	tasks        sync.WaitGroup
-	cleanupSlots chan struct{} // cleanupSlots is a semaphore for the running tasks of Server.cleanUp.
-	cleanupQueue chan struct{} // cleanupQueue also counts the waiting tasks.
+	running context.Context // canceled by Close
+	stop    context.CancelFunc
+	tasks   sync.WaitGroup
 
 	http  *http.Server
 	addr  net.Addr
@@ -105,12 +98,13 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget()), buckets: ttlcache.New[struct{}](maxBuckets, bucketCacheTime), seen: ttlcache.New[string](maxBuckets, seenCacheTime), settings: ttlcache.New[any](maxSettings, bucketCacheTime), cleanupSlots: make(chan struct{}, maxCleanups)}
+	s := &Server{cfg: cfg, s: cfg.Session, budget: cmp.Or(cfg.budget, limit.NewBudget())}
 	if s.s != nil {
 		s.s = s.s.With(client.SessionOptions{CustomerSealed: true}) // The gateway decrypts SSE-C content itself.
 	}
-	s.cleanupQueue = make(chan struct{}, maxCleanupQueue)
 	s.running, s.stop = context.WithCancel(context.Background())
+	s.catalog, s.uploads = catalog.New(s.s, cfg.Now), upload.Store{Session: s.s}
+	s.cleaner = upload.NewCleaner(s.running, cfg.Log)
 	return s
 }
 
@@ -161,6 +155,7 @@ func (s *Server) Close() error {
 	<-s.ended
 	s.stop()
 	s.tasks.Wait()
+	s.cleaner.Wait()
 	return err
 }
 
@@ -197,7 +192,22 @@ const (
 func (s *Server) expire() error {
 	mine, err := lifecycle.Claim(s.running, s.s, s.cfg.Now(), lifecycleEvery)
 	if mine {
-		err = errors.Join(s.uploads().Expire(s.running, s.cfg.Now().Add(-expireAfter)), s.runRules(s.running, s.cfg.Now()))
+		err = errors.Join(s.uploads.Expire(s.running, s.cfg.Now().Add(-expireAfter)), s.runRules(s.running, s.cfg.Now()))
 	}
 	return err
+}
+
+// tidyInterval is the pause before each attempt of tidySettingsOnce.
+const tidyInterval = 10 * time.Second
+
+// tidySettingsOnce runs TidySettings until it succeeds, and returns when the server stops.
+func (s *Server) tidySettingsOnce() {
+	done := false
+	s.every(tidyInterval, "cannot check for S3 settings that removed buckets left behind; will retry", func() (err error) {
+		if !done {
+			err = s.catalog.TidySettings(s.running)
+			done = err == nil
+		}
+		return err
+	})
 }

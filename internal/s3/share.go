@@ -4,20 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"mime"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -59,7 +57,7 @@ func (s *Server) SignLink(ctx context.Context, q *wire.SignLink, owner auth.Refe
 	reply.Endpoint, reply.Expires = u.String(), now.Add(expiry)
 	pair := s.cfg.Clients.LinkPair(owner, q.Name, q.VersionID, now)
 	u.Path = "/" + q.Name.Bucket + "/" + q.Name.Key
-	reply.URL = sigv4.Presign(*u, c.query, pair.AccessKey, pair.SecretKey, now, expiry)
+	reply.URL = sigv4.Presign(*u, c.req.Query, pair.AccessKey, pair.SecretKey, now, expiry)
 	return reply, nil
 }
 
@@ -95,12 +93,12 @@ func (s *Server) linkEndpoint(requested string) (*url.URL, error) {
 // linkCall describes a future download through a link, with the facts that are known at signing time.
 func (s *Server) linkCall(ctx context.Context, q *wire.SignLink, owner auth.Reference, endpoint *url.URL) *call {
 	r := (&http.Request{Method: http.MethodGet, Header: http.Header{}, URL: endpoint}).WithContext(ctx)
-	c := &call{
-		Server: s, r: r, sent: r, query: url.Values{}, origin: origin{secure: endpoint.Scheme == "https"},
-		bucket: q.Name.Bucket, key: q.Name.Key, client: account.LinkClient(owner),
-	}
+	c := s.newCall(request.Request{
+		HTTP: r, Sent: r, Query: url.Values{}, Origin: request.Origin{Secure: endpoint.Scheme == "https"},
+		Bucket: q.Name.Bucket, Key: q.Name.Key, Client: account.LinkClient(owner),
+	})
 	if q.VersionID != "" {
-		c.query.Set("versionId", q.VersionID)
+		c.req.Query.Set("versionId", q.VersionID)
 	}
 	return c
 }
@@ -109,12 +107,12 @@ func (s *Server) linkCall(ctx context.Context, q *wire.SignLink, owner auth.Refe
 // warning, because its conditions can depend on the recipient.
 func (c *call) checkShared(version string) (warnings []string, err error) {
 	refuse := func(kind foci.Kind, why, fix string) ([]string, error) {
-		return nil, &foci.Error{Kind: kind, Msg: c.name().String() + " cannot be shared: " + why, Fix: fix}
+		return nil, &foci.Error{Kind: kind, Msg: c.req.Name().String() + " cannot be shared: " + why, Fix: fix}
 	}
-	if c.s.Client().Bucket(c.bucket).FileSystem {
+	if c.server.s.Client().Bucket(c.req.Bucket).FileSystem {
 		return refuse(foci.Invalid, "the bucket holds the internal objects of a file system", "copy the file from a mount to an ordinary bucket, and share the copy")
 	}
-	info, err := c.lookUp(c.name(), version)
+	info, err := c.server.catalog.LookUp(c.req.Context(), c.req.Name(), version)
 	var fault *s3err.Fault
 	switch {
 	case errors.As(err, &fault) && fault.Status < http.StatusInternalServerError:
@@ -130,64 +128,9 @@ func (c *call) checkShared(version string) (warnings []string, err error) {
 	if a.Customer != nil || info.Encryption.Customer {
 		return refuse(foci.Invalid, "it is encrypted with a customer's key (SSE-C), which a link cannot carry", "share a copy that is stored without SSE-C")
 	}
-	policy, err := c.policy(c.bucket)
-	if err != nil {
-		return nil, err
+	denied, err := c.access.PolicyDeniesLink(version, a)
+	if denied {
+		warnings = append(warnings, "the policy of bucket "+c.req.Bucket+" has a Deny statement that can block this link; the gateway checks the policy at each download")
 	}
-	r := c.accessRequest(&access{call: "GetObject", version: version, name: c.name(), object: a})
-	r.Values = func(key string) ([]string, bool) {
-		if tag, ok := strings.CutPrefix(key, iam.ExistingTag); ok {
-			return tagValues(a.Tags, tag), false
-		}
-		return nil, true // The other keys describe the recipient's request.
-	}
-	if policy.Decide(r) == iam.Denied {
-		warnings = append(warnings, "the policy of bucket "+c.bucket+" has a Deny statement that can block this link; the gateway checks the policy at each download")
-	}
-	return warnings, nil
-}
-
-// findLink sets c.client for a request with the access key of a share link.
-func (c *call) findLink() (err error) {
-	if !c.claim.Presigned || c.claim.Version2 || c.op.Name != "GetObject" {
-		return s3err.AccessDenied.With("A share link allows only a GET request for its object.")
-	}
-	if c.client, err = c.cfg.Clients.FindLink(c.claim.AccessKey, c.name(), c.query.Get("versionId"), c.cfg.Now()); err != nil {
-		return s3err.InvalidAccessKey.Because(err)
-	}
-	return nil
-}
-
-// checkRevoked fails if the client, or the owner of a link, has lost access. Call it after the signature
-// has been verified.
-func (c *call) checkRevoked() error {
-	if c.client.Link == nil {
-		if err := c.cfg.Denied(c.client.Principal()); err != nil {
-			return s3err.AccessDenied.Because(err)
-		}
-		return nil
-	}
-	if c.cfg.Revoked == nil {
-		return s3err.AccessDenied.With("This gateway does not accept share links.")
-	}
-	if err := c.cfg.Revoked(*c.client.Link); err != nil {
-		return s3err.AccessDenied.With("The credential that created this link has been revoked.").Because(err)
-	}
-	return nil
-}
-
-// linkAllows reports whether an access is the download that the request's link was signed for.
-func (c *call) linkAllows(q *access) bool {
-	return c.client.Link != nil && q.call == "GetObject" && q.name == c.name() && q.version == c.query.Get("versionId")
-}
-
-// sandboxShared keeps a page that is opened through a link out of the gateway's origin, which all buckets
-// share. Browsers may not show PDF, audio and video in a sandbox, so these types are exempt.
-func sandboxShared(h http.Header) {
-	h.Set("X-Content-Type-Options", "nosniff")
-	t, _, err := mime.ParseMediaType(h.Get("Content-Type"))
-	exempt := t == "application/pdf" || strings.HasPrefix(t, "audio/") || strings.HasPrefix(t, "video/")
-	if err != nil || !exempt || strings.HasSuffix(t, "+xml") {
-		h.Set("Content-Security-Policy", "sandbox allow-scripts")
-	}
+	return warnings, err
 }

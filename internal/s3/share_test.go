@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -170,7 +171,7 @@ func TestLinksObeyDenyStatements(t *testing.T) {
 	earlier := g.sign("closed")
 	g.must("PUT", "", "policy", `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Principal":{"AWS":"alice"},
 		"Action":"s3:GetObject","Resource":"arn:aws:s3:::sandbox/closed"}]}`)
-	g.gateway.settings.Forget(policyDocument.kind + sandboxBucket)
+	g.gateway.catalog.Forget(sandboxBucket, catalog.Policy)
 	g.want(http.StatusForbidden, "explicit deny", "GET", earlier.URL)
 	for key, want := range map[string]bool{"open": false, "closed": true} {
 		if warnings := g.sign(key).Warnings; strings.Contains(strings.Join(warnings, ""), "Deny") != want {

@@ -17,7 +17,7 @@ import (
 // storedPart returns a part of an open upload.
 func (d *door) storedPart(id string, number int) client.Part {
 	d.t.Helper()
-	for p, err := range d.s.uploads().Parts(d.t.Context(), id, number-1) {
+	for p, err := range d.s.uploads.Parts(d.t.Context(), id, number-1) {
 		if err != nil {
 			d.t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func (d *door) storedPart(id string, number int) client.Part {
 // awaitCleanup waits until the gateway has no background tasks for uploads.
 func (d *door) awaitCleanup() {
 	d.t.Helper()
-	testwait.True(d.t, time.Minute, "uploads are cleaned up", func() bool { return len(d.s.cleanupQueue) == 0 })
+	testwait.True(d.t, time.Minute, "uploads are cleaned up", func() bool { return d.s.cleaner.Pending() == 0 })
 }
 
 // completeWith makes a part the content of an object, bypassing the gateway's records.

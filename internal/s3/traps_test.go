@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -96,7 +97,7 @@ func TestTooLargeBody(t *testing.T) {
 			t.Fatal(err)
 		}
 		var head strings.Builder
-		fmt.Fprintf(&head, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\nExpect: 100-continue\r\nConnection: close\r\n", r.URL.RequestURI(), r.Host, int64(maxContent)+1)
+		fmt.Fprintf(&head, "PUT %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\nExpect: 100-continue\r\nConnection: close\r\n", r.URL.RequestURI(), r.Host, int64(request.MaxContent)+1)
 		_ = r.Header.Write(&head) // writes to memory
 		if _, err := io.WriteString(conn, head.String()+"\r\n"); err != nil {
 			t.Fatal(err)

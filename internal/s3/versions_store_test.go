@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // wantError checks the status and the error code of a response.
@@ -132,20 +131,6 @@ func TestDeleteObjectsWithManyVersionsOfOneKey(t *testing.T) {
 		t.Errorf("%v, want %v", got, want)
 	}
 	s.wantContent("a", "", "19")
-}
-
-func TestDeletionOrder(t *testing.T) {
-	s := "<Delete>"
-	for _, id := range []string{"", "2", "null", "1"} {
-		s += "<Object><Key>a</Key>" + xmlElement("VersionId", id) + "</Object>"
-	}
-	asked, err := s3xml.ReadDelete(strings.NewReader(s + "<Object><Key>b</Key></Object></Delete>"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := deletionOrder(asked.Objects); !slices.Equal(got["a"], []int{2, 3, 1, 0}) || !slices.Equal(got["b"], []int{4}) {
-		t.Errorf("the order is %v", got)
-	}
 }
 
 func TestUnmigratedBucketServesOnlyCurrentVersions(t *testing.T) {

@@ -1,0 +1,52 @@
+// Package access authorizes an authenticated S3 request. It combines the access key's rights, the bucket policy,
+// the ACLs and the limits of a share link. Package iam evaluates the policies and ACLs.
+//
+// Some facts are unknown when a request arrives, so authorization has up to four steps:
+//
+//  1. The gateway calls [Checker.Authorize] before the handler runs.
+//  2. A handler that learns tags or a lock from the body or from the source of a copy calls
+//     [Checker.AuthorizeTags] or [Checker.AuthorizeLock].
+//  3. A handler that accesses another object, or has a side effect, calls [Checker.May],
+//     [Checker.MayOnNewObject] or [Checker.NotDeniedOn].
+//  4. A handler that has read an object calls [Checker.Confirm] before it sends or changes anything. Package
+//     lookup does this for its callers.
+package access
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/upload"
+)
+
+// Uploads looks up multipart uploads, whose original headers a policy can test.
+type Uploads interface {
+	// Find fails with NoSuchUpload if the upload is not open.
+	Find(ctx context.Context, n foci.Name, id string) (*upload.Upload, error)
+}
+
+// Checker makes the access decisions of one request.
+type Checker struct {
+	req     *request.Request
+	catalog *catalog.Catalog
+	uploads Uploads
+
+	// provisional lists the allowed accesses that depend on an object; see [Checker.Confirm].
+	provisional []*access
+	// newTags holds the encoded tags of a copy or of PutObjectTagging, once they are known.
+	newTags *string
+	// lockFields holds the body of PutObjectRetention or PutObjectLegalHold as headers, once it is read.
+	lockFields  http.Header
+	uploadEnded bool
+}
+
+// NewChecker returns the checker of a request.
+func NewChecker(r *request.Request, buckets *catalog.Catalog, uploads Uploads) Checker {
+	return Checker{req: r, catalog: buckets, uploads: uploads}
+}
+
+// UploadEnded reports whether the request was authorized on the basis that its upload does not exist.
+func (c *Checker) UploadEnded() bool { return c.uploadEnded }

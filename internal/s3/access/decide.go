@@ -1,0 +1,152 @@
+package access
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// Authorize returns an error unless the client is allowed to perform the requested operation.
+func (c *Checker) Authorize(right rights.Op) error {
+	switch {
+	case c.req.Bucket == "" && c.req.Client.Name == "":
+		return s3err.AccessDenied
+	case c.req.Bucket == "":
+		return nil // ListBuckets lists only the buckets that the client may read or write.
+	case c.req.Op.Name == "DeleteObjects" && c.req.Client.Name != "" && foci.ValidateBucket(c.req.Bucket) == nil && !rights.IsReserved(c.req.Bucket):
+		return nil // Each key is authorized separately.
+	}
+	version := c.req.Query.Get("versionId")
+	if err := c.May(right, c.req.Op.Name, version, c.req.Bucket, c.req.Key); err != nil {
+		return err
+	}
+	if c.req.Op.Name == "GetObjectAttributes" {
+		return c.notDenied("GetObject", version, c.req.Bucket, c.req.Key)
+	}
+	return nil
+}
+
+// May authorizes an operation. It fails if the bucket's policy denies the operation, or if none of
+// the access key's rights, the policy and the ACL allows it. version is the version ID that the
+// operation accesses, or "".
+func (c *Checker) May(right rights.Op, call, version, bucket, key string) error {
+	return c.checkAccess(&access{right: right, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
+}
+
+// Permitted reports whether the client may perform an optional part of its request. It fails only if
+// the decision cannot be made.
+func (c *Checker) Permitted(right rights.Op, call, version, key string) (bool, error) {
+	err := c.May(right, call, version, c.req.Bucket, key)
+	if errors.Is(err, s3err.AccessDenied) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// notDenied fails if the bucket's policy denies an action that the request performs as a side
+// effect. Unlike [Checker.May], it does not require an Allow.
+func (c *Checker) notDenied(call, version, bucket, key string) error {
+	return c.checkAccess(&access{implied: true, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
+}
+
+// NotDeniedOn is like [Checker.notDenied] for an object whose attributes the caller has.
+func (c *Checker) NotDeniedOn(call, version string, n foci.Name, a *objmeta.Attributes) error {
+	return c.checkAccess(&access{implied: true, call: call, version: version, name: n, object: a})
+}
+
+// decide applies the key's rights, the policy and the ACLs to an access.
+func (c *Checker) decide(q *access) error {
+	call, bucket := q.call, q.name.Bucket
+	switch {
+	case foci.ValidateBucket(bucket) != nil && call == "CreateBucket":
+		return s3err.InvalidBucketName
+	case foci.ValidateBucket(bucket) != nil:
+		return s3err.NoSuchBucket
+	case rights.IsReserved(bucket):
+		return s3err.AccessDenied
+	case c.req.Client.Name == "" && signedOnly[call] != nil && !q.onNewObject:
+		return signedOnly[call]
+	case c.req.Client.Link != nil && !c.linkAllows(q):
+		return s3err.AccessDenied // Neither a policy nor an ACL extends a share link.
+	}
+	owns := q.implied || c.linkAllows(q) || c.req.Client.Rights.Allows(q.right, bucket)
+	if owns && strings.HasSuffix(call, "BucketPolicy") {
+		return nil // Otherwise a faulty policy could lock everyone out of correcting it.
+	}
+	policy, err := c.catalog.Policy(c.req.Context(), bucket)
+	if err != nil {
+		return err
+	}
+	r := c.accessRequest(q)
+	if !owns && policy != nil {
+		block, err := c.catalog.PublicAccessBlock(c.req.Context(), bucket)
+		if err != nil {
+			return err
+		}
+		r.RestrictPublic = block.RestrictPublicBuckets
+	}
+	switch d := policy.Decide(r); {
+	case q.err != nil:
+		return q.err
+	case d == iam.Denied:
+		return c.explicitDeny(policy, r)
+	case d == iam.Allowed && strings.HasSuffix(call, "BucketPolicy"):
+		return s3err.MethodNotAllowed
+	case d == iam.Allowed, owns:
+		return nil
+	}
+	if allowed, err := c.aclAllows(q, r); err != nil || allowed && call != "DeleteObjects" {
+		return err
+	}
+	return c.explain(policy, s3err.AccessDenied)
+}
+
+func (c *Checker) accessRequest(q *access) *iam.Request {
+	r := &iam.Request{Principal: c.req.Client.Name, Action: iam.Action(q.call, q.version != ""), Resource: q.name.Bucket}
+	if q.name.Key != "" {
+		r.Resource += "/" + q.name.Key
+	}
+	r.Value = func(key string) (string, bool) { return c.value(q, key) }
+	r.Values = func(key string) ([]string, bool) { return c.extendedValues(q, key) }
+	return r
+}
+
+func (c *Checker) explicitDeny(policy *iam.Policy, r *iam.Request) error {
+	if c.req.Client.Name == "" {
+		return s3err.AccessDenied
+	}
+	return c.explain(policy, s3err.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q with an explicit deny in a resource-based policy",
+		c.req.Client.Name, r.Action, "arn:aws:s3:::"+r.Resource))
+}
+
+// explain adds a note to the denial of a signed request if the policy has unsupported elements and
+// may therefore deny more than intended.
+func (c *Checker) explain(policy *iam.Policy, denial *s3err.Fault) error {
+	if c.req.Client.Name == "" || !policy.Degraded() {
+		return denial
+	}
+	return denial.With("%s (The bucket policy has an element that is not supported, so it may deny more than intended. "+
+		"Put the policy again to see which element.)", denial.Msg)
+}
+
+// signedOnly maps the operations that require a signature, regardless of any policy, to the error for
+// an anonymous request.
+var signedOnly = func() map[string]error {
+	all := map[string]error{
+		"CreateMultipartUpload":      s3err.AccessDenied.With("Anonymous users cannot initiate multipart uploads. Please authenticate."),
+		"CopyObject":                 s3err.AccessDenied.With("Anonymous users cannot copy objects. Please authenticate."),
+		"GetBucketOwnershipControls": s3err.AccessDenied.With("s3:GetBucketOwnershipControls does not support Anonymous requests!"),
+	}
+	for _, call := range [...]string{"PutBucketOwnershipControls", "DeleteBucketOwnershipControls"} {
+		all[call] = s3err.AccessDenied.With("s3:PutBucketOwnershipControls does not support Anonymous requests!")
+	}
+	for _, call := range [...]string{"CreateBucket", "PutBucketAcl", "PutObjectAcl", "SelectObjectContent"} {
+		all[call] = s3err.AccessDenied.With("Anonymous users cannot invoke this API. Please authenticate.")
+	}
+	return all
+}()

@@ -1,0 +1,83 @@
+package access
+
+import (
+	"net/http"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/upload"
+)
+
+// An access is one operation on a bucket or an object that a request must be allowed to perform.
+//
+// A decision can depend on the object's ACL or tags, and the object can change before the handler
+// reads it. Such an access is therefore decided twice:
+//
+//  1. [Checker.checkAccess] looks the object up, decides, and records the access as provisional.
+//  2. [Checker.Confirm] decides again with the attributes of the version that the handler has read.
+type access struct {
+	right   rights.Op
+	call    string // call is the name of the S3 operation.
+	version string // version is the version ID in the request, or "".
+	name    foci.Name
+	// implied reports whether the access is a side effect, which needs no Allow.
+	implied bool
+	// onNewObject reports whether the access sets an attribute of the object that the request creates.
+	onNewObject bool
+
+	// object and upload are nil until the caller or the decision supplies them.
+	object *objmeta.Attributes
+	upload *upload.Upload
+	// provisional reports whether the decision used an object that the handler has not read.
+	provisional bool
+	// err is the error of a failed lookup. It fails the request.
+	err error
+}
+
+// checkAccess fails unless an access is allowed. Only accesses that depend on an object modify c, so
+// DeleteObjects may call it concurrently.
+func (c *Checker) checkAccess(q *access) error {
+	err := c.decide(q)
+	if err == nil && q.provisional {
+		c.provisional = append(c.provisional, q)
+	}
+	return err
+}
+
+// Confirm repeats the provisional decisions about an object with the attributes that were read. Call it
+// before anything about the object is sent or changed.
+func (c *Checker) Confirm(n foci.Name, a *objmeta.Attributes) error {
+	for _, q := range c.provisional {
+		if q.name != n {
+			continue
+		}
+		q.object = a
+		if err := c.decide(q); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// MayOnNewObject authorizes an operation that a write performs on the object that it creates. The ACL
+// and the tags of the object that the write replaces do not count.
+func (c *Checker) MayOnNewObject(call string) error {
+	return c.checkAccess(&access{right: rights.Write, call: call, onNewObject: true, name: c.req.Name(), object: new(objmeta.Attributes)})
+}
+
+// objectOf returns the attributes of the accessed object. A missing object has no ACL and no tags.
+func (c *Checker) objectOf(q *access) *objmeta.Attributes {
+	if q.object != nil {
+		return q.object
+	}
+	q.object, q.provisional = new(objmeta.Attributes), true
+	switch info, err := c.catalog.LookUp(c.req.Context(), q.name, q.version); {
+	case err == nil:
+		q.object = objmeta.Of(&info)
+	case foci.KindOf(err) != foci.NotFound && s3err.Of(err).Status != http.StatusBadRequest:
+		q.err = err // The handler reports a missing object or a malformed name to an authorized client.
+	}
+	return q.object
+}

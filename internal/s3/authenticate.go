@@ -1,0 +1,112 @@
+package s3
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+)
+
+// parseClaim returns the request's unverified signature, or nil if the request is not signed.
+func (c *call) parseClaim() (*sigv4.Claim, error) {
+	if c.server.cfg.DisableSignatureV2 || !sigv4.IsV2(c.req.HTTP.Header, c.req.Query) {
+		return sigv4.Parse(c.req.HTTP, c.req.Query, c.req.Now())
+	}
+	bucket, hosted := c.hostBucket()
+	if hosted && bucket == "" {
+		return nil, s3err.InvalidBucketName // The signature would be that of a path-style request.
+	}
+	return sigv4.ParseV2(c.req.HTTP, c.req.Query, bucket, c.req.Now())
+}
+
+// authenticate verifies the request's signature and identifies the client.
+func (c *call) authenticate() (err error) {
+	if c.req.Claim, err = c.parseClaim(); err != nil {
+		return err
+	}
+	if c.req.Claim == nil {
+		return c.anonymous()
+	}
+	if account.IsLink(c.req.Claim.AccessKey) {
+		err = c.findLink()
+	} else {
+		err = c.find(c.req.Claim.AccessKey)
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.req.Claim.Verify(c.req.Sent, c.req.Client.Secrets); err != nil {
+		return err
+	}
+	c.req.Verified = true
+	c.req.HTTP.Header = c.req.Claim.JoinSignedHeaders(c.req.HTTP.Header)
+	if err := c.checkRevoked(); err != nil {
+		return err
+	}
+	if owner := c.req.HTTP.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != iam.OwnerID {
+		return s3err.AccessDenied
+	}
+	if c.req.Op.Level == s3op.Bucket && c.req.Op.Method == http.MethodPut && c.req.Op.Name != "CreateBucket" && c.req.Claim.Streams() {
+		return s3err.InvalidRequest.With("The value of x-amz-content-sha256 header is invalid.")
+	}
+	return nil
+}
+
+// find looks up the client that owns an access key.
+func (c *call) find(accessKey string) (err error) {
+	c.req.Client, err = c.server.cfg.Clients.Find(c.req.Context(), accessKey, c.req.Now())
+	if foci.KindOf(err) == foci.Denied {
+		return s3err.InvalidAccessKey.Because(err)
+	}
+	if errors.Is(err, account.ErrKeyLost) {
+		return s3err.ServiceUnavailable.With("%s", err.Error())
+	}
+	return err
+}
+
+// anonymous sets up an unsigned request, which a policy or ACL may allow.
+func (c *call) anonymous() (err error) {
+	c.req.Client = new(account.Client)
+	for parameter := range c.req.Query {
+		if strings.HasPrefix(parameter, "response-") {
+			return s3err.InvalidRequest.With("Request specific response headers cannot be used for anonymous GET requests.")
+		}
+	}
+	c.req.Claim, err = sigv4.Anonymous(c.req.HTTP)
+	return err
+}
+
+// findLink sets the client for a request with the access key of a share link.
+func (c *call) findLink() (err error) {
+	if !c.req.Claim.Presigned || c.req.Claim.Version2 || c.req.Op.Name != "GetObject" {
+		return s3err.AccessDenied.With("A share link allows only a GET request for its object.")
+	}
+	if c.req.Client, err = c.server.cfg.Clients.FindLink(c.req.Claim.AccessKey, c.req.Name(), c.req.Query.Get("versionId"), c.req.Now()); err != nil {
+		return s3err.InvalidAccessKey.Because(err)
+	}
+	return nil
+}
+
+// checkRevoked fails if the client, or the owner of a link, has lost access. Call it after the signature
+// has been verified.
+func (c *call) checkRevoked() error {
+	if c.req.Client.Link == nil {
+		if err := c.server.cfg.Denied(c.req.Client.Principal()); err != nil {
+			return s3err.AccessDenied.Because(err)
+		}
+		return nil
+	}
+	if c.server.cfg.Revoked == nil {
+		return s3err.AccessDenied.With("This gateway does not accept share links.")
+	}
+	if err := c.server.cfg.Revoked(*c.req.Client.Link); err != nil {
+		return s3err.AccessDenied.With("The credential that created this link has been revoked.").Because(err)
+	}
+	return nil
+}

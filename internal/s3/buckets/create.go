@@ -1,0 +1,171 @@
+package buckets
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objlock"
+	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// Create handles CreateBucket.
+func (h Handlers) Create() error {
+	if err := request.RefuseUnsupported(h.Req.HTTP.Header); err != nil {
+		return err
+	}
+	acl, owns, err := bucketAccess(h.Req.HTTP.Header)
+	if err != nil {
+		return err
+	}
+	list, err := h.readCreateBucket()
+	if err != nil {
+		return err
+	}
+	tags := url.Values{}
+	for _, t := range list {
+		tags.Add(t.Key, t.Value)
+	}
+	if err := catalog.CheckBucketTags(tags); err != nil {
+		return err
+	}
+	// If several clients create the bucket concurrently, only the winner stores its settings.
+	marker, err := h.Session.RegisterBucket(h.Req.Context(), h.Req.Bucket)
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return h.createAgain(tags, acl)
+	}
+	if err != nil {
+		return err
+	}
+	h.Catalog.ForgetBucket(h.Req.Bucket)
+	if err = h.storeSettings(tags, owns, acl); err == nil {
+		err = h.lockNewBucket()
+	}
+	if err != nil {
+		_ = h.Catalog.RemoveRecord(context.WithoutCancel(h.Req.Context()), h.Req.Bucket, marker) // undo the creation, so that the client can retry
+		return err
+	}
+	return h.answerCreated()
+}
+
+// createAgain responds to CreateBucket for an existing bucket, and changes nothing. It succeeds, as in
+// AWS's us-east-1, unless the request asks for a setting that the bucket lacks.
+func (h Handlers) createAgain(tags url.Values, acl iam.ACL) error {
+	h.Catalog.ForgetBucket(h.Req.Bucket) // Another gateway may just have changed a setting.
+	lacks := func(setting string) *s3err.Fault {
+		return s3err.BucketOwned.With("You already own this bucket, but it lacks the requested %s. Nothing was changed. Configure the bucket, or choose another name.", setting)
+	}
+	header := h.Req.HTTP.Header
+	if strings.EqualFold(header.Get(objlock.BucketHeader), "true") {
+		if b, err := h.Catalog.StatBucket(h.Req.Context(), h.Req.Bucket); err != nil || b.ObjectLock == nil {
+			return cmp.Or[error](err, lacks("object lock"))
+		}
+	}
+	if want := header.Get("X-Amz-Object-Ownership"); want != "" {
+		if owns, err := h.Catalog.Ownership(h.Req.Context(), h.Req.Bucket); err != nil || owns != want {
+			return cmp.Or[error](err, lacks("object ownership"))
+		}
+	}
+	if header.Get(request.ACLHeader) != "" || request.HasGrants(header) {
+		if has, err := h.Catalog.BucketACL(h.Req.Context(), h.Req.Bucket); err != nil || !includesGrants(has, acl) || !includesGrants(acl, has) {
+			return cmp.Or[error](err, lacks("ACL"))
+		}
+	}
+	for name := range tags {
+		v, err := h.Catalog.Setting(h.Req.Context(), h.Req.Bucket, catalog.Tags)
+		if has, _ := v.(url.Values); err != nil || !slices.Equal(has[name], tags[name]) {
+			return cmp.Or[error](err, lacks("tags"))
+		}
+	}
+	return h.answerCreated()
+}
+
+// includesGrants reports whether acl has all the wanted grants. The owner needs no grant.
+func includesGrants(acl, wanted iam.ACL) bool {
+	return !slices.ContainsFunc(iam.WithoutOwner(wanted), func(g iam.Grant) bool { return !slices.Contains(acl, g) })
+}
+
+func (h Handlers) answerCreated() error {
+	h.Req.W.Header().Set("Location", "/"+h.Req.Bucket)
+	h.Req.W.Header().Set("X-Amz-Bucket-Arn", "arn:aws:s3:::"+h.Req.Bucket)
+	h.Req.W.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// readCreateBucket reads and verifies the body of CreateBucket, and returns the bucket's tags.
+func (h Handlers) readCreateBucket() ([]s3xml.Tag, error) {
+	if h.Req.HTTP.ContentLength <= 0 { // This call does not require a Content-Length.
+		return s3xml.ReadCreateBucket(h.Req.Claim.Body(h.Req.HTTP.Body))
+	}
+	in, err := h.Req.Content("")
+	if err != nil {
+		return nil, err
+	}
+	tags, err := s3xml.ReadCreateBucket(in)
+	if err != nil {
+		return nil, err
+	}
+	return tags, in.Drain()
+}
+
+// storeSettings stores the settings of a new bucket.
+func (h Handlers) storeSettings(tags url.Values, owns string, acl iam.ACL) (err error) {
+	if len(tags) > 0 {
+		err = h.Catalog.StoreXML(h.Req.Context(), h.Req.Bucket, catalog.Tags, s3xml.NewTagging(tags))
+	}
+	if err == nil && owns != "" {
+		out := new(s3xml.Ownership)
+		out.Rule.ObjectOwnership = owns
+		err = h.Catalog.StoreXML(h.Req.Context(), h.Req.Bucket, catalog.Ownership, out)
+	}
+	if err == nil && acl != nil {
+		err = h.Catalog.StoreACL(h.Req.Context(), h.Req.Bucket, acl)
+	}
+	return err
+}
+
+// lockNewBucket enables versioning and object lock if CreateBucket asks for object lock.
+func (h Handlers) lockNewBucket() error {
+	if !strings.EqualFold(h.Req.HTTP.Header.Get(objlock.BucketHeader), "true") {
+		return nil
+	}
+	return h.Catalog.SetBucket(h.Req.Context(), h.Req.Bucket, client.BucketSettings{
+		Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}, Why: "S3 CreateBucket " + h.Req.Bucket,
+	})
+}
+
+// bucketAccess reads the ACL and ownership of a new bucket from the headers. If the request has an
+// ACL but no ownership, the ownership is BucketOwnerPreferred, which enables ACLs.
+func bucketAccess(h http.Header) (acl iam.ACL, owns string, err error) {
+	owns = h.Get("X-Amz-Object-Ownership")
+	switch owns {
+	case "", s3xml.Enforced, s3xml.Preferred, s3xml.Writer:
+	default:
+		return nil, "", s3err.Argument("x-amz-object-ownership", owns, "Invalid x-amz-object-ownership header: %.50s", owns)
+	}
+	acl, granted, err := iam.ParseGrantHeaders(h)
+	name := h.Get("X-Amz-Acl")
+	if err == nil && name != "" {
+		acl, err = iam.Canned(name)
+	}
+	switch {
+	case err != nil:
+		return nil, "", err
+	case granted && name != "":
+		return nil, "", s3err.InvalidRequest.With("Specifying both Canned ACLs and Header Grants is not allowed.")
+	case owns == s3xml.Enforced && acl != nil:
+		return nil, "", s3err.ACLWithOwnership
+	case owns == "" && (granted || name != ""):
+		owns = s3xml.Preferred
+	}
+	return acl, owns, nil
+}

@@ -1,0 +1,49 @@
+// Package catalog is a gateway's view of the buckets: which buckets exist, which settings they have, and which
+// version a version ID selects. It caches existence and settings for a second. It knows nothing about a
+// request, and it authorizes nothing.
+package catalog
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/ttlcache"
+)
+
+// The sizes of the caches.
+const (
+	maxBuckets  = 10_000
+	maxSettings = 20_000
+)
+
+// Catalog reads, changes and caches the state of buckets. It is safe for concurrent use.
+type Catalog struct {
+	session  *client.Session
+	now      func() time.Time
+	buckets  *ttlcache.Map[struct{}] // buckets caches the buckets that are known to exist.
+	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
+	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
+
+	// masterKeys has the names of the master keys that are known to exist.
+	masterKeys sync.Map
+}
+
+// New returns a catalog whose caches expire by the given clock.
+func New(session *client.Session, now func() time.Time) *Catalog {
+	return &Catalog{
+		session:  session,
+		now:      now,
+		buckets:  ttlcache.New[struct{}](maxBuckets, bucketCacheTime),
+		seen:     ttlcache.New[string](maxBuckets, seenCacheTime),
+		settings: ttlcache.New[any](maxSettings, bucketCacheTime),
+	}
+}
+
+// NoteWrite remembers an object that was written, so that [Catalog.HasBucket] can avoid a listing.
+func (c *Catalog) NoteWrite(n foci.Name) { c.seen.Set(n.Bucket, strings.Clone(n.Key), c.now()) }
+
+// Forget drops one setting of a bucket from the cache.
+func (c *Catalog) Forget(bucket string, d *Document) { c.settings.Forget(d.Prefix + bucket) }

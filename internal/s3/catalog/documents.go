@@ -1,0 +1,95 @@
+package catalog
+
+import (
+	"bytes"
+	"crypto/rand"
+	"net/http"
+	"net/url"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// Document is a type of bucket setting. A setting is stored as the text that the client sent.
+type Document struct {
+	Prefix    string // Prefix is the key prefix of the setting's records.
+	Parse     func(bucket string, text []byte) (any, error)
+	Missing   *s3err.Fault // Missing is the error if a bucket lacks the setting.
+	Status    int          // Status is the HTTP status of a successful put.
+	MediaType string       // MediaType is the content type; empty means XML.
+
+	// parseStored, if not nil, is used instead of the Parse field to parse a stored setting, because
+	// an earlier release may have accepted the setting with fewer checks.
+	// dialect is the value of the dialect field in the release that stored the setting.
+	parseStored func(bucket string, text []byte, dialect string) (any, error)
+	// dialect is stored as the metadata of the setting's record.
+	dialect string
+	// Trim, unless nil, normalizes a valid text before it is stored.
+	Trim func(text []byte) []byte
+}
+
+// The types of bucket settings.
+var (
+	CORS = &Document{Prefix: reserved.CORS, Missing: s3err.NoSuchCORS, Status: http.StatusOK, Parse: func(_ string, text []byte) (any, error) {
+		if err := s3xml.CheckCORSElements(bytes.NewReader(text)); err != nil {
+			return nil, err
+		}
+		return s3xml.ReadCORS(bytes.NewReader(text))
+	}, parseStored: func(_ string, text []byte, _ string) (any, error) {
+		return s3xml.ReadCORS(bytes.NewReader(text))
+	}}
+	Tags = &Document{Prefix: reserved.Tags, Missing: s3err.NoSuchTagSet, Status: http.StatusNoContent, Parse: func(_ string, text []byte) (any, error) {
+		tags, err := s3xml.ReadTagging(bytes.NewReader(text))
+		if err != nil {
+			return nil, err
+		}
+		return tags, CheckBucketTags(tags)
+	}}
+	Lifecycle = &Document{Prefix: reserved.Lifecycle, Missing: s3err.NoSuchLifecycle, Status: http.StatusOK, Parse: func(_ string, text []byte) (any, error) {
+		return s3xml.ReadLifecycle(bytes.NewReader(text))
+	}, parseStored: func(_ string, text []byte, _ string) (any, error) {
+		return s3xml.ReadStoredLifecycle(bytes.NewReader(text))
+	}, Trim: func(text []byte) []byte { return s3xml.AddRuleIDs(text, rand.Text) }}
+	Policy = &Document{
+		Prefix: reserved.Policy, Missing: s3err.NoSuchPolicy, Status: http.StatusNoContent, MediaType: "application/json",
+		Parse: func(bucket string, text []byte) (any, error) { return iam.ParsePolicy(bucket, text) },
+		parseStored: func(bucket string, text []byte, dialect string) (any, error) {
+			return iam.LoadPolicy(bucket, text, dialect), nil
+		},
+		dialect: iam.Dialect,
+		Trim:    iam.TrimPolicy,
+	}
+	Ownership = &Document{Prefix: reserved.Ownership, Missing: s3err.NoSuchOwnership, Status: http.StatusOK, Parse: func(_ string, text []byte) (any, error) {
+		if len(text) == 0 { // An empty record means that the setting was deleted, which differs from the default.
+			return "", nil
+		}
+		return s3xml.ReadOwnership(bytes.NewReader(text))
+	}}
+	ACL = &Document{Prefix: reserved.ACL, Status: http.StatusOK, Parse: func(_ string, text []byte) (any, error) {
+		return s3xml.ReadACL(bytes.NewReader(text))
+	}}
+)
+
+// PublicAccessBlock restricts public policies and ACLs.
+var PublicAccessBlock = &Document{Prefix: reserved.PublicAccessBlock, Status: http.StatusOK, Parse: func(_ string, text []byte) (any, error) {
+	return s3xml.ReadPublicAccessBlock(bytes.NewReader(text))
+}}
+
+// Encryption holds the rule of the last PutBucketEncryption. The layout alone determines the
+// default key, which the foci command can change too. The document adds what only S3 clients see.
+var Encryption = &Document{Prefix: reserved.Encryption, Parse: func(_ string, text []byte) (any, error) {
+	return s3xml.ReadEncryption(bytes.NewReader(text))
+}}
+
+// CheckBucketTags validates the tags of a bucket.
+func CheckBucketTags(tags url.Values) error {
+	return objmeta.CheckTags(tags, objmeta.MaxBucketTags, "Bucket tag count cannot be greater than 50")
+}
+
+func (d *Document) record(bucket string) foci.Name {
+	return reserved.Name(d.Prefix, bucket)
+}

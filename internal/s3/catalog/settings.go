@@ -1,0 +1,93 @@
+package catalog
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"io"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// Setting returns a bucket's parsed setting, or nil if it has none. The result is cached, so it may
+// miss changes that other servers made within the last second.
+func (c *Catalog) Setting(ctx context.Context, bucket string, d *Document) (any, error) {
+	return c.settings.Find(ctx, d.Prefix+bucket, c.now(), func(ctx context.Context) (any, error) {
+		text, dialect, err := c.readWithDialect(ctx, bucket, d)
+		if err != nil || text == nil {
+			return nil, err
+		}
+		var v any
+		if d.parseStored != nil {
+			v, err = d.parseStored(bucket, text, dialect)
+		} else {
+			v, err = d.Parse(bucket, text)
+		}
+		if err != nil {
+			return nil, s3err.Internal.Because(err) // The text was validated before it was stored.
+		}
+		return v, nil
+	})
+}
+
+// Read returns a bucket's setting, or nil if the bucket does not have that setting.
+func (c *Catalog) Read(ctx context.Context, bucket string, d *Document) ([]byte, error) {
+	text, _, err := c.readWithDialect(ctx, bucket, d)
+	return text, err
+}
+
+func (c *Catalog) readWithDialect(ctx context.Context, bucket string, d *Document) (text []byte, dialect string, err error) {
+	r, err := c.session.Get(ctx, d.record(bucket), client.GetOptions{})
+	if err != nil {
+		if foci.KindOf(err) == foci.NotFound {
+			return nil, "", nil
+		}
+		return nil, "", err
+	}
+	defer r.Close()
+	text, err = io.ReadAll(r)
+	return text, string(r.Meta), err
+}
+
+// Store stores a setting of the bucket.
+func (c *Catalog) Store(ctx context.Context, bucket string, d *Document, text []byte) error {
+	if err := c.pinBucket(ctx, bucket); err != nil {
+		return err
+	}
+	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), client.PutOptions{Meta: client.Meta([]byte(d.dialect))})
+	c.settings.Forget(d.Prefix + bucket)
+	return err
+}
+
+// StoreXML stores the XML encoding of v as a setting.
+func (c *Catalog) StoreXML(ctx context.Context, bucket string, d *Document, v any) error {
+	text, err := xml.Marshal(v)
+	if err != nil {
+		return s3err.Internal.Because(err)
+	}
+	return c.Store(ctx, bucket, d, text)
+}
+
+// Remove removes a setting if the bucket has it.
+func (c *Catalog) Remove(ctx context.Context, bucket string, d *Document) error {
+	n := d.record(bucket)
+	defer c.settings.Forget(d.Prefix + bucket)
+	if _, err := c.session.Stat(ctx, n); err != nil {
+		if foci.KindOf(err) == foci.NotFound {
+			return nil
+		}
+		return err
+	}
+	_, err := c.session.Remove(ctx, n)
+	return err
+}
+
+// Rules returns a bucket's cached lifecycle rules.
+func (c *Catalog) Rules(ctx context.Context, bucket string) ([]s3xml.LifecycleRule, error) {
+	v, err := c.Setting(ctx, bucket, Lifecycle)
+	rules, _ := v.([]s3xml.LifecycleRule)
+	return rules, err
+}

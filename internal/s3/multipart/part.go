@@ -1,0 +1,103 @@
+package multipart
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/objwrite"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/upload"
+)
+
+// UploadPart handles UploadPart.
+func (h Handlers) UploadPart() error {
+	number, err := h.partNumber()
+	if err != nil {
+		return err
+	}
+	u, err := h.resumeUpload()
+	if err != nil {
+		return err
+	}
+	in, err := h.Req.Content(u.Algorithm)
+	if err != nil {
+		return err
+	}
+	if u.Algorithm == "" {
+		in.Keep()
+	} else if !u.Whole && !in.Named {
+		return s3err.InvalidRequest.With("Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: null", u.Algorithm)
+	}
+	ticket, err := h.Budget.Upload(h.Req.Context(), in.Length, h.Req.Body)
+	if err != nil {
+		return err
+	}
+	defer ticket.Release()
+	p, err := h.storePart(u, number, in, in.Length, in.Finish)
+	if in.Err != nil {
+		return in.Err
+	}
+	if err != nil {
+		return err
+	}
+	p.MD5 = in.MD5()
+	p.Sum = in.Sum()
+	if u.Algorithm == "" {
+		p.Sum = in.Kept()
+	}
+	if err := h.addPart(u, p); err != nil {
+		return err
+	}
+	header := h.Req.W.Header()
+	header.Set("ETag", objmeta.Quoted(p.ETag()))
+	kind, sum := in.Stored()
+	header.Set(kind.Header(), sum)
+	h.SSE.ShowUpload(u)
+	h.Req.W.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// partNumber returns the validated partNumber parameter.
+func (h Handlers) partNumber() (int, error) {
+	n, err := strconv.Atoi(h.Req.Query.Get("partNumber"))
+	if err != nil || n < 1 || n > foci.MaxParts {
+		return 0, s3err.Argument("partNumber", h.Req.Query.Get("partNumber"), "Part number must be an integer between 1 and %d, inclusive.", foci.MaxParts)
+	}
+	return n, nil
+}
+
+// addPart records a stored part, and frees the parts that it replaces.
+func (h Handlers) addPart(u *upload.Upload, p *upload.Part) error {
+	replaced, err := h.Uploads.AddPart(h.Req.Context(), u.ID, h.SSE.SealPart(u, p))
+	if len(replaced) > 0 {
+		session, n := h.Session, u.Name
+		h.Cleaner.Go(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, replaced...) })
+	}
+	return err
+}
+
+// storePart stores the content of a part. If storing or verification fails, it frees the stored
+// chunks.
+func (h Handlers) storePart(u *upload.Upload, number int, r io.Reader, size int64, verify func() error) (*upload.Part, error) {
+	ctx := h.Req.Context()
+	one, err := h.Writer.ContentSession().Upload(u.Name)
+	if err != nil {
+		return nil, err
+	}
+	if h.SSE.Object != nil {
+		r, size = h.SSE.Object.Encrypt(number, r, size)
+	}
+	p, err := one.Part(ctx, number, r, size)
+	if err == nil {
+		err = verify()
+	}
+	if err != nil {
+		objwrite.Free(ctx, one)
+		return nil, err
+	}
+	return &upload.Part{Part: p}, nil
+}

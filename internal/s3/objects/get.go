@@ -1,0 +1,234 @@
+package objects
+
+import (
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/lifecycle"
+	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/lookup"
+	"github.com/foci-store/foci/internal/s3/objlock"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/sse"
+)
+
+// Reads handles the operations that return the content or the description of an object.
+type Reads struct {
+	Req     *request.Request
+	Session *client.Session
+	Catalog *catalog.Catalog
+	Budget  *limit.Budget
+	Access  *access.Checker
+	SSE     *sse.State
+	Finder  *lookup.Finder
+	Locks   *objlock.Locks
+}
+
+// Get handles GetObject.
+func (h Reads) Get() error {
+	want, id, err := h.wanted()
+	if err != nil {
+		return err
+	}
+	ticket, err := h.Budget.Reads.Admit(h.Req.Context(), limit.MaxRequest, nil)
+	if err != nil {
+		return err
+	}
+	defer ticket.Release()
+	if want != nil || id != "" || h.SSE.Customer != nil {
+		return h.getRange(want, id, ticket.Shrink)
+	}
+	r, err := h.Session.Get(h.Req.Context(), h.Req.Name(), client.GetOptions{})
+	if err != nil {
+		return h.Finder.Missing("", err)
+	}
+	defer r.Close()
+	a := objmeta.Of(&r.Info)
+	if err := h.Access.Confirm(h.Req.Name(), a); err != nil {
+		return err
+	}
+	h.Finder.ShowVersion(r.VersionID)
+	if _, err := sse.CheckCustomerKey(nil, &r.Info, a); err != nil {
+		return err
+	}
+	if err := h.checkRead(&r.Info, a); err != nil {
+		return err
+	}
+	h.show(&r.Info, a, id)
+	h.showChecksum(a)
+	ticket.Shrink(r.Size)
+	h.send(http.StatusOK, r.Size, r)
+	return nil
+}
+
+// getRange handles a GetObject for a range, for a specific version or with a customer key.
+func (h Reads) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
+	o, a, err := h.Finder.Open(h.Req.Name(), id)
+	if err != nil {
+		return h.Finder.Missing(id, err)
+	}
+	defer o.Close()
+	info := lookup.Describe(o, a)
+	shrink(info.Size)
+	h.Finder.ShowVersion(info.VersionID)
+	if !h.wantsChecksum() {
+		a.Sum, a.PartSums = "", nil // Decrypting them would cost a key derivation each.
+	}
+	key, err := sse.CheckCustomerKey(h.SSE.Customer, &info, a)
+	if err != nil {
+		return err
+	}
+	if err := h.checkRead(&info, a); err != nil {
+		return err
+	}
+	content, err := sse.Decrypt(o, a, key)
+	if err != nil {
+		return err
+	}
+	status, from, length := http.StatusOK, int64(0), info.Size
+	if want != nil && objmeta.RangeIsOld(h.Req.HTTP.Header, &info, a) {
+		want = nil
+	}
+	if want != nil {
+		if from, length, err = want.Resolve(h.Req.W.Header(), &info, a); err != nil {
+			return err
+		}
+		if length > 0 { // Part 1 and the last bytes of an empty object get status 200.
+			status = http.StatusPartialContent
+		}
+	}
+	r, err := content.ReadRange(from, length)
+	if err != nil {
+		h.Req.W.Header().Del("Content-Range")
+		return err
+	}
+	defer r.Close()
+	h.show(&info, a, id)
+	h.showRangeChecksum(a, want, length == info.Size)
+	h.send(status, length, r)
+	return nil
+}
+
+// Head handles HeadObject.
+func (h Reads) Head() error {
+	want, id, err := h.wanted()
+	if err != nil {
+		return err
+	}
+	info, a, err := h.Finder.Stat(id)
+	if err != nil {
+		return err
+	}
+	if _, err := sse.CheckCustomerKey(h.SSE.Customer, &info, a); err != nil {
+		return err
+	}
+	if err := h.checkRead(&info, a); err != nil {
+		return err
+	}
+	status, length := http.StatusOK, info.Size
+	if want != nil && objmeta.RangeIsOld(h.Req.HTTP.Header, &info, a) {
+		want = nil
+	}
+	if want != nil {
+		if _, length, err = want.Resolve(h.Req.W.Header(), &info, a); err != nil {
+			return err
+		}
+		if length > 0 {
+			status = http.StatusPartialContent
+		}
+	}
+	h.show(&info, a, id)
+	h.showRangeChecksum(a, want, length == info.Size)
+	h.Req.W.Header().Set("Content-Length", strconv.FormatInt(length, 10))
+	h.Req.W.WriteHeader(status)
+	return nil
+}
+
+// wanted returns the requested range (nil for the whole object) and version ID.
+func (h Reads) wanted() (*objmeta.Range, string, error) {
+	id, err := h.Req.VersionID()
+	if err != nil {
+		return nil, "", err
+	}
+	want, err := objmeta.Wanted(h.Req.HTTP.Header, h.Req.Query)
+	return want, id, err
+}
+
+// checkRead evaluates the conditional headers of a read. If the object is not modified, checkRead
+// sets the headers with which a cache refreshes its copy. Otherwise it sets the lock headers.
+func (h Reads) checkRead(info *client.Info, a *objmeta.Attributes) error {
+	err := objmeta.CheckConditions(h.Req.HTTP.Header, "", info, a)
+	if errors.Is(err, s3err.NotModified) {
+		a.ShowCaching(h.Req.W.Header(), info, h.Req.Query)
+	}
+	if err != nil {
+		return err
+	}
+	return h.Locks.Show(info, h.Req.Query.Get("versionId"))
+}
+
+// show sets the response headers that describe an object. id is the version ID in the request, or "".
+func (h Reads) show(info *client.Info, a *objmeta.Attributes, id string) {
+	a.Show(h.Req.W.Header(), info, h.Req.Query)
+	if h.Req.Client.Link != nil {
+		sandboxShared(h.Req.W.Header())
+	}
+	h.SSE.Show(info.Encryption, a.KMS)
+	if id == "" && info.Appends == 0 { // Expiration applies only to current objects without appends.
+		rules, _ := h.Catalog.Rules(h.Req.Context(), h.Req.Bucket) // An informational header must not fail the request.
+		lifecycle.ShowExpiry(h.Req.W.Header(), rules, h.Req.Key, a.Created(info), info.Size, a.Tags)
+	}
+}
+
+// showRangeChecksum adds the checksum of the requested part or, if the range covers the whole object,
+// the object's checksum. It adds nothing unless the client asked for a checksum.
+func (h Reads) showRangeChecksum(a *objmeta.Attributes, want *objmeta.Range, whole bool) {
+	switch sum := a.PartSum(want.Part()); {
+	case sum != "" && h.wantsChecksum():
+		h.Req.W.Header().Set(a.Algorithm.Header(), sum)
+		h.Req.W.Header().Set("X-Amz-Checksum-Type", objmeta.SumType(a.Sum))
+	case whole:
+		h.showChecksum(a)
+	}
+}
+
+func (h Reads) wantsChecksum() bool {
+	return strings.EqualFold(h.Req.HTTP.Header.Get("X-Amz-Checksum-Mode"), "ENABLED")
+}
+
+// showChecksum adds the object's checksum to the response if the client asked for it.
+func (h Reads) showChecksum(a *objmeta.Attributes) {
+	if h.wantsChecksum() {
+		a.ShowSum(h.Req.W.Header())
+	}
+}
+
+// send writes the status and size bytes of content. If reading fails, the status has already been
+// sent, so the connection closes short of Content-Length and the client notices the failure.
+func (h Reads) send(status int, size int64, from io.Reader) {
+	h.Req.W.Header().Set("Content-Length", strconv.FormatInt(size, 10))
+	h.Req.W.WriteHeader(status)
+	if n, err := io.Copy(h.Req.W, from); err != nil || n != size {
+		h.Req.Log.Debug("an S3 download ended before the whole object was sent", "id", h.Req.ID, "sent", n, "size", size, "err", err)
+	}
+}
+
+// sandboxShared keeps a page that is opened through a link out of the gateway's origin, which all buckets
+// share. Browsers may not show PDF, audio and video in a sandbox, so these types are exempt.
+func sandboxShared(h http.Header) {
+	h.Set("X-Content-Type-Options", "nosniff")
+	t, _, err := mime.ParseMediaType(h.Get("Content-Type"))
+	exempt := t == "application/pdf" || strings.HasPrefix(t, "audio/") || strings.HasPrefix(t, "video/")
+	if err != nil || !exempt || strings.HasSuffix(t, "+xml") {
+		h.Set("Content-Security-Policy", "sandbox allow-scripts")
+	}
+}

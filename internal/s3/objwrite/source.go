@@ -1,0 +1,151 @@
+package objwrite
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/lookup"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/sse"
+)
+
+// Sources authorizes and opens the source of a CopyObject or UploadPartCopy request.
+type Sources struct {
+	Req     *request.Request
+	Catalog *catalog.Catalog
+	Budget  *limit.Budget
+	Access  *access.Checker
+	SSE     *sse.State
+	Finder  *lookup.Finder
+}
+
+// Source is the source object of a copy. It must be closed.
+type Source struct {
+	sse.Readable
+	Info       client.Info
+	Attributes *objmeta.Attributes
+	// Version is the version ID in the request, or "".
+	Version string
+	// encryption is like Info.Encryption, but accounts for encrypted appends.
+	encryption client.Encryption
+
+	ticket *limit.Ticket
+}
+
+// Close closes the object and releases the memory that was reserved for the copy.
+func (s *Source) Close() error {
+	defer s.ticket.Release()
+	return s.Object.Close()
+}
+
+// Open admits a copy and opens the object that x-amz-copy-source names. The size is unknown
+// until the object is open, so every copy is first admitted as a small request. A large source is
+// then closed, admitted as a large request and opened again.
+func (src *Sources) Open() (*Source, error) {
+	s, err := src.admit(src.Budget.Small, foci.MaxPayload)
+	if err != nil || s.Info.Size <= limit.MaxSmall {
+		return s, err
+	}
+	_ = s.Close() // never fails
+	return src.admit(src.Budget.Large, 2*limit.MaxRequest)
+}
+
+func (src *Sources) admit(gate *limit.Gate, memory int64) (*Source, error) {
+	ticket, err := gate.Admit(src.Req.Context(), memory, nil)
+	if err != nil {
+		return nil, err
+	}
+	s, err := src.openSource()
+	if err != nil {
+		ticket.Release()
+		return nil, err
+	}
+	s.ticket = ticket
+	ticket.Shrink(2 * min(s.Info.Size, limit.MaxRequest)) // The content is read and written.
+	return s, nil
+}
+
+func (src *Sources) openSource() (*Source, error) {
+	n, id, err := request.ParseSource(src.Req.HTTP.Header.Get(request.CopySourceHeader))
+	if err != nil {
+		return nil, err
+	}
+	if err := src.Access.May(rights.Read, "GetObject", id, n.Bucket, n.Key); err != nil {
+		return nil, err
+	}
+	if owner := src.Req.HTTP.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && owner != iam.OwnerID {
+		return nil, s3err.AccessDenied
+	}
+	o, a, err := src.Finder.Open(n, id)
+	if err != nil {
+		if _, marker := lookup.DeleteMarkerIn(err); marker && id != "" {
+			return nil, s3err.InvalidRequest.With("The source of a copy request may not specifically refer to a delete marker by version id.")
+		}
+		return nil, src.Finder.NotFound(n, id, err)
+	}
+	s := &Source{Info: lookup.Describe(o, a), Attributes: a, Version: id}
+	if id != "" || s.Info.VersionID != client.NullVersion {
+		src.Req.W.Header().Set("X-Amz-Copy-Source-Version-Id", string(s.Info.VersionID))
+	}
+	key, err := sse.CheckCustomerKey(src.SSE.Source, &s.Info, a)
+	if err == nil {
+		err = objmeta.CheckConditions(src.Req.HTTP.Header, request.CopySourceHeader+"-", &s.Info, s.Attributes)
+	}
+	if err == nil {
+		s.encryption, err = o.ContentEncryption(src.Req.Context())
+	}
+	if err == nil {
+		s.Readable, err = sse.Decrypt(o, a, key)
+	}
+	if err != nil {
+		_ = o.Close() // never fails
+		return nil, err
+	}
+	return s, nil
+}
+
+// ChooseEncryption selects the encryption of a copy. If neither the request nor the bucket chooses one,
+// the copy keeps the master key of its source, so that a copy never stores such content in plain text.
+func (src *Sources) ChooseEncryption(a *objmeta.Attributes, from *Source) {
+	if src.SSE.Mark = cmp.Or(src.SSE.Mark, src.Catalog.DefaultEncryption(src.Req.Bucket)); src.SSE.Mark.IsZero() && from.encryption.Key != "" {
+		src.SSE.Mark, a.KMS = from.encryption, from.Attributes.KMS
+	}
+}
+
+// CanShare reports whether the object that the request writes may share the chunks of a source.
+func (src *Sources) CanShare(from *Source) bool {
+	return from.Info.Name.Bucket == src.Req.Bucket && from.Plain == nil && from.Info.Encryption == src.SSE.Mark
+}
+
+// ChangesEncryption reports whether a copy asks for encryption or changes the encryption of its source.
+func (src *Sources) ChangesEncryption(from *Source) bool {
+	return src.Req.HTTP.Header.Get(request.SSEHeader) != "" || src.SSE.Customer != nil || from.Info.Encryption != src.SSE.Mark
+}
+
+// SourceError converts the error of a copy whose source lost its content after it was opened. The
+// AWS SDKs retry SlowDown, and the retry finds either newer content or no source.
+func SourceError(err error) error {
+	if errors.Is(err, foci.Gone) && foci.KindOf(err) != foci.OutcomeUnknown {
+		return s3err.SlowDown.With("The source was deleted or replaced during the copy. Nothing was copied. Send the request again.").Because(err)
+	}
+	if errors.Is(err, foci.Corrupt) { // A put would report the corrupt source as an invalid request.
+		return s3err.Internal.Because(err)
+	}
+	return err
+}
+
+// CopyResult returns the fields that the responses of CopyObject and UploadPartCopy share.
+func CopyResult(v foci.Version, etag string) s3xml.CopyResult {
+	return s3xml.CopyResult{LastModified: s3xml.Time(time.Unix(0, v.Time)), ETag: objmeta.Quoted(etag)}
+}

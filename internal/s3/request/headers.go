@@ -1,0 +1,78 @@
+package request
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// The headers that name the source of a copy and the tags of a new object.
+const (
+	CopySourceHeader = "X-Amz-Copy-Source"
+	TaggingHeader    = "X-Amz-Tagging"
+)
+
+// The headers of SSE-S3 and SSE-KMS.
+const (
+	SSEHeader       = "X-Amz-Server-Side-Encryption"
+	KMSKeyHeader    = SSEHeader + "-Aws-Kms-Key-Id"
+	ContextHeader   = SSEHeader + "-Context"
+	BucketKeyHeader = SSEHeader + "-Bucket-Key-Enabled"
+)
+
+// IsEncryptionHeader reports whether a header, whose name is in canonical form, concerns encryption.
+func IsEncryptionHeader(name string) bool {
+	return strings.HasPrefix(name, SSEHeader) || strings.HasPrefix(name, CopySourceHeader+"-Server-Side-Encryption")
+}
+
+// ParseSource parses the URL-encoded BUCKET/KEY[?versionId=ID], with an optional leading slash. An
+// escaped question mark is part of the key.
+func ParseSource(text string) (n foci.Name, id string, err error) {
+	wrong := func(what string) error {
+		return s3err.Argument("x-amz-copy-source", text, "Invalid copy source %s", what)
+	}
+	path, id, _ := strings.Cut(text, "?versionId=")
+	if path, err = url.PathUnescape(path); err == nil {
+		id, err = url.QueryUnescape(id)
+	}
+	if err != nil {
+		return n, "", wrong("encoding")
+	}
+	n.Bucket, n.Key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	switch {
+	case foci.ValidateBucket(n.Bucket) != nil:
+		return n, "", wrong("bucket name")
+	case foci.ValidateKey(n.Key) != nil:
+		return n, "", wrong("object key")
+	}
+	return n, id, nil
+}
+
+// StorageClasses lists the storage classes that Foci stores as labels.
+var StorageClasses = []string{"STANDARD", "REDUCED_REDUNDANCY", "STANDARD_IA", "ONEZONE_IA", "INTELLIGENT_TIERING", "GLACIER_IR"}
+
+// unsupportedHeaders lists the header prefixes of unsupported features that would change the meaning of a
+// write.
+var unsupportedHeaders = []struct{ prefix, what string }{
+	{"X-Amz-Write-Offset-Bytes", "appending by PutObject"},
+}
+
+// RefuseUnsupported fails with NotImplemented if a header asks for an unsupported feature, so that the header
+// is not silently ignored.
+func RefuseUnsupported(h http.Header) error {
+	for name, values := range h {
+		for _, r := range unsupportedHeaders {
+			if strings.HasPrefix(name, r.prefix) && values[0] != "" && !strings.EqualFold(values[0], "false") {
+				return s3err.NotImplemented(r.what + " (" + strings.ToLower(name) + ")")
+			}
+		}
+	}
+	if class := h.Get("X-Amz-Storage-Class"); class != "" && !slices.Contains(StorageClasses, class) {
+		return s3err.NotImplemented("the storage class " + foci.Clip(class))
+	}
+	return nil
+}

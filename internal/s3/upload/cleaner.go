@@ -1,0 +1,50 @@
+package upload
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+)
+
+const (
+	maxCleanups     = 4    // number of uploads that are cleaned up concurrently
+	maxCleanupQueue = 1024 // number of running and waiting cleanups
+)
+
+// Cleaner cleans up after uploads in the background, with one goroutine per task. This is best effort:
+// [Store.Expire] removes any records that remain, and the nodes free unused parts by age.
+type Cleaner struct {
+	running context.Context
+	log     *slog.Logger
+	tasks   sync.WaitGroup
+	slots   chan struct{} // slots is a semaphore for the running tasks.
+	queue   chan struct{} // queue also counts the waiting tasks.
+}
+
+// NewCleaner returns a cleaner whose tasks run with the given context.
+func NewCleaner(ctx context.Context, log *slog.Logger) *Cleaner {
+	return &Cleaner{running: ctx, log: log, slots: make(chan struct{}, maxCleanups), queue: make(chan struct{}, maxCleanupQueue)}
+}
+
+// Go starts a task for the upload with the given ID. It drops the task if the queue is full.
+func (c *Cleaner) Go(id string, task func(context.Context) error) {
+	select {
+	case c.queue <- struct{}{}:
+	default:
+		c.log.Warn("too many multipart uploads await cleanup; the space of this upload returns later", "upload", id)
+		return
+	}
+	c.tasks.Go(func() {
+		c.slots <- struct{}{}
+		defer func() { <-c.slots; <-c.queue }()
+		if err := task(c.running); err != nil {
+			c.log.Debug("cannot clean up after a multipart upload; its space returns later", "upload", id, "err", err)
+		}
+	})
+}
+
+// Pending returns the number of running and waiting tasks.
+func (c *Cleaner) Pending() int { return len(c.queue) }
+
+// Wait waits until all tasks have ended.
+func (c *Cleaner) Wait() { c.tasks.Wait() }
