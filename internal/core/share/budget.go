@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/rate"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -18,29 +19,32 @@ type Budget struct {
 	Rate  int // units of work allowed per principal and second; at least 1
 	Burst int // Burst is the number of units by which a principal may run ahead of Rate.
 
-	paid map[rights.Principal]time.Duration // paid holds, for each principal, the time by which Rate covers all work charged so far.
+	paid map[rights.Principal]rate.Limiter
 }
 
+// instant converts a reading of the owner's clock for a [rate.Limiter].
+func instant(now time.Duration) time.Time { return time.Time{}.Add(now) }
+
 // earning returns the time that n units of work take at the configured Rate.
-func (b *Budget) earning(n int) time.Duration {
-	return time.Duration(float64(n) * float64(time.Second) / float64(b.Rate))
-}
+func (b *Budget) earning(n int) time.Duration { return rate.Cost(int64(n), int64(b.Rate)) }
 
 // Spend charges n units of work to a peer.
 func (b *Budget) Spend(w Who, n int, now time.Duration) {
 	if w.Member || n <= 0 {
 		return
 	}
-	paid, known := b.paid[w.Principal]
+	limiter, known := b.paid[w.Principal]
 	if !known {
 		b.makeRoom(now)
 	}
-	b.paid[w.Principal] = max(paid, now) + b.earning(n)
+	limiter.Charge(instant(now), b.earning(n))
+	b.paid[w.Principal] = limiter
 }
 
 // Overdrawn reports whether further work for a peer must wait.
 func (b *Budget) Overdrawn(w Who, now time.Duration) bool {
-	return !w.Member && b.paid[w.Principal]-now > b.earning(b.Burst) && !mutant.On(mutant.NeverOverdrawn)
+	limiter := b.paid[w.Principal]
+	return !w.Member && limiter.Debt(instant(now)) > b.earning(b.Burst) && !mutant.On(mutant.NeverOverdrawn)
 }
 
 // makeRoom makes room for one more principal. At the limit it forgets the principals without debt,
@@ -48,18 +52,19 @@ func (b *Budget) Overdrawn(w Who, now time.Duration) bool {
 // cannot erase a large debt.
 func (b *Budget) makeRoom(now time.Duration) {
 	if b.paid == nil {
-		b.paid = map[rights.Principal]time.Duration{}
+		b.paid = map[rights.Principal]rate.Limiter{}
 	}
 	if len(b.paid) < maxDebtors {
 		return
 	}
-	least, soonest := rights.Principal(""), time.Duration(math.MaxInt64)
-	for p, paid := range b.paid {
-		if paid <= now {
+	least, smallest := rights.Principal(""), time.Duration(math.MaxInt64)
+	for p, limiter := range b.paid {
+		debt := limiter.Debt(instant(now))
+		if debt == 0 {
 			delete(b.paid, p)
 		}
-		if paid < soonest {
-			least, soonest = p, paid
+		if debt < smallest {
+			least, smallest = p, debt
 		}
 	}
 	delete(b.paid, least)

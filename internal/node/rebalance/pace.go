@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/foci-store/foci/internal/core/rate"
 )
 
 const (
@@ -30,8 +32,8 @@ const (
 type pace struct {
 	rate func() int64 // bytes per second; nil or 0 = idle according to idleRatio
 
-	mu   sync.Mutex // guards next
-	next time.Time
+	mu      sync.Mutex // guards limiter
+	limiter rate.Limiter
 }
 
 func (p *pace) limit() int64 {
@@ -56,16 +58,11 @@ func (p *pace) throttle(ctx context.Context, bytes int64, took time.Duration) er
 		return context.Cause(ctx)
 	}
 	d := idleRatio * took
-	if rate := p.limit(); rate > 0 {
-		d = time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
+	if limit := p.limit(); limit > 0 {
+		d = rate.Cost(bytes, limit)
 	}
 	p.mu.Lock()
-	now := time.Now()
-	if least := now.Add(-paceSlack); p.next.Before(least) {
-		p.next = least
-	}
-	p.next = p.next.Add(d)
-	d = p.next.Sub(now)
+	d = p.limiter.Charge(time.Now(), d) - paceSlack
 	p.mu.Unlock()
 	if d <= 0 {
 		return context.Cause(ctx)

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/foci-store/foci/internal/core/rate"
 )
 
 // Limits on the copies that compaction has in the commit queue. A single larger record is
@@ -69,12 +71,12 @@ func (f *inFlightCopies) len() int {
 	return f.records
 }
 
-// rateLimiter is the rate limiter of compaction. Only the compactor's goroutine uses it.
-type rateLimiter struct {
+// compactionPace decides how long compaction rests. Only the compactor's goroutine uses it.
+type compactionPace struct {
 	rate       *atomic.Int64 // bytes per second; negative means no limit
 	urgent     bool          // ignore the limit, because the disk is nearly full
 	backlogged bool          // use the full rate even under foreground load, because garbage is growing
-	next       time.Time
+	work       rate.Limiter
 	resumed    time.Time // start of the current stretch of work
 }
 
@@ -84,28 +86,24 @@ const busySleepRatio = 7
 
 // wait sleeps until the given number of bytes may be copied. It returns false if the stop channel
 // is closed meanwhile.
-func (p *rateLimiter) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
-	rate := p.rate.Load()
-	if rate < 0 || p.urgent {
+func (p *compactionPace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
+	limit := p.rate.Load()
+	if limit < 0 || p.urgent {
 		return true
 	}
 	now := time.Now()
-	delay := time.Duration(float64(bytes) / float64(rate) * float64(time.Second))
+	delay := rate.Cost(bytes, limit)
 	if busy && !p.backlogged {
 		delay = busySleepRatio * max(delay, now.Sub(p.resumed))
 	}
-	if p.next.Before(now.Add(-paceSlack)) {
-		p.next = now.Add(-paceSlack)
-	}
-	p.next = p.next.Add(delay)
-	d := p.next.Sub(now)
+	d := p.work.Charge(now, delay) - paceSlack
 	ok := d <= paceStep || sleep(d, stop)
 	p.resume()
 	return ok
 }
 
 // resume starts a new stretch of work. Earlier time does not count as work.
-func (p *rateLimiter) resume() { p.resumed = time.Now() }
+func (p *compactionPace) resume() { p.resumed = time.Now() }
 
 // sleep waits for d. It returns false if stop is closed first.
 func sleep(d time.Duration, stop <-chan struct{}) bool {

@@ -61,7 +61,7 @@ type compactor struct {
 	backlog    compaction.Backlog
 	originals  originals
 	inFlight   inFlightCopies
-	limiter    rateLimiter
+	limiter    compactionPace
 	began      time.Time
 	reads      uint64    // foreground read count at the last check
 	idleAt     time.Time // when the backend counts as idle if no more requests arrive
@@ -105,7 +105,7 @@ func (b *Backend) startCompaction(m *segment.Manifest) {
 	k := &compactor{
 		opts: &b.opts, log: b.log, reader: &b.reader, health: &b.health, queue: b.queue,
 		hints: &b.hints, history: &b.history, closing: b.closing, thorough: &b.compaction.thorough,
-		manifest: m, began: time.Now(), limiter: rateLimiter{rate: &b.compaction.rate},
+		manifest: m, began: time.Now(), limiter: compactionPace{rate: &b.compaction.rate},
 		chooser:     compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
 		runRequests: make(chan chan<- error), wakeup: make(chan struct{}, 1), asyncRequests: make(chan struct{}, 1), ended: make(chan struct{}),
 	}

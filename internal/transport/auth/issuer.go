@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/rate"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -56,10 +57,9 @@ func (c *Certificates) Renew(s *PeerCertificate, q *wire.Renew) (*wire.Renewed, 
 
 // renewalLimiter rate-limits the certificates that are signed for other processes.
 type renewalLimiter struct {
-	mu     sync.Mutex
-	last   map[rights.Principal]time.Time
-	tokens float64
-	filled time.Time
+	mu    sync.Mutex
+	last  map[rights.Principal]time.Time
+	total rate.Limiter
 }
 
 // admit fails with Busy if a renewal for the principal would exceed a rate limit.
@@ -67,24 +67,21 @@ func (r *renewalLimiter) admit(identity rights.Principal, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.last == nil {
-		r.last, r.tokens = map[rights.Principal]time.Time{}, renewalsPerSecond
+		r.last = map[rights.Principal]time.Time{}
 	}
-	r.tokens = min(renewalsPerSecond, r.tokens+now.Sub(r.filled).Seconds()*renewalsPerSecond)
-	r.filled = now
 	last, known := r.last[identity]
 	switch {
 	case known && now.Sub(last).Abs() < renewalPause:
 		return &foci.Error{Kind: foci.Busy, Msg: "the certificate of " + string(identity) + " was renewed a moment ago", RetryAfter: renewalPause - now.Sub(last).Abs()}
-	case r.tokens < 1:
+	case !r.total.Allow(now, renewalsPerSecond):
 		return &foci.Error{Kind: foci.Busy, Msg: "this node is renewing too many certificates", RetryAfter: time.Second}
 	}
 	if !known && len(r.last) >= maxRenewals {
-		for other := range r.last { // evict any entry; the token bucket still enforces the rate
+		for other := range r.last { // evict any entry; r.total still enforces the rate
 			delete(r.last, other)
 			break
 		}
 	}
-	r.tokens--
 	r.last[identity] = now
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/rate"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -46,13 +47,7 @@ type guard struct {
 	keysCheckedAt time.Time
 	count         Counters
 	seen          map[foci.NodeID]lastPacket
-	sources       map[netip.Addr]*bucket
-}
-
-// bucket is the token bucket of one source address.
-type bucket struct {
-	tokens float64
-	filled time.Time
+	sources       map[netip.Addr]*rate.Limiter
 }
 
 // lastPacket identifies the newest packet that was accepted from a node.
@@ -72,18 +67,15 @@ func (g *guard) admit(from netip.Addr, now time.Time) bool {
 			}
 		}
 		if g.sources == nil {
-			g.sources = map[netip.Addr]*bucket{}
+			g.sources = map[netip.Addr]*rate.Limiter{}
 		}
-		b = &bucket{perSecond, now}
+		b = new(rate.Limiter)
 		g.sources[from] = b
 	}
-	b.tokens = min(perSecond, b.tokens+now.Sub(b.filled).Seconds()*perSecond)
-	b.filled = now
-	if b.tokens < 1 {
+	if !b.Allow(now, perSecond) {
 		g.count.Over++
 		return false
 	}
-	b.tokens--
 	return true
 }
 
