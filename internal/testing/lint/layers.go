@@ -2,6 +2,7 @@ package lint
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -16,6 +17,7 @@ var layers = []layer{
 	{"report", 1},
 	{"internal/core/invariant", 1},
 	{"internal/core/mutant", 1},
+	{"internal/core/rate", 1},
 	{"internal/protocol/wire", 4},
 	{"internal/protocol/record", 3},
 	{"internal/protocol/fsformat", 3},
@@ -129,6 +131,23 @@ var sideways = map[string]string{
 	"test/hostile -> test/process":                               "system tests share process helpers",
 }
 
+// gatewayLayers orders the packages of internal/s3 that serve requests, lowest first. They have the same
+// height, and each may import the packages of earlier rows.
+var gatewayLayers = [][]string{
+	{"account", "lifecycle", "migrate", "objmeta", "oldversions", "upload"},
+	{"request", "catalog"},
+	{"access", "sse"},
+	{"lookup"},
+	{"objlock"},
+	{"objwrite"},
+	{"objects", "multipart", "buckets"},
+}
+
+// gatewayLayer returns the row of a package in gatewayLayers, or -1.
+func gatewayLayer(rel string) int {
+	return slices.IndexFunc(gatewayLayers, func(row []string) bool { return slices.Contains(row, strings.TrimPrefix(rel, "internal/s3/")) })
+}
+
 // Layers checks that packages import only from lower layers.
 func Layers(m *Module) []Finding {
 	var out []Finding
@@ -171,6 +190,9 @@ func within(rel, root string) bool {
 }
 
 func allowedSideways(from, to string) bool {
+	if row := gatewayLayer(to); row >= 0 && row < gatewayLayer(from) {
+		return true
+	}
 	for rule := range sideways {
 		f, t, _ := strings.Cut(rule, " -> ")
 		root, tree := strings.CutSuffix(t, "/*")
