@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/doctor"
+	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
 func doctorCommand(a *app) *cobra.Command {

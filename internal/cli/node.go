@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/topology"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 func nodeCommand(a *app) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/internal/cli/doctor"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
 // recipeCommands returns the first block of commands under a heading of the operator's guide.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foci-store/foci/internal/cli/doctor"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -172,7 +172,7 @@ func (test remedyTest) commands(found []doctor.Finding) (lines []string) {
 // TestEveryRemedyIsTested fails if package doctor prints a command that no entry of remedyTests runs. A
 // command after the word "see" only shows information, and needs no test.
 func TestEveryRemedyIsTested(t *testing.T) {
-	text := strings.Join(stringLiterals(t, "doctor"), "\n")
+	text := strings.Join(stringLiterals(t, "../operate/doctor"), "\n")
 	untested := strings.ReplaceAll(text, "see foci ", "")
 	tested := slices.Collect(maps.Keys(remediesTestedElsewhere))
 	for _, test := range remedyTests {

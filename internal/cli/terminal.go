@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/localcluster"
-	"github.com/foci-store/foci/internal/cli/topology"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // All human-readable output goes through this file. Keys, names and error texts come from other

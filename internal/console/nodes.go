@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/topology"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // nodePages serves the pages about nodes, disks and the layout.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/topology"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // A layout change takes two requests. The preview is a GET request, which plans the change for the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/topology"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // moveRow describes a running range transfer.

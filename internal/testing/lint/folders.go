@@ -17,13 +17,17 @@ var folderOrder = [][]string{
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.
 	{"internal/backup", "client/focifs", "internal/node/metrics"},
-	{"internal/operate", "internal/cli/doctor", "internal/cli/topology"},
+	{"internal/operate"},
 	{"internal/console"},
 	{"internal/cli"},
 	{"cmd", "examples"},
 	{"internal/testing"},
 	{"test"},
 }
+
+// consoleStarter is the only package of internal/cli that may import the console. It may not import the
+// console's subpackages.
+const consoleStarter = "internal/cli"
 
 // FolderOrder checks that imports between top-level folders run only downward. [Layers] orders single
 // packages, so by itself it would let two folders import each other's packages.
@@ -39,7 +43,11 @@ func FolderOrder(m *Module) []Finding {
 			if !m.own(imp) {
 				continue
 			}
-			if to, toRow := folderOf(m.rel(imp)); to != from && toRow >= fromRow {
+			to, toRow := folderOf(m.rel(imp))
+			if from == "internal/cli" && to == "internal/console" && (p.Rel != consoleStarter || m.rel(imp) != to) {
+				out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, but commands may only start the console; move the shared code to internal/operate", m.rel(imp))})
+			}
+			if to != from && toRow >= fromRow {
 				out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, but folder %s is not below folder %s; move the shared code to a folder that both may import", m.rel(imp), to, from)})
 			}
 		}
