@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"cmp"
@@ -12,6 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/commands.md")
@@ -19,12 +22,12 @@ var update = flag.Bool("update", false, "write docs/reference/commands.md")
 // TestCommandsPage compares docs/reference/commands.md with the commands.
 func TestCommandsPage(t *testing.T) {
 	const path = "../../docs/reference/commands.md"
-	all := documented(rootCommand(&app{}))
+	all := cli.Documented(cli.NewRoot(&command.App{}))
 	var b strings.Builder
 	b.WriteString(commandsIntro)
 	writeIndex(&b, all[0])
 	common := shared(all)
-	fmt.Fprintf(&b, "\n## Flags of most commands\n\nThese flags are not repeated under each command.\n\n```\n%s```\n", common.FlagUsagesWrapped(helpWidth))
+	fmt.Fprintf(&b, "\n## Flags of most commands\n\nThese flags are not repeated under each command.\n\n```\n%s```\n", common.FlagUsagesWrapped(command.HelpWidth))
 	for _, c := range all {
 		own := pflag.NewFlagSet("", pflag.ContinueOnError)
 		c.NonInheritedFlags().VisitAll(func(f *pflag.Flag) {
@@ -32,9 +35,9 @@ func TestCommandsPage(t *testing.T) {
 				own.AddFlag(f)
 			}
 		})
-		fmt.Fprintf(&b, "\n## %s\n\n```\n%s\n\n%s", c.CommandPath(), c.UseLine(), strings.TrimSpace(reflow(cmp.Or(c.Long, c.Short+"."), helpWidth))+"\n")
+		fmt.Fprintf(&b, "\n## %s\n\n```\n%s\n\n%s", c.CommandPath(), c.UseLine(), strings.TrimSpace(command.Reflow(cmp.Or(c.Long, c.Short+"."), command.HelpWidth))+"\n")
 		if own.HasAvailableFlags() {
-			b.WriteString("\n" + own.FlagUsagesWrapped(helpWidth))
+			b.WriteString("\n" + own.FlagUsagesWrapped(command.HelpWidth))
 		}
 		b.WriteString("```\n")
 	}
@@ -61,7 +64,7 @@ func writeIndex(b *strings.Builder, root *cobra.Command) {
 			if top.GroupID != group.ID || !top.IsAvailableCommand() {
 				continue
 			}
-			for _, c := range documented(top) {
+			for _, c := range cli.Documented(top) {
 				fmt.Fprintf(b, "| [%s](#%s) | %s |\n", c.CommandPath(), strings.ReplaceAll(c.CommandPath(), " ", "-"), c.Short)
 			}
 		}
@@ -85,7 +88,7 @@ func shared(all []*cobra.Command) *pflag.FlagSet {
 // TestManPages has man format every page.
 func TestManPages(t *testing.T) {
 	dir := t.TempDir()
-	root := rootCommand(&app{})
+	root := cli.NewRoot(&command.App{})
 	root.SetArgs([]string{"man", dir})
 	if err := root.Execute(); err != nil {
 		t.Fatal(err)

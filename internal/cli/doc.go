@@ -1,14 +1,9 @@
-// Package cli implements the commands of the foci binary. It parses flags, handles signals and
-// formats output. The work itself is done by the client and node packages and by the
-// subpackages of this one.
+// Package cli assembles the commands of the foci binary, and runs one of them. [Main] is the entry point.
 //
-// [Main] runs one command line. Each command is built by a function such as putCommand, in a
-// file named after the command, and is registered in root.go. A command that talks to a cluster
-// gets its connection flags from remoteFlags.
+// Each section of foci help has a package: objectcmd, bucketcmd, fscmd, clustercmd and diagcmd. A
+// command is built by a function such as putCommand, in a file named after the command, and is
+// listed in commands.go of its package. Package command has the code that all commands share.
 //
-// Data goes to standard output and messages go to standard error. exitStatus maps errors to
-// exit statuses.
-//
-// A command runs on its own goroutine, so that Main can return after a signal even if the
-// command is blocked. shutdown.go has the time limits.
+// Commands parse flags and format output. The work itself is done by the client and node packages
+// and by the other subpackages of this one.
 package cli

@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"bufio"
@@ -16,9 +16,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -34,7 +37,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	now := func() int64 { return time.Now().Add(off).UnixNano() }
-	os.Exit(start(&app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, now: now}, os.Args[1:]))
+	os.Exit(cli.Start(&command.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Now: now}, os.Args[1:]))
 }
 
 const drillPatience = time.Minute
@@ -96,8 +99,8 @@ func newDrill(t *testing.T, disk string) *drill {
 	}
 	d.dirs[1] = filepath.Join(disk, "n2")
 	file := filepath.Join(t.TempDir(), "nodes.toml")
-	write(t, file, []byte(plan))
-	if status, _, errs := fociCommand(t, "init", "--nodes", file, "--out", filepath.Join(d.keys, "layout.json"), "--tls"); status != 0 {
+	clitest.WriteFile(t, file, []byte(plan))
+	if status, _, errs := clitest.Run(t, "init", "--nodes", file, "--out", filepath.Join(d.keys, "layout.json"), "--tls"); status != 0 {
 		t.Fatal(errs)
 	}
 	text, err := os.ReadFile(filepath.Join(d.keys, "layout.json"))
@@ -108,8 +111,8 @@ func newDrill(t *testing.T, disk string) *drill {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		write(t, filepath.Join(dir, "layout.json"), text)
-		write(t, filepath.Join(dir, "foci.toml"), fmt.Appendf(nil, "cluster = \"drill\"\nname = \"n%d\"\nmetrics = \"%s\"\n[tls]\ncert = \"%[3]s.pem\"\nkey = \"%[3]s.key\"\nca = %[4]q\n",
+		clitest.WriteFile(t, filepath.Join(dir, "layout.json"), text)
+		clitest.WriteFile(t, filepath.Join(dir, "foci.toml"), fmt.Appendf(nil, "cluster = \"drill\"\nname = \"n%d\"\nmetrics = \"%s\"\n[tls]\ncert = \"%[3]s.pem\"\nkey = \"%[3]s.key\"\nca = %[4]q\n",
 			i+1, d.metrics(i+1), filepath.Join(d.keys, fmt.Sprint("node-n", i+1)), filepath.Join(d.keys, "ca.pem")))
 	}
 	d.age(t, text)
@@ -132,14 +135,7 @@ func (d *drill) age(t *testing.T, text []byte) {
 		t.Fatal(err)
 	}
 	for _, f := range old {
-		write(t, filepath.Join(d.keys, f.Name), f.Text)
-	}
-}
-
-func write(t *testing.T, path string, text []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		t.Fatal(err)
+		clitest.WriteFile(t, filepath.Join(d.keys, f.Name), f.Text)
 	}
 }
 
@@ -158,7 +154,7 @@ func (d *drill) start(t *testing.T, node int, ahead string) *process.Server {
 // foci runs a command as the administrator, who knows the last node.
 func (d *drill) foci(t *testing.T, args ...string) string {
 	t.Helper()
-	status, out, errs := fociCommand(t, append(args, "-R", fmt.Sprint("127.0.0.1:", d.port+drillNodes-1), "--credential", filepath.Join(d.keys, "admin.credential"))...)
+	status, out, errs := clitest.Run(t, append(args, "-R", fmt.Sprint("127.0.0.1:", d.port+drillNodes-1), "--credential", filepath.Join(d.keys, "admin.credential"))...)
 	if status != 0 && args[0] != "doctor" {
 		t.Fatalf("foci %v: %s", args, errs)
 	}
@@ -237,7 +233,7 @@ func (d *drill) alerts(t *testing.T) {
 		text += fmt.Sprintf("    - {labels: '{%s}', value: 1}\n", labels)
 	}
 	file := filepath.Join(t.TempDir(), "drill.yml")
-	write(t, file, []byte(text))
+	clitest.WriteFile(t, file, []byte(text))
 	if out, err := exec.Command(promtool, "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

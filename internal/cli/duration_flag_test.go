@@ -1,10 +1,13 @@
-package cli
+package cli_test
 
 import (
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
 )
 
 func TestFlagsAcceptDaysAndDecimalSizes(t *testing.T) {
@@ -24,7 +27,7 @@ func TestFlagsAcceptDaysAndDecimalSizes(t *testing.T) {
 			visit(sub)
 		}
 	}
-	if visit(rootCommand(&app{})); len(seen) != len(samples) {
+	if visit(cli.NewRoot(&command.App{})); len(seen) != len(samples) {
 		t.Errorf("only these flag types were found: %v", seen)
 	}
 }

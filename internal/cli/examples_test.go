@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"os"
@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
 )
 
 // shownCommand is a command line in a document: in a code span, at the beginning of a line, or after a pipe.
@@ -20,7 +23,7 @@ func TestShownCommands(t *testing.T) {
 	if err != nil || len(pages) < 20 {
 		t.Fatalf("%d pages, %v", len(pages), err)
 	}
-	root, shown := rootCommand(&app{}), 0
+	root, shown := cli.NewRoot(&command.App{}), 0
 	root.InitDefaultCompletionCmd()
 	for _, page := range append(pages, "../../README.md") {
 		if strings.Contains(page, "protocol") || strings.Contains(page, "format") {

@@ -5,13 +5,14 @@ import (
 	"os/user"
 	"strings"
 
+	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/mounting"
 )
 
 // helpers maps the names under which mount(8) and umount(8) run this program to their main functions. In
 // /etc/fstab the type is foci or fuse.foci, and in the kernel's mount table it is fuse.foci. A mount also runs
 // this program as its guard.
-var helpers = map[string]func(*app, []string) int{
+var helpers = map[string]func(*command.App, []string) int{
 	"mount.foci":       mountHelper,
 	"mount.fuse.foci":  mountHelper,
 	"umount.foci":      unmountHelper,
@@ -26,7 +27,7 @@ const (
 )
 
 // guardHelper aborts the FUSE connection of its parent process when that process dies.
-func guardHelper(*app, []string) int {
+func guardHelper(*command.App, []string) int {
 	if mounting.RunGuard() != nil {
 		return helperFailed
 	}
@@ -34,22 +35,22 @@ func guardHelper(*app, []string) int {
 }
 
 // mountHelper runs foci mount --background for mount(8).
-func mountHelper(a *app, args []string) int {
+func mountHelper(a *command.App, args []string) int {
 	r, err := mounting.ParseMountHelper(args, os.Geteuid() == 0)
 	if err != nil {
-		a.printError(err, helperUsage)
+		a.PrintError(err, helperUsage)
 		return helperUsage
 	}
 	if len(r.Skipped) > 0 {
-		a.message("skipping unsupported mount options: %s", strings.Join(r.Skipped, ","))
+		a.Message("skipping unsupported mount options: %s", strings.Join(r.Skipped, ","))
 	}
 	if r.Fake {
-		return statusDone
+		return command.StatusDone
 	}
 	// mount -a does not always recognize a mount, because it may take the name for a path.
 	if mounting.IsMounted(r.Bucket, r.Dir) {
-		a.message("%s is already mounted at %s", r.Bucket, r.Dir)
-		return statusDone
+		a.Message("%s is already mounted at %s", r.Bucket, r.Dir)
+		return command.StatusDone
 	}
 	// mount(8) removes HOME from the environment. The contexts and the log are located through it.
 	if me, err := user.Current(); err == nil && os.Getenv("HOME") == "" {
@@ -60,10 +61,10 @@ func mountHelper(a *app, args []string) int {
 }
 
 // unmountHelper runs foci umount for umount(8), which would otherwise return before the changes are stored.
-func unmountHelper(a *app, args []string) int {
+func unmountHelper(a *command.App, args []string) int {
 	args, err := mounting.ParseUnmountHelper(args)
 	if err != nil {
-		a.printError(err, helperUsage)
+		a.PrintError(err, helperUsage)
 		return helperUsage
 	}
 	return helperStatus(start(a, append([]string{"umount"}, args...)))
@@ -71,9 +72,9 @@ func unmountHelper(a *app, args []string) int {
 
 func helperStatus(status int) int {
 	switch status {
-	case statusDone:
-		return statusDone
-	case statusUsage:
+	case command.StatusDone:
+		return command.StatusDone
+	case command.StatusUsage:
 		return helperUsage
 	}
 	return helperFailed

@@ -8,10 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/internal/cli/command"
 )
 
 // connectionFlags are the flags that choose a cluster and control how a command talks to it.
-// remoteFlags.add defines them, and the help lists them apart from a command's own flags.
+// command.Remote.add defines them, and the help lists them apart from a command's own flags.
 var connectionFlags = []string{"cluster", "context", "credential", "forward", "remote", "resends", "sniff", "stall", "tables", "timeout"}
 
 // splitFlags separates a command's own flags from its connection flags. Inherited flags are in
@@ -33,11 +35,11 @@ func splitFlags(c *cobra.Command) (own, connection *pflag.FlagSet) {
 }
 
 // setUpHelp makes the help of all commands fit the terminal and list connection flags separately.
-func (a *app) setUpHelp(root *cobra.Command) {
+func setUpHelp(a *command.App, root *cobra.Command) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		width := min(cmp.Or(a.width(), helpWidth), helpWidth)
-		c.Long = reflow(c.Long, width)
+		width := min(cmp.Or(a.Width(), command.HelpWidth), command.HelpWidth)
+		c.Long = command.Reflow(c.Long, width)
 		c.SetUsageTemplate(usageTemplate(c, width))
 		help(c, args)
 	})
@@ -63,7 +65,7 @@ func usageTemplate(c *cobra.Command, width int) string {
 // knownCommand makes foci help fail if its argument is not a command.
 func knownCommand(help *cobra.Command, args []string) error {
 	if c, _, err := help.Root().Find(args); len(args) > 0 && (err != nil || c == help.Root()) {
-		return usagef("unknown command %q%s; see foci help", args[0], suggestion(help.Root(), args[0]))
+		return command.Usagef("unknown command %q%s; see foci help", args[0], command.Suggestion(help.Root(), args[0]))
 	}
 	return nil
 }

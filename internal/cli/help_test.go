@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"regexp"
@@ -8,6 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/clitest"
 )
 
 // helpSection returns the lines of a help text between a heading and the next empty line.
@@ -18,7 +22,7 @@ func helpSection(help, heading string) string {
 }
 
 func TestHelpGroupsCommands(t *testing.T) {
-	help, _ := mustRun(t, "help")
+	help, _ := clitest.MustRun(t, "help")
 	listed := map[string][]string{}
 	for _, heading := range []string{"Objects:", "Buckets and users:", "Cluster:", "Diagnostics:", "Additional Commands:"} {
 		for line := range strings.Lines(helpSection(help, heading)) {
@@ -38,10 +42,10 @@ func TestHelpGroupsCommands(t *testing.T) {
 func TestHelpListsConnectionFlagsSeparately(t *testing.T) {
 	var defined []string
 	c := &cobra.Command{}
-	new(remoteFlags).add(&app{}, c)
+	new(command.Remote).Add(&command.App{}, c)
 	c.Flags().VisitAll(func(f *pflag.Flag) { defined = append(defined, f.Name) })
-	if !slices.Equal(defined, connectionFlags) {
-		t.Errorf("remoteFlags defines %q, but connectionFlags is %q", defined, connectionFlags)
+	if !slices.Equal(defined, cli.ConnectionFlags) {
+		t.Errorf("remoteFlags defines %q, but connectionFlags is %q", defined, cli.ConnectionFlags)
 	}
 	for _, tt := range []struct{ command, heading, want, not string }{
 		{"put", "Flags:", "--if-absent", "--remote"},
@@ -51,7 +55,7 @@ func TestHelpListsConnectionFlagsSeparately(t *testing.T) {
 		{"serve", "Flags:", "--cluster", "--json"},
 		{"context add", "Flags:", "--remote", "--json"},
 	} {
-		help, _ := mustRun(t, strings.Fields(tt.command+" --help")...)
+		help, _ := clitest.MustRun(t, strings.Fields(tt.command+" --help")...)
 		if got := helpSection(help, tt.heading); !strings.Contains(got, tt.want) || strings.Contains(got, tt.not) {
 			t.Errorf("foci %s: want %s but not %s under %s\n%s", tt.command, tt.want, tt.not, tt.heading, help)
 		}
@@ -60,7 +64,7 @@ func TestHelpListsConnectionFlagsSeparately(t *testing.T) {
 
 func TestEveryExampleHasAPurpose(t *testing.T) {
 	example := regexp.MustCompile(`^  (.* \| )?foci `)
-	for _, c := range documented(rootCommand(&app{})) {
+	for _, c := range cli.Documented(cli.NewRoot(&command.App{})) {
 		previous := ""
 		for line := range strings.Lines(c.Long) {
 			if example.MatchString(line) && !strings.HasPrefix(previous, "  # ") {

@@ -1,30 +1,25 @@
-package cli
+package cli_test
 
 import (
-	"errors"
 	"go/ast"
-	"go/build"
-	"go/importer"
-	"go/parser"
-	"go/token"
 	"go/types"
-	"io"
-	"os"
-	"os/exec"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/tools/go/packages"
 )
 
 // TestJSONHasOneSpelling examines the types of everything that commands print as JSON: all keys
 // are snake_case, and every duration is in nanoseconds, which its key says.
 func TestJSONHasOneSpelling(t *testing.T) {
-	info := checkedPackage(t)
+	info := commandTypes(t)
 	w := &jsonTypes{seen: map[types.Type]bool{}, t: t}
 	printed := 0
-	for call, args := range map[string]int{"print": 0, "writeJSON": 1} {
+	for call, args := range map[string]int{"Print": 0, "WriteJSON": 1} {
 		for e, sel := range calls(info) {
 			if sel != call {
 				continue
@@ -48,43 +43,24 @@ func TestJSONHasOneSpelling(t *testing.T) {
 	}
 }
 
-// checkedPackage parses this package and finds its types.
-func checkedPackage(t *testing.T) *types.Info {
+// commandTypes type-checks the packages that implement commands, and merges the results.
+func commandTypes(t *testing.T) *types.Info {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-export", "-deps", "-f", "{{.ImportPath}}={{.Export}}", ".").Output()
+	var patterns []string
+	for _, dir := range commandDirs(t) {
+		patterns = append(patterns, "./"+dir)
+	}
+	loaded, err := packages.Load(&packages.Config{Context: t.Context(), Mode: packages.LoadSyntax}, patterns...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	export := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), "=")
-		export[path] = file
-	}
-	fset := token.NewFileSet()
-	names, err := os.ReadDir(".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var files []*ast.File
-	for _, n := range names {
-		if built, err := build.Default.MatchFile(".", n.Name()); err != nil || !built || !strings.HasSuffix(n.Name(), ".go") || strings.HasSuffix(n.Name(), "_test.go") {
-			continue
+	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Instances: map[*ast.Ident]types.Instance{}}
+	for _, p := range loaded {
+		if len(p.Errors) > 0 {
+			t.Fatal(p.Errors)
 		}
-		f, err := parser.ParseFile(fset, n.Name(), nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, f)
-	}
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Instances: map[*ast.Ident]types.Instance{}, Uses: map[*ast.Ident]types.Object{}}
-	cfg := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
-		if export[path] == "" {
-			return nil, errors.New("no export data")
-		}
-		return os.Open(export[path])
-	})}
-	if _, err := cfg.Check("main", fset, files, info); err != nil {
-		t.Fatal(err)
+		maps.Copy(info.Types, p.TypesInfo.Types)
+		maps.Copy(info.Instances, p.TypesInfo.Instances)
 	}
 	return info
 }

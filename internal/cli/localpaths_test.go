@@ -1,4 +1,4 @@
-package cli
+package cli_test
 
 import (
 	"os"
@@ -7,11 +7,15 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/clitest"
 )
 
 func TestUnknownSchemeIsRefused(t *testing.T) {
-	startNodes(t, 1, nil)
-	mustRun(t, "put", "docs/dir/a")
+	clitest.StartNodes(t, 1, nil)
+	clitest.MustRun(t, "put", "docs/dir/a")
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
 		"cp foci://docs/dir/a URL", "cp -r foci://docs/dir URL", "cp URL foci://docs/b", "cp - URL", "cp URL -",
@@ -22,14 +26,14 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 		"init --nodes URL", "init --nodes - --out URL", "credential bob --key URL", "user add bob --secret URL",
 	} {
 		for _, url := range []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"} {
-			status, _, errs := fociCommand(t, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
-			if scheme, _, _ := strings.Cut(url, "://"); status != statusUsage || !strings.Contains(errs, scheme+"://") {
+			status, _, errs := clitest.Run(t, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
+			if scheme, _, _ := strings.Cut(url, "://"); status != command.StatusUsage || !strings.Contains(errs, scheme+"://") {
 				t.Errorf("foci %s with %s: status %d: %s", line, url, status, errs)
 			}
 		}
 	}
 	for _, line := range []string{"backup foci://docs/saved", "get docs/dir/a -o foci://docs/b", "put docs/b foci://docs/dir/a"} {
-		if status, _, errs := fociCommand(t, strings.Fields(line)...); status != statusUsage || !strings.Contains(errs, "local path") {
+		if status, _, errs := clitest.Run(t, strings.Fields(line)...); status != command.StatusUsage || !strings.Contains(errs, "local path") {
 			t.Errorf("foci %s: status %d: %s", line, status, errs)
 		}
 	}
@@ -40,30 +44,30 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 
 func TestURLInNodesFileIsRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write(t, "nodes.toml", []byte(strings.Replace(oneNode, "/srv/", "s3://", 1)))
-	if status, _, errs := fociCommand(t, "init", "--nodes", "nodes.toml"); status != statusUsage || !strings.Contains(errs, "s3://") {
+	clitest.WriteFile(t, "nodes.toml", []byte(strings.Replace(clitest.OneNode, "/srv/", "s3://", 1)))
+	if status, _, errs := clitest.Run(t, "init", "--nodes", "nodes.toml"); status != command.StatusUsage || !strings.Contains(errs, "s3://") {
 		t.Errorf("status %d: %s", status, errs)
 	}
 }
 
 func TestKeyMayContainAURL(t *testing.T) {
-	startNodes(t, 1, nil)
+	clitest.StartNodes(t, 1, nil)
 	const key = "cache/https://example.com/page"
-	mustRun(t, "put", key)
-	mustRun(t, "cp", "foci://"+key, "FOCI://"+key+"2")
-	mustRun(t, "mv", key+"2", key+"3")
-	if out, _ := mustRun(t, "ls", "cache/https://example.com/"); !strings.Contains(out, "page3") {
+	clitest.MustRun(t, "put", key)
+	clitest.MustRun(t, "cp", "foci://"+key, "FOCI://"+key+"2")
+	clitest.MustRun(t, "mv", key+"2", key+"3")
+	if out, _ := clitest.MustRun(t, "ls", "cache/https://example.com/"); !strings.Contains(out, "page3") {
 		t.Errorf("ls prints %q", out)
 	}
-	mustRun(t, "route", "--key", "foci://"+key)
-	mustRun(t, "rm", key)
+	clitest.MustRun(t, "route", "--key", "foci://"+key)
+	clitest.MustRun(t, "rm", key)
 }
 
 // TestEveryPathFlagRefusesURLs finds the flags that take a local path by their help text.
 func TestEveryPathFlagRefusesURLs(t *testing.T) {
 	isPath := regexp.MustCompile(`\b(file|directory|folder)\b`)
 	found := 0
-	for _, c := range documented(rootCommand(&app{})) {
+	for _, c := range cli.Documented(cli.NewRoot(&command.App{})) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if f.Value.Type() != "string" || !isPath.MatchString(f.Usage) {
 				return

@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cli/command"
 )
 
 // manCommand builds foci man, which is hidden because only package builds use it.
-func manCommand(a *app) *cobra.Command {
+func manCommand(a *command.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "man DIR",
 		Short: "Write a man page for each command into a directory",
@@ -19,7 +21,7 @@ func manCommand(a *app) *cobra.Command {
   # Install the man pages
   foci man /usr/local/share/man/man1`,
 		Hidden: true,
-		Args:   directoryArg,
+		Args:   command.DirectoryArg,
 		RunE: func(c *cobra.Command, args []string) error {
 			for _, one := range documented(c.Root()) {
 				name := strings.ReplaceAll(one.CommandPath(), " ", "-")
@@ -54,11 +56,11 @@ func manPage(c *cobra.Command, name string) string {
 		}
 	}
 	section("SYNOPSIS", c.UseLine())
-	section("DESCRIPTION", reflow(c.Long, helpWidth))
+	section("DESCRIPTION", command.Reflow(c.Long, command.HelpWidth))
 	own, connection := splitFlags(c)
-	section("OPTIONS", own.FlagUsagesWrapped(helpWidth))
-	section("CONNECTION OPTIONS", connection.FlagUsagesWrapped(helpWidth))
-	section("OPTIONS OF ALL COMMANDS", c.InheritedFlags().FlagUsagesWrapped(helpWidth))
+	section("OPTIONS", own.FlagUsagesWrapped(command.HelpWidth))
+	section("CONNECTION OPTIONS", connection.FlagUsagesWrapped(command.HelpWidth))
+	section("OPTIONS OF ALL COMMANDS", c.InheritedFlags().FlagUsagesWrapped(command.HelpWidth))
 	var see []string
 	if c.HasParent() {
 		see = append(see, strings.ReplaceAll(c.Parent().CommandPath(), " ", "-")+"(1)")

@@ -12,7 +12,7 @@ import (
 
 // jsonFields returns a line for each JSON field that a command can print.
 //
-// It starts at the function that builds the command and follows every function in internal/cli
+// It starts at the function that builds the command and follows every function of the command packages
 // that is referred to, except those that build other commands. Each value that reaches
 // encoding/json on the way counts as output. The root command starts at Main, which prints errors.
 func (s *source) jsonFields(command, summary string) []string {
@@ -36,6 +36,13 @@ func (s *source) jsonFields(command, summary string) []string {
 	return lines
 }
 
+// implementsCommands reports whether a package is internal/cli, the package of a section of the help, or
+// the package that the sections share.
+func implementsCommands(path string) bool {
+	rest, ok := strings.CutPrefix(path, commandPackage)
+	return ok && (rest == "" || rest == "/command" || strings.HasSuffix(rest, "cmd"))
+}
+
 // outputWalk collects the JSON objects of one command.
 type outputWalk struct {
 	*source
@@ -45,7 +52,7 @@ type outputWalk struct {
 
 func (w *outputWalk) visit(fn *types.Func, bound bindings) {
 	f, ok := w.funcs[fn.Origin()]
-	if !ok || w.seen[fn] || f.pkg.PkgPath != commandPackage {
+	if !ok || w.seen[fn] || !implementsCommands(f.pkg.PkgPath) {
 		return
 	}
 	w.seen[fn] = true
@@ -72,7 +79,7 @@ func (w *outputWalk) visit(fn *types.Func, bound bindings) {
 }
 
 // encoded returns the expressions that a function passes to encoding/json, directly or through
-// a helper such as app.print.
+// a helper such as App.Print.
 func (s *source) encoded(f function) []ast.Expr {
 	var values []ast.Expr
 	for node := range ast.Preorder(f.Body) {
@@ -98,7 +105,7 @@ func (s *source) encodedParameter(fn *types.Func) int {
 		return i
 	}
 	s.encoders[fn] = -1 // ends recursion
-	if f, ok := s.funcs[fn]; ok && f.pkg.PkgPath == commandPackage {
+	if f, ok := s.funcs[fn]; ok && implementsCommands(f.pkg.PkgPath) {
 		for _, value := range s.encoded(f) {
 			if i := parameterIndex(f, value); i >= 0 && types.IsInterface(f.pkg.TypesInfo.TypeOf(value)) {
 				s.encoders[fn] = i

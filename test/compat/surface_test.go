@@ -127,13 +127,17 @@ func probe(t *testing.T, tree string) string {
 		}
 		return path
 	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {
+	files := map[string]string{
 		abs(tree, "internal/cli/zz_probe.go"):          abs("testdata/probe/cli.go.txt"),
 		abs(tree, "internal/node/metrics/zz_probe.go"): abs("testdata/probe/metrics.go.txt"),
 		abs(tree, "internal/cli/zz_routes.go"):         abs("testdata/probe/routes.go.txt"),
 		abs(tree, "internal/console/zz_probe.go"):      abs("testdata/probe/console.go.txt"),
 		abs(tree, "internal/s3/zz_probe.go"):           abs("testdata/probe/s3.go.txt"),
-	}})
+	}
+	if _, err := os.Stat(abs(tree, "internal/cli/command")); err == nil { // Releases up to 0.4.0 lack this package.
+		files[abs(tree, "internal/cli/zz_names.go")] = abs("testdata/probe/names.go.txt")
+	}
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": files})
 	if err != nil {
 		t.Fatal(err)
 	}

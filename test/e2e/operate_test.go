@@ -19,7 +19,7 @@ func TestRecipesAreTested(t *testing.T) {
 	scripts, err := filepath.Glob("testdata/operate_*.txtar")
 	must(t, err)
 	var tests []byte
-	for _, path := range append(scripts, "full_test.go", "hung_linux_test.go", "../../internal/cli/recovery_test.go") {
+	for _, path := range append(scripts, "full_test.go", "hung_linux_test.go", "../../internal/cli/clustercmd/recovery_test.go") {
 		b, err := os.ReadFile(path)
 		must(t, err)
 		tests = append(tests, b...)

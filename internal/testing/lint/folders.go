@@ -27,7 +27,7 @@ var folderOrder = [][]string{
 
 // consoleStarter is the only package of internal/cli that may import the console. It may not import the
 // console's subpackages.
-const consoleStarter = "internal/cli"
+const consoleStarter = "internal/cli/clustercmd"
 
 // FolderOrder checks that imports between top-level folders run only downward. [Layers] orders single
 // packages, so by itself it would let two folders import each other's packages.

@@ -89,12 +89,20 @@ var layers = []layer{
 
 	{"internal/cli/credential", 14},
 	{"internal/cli/contexts", 16},
-	{"internal/cli", 20},
-	{"cmd", 21},
-	{"examples", 21},
+	{"internal/cli/bench", 20},
+	{"internal/cli/localcluster", 20},
+	{"internal/cli/mounting", 20},
+	{"internal/cli/settings", 20},
+	{"internal/cli/timearg", 20},
+	{"internal/cli/transfer", 20},
+	{"internal/cli/command", 21},
+	{"internal/cli/bucketcmd", 22},
+	{"internal/cli", 23},
+	{"cmd", 24},
+	{"examples", 24},
 
-	{"internal/testing", 22},
-	{"test", 23},
+	{"internal/testing", 25},
+	{"test", 26},
 }
 
 // sideways lists the imports that are allowed within one height, each with its reason.
@@ -113,9 +121,10 @@ var sideways = map[string]string{
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/filesys/fscheck -> internal/filesys/snapshot":      "a check reads a snapshot",
 	"internal/filesys/fsadmin -> internal/filesys/snapshot":      "the status is read with the snapshot's parallel reads",
-	"internal/cli -> internal/cli/*":                             "commands use their support packages",
+	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
+	"internal/testing/clitest -> internal/testing/testcluster":   "commands under test connect to a test cluster",
 	"internal/testing/sim -> internal/testing/*":                 "the simulator uses its parts and the checkers",
 	"internal/testing/sim/simmesh -> internal/testing/*":         "the simulated mesh runs on the simulation engine",
 	"internal/testing/fssim -> internal/testing/*":               "the file system simulator uses the engine and the model",

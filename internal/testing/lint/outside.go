@@ -23,7 +23,9 @@ var openers = []opener{
 		exceptions: []string{
 			"internal/base/files",       // keys and certificates, for programs without a store
 			"internal/base/audit",       // the audit log; clients link this package, and must not link vfs and Pebble
-			"internal/cli/*.go",         // the user's own files: put, get, cp, configuration
+			"internal/cli/man.go",       // writes the manual pages
+			"internal/cli/command",      // opens the input of a command
+			"internal/cli/*cmd/*.go",    // the user's own files: put, get, cp, configuration
 			"internal/cli/credential",   // the user's own files: init, credential, up
 			"internal/cli/contexts",     // the user's own files: contexts
 			"internal/cli/localcluster", // creates the cluster directory for foci up
@@ -34,6 +36,7 @@ var openers = []opener{
 			"examples",                  // the user's own files
 			"test",                      // drives whole processes
 			"internal/testing/lint",     // reads the source tree
+			"internal/testing/clitest",  // writes the files that commands under test read
 			"internal/testing/story",    // reads and updates golden files
 		},
 	},

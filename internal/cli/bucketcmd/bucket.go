@@ -1,0 +1,182 @@
+package bucketcmd
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+)
+
+func bucketCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "bucket",
+		Short: "Create, list, change and remove buckets",
+		Long: `A bucket is created automatically by its first object, on the layout's default groups. You need to
+create a bucket explicitly only to choose its groups or its history retention.
+
+  # Create a bucket with a single replica, in group 1
+  foci bucket create scratch --groups 1
+  # Keep every version of the objects in a bucket
+  foci bucket set photos --versioning enabled
+  # List the buckets
+  foci bucket ls
+  # Show a bucket's settings and size
+  foci bucket stat scratch`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketSet(a), bucketLifecycle(a), bucketRemove(a))
+	return c
+}
+
+const bucketCreateHelp = `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
+--age override [retention] in the nodes' foci.toml. The groups and the retention cannot change while
+the bucket contains anything.
+
+The command fails if the bucket already has objects. Removals are remembered for a day, so a bucket
+that you have emptied cannot get different groups or retention until that day has passed.
+
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+
+  # Create a bucket with a single replica, in group 1
+  foci bucket create scratch --groups 1
+  # Keep three replicas, ten earlier versions, and at least 30 days of history
+  foci bucket create papers --groups 1,2,3 --versions 10 --age 720h
+  # Encrypt every object of the bucket under the master key "default"
+  foci bucket create records --encrypt
+  # Protect every version from deletion for 30 days; see foci bucket set
+  foci bucket create backups --object-lock --default-retention compliance:30d`
+
+func bucketCreate(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o client.BucketOptions
+	var groups []uint
+	var keep client.Retention
+	var encrypt command.EncryptFlag
+	var locking bucketLockFlags
+	wait := true
+	c := &cobra.Command{
+		Use:   "create BUCKET",
+		Short: "Create a bucket with its own groups or history retention",
+		Long:  bucketCreateHelp,
+		Args:  command.UsageArgs(cobra.ExactArgs(1)),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name, err := ParseName(args[0])
+		if err != nil {
+			return err
+		}
+		if o.Groups, err = ParseGroups(groups); err != nil {
+			return err
+		}
+		if c.Flags().Changed("versions") || c.Flags().Changed("age") {
+			if err := bucketadmin.CheckRetention(keep); err != nil {
+				return command.Usagef("--versions %d --age %v: %w", keep.Versions, keep.Age, err)
+			}
+			o.Retention = &keep
+		}
+		if !wait && !encrypt.IsZero() {
+			return command.Usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
+		}
+		lock, err := locking.parseForCreate(c, wait)
+		if err != nil {
+			return err
+		}
+		o.NoWait, o.Why = !wait, command.Invocation()
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+			defer cancel()
+			return createBucket(ctx, a, cl, name, &bucketadmin.Creation{BucketOptions: o, Encryption: encrypt.Encryption, Lock: lock})
+		})
+	}
+	locking.add(c)
+	f := c.Flags()
+	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
+	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
+	command.DurationVar(f, &keep.Age, "age", bucketadmin.DefaultAge, "minimum time to keep a version after it is replaced")
+	f.BoolVar(&wait, "wait", true, "wait until the bucket is usable; with --wait=false, return once creation has started")
+	f.BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be created")
+	encrypt.AddDefault(c)
+	r.Add(a, c)
+	return c
+}
+
+func createBucket(ctx context.Context, a *command.App, cl *client.Client, name string, o *bucketadmin.Creation) error {
+	defer a.Waiting("bucket " + name + " is being created: checking that its previous groups hold none of its objects")()
+	if err := bucketadmin.Create(ctx, cl, name, o); err != nil {
+		return err
+	}
+	b := cl.Bucket(name)
+	if len(o.Groups) > 0 && o.DryRun {
+		b.Groups = o.Groups
+	}
+	return a.Print(b, func() error {
+		state := "created"
+		switch {
+		case o.DryRun:
+			state = "can be created"
+		case b.Creating:
+			state = "is being created"
+		}
+		if n := len(b.Groups); n%2 == 0 {
+			a.Message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
+		}
+		return a.Line("bucket %s on groups %s %s%s", name, layout.GroupList(b.Groups), state, lockSuffix(&b))
+	})
+}
+
+// ParseName parses a bucket name. Like foci ls, it accepts a trailing slash.
+func ParseName(s string) (string, error) {
+	name := strings.TrimSuffix(s, "/")
+	return name, command.Usage(foci.ValidateBucket(name))
+}
+
+func ParseGroups(all []uint) ([]foci.Group, error) {
+	groups, err := bucketadmin.Groups(all)
+	if err != nil {
+		return nil, command.Usagef("--groups: %w", err)
+	}
+	return groups, nil
+}
+
+func bucketRemove(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o client.BucketOptions
+	c := &cobra.Command{
+		Use:   "rm BUCKET",
+		Short: "Remove an empty bucket and its S3 settings, or cancel its creation",
+		Long: `Remove a bucket that has no objects, versions or delete markers. Its versioning state, quota, policy
+and other S3 settings are removed too, and its open multipart uploads are aborted. If the command is
+interrupted, run it again.
+
+The bucket's name stays assigned to its groups, so a later put recreates the bucket on the same
+groups. If the bucket is still being created, the creation is canceled.
+
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+
+  # Remove the empty bucket scratch
+  foci bucket rm scratch`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := ParseName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+				ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+				defer cancel()
+				o.Why = command.Invocation()
+				return bucketadmin.Remove(ctx, cl, name, o)
+			})
+		},
+	}
+	c.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check whether the bucket can be removed")
+	r.Add(a, c)
+	return c
+}

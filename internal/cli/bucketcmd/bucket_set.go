@@ -1,0 +1,112 @@
+package bucketcmd
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+)
+
+const bucketSetHelp = `Change the versioning state, quota, default encryption or object lock of an existing bucket.
+Settings that you omit stay as they are. They apply to the CLI, the Go client and S3 alike.
+
+With --versioning enabled, every put and remove keeps the version that it replaces. With
+--versioning suspended, new writes replace each other and the existing versions stay. Versioning
+cannot be turned off again.
+
+A quota counts current objects, older versions and unfinished uploads. A limit of 0 removes that
+limit. Deletes work even if a bucket is over its quota.
+
+With --encrypt, the nodes encrypt every later write. Stored objects do not change. See foci help key.
+
+With --object-lock, versions can be protected from deletion; see foci retention. Object lock enables
+versioning, and neither can be turned off again. --default-retention protects every version that is
+written afterwards. Nobody can delete a version under compliance retention before the retention ends.
+
+This command needs an administrator credential. Its first use in a cluster needs every node to be up
+and upgraded, and the nodes cannot be downgraded to release 4d0204f6 afterwards.
+
+  # Keep every version from now on
+  foci bucket set photos --versioning enabled
+  # Protect every new version for 30 days
+  foci bucket set backups --object-lock --default-retention compliance:30d
+  # Limit a bucket to 100 GiB and a million objects
+  foci bucket set photos --quota-bytes 100GiB --quota-objects 1000000
+  # Encrypt new objects under the master key "payroll"
+  foci bucket set photos --encrypt=payroll
+  # Remove the limit on the size
+  foci bucket set photos --quota-bytes 0`
+
+func bucketSet(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	c := &cobra.Command{
+		Use:   "set BUCKET",
+		Short: "Change a bucket's versioning, quota, encryption or object lock",
+		Long:  bucketSetHelp,
+		Args:  command.UsageArgs(cobra.ExactArgs(1)),
+	}
+	var bytes settings.Size
+	f := c.Flags()
+	versioning := f.String("versioning", "", "versioning state: enabled or suspended")
+	f.Var(&bytes, "quota-bytes", "maximum total size, such as 100GiB; 0 removes the limit")
+	objects := f.Int64("quota-objects", 0, "maximum number of objects and versions; 0 removes the limit")
+	var encryption bucketEncryptionFlags
+	encryption.add(c)
+	var locking bucketLockFlags
+	locking.add(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		name, err := ParseName(args[0])
+		if err := cmp.Or(err, locking.parse(c)); err != nil {
+			return err
+		}
+		s := client.BucketSettings{Versioning: client.Versioning(*versioning), Why: command.Invocation()}
+		quota := client.Quota{Bytes: client.KeepLimit, Objects: client.KeepLimit}
+		if f.Changed("quota-bytes") {
+			quota.Bytes, s.Quota = int64(bytes), &quota
+		}
+		if f.Changed("quota-objects") {
+			quota.Objects, s.Quota = *objects, &quota
+		}
+		switch s.Encryption, err = encryption.setting(); {
+		case err != nil:
+			return err
+		case f.Changed("versioning") && s.Versioning != client.VersioningEnabled && s.Versioning != client.VersioningSuspended:
+			return command.Usagef("--versioning %.40q: want enabled or suspended; versioning cannot be turned off", *versioning)
+		case *objects < 0:
+			return command.Usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
+		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.change == bucketadmin.LockChange{}:
+			return command.Usagef("nothing to change: give --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
+		}
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+			defer cancel()
+			if err := locking.addTo(&s, cl.Bucket(name)); err != nil {
+				return err
+			}
+			return setBucket(ctx, a, cl, name, s)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+func setBucket(ctx context.Context, a *command.App, cl *client.Client, name string, s client.BucketSettings) error {
+	if err := cl.SetBucket(ctx, name, s); err != nil {
+		return err
+	}
+	b, err := cl.Session(client.SessionOptions{}).StatBucket(ctx, name)
+	if err != nil {
+		return err
+	}
+	return a.Print(b, func() error {
+		if s.Encryption != nil {
+			return a.Line("bucket %s: versioning %s, quota %s, encryption %v%s", name, versioningText(&b), QuotaText(b.Quota), b.Encryption, lockSuffix(&b))
+		}
+		return a.Line("bucket %s: versioning %s, quota %s%s", name, versioningText(&b), QuotaText(b.Quota), lockSuffix(&b))
+	})
+}

@@ -1,0 +1,194 @@
+package bucketcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+)
+
+func bucketList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the buckets with their settings and sizes",
+		Long: `List the buckets that have objects or were created, also by an S3 client. OBJECTS and SIZE describe
+the current objects. They come from counters, and are "-" if you have no right to the bucket or its
+nodes do not respond. foci bucket stat also shows older versions and unfinished uploads. KIND is
+"file system" for a bucket that foci fs create made, and otherwise "objects".
+
+ENCRYPTION names the master key that encrypts new objects by default. LOCK is the state of object
+lock: off, enabled, or the default retention.
+
+  # Print a table
+  foci bucket ls
+  # Print one JSON object per bucket
+  foci bucket ls --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return r.Session(c.Context(), a, func(s *client.Session) error { return PrintBuckets(c.Context(), a, s) })
+		},
+	}
+	r.Add(a, c)
+	return c
+}
+
+// bucketInfo is the JSON output of foci bucket ls and stat. Usage is nil if it is not known.
+type bucketInfo struct {
+	client.Bucket
+	*client.Usage
+}
+
+// PrintBuckets prints all buckets.
+func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error {
+	usages, usageErr := s.Usages(ctx)
+	var rows [][]string
+	for b, err := range s.Buckets(ctx) {
+		if err != nil {
+			return err
+		}
+		info := bucketInfo{Bucket: b}
+		if u, known := usages[b.Name]; known {
+			info.Usage = &u
+		} else if usageErr == nil {
+			info.Usage = omittedUsage(ctx, s, &b)
+		}
+		if a.JSON {
+			if err := a.Print(info, nil); err != nil {
+				return err
+			}
+			continue
+		}
+		if b.Unknown != "" {
+			a.Message("cannot determine whether bucket %s has objects or keeps versions: %s", b.Name, b.Unknown)
+		}
+		objects, size := "-", "-"
+		if u := info.Usage; u != nil {
+			objects, size = strconv.FormatInt(u.Objects, 10), settings.Size(u.Bytes).String()
+		}
+		rows = append(rows, []string{
+			b.Name, layout.GroupList(b.Groups), bucketadmin.HistoryText(&b), bucketState(&b), versioningText(&b), objects, size, QuotaText(b.Quota), kindText(&b),
+			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock),
+		})
+	}
+	if usageErr != nil {
+		a.Message("cannot determine the sizes of the buckets: %v", usageErr)
+	}
+	if a.JSON {
+		return nil
+	}
+	return a.Table("BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK", rows)
+}
+
+// omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. Such a bucket is
+// empty, unless the layout lists it and the client has no right to it. The result is then nil.
+func omittedUsage(ctx context.Context, s *client.Session, b *client.Bucket) *client.Usage {
+	if !b.Creating && s.Client().HasBucket(b.Name) {
+		if _, err := s.ListPage(ctx, b.Name, client.ListOptions{Limit: 1, Removed: true}); foci.KindOf(err) == foci.Denied {
+			return nil
+		}
+	}
+	return new(client.Usage)
+}
+
+func bucketState(b *client.Bucket) string {
+	switch {
+	case b.Creating:
+		return "creating"
+	case b.Unknown != "":
+		return "unknown"
+	case b.Migrating:
+		return "migrating"
+	}
+	return "ready"
+}
+
+func kindText(b *client.Bucket) string {
+	if b.FileSystem {
+		return "file system"
+	}
+	return "objects"
+}
+
+func versioningText(b *client.Bucket) string { return cmp.Or(string(b.Versioning), "off") }
+
+func QuotaText(q *client.Quota) string {
+	if q == nil {
+		return "none"
+	}
+	var limits []string
+	if q.Bytes > 0 {
+		limits = append(limits, settings.Size(q.Bytes).String())
+	}
+	if q.Objects > 0 {
+		limits = append(limits, strconv.FormatInt(q.Objects, 10)+" objects")
+	}
+	return strings.Join(limits, ", ")
+}
+
+func bucketStat(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "stat BUCKET",
+		Short: "Print a bucket's settings and size",
+		Long: `Print a bucket's groups, history retention, versioning state and quota, and the number and size of
+its objects, older versions and unfinished uploads. The figures come from counters, so the command
+is fast for a bucket of any size. They may lack the latest writes.
+
+  # Print the figures as JSON
+  foci bucket stat photos --json`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := ParseName(args[0])
+			if err != nil {
+				return err
+			}
+			return r.Session(c.Context(), a, func(s *client.Session) error { return statBucket(c.Context(), a, s, name) })
+		},
+	}
+	r.Add(a, c)
+	return c
+}
+
+func statBucket(ctx context.Context, a *command.App, s *client.Session, name string) error {
+	b, err := s.StatBucket(ctx, name)
+	var u client.Usage
+	if err == nil && !b.Creating {
+		u, err = s.Usage(ctx, name)
+	}
+	if err != nil {
+		return err
+	}
+	return a.Print(bucketInfo{b, &u}, func() error {
+		if u.Estimated {
+			a.Message("the figures are estimates, because some backends are down or are receiving data")
+		}
+		size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
+		return a.Columns([][]string{
+			{"bucket", b.Name},
+			{"groups", layout.GroupList(b.Groups)},
+			{"history", bucketadmin.HistoryText(&b)},
+			{"state", bucketState(&b)},
+			{"objects", strconv.FormatInt(u.Objects, 10)},
+			{"size", size(u.Bytes)},
+			{"versioning", versioningText(&b)},
+			{"old versions", strconv.FormatInt(u.Versions, 10)},
+			{"size of old versions", size(u.VersionBytes)},
+			{"size of uploads", size(u.UploadBytes)},
+			{"quota", QuotaText(b.Quota)},
+			{"kind", kindText(&b)},
+			{"encryption", b.Encryption.String()},
+			{"object lock", bucketadmin.LockText(b.ObjectLock)},
+		})
+	})
+}

@@ -1,0 +1,19 @@
+// Package bucketcmd implements the commands under "Buckets and users" in foci help. They
+// manage buckets, S3 users, credentials and master keys.
+//
+// The other sections may import this package, so that they parse and print buckets and users in the
+// same way.
+package bucketcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cli/command"
+)
+
+// Commands builds the commands of this section.
+func Commands(a *command.App) []*cobra.Command {
+	return []*cobra.Command{
+		bucketCommand(a), userCommand(a), credentialCommand(a), keyCommand(a),
+	}
+}

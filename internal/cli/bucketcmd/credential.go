@@ -1,0 +1,197 @@
+package bucketcmd
+
+import (
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+func credentialCommand(a *command.App) *cobra.Command {
+	var f credentialFlags
+	c := &cobra.Command{
+		Use:   "credential NAME",
+		Short: "Create a credential for a client or node",
+		Long: `Create a credential for the client NAME. A credential is a certificate, signed with the cluster key
+or by the certificate authority (CA) from foci init --tls. Nodes accept it without further
+configuration, but a client credential cannot join the cluster as a member. It is valid for 90 days.
+The commands and the Go client renew the file while they are connected.
+
+--rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
+OPS is r, w or rw. The right admin allows cluster administration.
+
+  # Sign a credential with the cluster key
+  foci credential backup --key cluster.key --out backup.credential
+  # Sign a credential with the CA
+  foci credential backup --ca ca.pem --ca-key ca.key --out backup.credential
+  # Limit a client to two buckets
+  foci credential reader --key cluster.key --rights "photos=r,music=rw" --out reader.credential
+
+With --s3, the command prints an S3 key pair for NAME. The key pair does not expire. To revoke it,
+add client/NAME to the nodes' deny files, or replace the cluster key.
+
+  # Print an S3 key pair
+  foci credential alice --key cluster.key --s3
+  # Print an S3 key pair that can only read one bucket
+  foci credential reader --key cluster.key --s3 --rights photos=r
+
+With --node ID, the command writes a node's certificate and private key to NAME.pem and NAME.key in
+the directory --out. The layout and foci nodes show node IDs. A member that is not in the layout
+(foci serve --role client) takes its ID from its certificate, so use --node new to generate an ID
+for it.
+
+  # Create the certificate of node d
+  foci credential d --node 5f0c… --ca ca.pem --ca-key ca.key --out home`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error { return f.run(a, args[0]) },
+	}
+	s := c.Flags()
+	s.StringVar(&f.key, "key", "", "file with the cluster key")
+	s.StringVar(&f.ca, "ca", "", "file with the CA certificate")
+	s.StringVar(&f.caKey, "ca-key", "", "file with the CA private key")
+	s.StringVar(&f.rights, "rights", rights.Data().String(), "rights of the client")
+	s.StringVar(&f.node, "node", "", "create a certificate for the node with this ID; \"new\" generates an ID")
+	s.StringVarP(&f.out, "out", "o", "", "output file, which must not exist (default: standard output); with --node, the output directory (default: the current directory)")
+	s.BoolVar(&f.s3, "s3", false, "print the key pair of an S3 client")
+	return c
+}
+
+// credentialFlags are the flags of credential.
+type credentialFlags struct {
+	key, ca, caKey, node, rights, out string
+
+	s3 bool
+}
+
+func (f *credentialFlags) run(a *command.App, name string) error {
+	switch {
+	case f.s3 && (f.key == "" || f.out != "" || f.node != ""):
+		return command.Usagef("--s3 needs --key and cannot be used with --out or --node: the key pair is derived from the cluster key")
+	case (f.key != "") == (f.ca != "" || f.caKey != ""):
+		return command.Usagef("cannot sign the credential: give either --key, or --ca and --ca-key")
+	case f.key == "" && (f.ca == "" || f.caKey == ""):
+		return command.Usagef("certificates need both --ca and --ca-key")
+	case f.node != "" && f.key != "":
+		return command.Usagef("--node needs --ca and --ca-key: without a CA, a node uses the cluster key itself")
+	}
+	if f.s3 {
+		return f.forS3(a, name)
+	}
+	if f.node != "" {
+		return f.forNode(a, name)
+	}
+	text, err := f.client(name)
+	if err != nil {
+		return err
+	}
+	if f.out == "" {
+		_, err := a.Stdout.Write(text)
+		return err
+	}
+	return credential.WriteNew("credential", filepath.Dir(f.out), []credential.File{{Name: filepath.Base(f.out), Text: text, Mode: 0o600}})
+}
+
+// forS3 prints the key pair of an S3 client.
+func (f *credentialFlags) forS3(a *command.App, name string) error {
+	r, err := rights.Parse(f.rights)
+	if err != nil {
+		return command.Usage(err)
+	}
+	key, err := auth.LoadKey(files.OS(), f.key)
+	if err != nil {
+		return err
+	}
+	pair, err := account.NewPair(key, name, r)
+	if err != nil {
+		return command.Usage(err)
+	}
+	return printPair(a, pair)
+}
+
+// client returns the text of a client's credential.
+func (f *credentialFlags) client(name string) ([]byte, error) {
+	r, err := rights.Parse(f.rights)
+	if err != nil {
+		return nil, command.Usage(err)
+	}
+	ca, err := f.authority()
+	if err != nil {
+		return nil, err
+	}
+	return ca.Client(name, r, time.Now())
+}
+
+func (f *credentialFlags) forNode(a *command.App, name string) error {
+	id, err := f.id()
+	if err != nil {
+		return command.Usage(err)
+	}
+	ca, err := f.authority()
+	if err != nil {
+		return err
+	}
+	if err := auth.CheckName(name); err != nil {
+		return command.Usage(err)
+	}
+	files, err := credential.ForNode(ca, id, name, name, time.Now())
+	if err != nil {
+		return err
+	}
+	dir := f.out
+	if dir == "" {
+		dir = "."
+	}
+	if err := credential.WriteNew("credential", dir, files); err != nil {
+		return err
+	}
+	return PrintCreatedFiles(a, dir, files)
+}
+
+// id returns the node ID from --node, or generates an ID for "new".
+func (f *credentialFlags) id() (id foci.NodeID, err error) {
+	if f.node == newNode {
+		u, err := foci.NewUUID(rand.Reader)
+		return foci.NodeID(u), err
+	}
+	return id, id.UnmarshalText([]byte(f.node))
+}
+
+// newNode is the value of --node that generates an ID.
+const newNode = "new"
+
+// authority returns the signing authority: the cluster key, or a separate authority.
+func (f *credentialFlags) authority() (*auth.Authority, error) {
+	if f.key == "" {
+		return auth.LoadAuthority(files.OS(), f.ca, f.caKey)
+	}
+	key, err := auth.LoadKey(files.OS(), f.key)
+	if err != nil {
+		return nil, err
+	}
+	return key.Authority()
+}
+
+// PrintCreatedFiles lists the files that were created, and where each file is needed.
+func PrintCreatedFiles(a *command.App, dir string, files []credential.File) error {
+	made := struct {
+		Dir   string            `json:"dir"`
+		Files []credential.File `json:"files"`
+	}{dir, files}
+	return a.Print(made, func() error {
+		rows := make([][]string, len(files))
+		for i, f := range files {
+			rows[i] = []string{filepath.Join(dir, f.Name), fmt.Sprintf("%04o", f.Mode), f.For}
+		}
+		return a.Table("FILE MODE FOR", rows)
+	})
+}

@@ -1,0 +1,241 @@
+package bucketcmd
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+func userCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "user",
+		Short: "Manage S3 users and their secret keys",
+		Long: `S3 users are stored in the cluster. A user's access key is the user's name. Changes reach every S3
+gateway within a second. Secret keys are stored encrypted, and are shown only once, when they are
+created.
+
+These commands need an administrator credential, such as the admin.credential that foci up writes to
+its --dir.
+
+foci credential --s3 is an alternative that derives a key pair from the cluster key and stores
+nothing. A derived key pair is rejected once its name has been given to a user.
+
+  # Add a user
+  foci user add alice --credential admin.credential
+  # Rotate the user's secret key
+  foci user key alice`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(userAdd(a), userKey(a), userList(a), userRemove(a))
+	return c
+}
+
+// userArg accepts exactly one argument, a valid user name.
+func userArg(c *cobra.Command, args []string) error {
+	if err := command.UsageArgs(cobra.ExactArgs(1))(c, args); err != nil {
+		return err
+	}
+	return command.Usage(auth.CheckName(args[0]))
+}
+
+// secretFlag is the --secret flag, with which the caller supplies a secret key.
+type secretFlag struct{ file string }
+
+func (f *secretFlag) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.file, "secret", "", "file with the secret key, or - for standard input (default: generate a random key)")
+}
+
+// maxSecretFile is the maximum size of the --secret file, in bytes.
+const maxSecretFile = 4 << 10
+
+// read returns the secret from the file, or a new random secret. The secret is never passed as an
+// argument, because other users of the machine can see arguments.
+func (f *secretFlag) read(a *command.App) (string, error) {
+	if f.file == "" {
+		return account.NewSecret(), nil
+	}
+	text, err := a.ReadText(f.file, maxSecretFile)
+	if err != nil {
+		return "", command.Usage(err)
+	}
+	secret := strings.TrimSpace(string(text)) // a valid secret contains no white space
+	return secret, command.Usage(account.CheckSecret(secret))
+}
+
+func printPair(a *command.App, p account.Pair) error {
+	return a.Print(p, func() error {
+		return errors.Join(a.Line("access_key %s", p.AccessKey), a.Line("secret_key %s", p.SecretKey))
+	})
+}
+
+func userAdd(a *command.App) *cobra.Command {
+	var r command.Remote
+	var secret secretFlag
+	var text string
+	c := &cobra.Command{
+		Use:   "add NAME",
+		Short: "Add a user and print its key pair",
+		Long: `Add an S3 user and print its key pair. The secret key is not shown again.
+
+--rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
+OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow.
+
+Policies and ACLs identify users by name. A user with the name of a removed user inherits the access
+that buckets still grant to that name, and the command prints a warning.
+
+  # Add a user who can read and write all buckets
+  foci user add alice
+  # Add a user who can only read two buckets
+  foci user add reader --rights photos=r,music=r
+  # Add a user with an existing secret key
+  foci user add moved --secret - <former-secret`,
+		Args: userArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		may, err := rights.Parse(text)
+		if err != nil {
+			return command.Usage(err)
+		}
+		pair := account.Pair{AccessKey: args[0]}
+		if pair.SecretKey, err = secret.read(a); err != nil {
+			return err
+		}
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			users := account.Users{Session: s}
+			inherited, err := users.LeftoverGrants(c.Context(), pair.AccessKey)
+			if err != nil {
+				return err
+			}
+			if err := users.Add(c.Context(), pair.AccessKey, may, pair.SecretKey); err != nil {
+				return err
+			}
+			for _, grant := range inherited {
+				a.Message("user %s inherits access from %s; remove that grant if it was meant only for the removed user", pair.AccessKey, grant)
+			}
+			return printPair(a, pair)
+		})
+	}
+	c.Flags().StringVar(&text, "rights", rights.Data().String(), "rights of the user")
+	secret.add(c)
+	r.Add(a, c)
+	return c
+}
+
+func userKey(a *command.App) *cobra.Command {
+	var r command.Remote
+	var secret secretFlag
+	only := false
+	c := &cobra.Command{
+		Use:   "key NAME",
+		Short: "Rotate a user's secret key",
+		Long: `Give a user a new secret key, and print the key pair. The previous key stays valid until the next
+rotation, so you can update your programs one at a time. With --only, the previous key stops working
+within a second.
+
+  # Rotate the key, and keep the previous key valid
+  foci user key alice
+  # Rotate the key, and revoke the previous key
+  foci user key alice --only`,
+		Args: userArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		pair := account.Pair{AccessKey: args[0]}
+		var err error
+		if pair.SecretKey, err = secret.read(a); err != nil {
+			return err
+		}
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			if err := (account.Users{Session: s}).Renew(c.Context(), pair.AccessKey, pair.SecretKey, only); err != nil {
+				return err
+			}
+			return printPair(a, pair)
+		})
+	}
+	c.Flags().BoolVar(&only, "only", false, "revoke all previous secret keys")
+	secret.add(c)
+	r.Add(a, c)
+	return c
+}
+
+// userLine is the output of foci user ls --json for one user.
+type userLine struct {
+	Name    string    `json:"name"`
+	Rights  string    `json:"rights"`
+	Secrets int       `json:"secrets"` // number of valid secrets
+	Renewed time.Time `json:"renewed"` // creation time of the newest secret
+}
+
+func userList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the S3 users",
+		Long: `List the S3 users with their rights, their number of valid secret keys, and the creation time of
+their newest key.
+
+  # Print a table
+  foci user ls
+  # Print one JSON object per user
+  foci user ls --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			var rows [][]string
+			for u, err := range (account.Users{Session: s}).All(c.Context()) {
+				if err != nil {
+					return err
+				}
+				l := userLine{u.Name, u.Rights, len(u.Secrets), u.Secrets[0].Made}
+				if a.JSON {
+					if err := a.Print(l, nil); err != nil {
+						return err
+					}
+					continue
+				}
+				shown := l.Rights
+				if shown == "" {
+					shown = "-"
+				}
+				rows = append(rows, []string{l.Name, shown, strconv.Itoa(l.Secrets), command.FormatTime(l.Renewed)})
+			}
+			if a.JSON {
+				return nil
+			}
+			return a.Table("NAME RIGHTS SECRETS RENEWED", rows)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+func userRemove(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "rm NAME",
+		Short: "Remove an S3 user",
+		Long: `Remove an S3 user. The user's requests are rejected within a second. Objects that the user stored
+are kept.
+
+  # Remove the user alice
+  foci user rm alice`,
+		Args: userArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			return (account.Users{Session: s}).Remove(c.Context(), args[0])
+		})
+	}
+	r.Add(a, c)
+	return c
+}

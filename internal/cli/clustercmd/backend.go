@@ -1,0 +1,283 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+func backendCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "backend",
+		Short: "Add, remove and reweight the directories that store objects",
+		Long: `A backend is one directory on one disk of a node. Each backend belongs to a group and stores a share
+of that group's objects, in proportion to its weight. To name a backend, give any unique prefix of
+its ID.
+
+  # List the backends
+  foci backend ls
+  # Add a disk on node n2 to group 2, and wait until its data has arrived
+  foci backend add n2 --group 2 --dir /disk2/foci --wait
+  # Preview the removal of a backend
+  foci backend remove 3f1c --dry-run`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(backendList(a), backendAdd(a), backendRemove(a), backendWeight(a), backendIDs(a), backendCancel(a), backendLost(a), backendRefill(a))
+	return c
+}
+
+func backendList(a *command.App) *cobra.Command {
+	return a.QueryCommand(&cobra.Command{
+		Use:   "ls",
+		Short: "List the backends with their state and usage",
+		Long: `List the backends in the layout, with each backend's state, its share of its group, and the number
+of objects and bytes that it stores.
+
+  # Print a table
+  foci backend ls
+  # Print one JSON object per backend
+  foci backend ls --json`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		l, err := cl.Layout(ctx)
+		if err != nil {
+			return err
+		}
+		nodes, err := cl.Nodes(ctx)
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, b := range l.Backends {
+			s := topology.BackendStatusOf(&b, l, nodes)
+			if a.JSON {
+				if err := a.Print(s, nil); err != nil {
+					return err
+				}
+				continue
+			}
+			objects, bytes, dir := "-", "-", "-"
+			if r := s.Report; r != nil {
+				objects, bytes, dir = strconv.FormatUint(r.Objects, 10), settings.Size(r.Bytes).String(), r.Dir
+			}
+			rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), s.State, objects, bytes, dir})
+		}
+		if a.JSON {
+			return nil
+		}
+		return a.Table("BACKEND NODE GROUP WEIGHT SHARE STATE OBJECTS BYTES DIRECTORY", rows)
+	})
+}
+
+func backendAdd(a *command.App) *cobra.Command {
+	dir, group, weight := "", uint32(0), weightFlag(0)
+	c := layoutChangeCommand(a, &cobra.Command{
+		Use:   "add NODE --group G",
+		Short: "Add a backend to a running node",
+		Long: `Add a backend to a running node. The new backend takes over a share of its group's objects.
+
+Without --dir, the backend uses an unused [[backend]] entry in the node's foci.toml. If that file
+has no [[backend]] entries, the backend is created inside the node's directory.
+
+  # Add a disk on node n2 to group 2
+  foci backend add n2 --group 2 --dir /disk2/foci
+  # Give the disk twice the default weight, and wait until its data has arrived
+  foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		if group == 0 {
+			return nil, command.Usagef("--group is missing: give the group that the backend joins; run foci layout show to list the groups")
+		}
+		return topology.AddBackend(l, args[0], topology.Disk{Group: foci.Group(group), Dir: dir, Weight: uint32(weight)})
+	})
+	c.Flags().Uint32Var(&group, "group", 0, "group that the backend joins")
+	c.Flags().StringVar(&dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
+	c.Flags().Var(&weight, "weight", weightHelp)
+	return c
+}
+
+// weightFlag is the weight of a backend as a flag. Zero means that the flag was not given.
+type weightFlag uint32
+
+// String returns the weight, or "" if none was given.
+func (w *weightFlag) String() string {
+	if *w == 0 {
+		return ""
+	}
+	return strconv.FormatUint(uint64(*w), 10)
+}
+
+// Set parses a weight.
+func (w *weightFlag) Set(s string) error {
+	n, err := topology.ParseWeight(s)
+	if err == nil {
+		*w = weightFlag(n)
+	}
+	return err
+}
+
+// Type names the flag's value in help texts.
+func (*weightFlag) Type() string { return "weight" }
+
+const weightHelp = "relative weight, which sets the backend's share of its group (default 100)"
+
+// changeBackend turns c into a layout change command for the backend named by its first argument.
+// fillRequest fills in the request and receives the remaining arguments.
+func changeBackend(a *command.App, c *cobra.Command, fillRequest func(b *client.LayoutBackend, q *topology.Request, args []string) error) *cobra.Command {
+	return layoutChangeCommand(a, c, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		b, err := topology.FindBackend(l, args[0])
+		if err != nil {
+			return nil, err
+		}
+		q := new(topology.Request)
+		return q, fillRequest(b, q, args[1:])
+	})
+}
+
+func backendRemove(a *command.App) *cobra.Command {
+	return layoutChangeCommand(a, &cobra.Command{
+		Use:   "remove ID",
+		Short: "Move a backend's objects to the rest of its group, then remove it",
+		Long: `Move a backend's objects to the other backends of its group, then remove the backend. If its disk
+has failed, the objects are copied from the other groups. You can delete the backend's directory
+once foci layout show stops listing it.
+
+  # Preview what would move
+  foci backend remove 3f1c --dry-run
+  # Remove the backend without a prompt, and wait until it is gone
+  foci backend remove 3f1c --yes --wait`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
+		return topology.RemoveBackend(l, args[0])
+	})
+}
+
+func backendWeight(a *command.App) *cobra.Command {
+	return changeBackend(a, &cobra.Command{
+		Use:   "weight ID WEIGHT",
+		Short: "Change a backend's share of its group",
+		Long: `Change the weight of a backend. Each backend stores a share of its group's objects in proportion to
+its weight.
+
+  # Set half the default weight, and wait until the objects have moved
+  foci backend weight 3f1c 50 --wait`,
+		Args: command.UsageArgs(cobra.ExactArgs(2)),
+	}, func(b *client.LayoutBackend, q *topology.Request, args []string) error {
+		var w weightFlag
+		if err := w.Set(args[0]); err != nil {
+			return command.Usagef("weight %.80q: %w; to remove a backend, use foci backend remove", args[0], err)
+		}
+		q.Weights = map[foci.BackendID]uint32{b.ID: uint32(w)}
+		return nil
+	})
+}
+
+func backendIDs(a *command.App) *cobra.Command {
+	return changeBackend(a, &cobra.Command{
+		Use:   "ids ID",
+		Short: "Move a backend to new random positions on the ring",
+		Long: `Give a backend new random IDs. The IDs are the backend's positions on the ring, which determine
+which of its group's objects it stores. Use this command when several large or popular objects
+happen to be on one disk. The backend's share stays the same.
+
+  # Preview what would move
+  foci backend ids 3f1c --dry-run`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
+		q.Redraw = []foci.BackendID{b.ID}
+		return nil
+	})
+}
+
+func backendCancel(a *command.App) *cobra.Command {
+	return changeBackend(a, &cobra.Command{
+		Use:   "cancel ID",
+		Short: "Cancel a move to a backend that is still copying",
+		Long: `Cancel the move to a backend, together with the other moves that the same change started in its
+group. The previous owners keep the objects, and a newly added backend is removed again.
+
+Only moves in the copying state can be canceled. A backend that is already merging continues.
+
+  # Cancel the move to backend 3f1c
+  foci backend cancel 3f1c`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
+		q.Cancel = b.ID
+		return nil
+	})
+}
+
+func backendLost(a *command.App) *cobra.Command {
+	return changeBackend(a, &cobra.Command{
+		Use:   "lost ID",
+		Short: "Declare a backend permanently lost, so that moves stop waiting for it",
+		Long: `Declare that a backend will never return, for example because its machine was destroyed. The
+backends that are taking over from it own its token ranges immediately, and copy the objects from
+the other groups. If a bucket is stored only in this group, its objects that have not been copied
+yet are lost. foci layout show reports how many objects have been copied.
+
+Start the takeover first, with foci backend remove or foci node remove. Do not use this command on a
+backend that is only cut off by a network partition: clients on that side could keep writing to the
+backend, and those writes would be lost.
+
+The command is refused if too few of the other groups respond. If their nodes are lost too, use
+foci node remove --accept-loss.
+
+  # Start the takeover
+  foci backend remove 3f1c --yes
+  # Preview the effect
+  foci backend lost 3f1c --dry-run
+  # Declare the backend lost, and wait until the takeover has finished
+  foci backend lost 3f1c --yes --wait`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
+		q.GiveUp = b.ID
+		q.Warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
+		a.Message("Objects that only backend %s has will be lost: these are the objects not yet copied, in buckets stored only in group %d.", b.ID.Short(), b.Group)
+		return nil
+	})
+}
+
+func backendRefill(a *command.App) *cobra.Command {
+	accept := false
+	c := changeBackend(a, &cobra.Command{
+		Use:   "refill ID",
+		Short: "Rebuild a backend from the other groups after its disk was replaced or damaged",
+		Long: `Rebuild a backend whose directory was lost, by copying its objects from the other groups. Mount the
+new, empty disk at the old path, start the node, and run this command. If you still have the old
+disk, mount that disk instead.
+
+If damaged files keep the backend from serving, the node first moves the directory's content into a
+subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished.
+
+If a bucket is stored only in this group, its objects on this backend are lost. Pass --accept-loss
+to restart the backend without them.
+
+If so many groups have lost their directories that the remaining groups are not a majority, the
+refill cannot finish until you run this command with --accept-loss for each lost backend. That
+includes backends that are already being refilled.
+
+  # Preview what would be copied
+  foci backend refill 3f1c --dry-run
+  # Refill the backend without a prompt, and wait until it is complete
+  foci backend refill 3f1c --yes --wait`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
+		q.Refill, q.AcceptLoss = b.ID, accept
+		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
+		if accept {
+			q.Warning += ", and accepts the loss of objects that no other group has"
+		}
+		return nil
+	})
+	c.Flags().BoolVar(&accept, "accept-loss", false, "accept the loss of objects that no other group has")
+	return c
+}

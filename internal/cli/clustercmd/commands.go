@@ -1,0 +1,18 @@
+// Package clustercmd implements the commands under "Cluster" in foci help. They run nodes and
+// the console, change the layout, make backups and start maintenance tasks.
+package clustercmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cli/command"
+)
+
+// Commands builds the commands of this section.
+func Commands(a *command.App) []*cobra.Command {
+	return []*cobra.Command{
+		upCommand(a), downCommand(a), initCommand(a), serveCommand(a), contextCommand(a), consoleCommand(a),
+		nodesCommand(a), usageCommand(a), nodeCommand(a), backendCommand(a), layoutCommand(a),
+		backupCommand(a), restoreCommand(a), upgradeCommand(a), scrubCommand(a), repairCommand(a), compactCommand(a), gcCommand(a),
+	}
+}

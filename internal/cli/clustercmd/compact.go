@@ -1,0 +1,123 @@
+package clustercmd
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+// compactFlags are the flags of compact.
+type compactFlags struct {
+	taskFlags
+	node string
+}
+
+func compactCommand(a *command.App) *cobra.Command {
+	var s compactFlags
+	c := &cobra.Command{
+		Use:   "compact",
+		Short: "Reclaim the disk space of overwritten and removed data",
+		Long: `Ask every node to compact its log now. For each segment with enough garbage, the node copies the
+live records to the end of the log and deletes the segment. Compaction never changes the content of
+an object. A segment with unreadable records is left in place, and foci scrub lists those records.
+With --wait, the nodes first free the chunks of the deleted and replaced large objects whose retention
+has passed.
+
+Nodes also compact automatically. In foci.toml, [retention] sets how much history they keep, and
+[compaction] sets how fast they copy.
+
+LOG is the total size of the segments, and LIVE is the live content in them. The other counters
+start when the node starts. The exit status is 1 if a node does not report or does not compact.
+
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+With --status, an ordinary credential is enough.
+
+  # Start compaction on all nodes
+  foci compact
+  # Show the current state without starting anything
+  foci compact --status
+  # Start compaction and wait until it finishes
+  foci compact --wait
+  # Start compaction on all nodes, and print only the report of n2 as JSON
+  foci compact --node n2 --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runCompact(ctx, a, cl, &s) })
+		},
+	}
+	c.Flags().StringVar(&s.node, "node", "", "show only this node's report; all nodes still receive the request")
+	s.addTask(a, c, "show the current state without starting compaction", "wait until compaction finishes")
+	return c
+}
+
+func compactionTask(c *client.Client) task[client.CompactionReport] {
+	return task[client.CompactionReport]{c.Compactions, func(r *client.CompactionReport) taskRun {
+		return taskRun{backend: r.Backend, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
+	}}
+}
+
+// freeDeleted frees the chunks of deleted and replaced objects, so that compaction finds them as garbage.
+// A node that does not respond is reported by the compaction.
+func freeDeleted(ctx context.Context, a *command.App, c *client.Client) error {
+	all, err := c.Collect(ctx, client.CollectOptions{DeletedOnly: true})
+	for _, p := range all {
+		if err == nil && p.Is != nil && p.Is.Blocked > 0 {
+			a.Message("node %s: some large objects could not be freed: %s", p.Name, p.Is.Why)
+		}
+	}
+	return err
+}
+
+func runCompact(ctx context.Context, a *command.App, c *client.Client, s *compactFlags) error {
+	if s.wait {
+		if err := freeDeleted(ctx, a, c); err != nil {
+			return err
+		}
+	}
+	t := compactionTask(c)
+	all, err := t.follow(ctx, &s.taskFlags)
+	if err != nil {
+		return err
+	}
+	if s.node != "" {
+		all = slices.DeleteFunc(all, func(p client.ProcessStatus[[]client.CompactionReport]) bool { return p.Name != s.node })
+	}
+	row := func(node string, r *client.CompactionReport) []string { return compactRow(a, node, r) }
+	if err := t.print(a, all, "NODE GROUP STATE SEGMENTS LOG LIVE COPIED FREED REMOVED DROPPED LEFT", row); err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		return foci.Errorf(foci.NotFound, "the layout has no node %.80q", s.node)
+	}
+	return t.incompleteError(all)
+}
+
+func compactRow(a *command.App, node string, r *client.CompactionReport) []string {
+	if r.Error != "" {
+		a.Message("node %s, group %d: %s", node, r.Group, r.Error)
+	}
+	if r.Left > 0 {
+		a.Message("node %s, group %d: %d segments could not be compacted: %s", node, r.Group, r.Left, r.Why)
+	}
+	state := "idle"
+	switch {
+	case r.Paused != "":
+		state = "slow: " + r.Paused
+	case r.Segment > 0:
+		state = "segment " + strconv.FormatUint(r.Segment, 10)
+	case r.Asked:
+		state = "requested"
+	}
+	size := func(n uint64) string { return settings.Size(n).String() }
+	return []string{
+		node, strconv.Itoa(int(r.Group)), state, strconv.Itoa(r.Segments), size(r.Log), size(r.Live), size(r.Copied), size(r.Freed),
+		strconv.FormatUint(r.Removed, 10), strconv.FormatUint(r.Dropped, 10), strconv.Itoa(r.Left),
+	}
+}

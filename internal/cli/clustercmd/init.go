@@ -1,0 +1,121 @@
+package clustercmd
+
+import (
+	"crypto/rand"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+func initCommand(a *command.App) *cobra.Command {
+	var i initFlags
+	c := &cobra.Command{
+		Use:   "init --nodes FILE --out FILE",
+		Short: "Create the layout, keys and credentials for a new cluster",
+		Long: `Create the first layout of a cluster from a file that lists its nodes. Run this command only once: a
+second run creates a different cluster with new identities.
+
+  # Create the layout, the cluster key and client credentials in home/
+  foci init --nodes nodes.toml --out home/layout.json
+  # Also create a certificate authority (CA) and node certificates
+  foci init --nodes nodes.toml --out home/layout.json --tls
+
+nodes.toml looks like this:
+
+  cluster = "home"
+  [[node]]
+  name = "a"
+  addr = ["10.0.0.17:1025:2-0"]
+  [[node.backend]]
+  group = 1
+  dir = "/srv/foci/a"
+
+  [[node]]
+  …
+
+The command writes these files next to the layout, and prints where to copy each one:
+
+  cluster.key        needed by every node (key in foci.toml)
+  client.credential  lets a client read and write (--credential or $FOCI_CREDENTIAL)
+  admin.credential   also lets a client administer the cluster
+  master.key         encrypts data at rest; keep it on every node, outside the data directories
+
+With --tls, it also writes ca.pem and ca.key, a CA that signs certificates in place of the cluster
+key, and a certificate and private key for each node ([tls] in foci.toml). Without --out, it prints
+the layout and writes no files.
+
+  # Start each node, after copying layout.json and cluster.key to /srv/foci and master.key to /etc/foci
+  foci serve --cluster home --name a --dir /srv/foci --key /srv/foci/cluster.key --master-key-file /etc/foci/master.key
+
+Use foci credential to create more credentials. A local cluster does not need this command, because
+foci up creates its own key and credentials.`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(*cobra.Command, []string) error { return i.run(a) },
+	}
+	f := c.Flags()
+	f.StringVar(&i.nodes, "nodes", "", "file that lists the nodes; - reads standard input")
+	f.StringVarP(&i.out, "out", "o", "", "write the layout to this file and the keys next to it; none of the files may exist (default: print the layout and create no keys)")
+	f.BoolVar(&i.tls, "tls", false, "also create certificates for mutual TLS")
+	return c
+}
+
+// initFlags are the flags of init.
+type initFlags struct {
+	nodes, out string
+	tls        bool
+}
+
+func (i *initFlags) run(a *command.App) error {
+	switch {
+	case i.nodes == "":
+		return command.Usagef("--nodes is missing: give the file that lists the nodes; see foci help init")
+	case i.tls && i.out == "":
+		return command.Usagef("--tls needs --out: certificates are written beside the layout")
+	}
+	text, err := a.ReadText(i.nodes, layout.MaxSize)
+	if err != nil {
+		return err
+	}
+	plan, err := layout.ParsePlan(text)
+	if err != nil {
+		return err
+	}
+	if plan.Cluster == "" {
+		return foci.Errorf(foci.Invalid, `the nodes file has no cluster name: begin it with a line such as cluster = "home"`)
+	}
+	for _, n := range plan.Nodes {
+		for _, b := range n.Backends {
+			if err := command.CheckLocalPath("the dir of node "+foci.Clip(n.Name), b.Dir); err != nil {
+				return err
+			}
+		}
+	}
+	made, err := layout.Init(plan, rand.Reader)
+	if err != nil {
+		return err
+	}
+	if text, err = made.Marshal(); err != nil {
+		return err
+	}
+	if i.out == "" {
+		_, err = a.Stdout.Write(text)
+		return err
+	}
+	files := []credential.File{{Name: filepath.Base(i.out), For: "every node, as layout.json in its directory", Text: text, Mode: 0o644}}
+	more, err := credential.ForCluster(made, i.tls, time.Now())
+	if err != nil {
+		return err
+	}
+	files = append(append(files, more...), credential.MasterKey())
+	if err := credential.WriteNew("init", filepath.Dir(i.out), files); err != nil {
+		return err
+	}
+	return bucketcmd.PrintCreatedFiles(a, filepath.Dir(i.out), files)
+}

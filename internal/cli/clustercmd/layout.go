@@ -1,0 +1,172 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+func layoutCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "layout",
+		Short: "Inspect, export or recover the cluster layout",
+		Long: `The layout lists the cluster's nodes and backends, and determines which backend stores which
+objects. Use foci backend and foci node to change the layout while the cluster runs.
+
+  # Show the layout and the moves in progress
+  foci layout show
+  # List recent changes
+  foci layout history
+  # Save a copy of the layout
+  foci layout export > layout.json
+  # Preview a recovery after most keepers were lost
+  foci layout recover --dry-run`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(layoutShow(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	return c
+}
+
+func layoutShow(a *command.App) *cobra.Command {
+	return a.QueryCommand(&cobra.Command{
+		Use:   "show",
+		Short: "Show the keepers, nodes, backends and moves in progress",
+		Long: `Show the keepers, the nodes, the backends with their share of their group, and the moves in
+progress. Keepers are the nodes that agree on layout changes by majority.
+
+A backend that takes over objects passes through two states. While it is copying, the previous
+owners still own the objects. While it is merging, it owns the objects, but does not count toward a
+quorum until it has all of them.
+
+  # Print tables
+  foci layout show
+  # Print the layout as JSON
+  foci layout show --json`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		l, err := cl.Layout(ctx)
+		if err != nil {
+			return err
+		}
+		addDirectories(ctx, cl, l)
+		return a.Print(l, func() error { return showLayout(a, l) })
+	})
+}
+
+// directoryTimeout bounds how long layout show waits for nodes to report their directories.
+const directoryTimeout = 2 * time.Second
+
+// addDirectories fills in each backend directory that the layout omits, by asking the backend's
+// node.
+func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStatus) {
+	awaited := map[foci.NodeID]bool{}
+	for _, b := range l.Backends {
+		if b.Dir == "" {
+			awaited[b.Node] = true
+		}
+	}
+	if len(awaited) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
+	defer cancel()
+	for n := range cl.NodeStates(ctx) {
+		for i := range l.Backends {
+			b := &l.Backends[i]
+			if report := topology.BackendStatusOf(b, l, []client.NodeStatus{n}).Report; report != nil && b.Dir == "" {
+				b.Dir = report.Dir
+			}
+		}
+		if delete(awaited, n.ID); len(awaited) == 0 {
+			return
+		}
+	}
+}
+
+func layoutExport(a *command.App) *cobra.Command {
+	return a.QueryCommand(&cobra.Command{
+		Use:   "export",
+		Short: "Print the layout in the format of layout.json",
+		Long: `Print the layout in the format of a node's layout.json. Use the output as a backup, or to restore
+the file on a node that has lost it.
+
+  # Save the layout to a file
+  foci layout export > layout.json`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		l, err := cl.Layout(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = a.Stdout.Write(l.Text)
+		return err
+	})
+}
+
+func showLayout(a *command.App, l *client.LayoutStatus) error {
+	if err := a.Line("cluster %s, epoch %d, default groups %s", l.Cluster, l.Epoch, layout.GroupList(l.DefaultGroups)); err != nil {
+		return err
+	}
+	if err := a.Line(""); err != nil {
+		return err
+	}
+	var keepers, nodes [][]string
+	for _, k := range l.Keepers {
+		keepers = append(keepers, []string{k.Name, topology.KeeperState(&k)})
+	}
+	for _, n := range l.Nodes {
+		state := "in the layout"
+		if n.Leaving {
+			state = "leaving"
+		}
+		nodes = append(nodes, []string{n.Name, n.ID.Short(), state, strings.Join(n.Addrs, " ")})
+	}
+	if err := topology.CheckKeepers(l); err != nil {
+		a.Message("%v", err)
+	}
+	if err := a.Tables(
+		command.Section{Header: "KEEPER STATE", Rows: keepers},
+		command.Section{Header: "NODE ID STATE ADDRESSES", Rows: nodes},
+		command.Section{Header: "BACKEND NODE GROUP WEIGHT SHARE DIRECTORY", Rows: backendRows(l)},
+	); err != nil || len(l.Moves) == 0 {
+		return err
+	}
+	if err := a.Line(""); err != nil {
+		return err
+	}
+	return printMoves(a, l.Moves)
+}
+
+func backendRows(l *client.LayoutStatus) (rows [][]string) {
+	for _, b := range l.Backends {
+		dir := cmp.Or(b.Dir, "unknown") // b.Dir is "" if the node did not respond.
+		rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir})
+	}
+	return rows
+}
+
+// printMoves prints the moves in progress, and the reason for each move that is blocked.
+func printMoves(a *command.App, moves []client.MoveReport) error {
+	var rows [][]string
+	for _, m := range moves {
+		warnAboutMove(a, m.Node, &m)
+		rows = append(rows, []string{m.Backend.Short(), m.Node, strconv.Itoa(int(m.Group)), topology.MoveState(&m), percent(m.Share), strconv.FormatInt(m.Objects, 10), orDash(m.Began)})
+	}
+	return a.Table("TO NODE GROUP STATE SHARE OBJECTS SINCE", rows)
+}
+
+// warnAboutMove prints why a move is blocked, if it is.
+func warnAboutMove(a *command.App, node string, m *client.MoveReport) {
+	if m.Why != "" {
+		a.Message("backend %s of node %s, group %d: the move is blocked: %s", m.Backend.Short(), node, m.Group, m.Why)
+	}
+}

@@ -1,0 +1,179 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// changeFlags are the flags of a command that changes the layout.
+type changeFlags struct {
+	command.Remote
+	dry, yes, wait bool
+}
+
+// layoutChangeCommand turns c into a command that changes the layout, with the flags --dry-run,
+// --yes and --wait. buildRequest builds the request from the current layout.
+func layoutChangeCommand(a *command.App, c *cobra.Command, buildRequest func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error)) *cobra.Command {
+	s := changeFlags{Remote: command.Remote{TimeoutPerOperation: true}}
+	c.Long += `
+
+Objects move in the background, and stay readable and writable while they move. This command needs
+an administrator credential, such as the admin.credential that foci init creates.`
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return s.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			l, err := fetchLayout(ctx, &s.Remote, cl)
+			if err != nil {
+				return err
+			}
+			q, err := buildRequest(ctx, cl, l, args)
+			if err != nil {
+				return err
+			}
+			q.Why = command.Invocation()
+			return changeLayout(ctx, a, cl, &s, l, q)
+		})
+	}
+	f := c.Flags()
+	f.BoolVar(&s.dry, "dry-run", false, "show what would move, and change nothing")
+	f.BoolVar(&s.yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVar(&s.wait, "wait", false, "wait until all objects have moved")
+	s.Add(a, c)
+	return c
+}
+
+// fetchLayout fetches the current layout within --timeout.
+func fetchLayout(ctx context.Context, r *command.Remote, cl *client.Client) (*client.LayoutStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	return cl.Layout(ctx)
+}
+
+func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, l *client.LayoutStatus, q *topology.Request) error {
+	one := func(do func(context.Context, *client.LayoutChange) (*client.LayoutPlan, error)) (*client.LayoutPlan, error) {
+		ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+		defer cancel()
+		return do(ctx, &q.LayoutChange)
+	}
+	if asks := q.Warning != "" && !s.yes; s.dry || asks {
+		plan, err := one(cl.PlanLayout)
+		switch {
+		case err != nil:
+			return err
+		case s.dry:
+			return printPlan(a, l, plan, "would move")
+		case !a.Interactive():
+			return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.Warning)
+		}
+		if err := printPlan(a, l, plan, "will move"); err != nil {
+			return err
+		}
+		if err := a.Confirm(ctx, q.Warning); err != nil {
+			return err
+		}
+	}
+	done, err := one(cl.ChangeLayout)
+	if err != nil {
+		return err
+	}
+	if err := printPlan(a, l, done, "will move in the background"); err != nil || !s.wait {
+		return err
+	}
+	return awaitMoves(ctx, a, cl, s, done, q)
+}
+
+// printPlan prints the transfers of a layout change. verbPhrase is used in the summary line,
+// for example "would move".
+func printPlan(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, verbPhrase string) error {
+	return a.Print(p, func() error {
+		if len(p.Transfers) == 0 {
+			return a.Line("nothing %s; layout epoch %d", verbPhrase, p.Epoch)
+		}
+		var rows [][]string
+		var objects, bytes uint64
+		for _, t := range p.Transfers {
+			from := topology.BackendName(l, t.From)
+			if t.From == t.To {
+				from = "other groups"
+			}
+			objects, bytes = objects+t.Objects, bytes+t.Bytes
+			rows = append(rows, []string{
+				strconv.Itoa(int(t.Group)), from, topology.BackendName(l, t.To), percent(t.Share),
+				strconv.FormatUint(t.Objects, 10), settings.Size(t.Bytes).String(),
+			})
+		}
+		if err := a.Table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
+			return err
+		}
+		return a.Line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), verbPhrase, command.FormatAge(topology.EstimateDuration(l, p)), p.Epoch)
+	})
+}
+
+// awaitMoves waits until a change is complete.
+func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, done *client.LayoutPlan, q *topology.Request) error {
+	var total uint64
+	for _, t := range done.Transfers {
+		total += t.Objects
+	}
+	p := newMoveProgress(a, int64(total))
+	defer p.done()
+	warned := false
+	for {
+		l, err := fetchLayout(ctx, &s.Remote, cl)
+		switch {
+		case ctx.Err() != nil:
+			return foci.Errorf(foci.Canceled, "the command was stopped: %w; the moves continue in the background: see foci layout show", context.Cause(ctx))
+		case err != nil && !isTransient(err):
+			return err
+		case err == nil && l.Epoch >= done.Epoch:
+			left := pendingMoves(l, done, q)
+			if left == nil {
+				return nil
+			}
+			p.show(left)
+			if i := slices.IndexFunc(left, func(m client.MoveReport) bool { return m.Stuck }); i >= 0 && !warned {
+				warned = true
+				warnAboutMove(a, left[i].Node, &left[i])
+				a.Message("the move resumes when enough backends respond; if they are lost, interrupt this command and run foci doctor")
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// isTransient reports whether an error is likely to be transient, as during a node restart.
+func isTransient(err error) bool {
+	k := foci.KindOf(err)
+	return k == foci.Unreachable || k == foci.Busy || k == foci.NotReady || errors.Is(err, context.DeadlineExceeded)
+}
+
+// pendingMoves returns the unfinished moves of a change, or nil if the change is complete. The
+// result is empty but not nil if only the removal of a node or backend is outstanding.
+func pendingMoves(l *client.LayoutStatus, done *client.LayoutPlan, q *topology.Request) []client.MoveReport {
+	left := slices.DeleteFunc(slices.Clone(l.Moves), func(m client.MoveReport) bool {
+		return !slices.ContainsFunc(done.Transfers, func(t client.Transfer) bool { return t.To == m.Backend })
+	})
+	stays := slices.ContainsFunc(l.Nodes, func(n client.LayoutNode) bool {
+		return slices.Contains(q.RemoveNodes, n.ID) || slices.Contains(q.LostNodes, n.ID)
+	}) ||
+		slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return slices.Contains(q.Remove, b.ID) })
+	if len(left) == 0 && !stays {
+		return nil
+	}
+	return left
+}
+
+func percent(share float64) string { return strconv.FormatFloat(100*share, 'f', 1, 64) + "%" }

@@ -1,0 +1,182 @@
+package clustercmd
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/s3"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// listeners holds a node's endpoints outside the mesh: metrics, the S3 gateway and trace export.
+type listeners struct {
+	metrics *metrics.Server // nil if metrics are not served
+	s3      *s3.Server      // nil if S3 is not served
+
+	traces *otlp.Exporter // nil if traces are not exported
+
+	stopTasks func() // stopTasks ends the tasks of startTasks, and waits for them.
+
+	certificate *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
+}
+
+// reload rereads the S3 gateway's TLS certificate.
+func (f *listeners) reload(c *settings.Node) error {
+	if f.certificate == nil || c.S3.Cert == "" {
+		return nil
+	}
+	pair, err := loadKeyPair(c.S3.Cert, c.S3.Key)
+	if err != nil {
+		return foci.Errorf(foci.Invalid, "s3: %w", err)
+	}
+	f.certificate.Store(&pair)
+	return nil
+}
+
+// maxPEMFile bounds the certificate chain and the private key of the S3 gateway, in bytes.
+const maxPEMFile = 4 << 20
+
+// loadKeyPair is like [tls.LoadX509KeyPair], but also accepts byte order marks and UTF-16.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	var pem [2][]byte
+	for i, path := range []string{certFile, keyFile} {
+		var err error
+		if pem[i], err = files.ReadTextFile(files.OS(), path, maxPEMFile); err != nil {
+			return tls.Certificate{}, &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: vfs.Cause(err)}
+		}
+	}
+	return tls.X509KeyPair(pem[0], pem[1])
+}
+
+// openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
+// fallbackS3Addr, and continues without S3 if that address is in use.
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
+	n := &instrumentedNode{Node: served}
+	if c.Metrics != "" {
+		var also []func(*http.ServeMux, *metrics.Token)
+		if c.Profiles {
+			also = append(also, metrics.Profiles)
+		}
+		if f.metrics, err = metrics.Serve(c.Metrics, token, n, log, also...); err != nil {
+			return f, err
+		}
+	}
+	if f.stopTasks, err = startTasks(c, served, log); err != nil {
+		return f, errors.Join(err, f.Close())
+	}
+	at := *c
+	if at.S3.Listen == "" {
+		at.S3.Listen = fallbackS3Addr
+	}
+	if at.S3.Listen == "" {
+		return f, nil
+	}
+	f.s3, err = f.serveS3(&at, n, log)
+	switch {
+	case err == nil:
+		served.SignLinksWith(f.s3)
+	case c.S3.Listen == "" && foci.KindOf(err) == foci.Busy:
+		log.Info("S3 is not served", "err", err)
+		err = nil
+	default:
+		err = errors.Join(err, f.Close())
+	}
+	return f, err
+}
+
+// startTasks migrates the S3 versions of earlier releases and reseals the secrets of S3 users, in the background.
+// Every node runs both tasks, because they are needed even if no node serves S3.
+func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
+	keys, err := c.Keys(nil) // The node logs the errors of this file.
+	if err != nil {
+		return nil, err
+	}
+	own := client.Hosted(n.Peer())
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() {
+		migrate.Migrator{Session: own.Session(client.SessionOptions{})}.Run(ctx, n.ID(), event.Of(log, event.S3))
+	})
+	running.Go(func() {
+		(&account.Resealer{Keys: keys, Users: account.Users{Session: own.Session(client.SessionOptions{})}}).Run(ctx, event.Of(log, event.S3))
+	})
+	return func() {
+		cancel()
+		running.Wait()
+		_ = own.Close() // leaves the node's peer open, and cannot fail
+	}, nil
+}
+
+// serveS3 starts the S3 gateway. The gateway sends its requests through the node's own peer.
+func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Logger) (*s3.Server, error) {
+	keys, err := c.Keys(log)
+	if err != nil {
+		return nil, err
+	}
+	proxies, err := c.S3.Proxies()
+	if err != nil {
+		return nil, err
+	}
+	own := client.Hosted(n.Peer())
+	if c.Traces != "" {
+		f.traces = otlp.New(c.Traces, own.Trace, log)
+		n.traces = f.traces
+	}
+	session := own.Session(client.SessionOptions{})
+	cfg := s3.Config{
+		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2, PublicURL: c.S3.PublicURL, Revoked: n.Revoked,
+		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3), Audit: n.Audit(),
+		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
+		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
+	}
+	if c.S3.Cert != "" {
+		f.certificate = new(atomic.Pointer[tls.Certificate])
+		if err := f.reload(c); err != nil {
+			return nil, err
+		}
+		current := func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.certificate.Load(), nil }
+		cfg.TLS = &tls.Config{GetCertificate: current, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	}
+	return s3.Serve(cfg)
+}
+
+// s3Addr returns the gateway's address, or "" if S3 is not served.
+func (f *listeners) s3Addr() string {
+	if f.s3 == nil {
+		return ""
+	}
+	return f.s3.Addr().String()
+}
+
+// Close closes the listeners.
+func (f *listeners) Close() error {
+	var errs []error
+	if f.stopTasks != nil {
+		f.stopTasks()
+	}
+	if f.s3 != nil {
+		errs = append(errs, f.s3.Close())
+	}
+	if f.traces != nil {
+		f.traces.Close()
+	}
+	if f.metrics != nil {
+		errs = append(errs, f.metrics.Close())
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,81 @@
+package clustercmd
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// TestWaitTellsWhatWasNotDone has one backend scrub all the time that --wait waits for,
+// beside one that does something else.
+func TestWaitTellsWhatWasNotDone(t *testing.T) {
+	old, done := time.Unix(100, 0), time.Unix(200, 0)
+	scrub := func(r client.ScrubReport) *[]client.ScrubReport {
+		r.Backend = foci.BackendID{2}
+		return &[]client.ScrubReport{r}
+	}
+	for _, c := range []struct {
+		name        string
+		first, then *[]client.ScrubReport // nil: the node does not answer
+		want        string                // of the error or of the report; empty: all was done
+	}{
+		{"done", scrub(client.ScrubReport{Asked: true, Ended: old}), scrub(client.ScrubReport{Ended: done}), ""},
+		{"done at once", scrub(client.ScrubReport{Ended: done}), scrub(client.ScrubReport{Ended: done}), ""},
+		{"not ready", scrub(client.ScrubReport{Error: "the log is damaged"}), scrub(client.ScrubReport{}), "the log is damaged"},
+		{"down at first", nil, scrub(client.ScrubReport{Ended: old}), "did not receive the request: no channel"},
+		{"down at the end", scrub(client.ScrubReport{Asked: true}), nil, "1 of 2 nodes"},
+		{"restarted", scrub(client.ScrubReport{Asked: true, Ended: old}), scrub(client.ScrubReport{Ended: old}), "interrupted"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				scrubs := besideBusy(c.first, c.then, done)
+				s := &taskFlags{wait: true}
+				s.Timeout = time.Second
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				all, err := scrubs.follow(ctx, s)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got := ""
+				if err := scrubs.incompleteError(all); err != nil {
+					got = err.Error()
+				}
+				if all[1].Is != nil {
+					got += (*all[1].Is)[0].Error
+				}
+				if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+					t.Errorf("%q, want %q", got, c.want)
+				}
+			})
+		})
+	}
+}
+
+// besideBusy is a scrub of two backends. The first takes a minute; the reports of the
+// second are given, nil where its node does not answer.
+func besideBusy(first, then *[]client.ScrubReport, done time.Time) *task[client.ScrubReport] {
+	began := time.Now()
+	return &task[client.ScrubReport]{
+		run: scrubRun,
+		requestReports: func(_ context.Context, start bool) ([]client.ProcessStatus[[]client.ScrubReport], error) {
+			busy, other := client.ScrubReport{Backend: foci.BackendID{1}, Asked: true}, then
+			if time.Since(began) > time.Minute {
+				busy.Asked, busy.Ended = false, done
+			}
+			if start {
+				other = first
+			}
+			all := []client.ProcessStatus[[]client.ScrubReport]{{ID: foci.NodeID{1}, Is: &[]client.ScrubReport{busy}}, {ID: foci.NodeID{2}, Is: other}}
+			if other == nil {
+				all[1].Error = "no channel"
+			}
+			return all, nil
+		},
+	}
+}

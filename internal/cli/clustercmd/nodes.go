@@ -1,0 +1,140 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+func nodesCommand(a *command.App) *cobra.Command {
+	return a.QueryCommand(&cobra.Command{
+		Use:   "nodes",
+		Short: "List the nodes with their roles, groups and health",
+		Long: `List the nodes with their roles, groups, addresses and state. For a node that does not respond, the
+state says why and for how long. A node in the state filling is taking over objects from other
+nodes; foci layout show has the details. Responding nodes also report:
+
+  OBJECTS, DATA  number and size of the stored objects
+  FREE           free space on the node's fullest disk
+  VERSION        binary version and supported protocol versions, such as 1-2, for rolling upgrades
+  SERVED, P99    object requests served since the node started, and their 99th percentile latency
+  EPOCH          epoch of the node's layout
+
+Members that store nothing are listed last. These are members with the role client, such as S3
+gateways, and nodes that have not been added yet. The exit status is 1 if a node in the layout does
+not respond.
+
+  # Print a table
+  foci nodes
+  # Print one JSON object per node
+  foci nodes --json`,
+	}, func(ctx context.Context, c *client.Client) error { return showNodes(ctx, a, c) })
+}
+
+func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	guests, err := c.Guests(ctx)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	down, stores := 0, len(nodes)
+	nodes = append(nodes, guests...)
+	for i := range nodes {
+		if !nodes[i].Up && i < stores {
+			down++
+		}
+		if a.JSON {
+			if err := a.Print(nodes[i], nil); err != nil {
+				return err
+			}
+			continue
+		}
+		warnAboutNode(a, &nodes[i])
+		rows = append(rows, nodeRow(&nodes[i]))
+	}
+	if !a.JSON {
+		if err := a.Table("NODE ROLE GROUP ADDRESSES STATE UPTIME OBJECTS DATA FREE ~VERSION ~SERVED ~P99 ~EPOCH ~ID", rows); err != nil {
+			return err
+		}
+	}
+	if down > 0 {
+		return foci.Errorf(foci.Unreachable, "%d of %d nodes do not respond", down, stores)
+	}
+	return nil
+}
+
+// warnAboutNode prints a message for each problem that a reachable node reports, such as being out of
+// quorum, a blocked move, or a backend that is not ready, read-only or damaged.
+func warnAboutNode(a *command.App, n *client.NodeStatus) {
+	if n.Node == nil {
+		return
+	}
+	if why := n.Node.NotVoting; why != "" {
+		a.Message("node %s: %s", n.Name, why)
+	}
+	if why := n.Node.DirHung; why != "" {
+		a.Message("node %s: %s", n.Name, why)
+	}
+	for i := range n.Node.Moves {
+		warnAboutMove(a, n.Name, &n.Node.Moves[i])
+	}
+	for _, b := range n.Node.Backends {
+		for _, problem := range topology.BackendProblems(&b) {
+			a.Message("node %s, group %d: %s", n.Name, b.Group, problem)
+		}
+	}
+}
+
+// servedClients returns the number and latencies of the requests that a node has served in the
+// classes reg and bulk, which carry client traffic.
+func servedClients(s *client.NodeReport) (n uint64, took client.Latencies) {
+	for i := range s.Served {
+		if c := &s.Served[i]; c.Class == foci.Reg || c.Class == foci.Bulk {
+			n += c.Done + c.Failed
+			took.Add(&c.Took)
+		}
+	}
+	return n, took
+}
+
+func nodeRow(n *client.NodeStatus) []string {
+	groups := make([]string, len(n.Groups))
+	for i, g := range n.Groups {
+		groups[i] = strconv.Itoa(int(g))
+	}
+	row := []string{n.Name, n.Role.String(), cmp.Or(strings.Join(groups, ","), "-"), strings.Join(n.Addrs, " ")}
+	s := n.Node
+	switch {
+	case s == nil && n.Lost.IsZero():
+		return append(row, "down: "+n.Error)
+	case s == nil:
+		return append(row, "down for "+command.FormatAge(time.Since(n.Lost))+": "+n.Error)
+	}
+	var count, bytes uint64
+	minFree := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
+	for _, b := range s.Backends {
+		count, bytes, minFree = count+b.Objects, bytes+b.Bytes, min(minFree, b.Free)
+	}
+	free := "-"
+	if len(s.Backends) > 0 && minFree > 0 {
+		free = settings.Size(minFree).String()
+	}
+	served, took := servedClients(s)
+	return append(row, topology.NodeState(n), command.FormatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
+		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), command.FormatQuantile(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short())
+}

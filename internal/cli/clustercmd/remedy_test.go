@@ -1,0 +1,216 @@
+package clustercmd_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// remedyTest causes a fault, runs the commands that foci doctor prints, and expects the finding to go away.
+type remedyTest struct {
+	name  string
+	fault func(*faultyCluster)
+	// advice holds one excerpt of the remedy for each command to run. Each excerpt ends with the command's name.
+	advice []string
+	// nodesStayDown allows findings about silent nodes after the remedy.
+	nodesStayDown bool
+}
+
+var (
+	refillAdvice  = []string{"lost or damaged, run foci backend refill"}
+	replaceAdvice = []string{"add another disk with foci backend add", "then run foci backend remove"}
+	deleteAdvice  = []string{"delete objects with foci rm", "then run foci gc"}
+)
+
+var remedyTests = []remedyTest{
+	{name: "two lost disks", fault: loseTwoDisks, advice: []string{"only they have with foci backend refill"}},
+	{name: "hung disk", fault: func(c *faultyCluster) { c.disk.hung.Store(true) }, advice: replaceAdvice},
+	{name: "lost keepers", fault: (*faultyCluster).loseTwoNodes, advice: []string{"replace them with foci layout recover"}, nodesStayDown: true},
+	{name: "two lost nodes", fault: moveFromLostNodes, advice: []string{"only they have with foci node remove"}},
+	{name: "move to a lost node", fault: moveToLostNode, advice: []string{"end the move with foci backend cancel"}, nodesStayDown: true},
+	{name: "emptied directory", fault: func(c *faultyCluster) { c.restartAfter(2, os.RemoveAll) }, advice: refillAdvice},
+	{name: "damaged segment header", fault: damageSegmentHeader, advice: refillAdvice},
+	{name: "damaged segment header and a new disk", fault: damageSegmentHeader, advice: replaceAdvice},
+	{name: "damaged identity file", fault: damageIdentityFile, advice: refillAdvice},
+	{name: "damaged record", fault: damageRecord, advice: []string{"other replicas with foci repair run"}},
+	{name: "failed disk", fault: failDisk, advice: replaceAdvice},
+	{name: "full disk", fault: fillDisk, advice: deleteAdvice},
+	{name: "full disk and a new disk", fault: fillDisk, advice: replaceAdvice},
+}
+
+// remediesTestedElsewhere maps advice that needs another kind of cluster to the test that runs its command.
+var remediesTestedElsewhere = map[string]func(*testing.T){
+	"issue a new secret with foci user key": TestRestoreWithAnotherClusterKey,
+}
+
+func loseTwoDisks(c *faultyCluster) {
+	c.restartAfter(1, os.RemoveAll)
+	c.restartAfter(2, os.RemoveAll)
+	c.foci("backend refill --yes " + c.backend(1))
+	c.foci("backend refill --yes " + c.backend(2))
+	awaitFindings(c.t, "both refills to be stuck", func(found []doctor.Finding) bool {
+		return len(found) == 2 && found[0].Kind == doctor.StuckMove
+	}, "-R", c.Addrs[0])
+}
+
+// moveFromLostNodes also tries the commands that cannot help, and expects each to explain why.
+func moveFromLostNodes(c *faultyCluster) {
+	c.loseTwoNodes()
+	c.foci("layout recover --yes")
+	c.interruptAfter("node add --wait --group 2 "+c.join(), "run foci doctor")
+	c.refuses("node remove n2 n3 --accept-loss --yes", "foci node add --group 3")
+	c.foci("node add --group 3 " + c.join())
+	c.refuses("node remove n1 --accept-loss --yes", "still responds")
+	c.refuses("backend lost --yes "+c.backend(1), "foci node remove --accept-loss")
+	c.refuses("backend refill --accept-loss --yes "+c.backend(1), "node n2 does not respond")
+}
+
+func moveToLostNode(c *faultyCluster) {
+	c.foci("node add --name n4 --group 3 --wait " + c.join())
+	c.check(c.Stop(3))
+	c.foci("backend weight " + c.backend(2) + " 10")
+}
+
+func damageSegmentHeader(c *faultyCluster) {
+	c.restartAfter(2, editSegment(func(segment []byte, _ int) { clear(segment[:64]) }))
+}
+
+// damageIdentityFile first adds a second backend, because a node does not start if it can open no backend.
+func damageIdentityFile(c *faultyCluster) {
+	c.foci("backend add n3 --group 3 --wait --dir second-disk")
+	c.restartAfter(2, func(dir string) error { return os.Truncate(filepath.Join(dir, "backend.json"), 10) })
+}
+
+func damageRecord(c *faultyCluster) {
+	c.put("docs/later", "a later record")
+	c.check(editSegment(func(segment []byte, contentAt int) { segment[contentAt]++ })(filepath.Join(c.Dir(2), backendDirName)))
+	c.refuses("scrub --wait", "corrupt")
+}
+
+func failDisk(c *faultyCluster) {
+	c.disk.failed.Store(true)
+	c.refuses("put --ack all docs/refused", "input/output error")
+}
+
+func fillDisk(c *faultyCluster) {
+	c.put("docs/large", strings.Repeat("x", 32<<20))
+	c.disk.capacity.Store(90 << 20) // The reserve takes 64 MiB.
+	testwait.True(c.t, time.Minute, "the disk to refuse writes", func() bool {
+		c.try("put --ack all docs/refused", "x")
+		return c.Nodes[2].Status().Backends[0].ReadOnly != ""
+	})
+}
+
+func TestRemedies(t *testing.T) {
+	clitest.WithoutContexts(t)
+	var running errgroup.Group // The tests mostly wait for timeouts, so more of them run at once than t.Parallel allows.
+	running.SetLimit(5)
+	for _, test := range remedyTests {
+		running.Go(func() error {
+			t.Run(test.name, test.run)
+			return nil
+		})
+	}
+	_ = running.Wait() // The subtests report their own failures.
+}
+
+func (test remedyTest) run(t *testing.T) {
+	c := newFaultyCluster(t)
+	test.fault(c)
+	found := awaitFindings(t, "the finding", func(found []doctor.Finding) bool { return len(test.commands(found)) > 0 }, "-R", c.Addrs[0])
+	for _, line := range test.commands(found) {
+		line = strings.NewReplacer("DIR", "new-disk", "KEY", "docs/large").Replace(line)
+		if cmd, _, _ := cli.NewRoot(new(command.App)).Find(strings.Fields(line)); cmd.Flags().Lookup("yes") != nil {
+			line += " --yes" // An operator answers the prompt.
+		}
+		c.foci(line)
+	}
+	testwait.True(t, 2*time.Minute, "the moves to finish", func() bool { return strings.Contains(c.foci("layout show --json"), `"moves":[]`) })
+	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
+		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind != doctor.Silent || !test.nodesStayDown })
+	}, "-R", c.Addrs[0])
+	if test.nodesStayDown {
+		return
+	}
+	c.put("docs/new", "every group accepts writes")
+	if got := c.foci("get --read all docs/kept"); got != keptContent {
+		t.Errorf("after the remedy, the object contains %q", got)
+	}
+}
+
+// printedCommand matches a command in a remedy. The command ends at the next comma or semicolon.
+var printedCommand = regexp.MustCompile(`\bfoci ([^,;]*)`)
+
+// commands returns the distinct command lines that the findings print for the test's advice.
+func (test remedyTest) commands(found []doctor.Finding) (lines []string) {
+	for _, f := range found {
+		for _, advice := range test.advice {
+			at := strings.Index(f.Remedy, advice)
+			if at < 0 {
+				continue
+			}
+			if line := printedCommand.FindStringSubmatch(f.Remedy[at:])[1]; !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+	}
+	return lines
+}
+
+// TestEveryRemedyIsTested fails if package doctor prints a command that no entry of remedyTests runs. A
+// command after the word "see" only shows information, and needs no test.
+func TestEveryRemedyIsTested(t *testing.T) {
+	text := strings.Join(stringLiterals(t, "../../operate/doctor"), "\n")
+	untested := strings.ReplaceAll(text, "see foci ", "")
+	tested := slices.Collect(maps.Keys(remediesTestedElsewhere))
+	for _, test := range remedyTests {
+		tested = append(tested, test.advice...)
+	}
+	for _, advice := range tested {
+		if n := strings.Count(text, advice); n != 1 {
+			t.Errorf("package doctor contains %q %d times, want once", advice, n)
+		}
+		untested = strings.ReplaceAll(untested, advice, "")
+	}
+	for line := range strings.Lines(untested) {
+		if command := printedCommand.FindString(line); command != "" {
+			t.Errorf("no test runs the remedy %q: add an entry to remedyTests", command)
+		}
+	}
+}
+
+// stringLiterals returns the string literals of the package in dir, without those of its tests.
+func stringLiterals(t *testing.T, dir string) (all []string) {
+	names, _ := filepath.Glob(filepath.Join(dir, "*.go"))
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for n := range ast.Preorder(file) {
+			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+				all = append(all, literal.Value)
+			}
+		}
+	}
+	return all
+}

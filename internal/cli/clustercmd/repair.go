@@ -1,0 +1,134 @@
+package clustercmd
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+)
+
+func repairCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "repair",
+		Short: "Compare replicas across groups and repair differences",
+		Long: `Each node regularly compares its objects with the other groups and repairs any differences. This
+recovers writes that a replica missed and for which no hint was kept. Repair also replaces the bad
+records that foci scrub finds with copies from another group.
+
+The comparison runs every minute, or as set by [repair] in foci.toml. Its cost depends on the number
+of differences, not on the number of objects.
+
+  # Show the latest results
+  foci repair status
+  # Repair now, and wait until it finishes
+  foci repair run --wait`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(repairStatus(a), repairRun(a))
+	return c
+}
+
+func repairStatus(a *command.App) *cobra.Command {
+	s := taskFlags{statusOnly: true}
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show the results of the latest replica comparisons",
+		Long: `Show one row for each pair of backends that have objects in common:
+
+  COMPARED  when the pair was last compared
+  EQUAL     when the pair was last in sync
+  DIFFER    objects that differed in the last comparison, which also repairs them
+  REPAIRED  objects repaired since the node started
+
+A second table lists the backends that are taking over part of their group. For that table as JSON,
+use foci layout show --json. The exit status is 1 if a pair could not be compared or repaired, or if
+a node does not report.
+
+  # Print tables
+  foci repair status
+  # Print one JSON object per node
+  foci repair status --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runRepair(ctx, a, cl, &s) })
+		},
+	}
+	s.Add(a, c)
+	return c
+}
+
+func repairRun(a *command.App) *cobra.Command {
+	var s taskFlags
+	c := &cobra.Command{
+		Use:   "run",
+		Short: "Compare and repair replicas on all nodes now",
+		Long: `Ask every node to compare its objects with the other groups now, and to repair the objects that
+still differ five seconds later. The repair continues after this command exits.
+
+This command needs an administrator credential, such as the admin.credential that foci init creates.
+
+  # Start a repair
+  foci repair run
+  # Start a repair and wait until it finishes
+  foci repair run --wait`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return s.withClient(c, func(ctx context.Context, cl *client.Client) error { return runRepair(ctx, a, cl, &s) })
+		},
+	}
+	s.Add(a, c)
+	c.Flags().BoolVar(&s.wait, "wait", false, "wait until the repair finishes; --timeout applies to each request to the nodes")
+	return c
+}
+
+func runRepair(ctx context.Context, a *command.App, c *client.Client, s *taskFlags) error {
+	t := task[client.ComparisonReport]{c.Comparisons, comparisonRun}
+	all, err := t.follow(ctx, s)
+	if err != nil {
+		return err
+	}
+	row := func(node string, r *client.ComparisonReport) []string { return comparisonRow(a, node, r) }
+	if err := t.print(a, all, "NODE GROUP WITH GROUP COMPARED EQUAL DIFFER REPAIRED", row); err != nil {
+		return err
+	}
+	if s.statusOnly && !a.JSON {
+		if err := showMoves(ctx, a, c, s); err != nil {
+			return err
+		}
+	}
+	return t.incompleteError(all)
+}
+
+// showMoves prints the moves in progress, if there are any.
+func showMoves(ctx context.Context, a *command.App, c *client.Client, s *taskFlags) error {
+	l, err := fetchLayout(ctx, &s.Remote, c)
+	if err != nil || len(l.Moves) == 0 {
+		return err
+	}
+	if err := a.Line(""); err != nil {
+		return err
+	}
+	return printMoves(a, l.Moves)
+}
+
+func comparisonRun(r *client.ComparisonReport) taskRun {
+	return taskRun{backend: r.Backend, peerBackend: r.With, requested: r.Asked, ended: r.Ended, errorText: &r.Error}
+}
+
+func comparisonRow(a *command.App, node string, r *client.ComparisonReport) []string {
+	if r.Error != "" {
+		a.Message("node %s, group %d with %d of node %s: %s", node, r.Group, r.WithGroup, r.WithNode, r.Error)
+	}
+	differ := strconv.Itoa(r.Differ)
+	if r.More {
+		differ = "over " + differ
+	}
+	return []string{
+		node, strconv.Itoa(int(r.Group)), r.WithNode, strconv.Itoa(int(r.WithGroup)), orDash(r.Ended), orDash(r.Equal),
+		differ, strconv.FormatUint(r.Repaired, 10),
+	}
+}

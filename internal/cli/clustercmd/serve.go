@@ -1,0 +1,196 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/report"
+)
+
+func serveCommand(a *command.App) *cobra.Command {
+	var s serveFlags
+	c := &cobra.Command{
+		Use:   "serve",
+		Short: "Run one node in the foreground",
+		Long:  settings.Help,
+		Args:  command.UsageArgs(cobra.NoArgs),
+
+		PreRunE: requireServerPlatform,
+		RunE:    func(c *cobra.Command, _ []string) error { return serve(c.Context(), a, &s) },
+	}
+	f := c.Flags()
+	f.StringVar(&s.config, "config", "", "configuration file (default foci.toml, if there is one)")
+	f.StringArrayVar(&s.addrs, "addr", nil, "address at which others reach this node, as host:port:family-table; repeatable")
+	f.StringArrayVar(&s.seeds, "seed", nil, "peer to contact first, host:port or srv:name; repeatable")
+	f.StringVar(&s.name, "name", "", "name of this node in the layout")
+	f.StringVar(&s.dir, "dir", "", "directory that holds the node's identity and layout")
+	f.StringVar(&s.cluster, "cluster", "", "name of the cluster (default \""+settings.DefaultCluster+"\")")
+	f.StringVar(&s.role, "role", "", "role of the node: data, or client for a member that stores nothing")
+	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
+	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")
+	f.BoolVar(&s.insecure, "insecure", false, "allow non-loopback addresses without a key or TLS; anyone who can reach the node can read and write everything")
+	f.StringVar(&s.multicast, "multicast", "", "multicast group and port, such as 239.17.19.23:1026, for discovering nodes with the same cluster key")
+	f.StringVar(&s.metrics, "metrics", "", "IP:port at which to serve /metrics for Prometheus")
+	f.StringVar(&s.metricsToken, "metrics-token", "", "file with the token that scrapers must send; required unless --metrics is a loopback address")
+	f.StringVar(&s.s3, "s3", "", "IP:port, or :port for all addresses, at which to serve S3 clients")
+	f.StringVar(&s.s3IfFree, "s3-if-free", "", "like --s3, but ignored if the configuration sets an S3 address or the port is in use")
+	_ = f.MarkHidden("s3-if-free")
+	f.Uint32Var(&s.group, "group", 0, "group of a node with one backend")
+	f.BoolVar(&s.stopAtEOF, "stop-at-eof", false, "stop when standard input is closed, for example because the parent process exited")
+	_ = f.MarkHidden("stop-at-eof")
+	return c
+}
+
+// serveFlags are the flags of serve.
+type serveFlags struct {
+	config, name, dir, cluster, role, key, metrics, metricsToken, multicast string
+
+	s3, s3IfFree, masterKeyFile string
+
+	insecure     bool
+	addrs, seeds []string
+	group        uint32
+	stopAtEOF    bool
+}
+
+// settings returns the settings of the file, overridden by the flags.
+func (s *serveFlags) settings() (settings.Node, error) {
+	c, err := s.file()
+	if err != nil {
+		return c, err
+	}
+	for flag, setting := range map[*string]*string{&s.name: &c.Name, &s.dir: &c.Dir, &s.cluster: &c.Cluster, &s.role: &c.Role, &s.key: &c.Key, &s.multicast: &c.Multicast, &s.metrics: &c.Metrics, &s.metricsToken: &c.MetricsToken, &s.s3: &c.S3.Listen} {
+		if *flag != "" {
+			*setting = *flag
+		}
+	}
+	c.Encryption.MasterKeyFile = cmp.Or(s.masterKeyFile, c.Encryption.MasterKeyFile)
+	c.Insecure = c.Insecure || s.insecure
+	if len(s.addrs) > 0 {
+		c.Addresses = nil
+	}
+	for _, addr := range s.addrs {
+		c.Addresses = append(c.Addresses, settings.Address{Addr: addr})
+	}
+	for _, text := range s.seeds {
+		r, err := route.ParseRemote(text)
+		if err != nil {
+			return c, command.Usage(err)
+		}
+		c.Seeds = append(c.Seeds, r)
+	}
+	if c.Dir == "" {
+		return c, command.Usagef("no directory: give --dir, or --config with a configuration file in the node's directory")
+	}
+	if s.group > 0 {
+		c.Backends = c.OneBackend(foci.Group(s.group))
+	}
+	return c, c.Complete()
+}
+
+// file reads the file named by --config. Without that flag, it reads foci.toml if that file exists.
+func (s *serveFlags) file() (settings.Node, error) {
+	if s.config != "" {
+		return settings.Read(s.config)
+	}
+	c, err := settings.Read(settings.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		return settings.Node{}, nil
+	}
+	return c, err
+}
+
+func serve(ctx context.Context, a *command.App, s *serveFlags) error {
+	a.SetGrace(command.ServeGrace)
+	c, err := s.settings()
+	if err != nil {
+		return err
+	}
+	hups, stop := notifySIGHUP()
+	defer stop()
+	log, events, levels := c.Logger(a.Stderr)
+	cfg, err := c.Config(log)
+	if err != nil {
+		return err
+	}
+	cfg.Events, cfg.Now = events, a.Now
+	if cfg.Audit, err = c.OpenAudit(event.Of(log, event.Disk)); err != nil {
+		return err
+	}
+	defer cfg.Audit.Close()
+	var token *metrics.Token
+	if c.MetricsToken != "" {
+		if token, err = metrics.LoadToken(files.OS(), c.MetricsToken); err != nil {
+			return err
+		}
+		token.AuditTo(cfg.Audit)
+	}
+	n, err := node.New(cfg)
+	if err != nil {
+		return err
+	}
+	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": status.Build()}}, nil)
+	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
+	f, err := openListeners(&c, s.s3IfFree, n, token, log)
+	if err != nil {
+		return errors.Join(err, n.Close())
+	}
+	if err := printServing(a, n.Status(), f.s3Addr()); err != nil {
+		return errors.Join(err, f.Close(), n.Close())
+	}
+	if s.stopAtEOF {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		go func() {
+			_, _ = io.Copy(io.Discard, a.Stdin)
+			cancel()
+		}()
+	}
+	go memory.Trim(ctx, log)
+	go s.reload(ctx, hups, c, n, &f, log, levels)
+	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
+	// check leaves out the disks, because a node with one hung disk still serves from the others.
+	go reportToSystemd(ctx, func() { n.Mesh() }, log)
+	event.Of(log, event.Role).Info("started", "version", status.Build())
+	<-ctx.Done()
+	event.Of(log, event.Role).Info("stopping")
+	return errors.Join(f.Close(), n.Close())
+}
+
+// printServing announces that the node is ready.
+func printServing(a *command.App, st report.NodeReport, s3 string) error {
+	ready := struct {
+		Event string `json:"event"`
+		PID   int    `json:"pid"`
+		S3    string `json:"s3,omitempty"`
+		report.NodeReport
+	}{"ready", os.Getpid(), s3, st}
+	if st.Epoch == 0 {
+		a.Message("no layout yet: this node stores no objects until it has a layout (copy the layout.json from foci init into the node's directory, or give the address of a member with --seed)")
+	}
+	return a.Print(ready, func() error {
+		name := st.ID.String()
+		if st.Name != "" {
+			name = st.Name + " " + name
+		}
+		return a.Line("node %s serves at %s with %s, layout epoch %d", name, strings.Join(st.Addrs, ", "), command.Plural(len(st.Backends), "backend"), st.Epoch)
+	})
+}

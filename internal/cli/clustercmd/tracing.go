@@ -1,0 +1,51 @@
+package clustercmd
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/otlp"
+	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/metrics"
+)
+
+// instrumentedNode wraps a node to record metrics for its S3 requests. If a collector is configured, it
+// also exports their traces.
+type instrumentedNode struct {
+	*node.Node
+	calls  latency.Keyed[metrics.S3Call]
+	traces *otlp.Exporter // nil if no collector is configured
+}
+
+// S3Calls implements metrics.S3Source.
+func (m *instrumentedNode) S3Calls() map[metrics.S3Call]latency.Counts { return m.calls.Counts() }
+
+type parentKey struct{}
+
+// begin attaches the caller's trace to an S3 request that has a sampled traceparent header.
+func (m *instrumentedNode) begin(r *http.Request) *http.Request {
+	if m.traces == nil {
+		return r
+	}
+	p, err := foci.ParseTraceParent(r.Header.Get("Traceparent"))
+	if err != nil || !p.Sampled {
+		return r
+	}
+	return r.WithContext(context.WithValue(client.WithTrace(r.Context(), p.ID()), parentKey{}, p))
+}
+
+func (m *instrumentedNode) answered(ctx context.Context, operation string, status int, began time.Time) {
+	now := time.Now()
+	m.calls.Observe(metrics.S3Call{Operation: operation, Status: status}, now.Sub(began))
+	if p, ok := ctx.Value(parentKey{}).(foci.TraceParent); ok {
+		m.traces.Send(otlp.Call{
+			Parent: p, By: m.NameOf(m.Status().ID), Name: "S3 " + operation, Result: strconv.Itoa(status), Failed: status >= http.StatusInternalServerError,
+			Began: began, Ended: now,
+		})
+	}
+}

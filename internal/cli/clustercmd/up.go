@@ -1,0 +1,275 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"sync"
+
+	"github.com/pelletier/go-toml/v2"
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/console"
+)
+
+func upCommand(a *command.App) *cobra.Command {
+	var l localcluster.Spec
+	insecure := false
+	respawn := false
+	var web localConsole
+	c := &cobra.Command{
+		Use:   "up",
+		Short: "Run a local cluster, one process per node, until Ctrl-C",
+		Long: `Run a cluster on this machine for evaluation and testing, with one process per node. The first run
+creates the cluster in --dir, and later runs reuse its data. The command prints a table of the
+nodes, followed by the line "ready". With --json, it prints one object per line, ending with
+{"event":"ready",…}.
+
+The first node also serves S3. The command prints the endpoint, a key pair, and the commands that
+configure aws, rclone and mc. It also serves a web console with administrator rights, and prints the
+link; see foci help console.
+
+The first run also creates a cluster key, so other users of this machine cannot join or access the
+cluster. Every run writes a new client.credential and admin.credential to --dir, and selects a
+context with administrator rights for your later commands. A directory that was created without a
+key, by --insecure or by an older version, stays without one.
+
+If --dir has no master.key, the command creates that file, outside the directories of the nodes. The
+nodes use it for encryption at rest; see foci help key.
+
+If a node dies, the command reports it, but restarts it only with --respawn. To restart the node
+yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes down gracefully within
+20 s. A second Ctrl-C exits immediately, and the nodes then stop on their own.
+
+  # Run three nodes
+  foci up
+  # Run six nodes in three groups, with their own directory and ports
+  foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000`,
+		Args:    command.UsageArgs(cobra.NoArgs),
+		PreRunE: requireServerPlatform,
+		RunE: func(c *cobra.Command, _ []string) error {
+			l.Key = !insecure
+			if err := l.Validate(); err != nil {
+				return command.Usage(err)
+			}
+			if web.listen != "" && console.CheckListen(web.listen, false) != nil {
+				return command.Usagef("--console %.80q: want a loopback address with a port, such as %s; to serve other machines, run foci console with TLS", web.listen, defaultConsole)
+			}
+			return runUp(c.Context(), a, &l, respawn, &web)
+		},
+	}
+	f := c.Flags()
+	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&l.Groups, "groups", 3, "number of groups; each group stores one replica of every object, and nodes are assigned round-robin")
+	f.IntVar(&l.Port, "port", 1025, "port of the first node; the other nodes use the following ports")
+	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
+	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
+	f.StringVar(&l.S3, "s3", "127.0.0.1:9000", "IP:port at which the first node serves S3, if the port is free; \"\" disables S3")
+	f.StringVar(&web.listen, "console", defaultConsole, "loopback IP:port of the web console; a free port is used if this one is taken, and \"\" disables the console")
+	f.BoolVar(&insecure, "insecure", false, "create the cluster without a key; any user of this machine can read, write and join it")
+	f.BoolVar(&respawn, "respawn", false, "restart a node when it dies")
+	return c
+}
+
+func downCommand(a *command.App) *cobra.Command {
+	dir := ""
+	c := &cobra.Command{
+		Use:   "down",
+		Short: "Stop a local cluster that foci up started",
+		Long: `Stop the cluster that foci up is running in --dir, and wait until its nodes have exited. The data is
+kept, and foci up starts the cluster again.
+
+  # Stop the cluster in /tmp/six
+  foci down --dir /tmp/six`,
+		Args:    command.UsageArgs(cobra.NoArgs),
+		PreRunE: requireServerPlatform,
+		RunE: func(c *cobra.Command, _ []string) error {
+			ctx, cancel := context.WithTimeout(c.Context(), command.UpGrace+command.ExitGrace)
+			defer cancel()
+			return localcluster.Down(ctx, dir)
+		},
+	}
+	c.Flags().StringVar(&dir, "dir", defaultDir, "directory of the cluster")
+	return c
+}
+
+// defaultDir is the directory of a local cluster.
+const defaultDir = "foci-data"
+
+func runUp(ctx context.Context, a *command.App, l *localcluster.Spec, respawn bool, web *localConsole) error {
+	a.SetGrace(command.UpGrace)
+	a.Stderr = &lockedWriter{w: a.Stderr}
+	r := localcluster.Runner{
+		Respawn: respawn, Command: func(n localcluster.Node) *exec.Cmd { return serveProcess(n, l.S3) }, Config: localConfig,
+		OnEvent: func(e localcluster.Event) error {
+			if e.Kind != localcluster.Ready {
+				return localEvent(a, e, respawn)
+			}
+			link, err := web.start(ctx, l, e)
+			if err != nil {
+				a.Message("the cluster runs without a web console: %v", err)
+			}
+			return printReady(a, l, e, link)
+		},
+		OnLine: func(n localcluster.Node, line string) { a.ChildLine(n.Name, line) },
+	}
+	err := r.Run(ctx, l)
+	if closeErr := web.close(ctx); closeErr != nil {
+		a.Message("the web console stopped early: %v", closeErr)
+	}
+	return err
+}
+
+// serveProcess returns the command that runs this binary as foci serve for n. The first node also
+// serves S3 at the address s3, if that address is free.
+func serveProcess(n localcluster.Node, s3 string) *exec.Cmd {
+	self, err := os.Executable()
+	if err != nil {
+		self = os.Args[0]
+	}
+	cmd := exec.Command(self, "serve", "--json", "--stop-at-eof", "--config", filepath.Join(n.Dir, settings.File))
+	if s3 != "" && n.Name == localcluster.First {
+		cmd.Args = append(cmd.Args, "--s3-if-free", s3)
+	}
+	cmd.Env = append(os.Environ(), gomaxprocs(os.Getenv("GOMAXPROCS")))
+	return cmd
+}
+
+// gomaxprocs returns the GOMAXPROCS setting for a local node: the given value, or half of the
+// machine's CPUs. The nodes share the CPUs, and idle Go threads spin while they look for work,
+// which would take CPU time from the busy threads of other nodes.
+func gomaxprocs(given string) string {
+	if given == "" {
+		given = strconv.Itoa(max(1, runtime.NumCPU()/2))
+	}
+	return "GOMAXPROCS=" + given
+}
+
+// localConfig returns the foci.toml of a local node.
+func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
+	key := ""
+	if l.Key {
+		key = filepath.Join("..", credential.KeyFile)
+	}
+	return toml.Marshal(settings.Node{
+		Cluster:   l.Cluster,
+		Key:       key,
+		Name:      n.Name,
+		Log:       event.Levels{Rest: slog.LevelWarn}, // The nodes start one by one, so at level info they would log each peer that is not up yet.
+		Addresses: []settings.Address{{Addr: n.Addr.String()}},
+		Backends:  []settings.Backend{{Dir: "data", Group: n.Group}},
+	})
+}
+
+// readyEvent is the output of foci up --json once all nodes are serving.
+type readyEvent struct {
+	Event   string              `json:"event"`
+	Nodes   []localcluster.Node `json:"nodes"`
+	Context string              `json:"context,omitempty"` // name of the context that was selected
+	S3      *s3Access           `json:"s3,omitempty"`      // nil if no node serves S3
+	Console string              `json:"console,omitempty"` // link to the web console; empty if there is none
+}
+
+// childEvent is the output of foci up --json when a node exits or restarts.
+type childEvent struct {
+	Event  string `json:"event"`
+	Node   string `json:"node"`
+	PID    int    `json:"pid"`
+	Reason string `json:"reason,omitempty"`
+}
+
+// localEvent prints the failure, exit or restart of a node of a local cluster.
+func localEvent(a *command.App, e localcluster.Event, respawns bool) error {
+	if e.Kind == localcluster.Failed {
+		a.Message("%v", e.Err)
+		return nil
+	}
+	n := e.Nodes[0]
+	line := childEvent{Event: e.Kind, Node: n.Name, PID: n.PID}
+	if e.Kind == localcluster.Exit {
+		line.Reason = localcluster.Reason(e.Err)
+	}
+	return a.Print(line, func() error {
+		switch {
+		case e.Kind == localcluster.Respawn:
+			a.Message("node %s started again, pid %d", n.Name, n.PID)
+		case respawns:
+			a.Message("node %s (pid %d) died: %s", n.Name, n.PID, line.Reason)
+		default:
+			a.Message("node %s (pid %d) died: %s (restart it with foci serve --config %s)", n.Name, n.PID, line.Reason, relativePath(filepath.Join(n.Dir, settings.File)))
+		}
+		return nil
+	})
+}
+
+// printReady prints the node table, the S3 settings, the link to the console and the final "ready" line.
+func printReady(a *command.App, l *localcluster.Spec, e localcluster.Event, link string) error {
+	switch {
+	case !l.Key:
+		a.Message("this cluster has no key: every user of this machine can join it, and read and write all objects; to create a cluster with a key, use a new --dir without --insecure")
+	case e.ContextErr != nil:
+		a.Message("cannot save a context for this cluster (%v): connect with -R %s --credential %s", e.ContextErr, e.Nodes[0].Addr.HostPort(), l.AdminCredential())
+	}
+	if link != "" {
+		warnOfExposedLink(a)
+	}
+	access := s3Of(l, e.Nodes)
+	return a.Print(readyEvent{e.Kind, e.Nodes, e.Context, access, link}, func() error {
+		rows := make([][]string, len(e.Nodes))
+		for i, n := range e.Nodes {
+			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), strconv.Itoa(int(n.Group)), relativePath(n.Dir)}
+		}
+		if err := a.Table("NODE PID ADDRESS GROUP DIRECTORY", rows); err != nil {
+			return err
+		}
+		if err := printS3(a, access, l.S3); err != nil {
+			return err
+		}
+		if link != "" {
+			if err := a.Line("Console: %s", link); err != nil {
+				return err
+			}
+		}
+		if e.ContextErr == nil {
+			err := errors.Join(a.Line("Context %s is selected. In another terminal, try", e.Context), a.Line("  echo hello | foci put docs/hello.txt"))
+			if err != nil {
+				return err
+			}
+		}
+		return a.Line("ready")
+	})
+}
+
+// relativePath returns path relative to the working directory if it is inside that directory, and
+// unchanged otherwise.
+func relativePath(path string) string {
+	if here, err := os.Getwd(); err == nil {
+		if rel, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(rel) {
+			return rel
+		}
+	}
+	return path
+}
+
+// lockedWriter serializes the writes of several children.
+type lockedWriter struct {
+	mu sync.Mutex
+	w  io.Writer // guarded by mu
+}
+
+func (l *lockedWriter) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(b)
+}

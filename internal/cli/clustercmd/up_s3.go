@@ -1,0 +1,80 @@
+package clustercmd
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/localcluster"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// s3Access holds the endpoint and key pair that an S3 client needs for a local cluster.
+type s3Access struct {
+	Endpoint string `json:"endpoint"`
+	account.Pair
+}
+
+// localClient is the name of the S3 client of a local cluster.
+const localClient = "foci"
+
+// s3Of returns the S3 settings of a local cluster, or nil if it does not serve S3.
+func s3Of(l *localcluster.Spec, nodes []localcluster.Node) *s3Access {
+	for _, n := range nodes {
+		if n.S3 == "" {
+			continue
+		}
+		key := account.Open
+		if l.Key {
+			var err error
+			if key, err = auth.LoadKey(files.OS(), filepath.Join(l.Dir, credential.KeyFile)); err != nil {
+				return nil // The cluster keeps running without printed S3 settings; its nodes have already loaded the key.
+			}
+		}
+		pair, err := account.NewPair(key, localClient, rights.Data())
+		if err != nil {
+			return nil
+		}
+		return &s3Access{"http://" + n.S3, pair}
+	}
+	return nil
+}
+
+// printS3 prints how to configure S3 clients. If s is nil, it reports that the requested address is
+// in use.
+func printS3(a *command.App, s *s3Access, requestedAddr string) error {
+	switch {
+	case s == nil && requestedAddr == "":
+		return nil
+	case s == nil:
+		return a.Line("S3 is not served, because %s is in use: choose another address with --s3", requestedAddr)
+	}
+	for _, line := range []string{
+		"",
+		"S3 clients are served at %[1]s:",
+		"",
+		"  export AWS_ENDPOINT_URL=%[1]s AWS_DEFAULT_REGION=us-east-1",
+		"  export AWS_ACCESS_KEY_ID=%[2]s",
+		"  export AWS_SECRET_ACCESS_KEY=%[3]s",
+		"",
+		"The aws CLI (2.13+) and the SDKs read these variables. For rclone and mc, run:",
+		"",
+		"  rclone config create foci s3 provider=Other env_auth=true \\",
+		"    endpoint=$AWS_ENDPOINT_URL",
+		"  mc alias set foci $AWS_ENDPOINT_URL $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY",
+		"",
+	} {
+		if strings.Contains(line, "%") {
+			line = fmt.Sprintf(line, s.Endpoint, s.AccessKey, s.SecretKey)
+		}
+		if err := a.Line("%s", line); err != nil {
+			return err
+		}
+	}
+	return nil
+}

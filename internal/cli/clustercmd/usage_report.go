@@ -1,0 +1,113 @@
+package clustercmd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+func usageCommand(a *command.App) *cobra.Command {
+	var byBackend bool
+	c := a.QueryCommand(&cobra.Command{
+		Use:   "usage",
+		Short: "Show the space used by objects, old versions, uploads and garbage",
+		Long: `Show what uses the cluster's space. The command reads counters, so it is fast on buckets of any size.
+Each bucket that is not empty has one row, with the sizes of one replica:
+
+  OBJECTS, LIVE  number and size of the current objects
+  VERSIONS, OLD  number and size of the noncurrent versions, including delete markers
+  UPLOADS        chunks of unfinished uploads, and other chunks that no record lists
+  CHUNKS         all stored chunks, including those that wait for garbage collection
+
+LIVE, OLD and UPLOADS count towards the bucket's quota.
+
+With --backends, each backend has one row. LOG is the size of its log, and GARBAGE is the part of
+the log that is replaced or deleted. Compaction frees the garbage once its retention has ended.
+
+  # Show the usage of each bucket
+  foci usage
+  # Show the garbage and the free space of each disk
+  foci usage --backends`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		if byBackend {
+			return backendUsage(ctx, a, cl)
+		}
+		return bucketUsages(ctx, a, cl)
+	})
+	c.Flags().BoolVar(&byBackend, "backends", false, "show one row for each backend instead of each bucket")
+	return c
+}
+
+func sizeCell[T int64 | uint64](n T) string { return settings.Size(n).String() }
+
+func bucketUsages(ctx context.Context, a *command.App, cl *client.Client) error {
+	all, err := cl.Session(client.SessionOptions{}).Usages(ctx)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		u := all[name]
+		if a.JSON {
+			line := struct {
+				Bucket string `json:"bucket"`
+				client.Usage
+			}{name, u}
+			if err := a.Print(line, nil); err != nil {
+				return err
+			}
+			continue
+		}
+		if u.Estimated {
+			a.Message("bucket %s: the numbers are estimates, because each group has a backend that is down or still receiving its data", name)
+		}
+		rows = append(rows, []string{
+			name, strconv.FormatInt(u.Objects, 10), sizeCell(u.Bytes), strconv.FormatInt(u.Versions, 10), sizeCell(u.VersionBytes),
+			sizeCell(u.UploadBytes), sizeCell(u.ChunkBytes),
+		})
+	}
+	if a.JSON {
+		return nil
+	}
+	return a.Table("BUCKET OBJECTS LIVE VERSIONS OLD UPLOADS CHUNKS", rows)
+}
+
+func backendUsage(ctx context.Context, a *command.App, cl *client.Client) error {
+	nodes, err := cl.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, n := range nodes {
+		if n.Node == nil {
+			a.Message("node %s does not respond: %s", n.Name, n.Error)
+			continue
+		}
+		for _, b := range n.Node.Backends {
+			if a.JSON {
+				line := struct {
+					Node string `json:"node"`
+					client.BackendReport
+				}{n.Name, b}
+				if err := a.Print(line, nil); err != nil {
+					return err
+				}
+			}
+			rows = append(rows, []string{
+				b.ID.Short(), n.Name, strconv.Itoa(int(b.Group)), sizeCell(b.ObjectBytes), sizeCell(b.VersionBytes), sizeCell(b.ChunkBytes),
+				sizeCell(b.LogBytes), sizeCell(b.GarbageBytes), sizeCell(b.Free),
+			})
+		}
+	}
+	if a.JSON {
+		return nil
+	}
+	return a.Table("BACKEND NODE GROUP LIVE OLD CHUNKS LOG GARBAGE FREE", rows)
+}

@@ -1,0 +1,54 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// App holds the state that all commands share: the standard streams and the global flags.
+type App struct {
+	shutdown
+	Stdin  io.Reader
+	Stdout io.Writer
+	Stderr io.Writer
+	JSON   bool // --json: one JSON object per line on stdout
+
+	Now func() int64 // Now is the clock of foci serve. Nil means the system clock; tests skew it.
+
+	Verbose        bool   // --verbose: show each attempt behind an error
+	omittedColumns string // omittedColumns lists the columns that were last reported as dropped from a table.
+
+	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
+}
+
+// Execute runs root, prints its error, and returns the exit status. It returns soon after ctx is
+// done, even if the command is blocked.
+func (a *App) Execute(ctx context.Context, root *cobra.Command) int {
+	a.abandon = make(chan error, 1)
+	err := a.await(ctx, func() error { return root.ExecuteContext(ctx) })
+	var ended ChildExit
+	if errors.As(err, &ended) {
+		return int(ended)
+	}
+	status := ExitStatus(err)
+	var by SignalCause
+	if err != nil && errors.As(context.Cause(ctx), &by) {
+		status = StatusSignal + int(by)
+	}
+	if err != nil && !errors.Is(err, ErrReported) {
+		a.PrintError(err, status)
+	}
+	return status
+}
+
+// Invocation returns this process's command line, which the layout history records as the reason
+// for a change.
+func Invocation() string { return "foci " + strings.Join(os.Args[1:], " ") }

@@ -1,0 +1,70 @@
+package command
+
+import (
+	"io"
+	"time"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+)
+
+// minProgressSize is the size in bytes below which a transfer shows no progress bar, because the bar
+// would only flicker.
+const minProgressSize = 8 << 20
+
+// bar is the progress bar of one transfer. A nil bar displays nothing.
+type bar struct {
+	all *mpb.Progress
+	one *mpb.Bar
+}
+
+// Bar starts a progress bar for a transfer of total bytes. total is -1 if the size is unknown.
+func (a *App) Bar(name string, total int64) *bar {
+	if !a.OnTerminal() || total >= 0 && total < minProgressSize {
+		return nil
+	}
+	b := &bar{all: mpb.New(mpb.WithOutput(a.Stderr))}
+	b.one = b.all.AddBar(max(total, 0),
+		mpb.BarRemoveOnComplete(),
+		mpb.PrependDecorators(decor.Name(EscapeText(name)+" ")),
+		mpb.AppendDecorators(decor.CountersKibiByte("% .1f / % .1f"), decor.AverageSpeed(decor.SizeB1024(0), " % .1f"), decor.Name(", "), decor.AverageETA(decor.ET_STYLE_GO), decor.Name(" left")),
+	)
+	return b
+}
+
+// explainAfter is how long a command waits before it explains the delay.
+const explainAfter = 2 * time.Second
+
+// Waiting prints the given message on a terminal, unless the returned function is called within
+// explainAfter.
+func (a *App) Waiting(text string) (ended func()) {
+	if !a.OnTerminal() {
+		return func() {}
+	}
+	t := time.AfterFunc(explainAfter, func() { a.Message("%s", text) })
+	return func() { t.Stop() }
+}
+
+// Reader wraps r so that reads advance the bar.
+func (b *bar) Reader(r io.Reader) io.Reader {
+	if b == nil {
+		return r
+	}
+	return b.one.ProxyReader(r)
+}
+
+// Writer wraps w so that writes advance the bar.
+func (b *bar) Writer(w io.Writer) io.Writer {
+	if b == nil {
+		return w
+	}
+	return b.one.ProxyWriter(w)
+}
+
+func (b *bar) Done() {
+	if b == nil {
+		return
+	}
+	b.one.Abort(true)
+	b.all.Wait()
+}

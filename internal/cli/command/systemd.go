@@ -1,0 +1,13 @@
+package command
+
+import (
+	"log/slog"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+func NotifySystemd(log *slog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		log.Warn("cannot notify systemd of this node's state", "state", state, "err", err)
+	}
+}

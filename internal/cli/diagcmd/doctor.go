@@ -1,0 +1,86 @@
+package diagcmd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/doctor"
+)
+
+func doctorCommand(a *command.App) *cobra.Command {
+	return a.QueryCommand(&cobra.Command{
+		Use:   "doctor",
+		Short: "Diagnose problems with nodes and networks, and suggest fixes",
+		Long: `Check the health of every node and the network paths between nodes. This client and every node try
+all node addresses in the route tables that they use. Each finding comes with a suggested fix, and
+has one of these kinds:
+
+  silent node         a node does not respond at any of its addresses
+  unanswered address  nothing responds at an advertised address, or a different node does
+  large packets       a table loses large packets but not small ones, so the MTU is wrong
+  unreachable node    clients in a table cannot reach a node, even through a relay
+  lone table          only one node has an address in a table
+  class table         a class prefers tables in which a node has no address
+  clock               a node's clock differs from the others by a second or more
+  layout              a node uses an outdated layout, or the layout cannot be changed
+  stuck move          a move cannot finish with the backends that respond
+  disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
+  certificate         a node's certificate expires within 14 days
+  cluster key         a key or certificate file is invalid, or an S3 secret needs a missing key
+  deny list           a node's deny file is missing or unreadable, or has an invalid line
+  open files          a node's limit on open files and connections is too low
+  retention           migrated data keeps all its history, because [retention] is not set
+  versions            nodes run different versions
+
+The exit status is 1 if there are any findings.
+
+  # Check the cluster
+  foci doctor
+  # Print one JSON object per finding
+  foci doctor --json`,
+	}, func(ctx context.Context, cl *client.Client) error { return runDoctor(ctx, a, cl) })
+}
+
+func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
+	reports, err := cl.ProbePaths(ctx)
+	if err != nil {
+		return err
+	}
+	l, err := cl.Layout(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range reports {
+		if r := &reports[i]; r.Is == nil {
+			a.Message("node %s did not report its network paths: %s", r.Name, r.Error)
+		}
+	}
+	nodes, err := cl.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
+	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
+	for i := range found {
+		f := &found[i]
+		f.Why = a.WithNodeNames(f.Why)
+		if err := a.Print(f, func() error {
+			return errors.Join(a.Line("%s: %s: %s", f.Kind, f.Thing, f.Why), a.Line("  %s", f.Remedy))
+		}); err != nil {
+			return err
+		}
+	}
+	if len(found) > 0 {
+		return command.ErrReported
+	}
+	if !a.JSON {
+		return a.Line("no problems found in %d nodes and their networks", len(l.Nodes))
+	}
+	return nil
+}

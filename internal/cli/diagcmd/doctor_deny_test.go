@@ -1,0 +1,60 @@
+package diagcmd_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+func TestDoctorReportsUnusableDenyFile(t *testing.T) {
+	dir := t.TempDir()
+	key, deny, bob := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "deny"), filepath.Join(dir, "bob")
+	clitest.WriteFile(t, key, auth.Key{1}.Text())
+	clitest.WriteFile(t, deny, []byte(clitest.ByteOrderMark+"name client/bob\r\n"))
+	clitest.MustRun(t, "credential", "bob", "--key", key, "-o", bob)
+	clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) {
+		cfg.Auth = auth.WithKey(auth.Key{1})
+		if err := cfg.Auth.Deny(files.OS(), deny); err != nil {
+			t.Fatal(err)
+		}
+	})
+	t.Setenv("FOCI_CREDENTIAL", key)
+	expect := func(finding string) {
+		t.Helper()
+		testwait.True(t, 20*time.Second, "foci doctor to report "+finding, func() bool {
+			_, out, errs := clitest.Run(t, "doctor")
+			if finding == "" {
+				return errs == "" && !strings.Contains(out, "deny list")
+			}
+			return strings.Contains(out, "deny list: n1: ") && strings.Contains(out, finding)
+		})
+		if status, _, errs := clitest.Run(t, "put", "docs/a", "--credential", bob); status == command.StatusDone || !strings.Contains(errs, "denied") {
+			t.Errorf("with the finding %q, bob's put ends with status %d: %s", finding, status, errs)
+		}
+	}
+	expect("")
+	clitest.WriteFile(t, deny, []byte("# typo\nnmae client/bob\n"))
+	expect("line 2")
+	if err := os.Remove(deny); err != nil {
+		t.Fatal(err)
+	}
+	expect("deleted")
+	if err := os.Mkdir(deny, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	expect("cannot be read")
+	if err := os.Remove(deny); err != nil {
+		t.Fatal(err)
+	}
+	clitest.WriteFile(t, deny, []byte("name client/bob\n"))
+	expect("")
+}

@@ -1,0 +1,260 @@
+package diagcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+func txnsCommand(a *command.App) *cobra.Command {
+	var r command.Remote
+	var every time.Duration
+	c := &cobra.Command{
+		Use:   "txns",
+		Short: "Show pending transactions, resend counters and request latencies",
+		Long: `Show the transactions of every node and of this client, in up to four tables. A member that stores
+nothing, such as an S3 gateway, is listed by its ID.
+
+The first table counts the transactions that each process started itself. A node's own transactions
+are repairs and moves. EXPIRED counts transactions that reached their deadline. HINTS counts objects
+that the node tracks because another group may have missed a write to them.
+
+The second table shows, by class, the requests that each node has served since it started, with
+their median and 99th percentile latency.
+
+The third table appears if a process has used a forwarder: a replica that receives an upload and
+copies it to the other replicas. FORWARDED counts the requests that went through a forwarder, and
+FALLBACKS counts the forwarded requests that had to be resent without it.
+
+The last table groups the pending transactions by destination, class, route table and state. It
+shows their number, the age of the oldest, and the highest number of attempts. A parked transaction
+waits for an unreachable node, and is resent as soon as that node is reachable. A queued transaction
+waits until the node has responded to earlier large requests. See docs/concepts/transactions.md.
+
+  # Print the tables once
+  foci txns
+  # Print them every five seconds
+  foci txns --watch --every 5s
+  # Print JSON, which also lists each pending transaction
+  foci txns --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			if every < 100*time.Millisecond {
+				return command.Usagef("--every %v: want at least 100ms", every)
+			}
+			cl, err := r.Dial(c.Context())
+			if err != nil {
+				return err
+			}
+			defer func() { _ = command.CloseClient(c.Context(), cl) }()
+			return watchTxns(c.Context(), a, cl, r.TimeoutPerOperation, every, r.Timeout)
+		},
+	}
+	c.Flags().BoolVar(&r.TimeoutPerOperation, "watch", false, "print the report repeatedly until interrupted")
+	command.DurationVar(c.Flags(), &every, "every", 2*time.Second, "interval between reports with --watch")
+	r.Add(a, c)
+	return c
+}
+
+// watchTxns shows the transactions once, or until ctx ends.
+func watchTxns(ctx context.Context, a *command.App, cl *client.Client, watch bool, every, timeout time.Duration) error {
+	for {
+		one, cancel := context.WithTimeout(ctx, timeout)
+		all, err := cl.Txns(one)
+		if err == nil {
+			guests, _ := cl.GuestTxns(one) // A member that does not respond in time has the error in its report.
+			all = append(all, guests...)
+		}
+		cancel()
+		if err == nil {
+			err = printTxns(a, all)
+		}
+		if err != nil || !watch {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(every):
+		}
+		if !a.JSON {
+			if err := errors.Join(a.Line(""), a.Line("%s", command.FormatTime(time.Now()))); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func printTxns(a *command.App, all []client.ProcessStatus[client.TxnStatus]) error {
+	if a.JSON {
+		for i := range all {
+			if err := a.Print(all[i], nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	names := processNames(all)
+	var totals, served, forwarded, pending [][]string
+	for i := range all {
+		p := &all[i]
+		if p.Is == nil {
+			totals = append(totals, []string{p.Name, "no response: " + p.Error})
+			continue
+		}
+		k := &p.Is.Counters
+		row := []string{p.Name, strconv.Itoa(len(p.Is.Pending) + p.Is.More), settings.Size(p.Is.Bytes).String()}
+		for _, n := range []uint64{k.Submitted, k.Transmitted, k.Resent, k.Stalls, k.Parked, k.Done, k.Failed, k.Expired, k.Late, uint64(p.Is.Hints)} {
+			row = append(row, strconv.FormatUint(n, 10))
+		}
+		totals = append(totals, row)
+		served = append(served, servedRows(p)...)
+		if k.Forwarded > 0 {
+			forwarded = append(forwarded, []string{p.Name, strconv.FormatUint(k.Forwarded, 10), strconv.FormatUint(k.ForwardFallbacks, 10)})
+		}
+		pending = append(pending, flows(p, names)...)
+	}
+	if err := a.Table("PROCESS PENDING ~HELD ~SUBMITTED SENT RESENT STALLED ~PARKED DONE FAILED ~EXPIRED ~LATE ~HINTS", totals); err != nil {
+		return err
+	}
+	return errors.Join(
+		furtherTable(a, "PROCESS SERVED DONE FAILED P50 P99", served),
+		furtherTable(a, "PROCESS FORWARDED FALLBACKS", forwarded),
+		furtherTable(a, "PROCESS TO ~VIA CLASS ~TABLE STATE COUNT SIZE OLDEST ATTEMPTS TRACE", pending),
+	)
+}
+
+// furtherTable prints an empty line and a table, unless the table has no rows.
+func furtherTable(a *command.App, header string, rows [][]string) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	return errors.Join(a.Line(""), a.Table(header, rows))
+}
+
+// servedRows returns a table row for each class of requests that a process has served.
+func servedRows(p *client.ProcessStatus[client.TxnStatus]) (rows [][]string) {
+	for i := range p.Is.Served {
+		s := &p.Is.Served[i]
+		rows = append(rows, []string{
+			p.Name, s.Class.String(), strconv.FormatUint(s.Done, 10), strconv.FormatUint(s.Failed, 10), command.FormatQuantile(&s.Took, 0.5), command.FormatQuantile(&s.Took, 0.99),
+		})
+	}
+	return rows
+}
+
+// flow is the key by which pending transactions are grouped.
+type flow struct {
+	to, via foci.NodeID
+	class   foci.Class
+	table   foci.Table
+	state   string
+	// forwarded reports that via is a forwarder rather than a relay.
+	forwarded bool
+}
+
+// flows groups the pending transactions of a process into table rows, oldest first.
+func flows(p *client.ProcessStatus[client.TxnStatus], names map[foci.NodeID]string) [][]string {
+	type sum struct {
+		flow
+		count, attempts int
+		size            int64
+		oldest          time.Duration
+		trace           foci.TraceID // trace of the oldest transaction
+	}
+	sums := map[flow]*sum{}
+	for i := range p.Is.Pending {
+		t := &p.Is.Pending[i]
+		f := flow{t.Peer, t.Via, t.Class, t.Table, t.State, t.Forwarded}
+		s := sums[f]
+		if s == nil {
+			s = &sum{flow: f}
+			sums[f] = s
+		}
+		s.count++
+		s.size += t.Size
+		if s.attempts = max(s.attempts, t.Attempts); t.Age >= s.oldest {
+			s.oldest, s.trace = t.Age, t.Trace
+		}
+	}
+	list := make([]*sum, 0, len(sums))
+	for _, s := range sums {
+		list = append(list, s)
+	}
+	slices.SortFunc(list, func(a, b *sum) int { return cmp.Compare(b.oldest, a.oldest) })
+	var rows [][]string
+	for _, s := range list {
+		via := nameOf(names, s.via)
+		if s.forwarded {
+			via += " (forwarder)"
+		}
+		rows = append(rows, []string{
+			p.Name, nameOf(names, s.to), via, s.class.String(), fmt.Sprint(s.table), s.state,
+			strconv.Itoa(s.count), settings.Size(s.size).String(), command.FormatAge(s.oldest), strconv.Itoa(s.attempts), s.trace.String(),
+		})
+	}
+	if p.Is.More > 0 {
+		rows = append(rows, []string{p.Name, fmt.Sprintf("and %d more", p.Is.More)})
+	}
+	return rows
+}
+
+func traceCommand(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "trace ID",
+		Short: "Show the recorded steps of an operation across all nodes",
+		Long: `Show the steps that the nodes recorded for the operation with this trace ID. Each line has the time,
+the process and the step. Steps are ordered by the clocks of the processes that recorded them.
+
+An operation started with --trace has every step recorded. For other operations, only slow or resent
+steps are recorded, under the ID that foci txns shows. Each process keeps its last 4,096 steps.
+
+  # Trace a put, which prints its trace ID
+  foci put --trace docs/hello.txt hello.txt
+  # Show that trace again
+  foci trace 0123456789abcdef`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			id, err := foci.ParseTraceID(args[0])
+			if err != nil {
+				return command.Usage(err)
+			}
+			cl, err := r.Dial(c.Context())
+			if err != nil {
+				return err
+			}
+			defer func() { _ = command.CloseClient(c.Context(), cl) }()
+			return printTrace(c.Context(), a, cl, id)
+		},
+	}
+	r.Add(a, c)
+	return c
+}
+
+func printTrace(ctx context.Context, a *command.App, c *client.Client, id foci.TraceID) error {
+	steps, err := c.Trace(ctx, id)
+	for i := range steps {
+		s := &steps[i]
+		if err := a.Print(s, func() error {
+			return a.Line("%s", command.StepLine(s, steps[0].At))
+		}); err != nil {
+			return err
+		}
+	}
+	if err == nil && len(steps) == 0 {
+		err = foci.Errorf(foci.NotFound, "no process has recorded steps for trace %v", id)
+	}
+	return err
+}

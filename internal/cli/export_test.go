@@ -1,0 +1,9 @@
+package cli
+
+type BuildInfo = buildInfo
+
+var ConnectionFlags = connectionFlags
+
+var Documented = documented
+
+var Start = start

@@ -1,0 +1,108 @@
+package fscmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/filesys/fscheck"
+)
+
+const fsCheckHelp = `Verify a file system's directories, inodes, link counts and sizes, and check that every block exists
+and belongs to one file. The command lists the affected paths, and exits with status 1 if it finds
+damage. It does not repair damage. A crash never causes damage, so you need no check after a crash.
+
+The command also counts leaked blocks, pages and inodes, which belong neither to a file nor to the
+trash. Leaks only waste space. With --reclaim, the command deletes them and empties the trash at once,
+so a deleted file becomes unreadable on other hosts that still have it open. Nothing is reclaimed from
+a damaged file system.
+
+The file system may be in use. Its mounts cannot make changes while the command copies the metadata to
+memory and to a file in $TMPDIR. The command needs the rights to read and to write the bucket. It does
+not read the content of files, which foci scrub verifies.
+
+  # Verify the file system home
+  foci fs check home
+  # Also free the space of deleted files now
+  foci fs check home --reclaim`
+
+func fsCheck(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o fscheck.Options
+	c := &cobra.Command{
+		Use:   "check NAME",
+		Short: "Verify a file system and report leaked blocks",
+		Long:  fsCheckHelp,
+		Args:  command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
+			if r.TimeoutGiven {
+				o.Patience = r.Timeout
+			}
+			waited := a.Waiting("checking file system " + name + "; if a mount has died, the check first waits for its lease to expire")
+			report, err := fscheck.Check(ctx, cl, name, o)
+			if waited(); err != nil {
+				return err
+			}
+			if err := a.Print(report, func() error { return printCheck(a, report) }); err != nil || report.Damage == 0 {
+				return err
+			}
+			e := &foci.Error{
+				Kind: foci.Corrupt, Where: "file system " + name, Msg: "the check found " + command.Plural(int(report.Damage), "problem"),
+				Fix: "copy the intact files to a new file system, and restore the others from a backup",
+			}
+			if o.Reclaim {
+				e.Msg += ", so nothing was reclaimed"
+			}
+			return e
+		}),
+	}
+	c.Flags().BoolVar(&o.Reclaim, "reclaim", false, "delete leaked data, and empty the trash without waiting for the grace period")
+	r.Add(a, c)
+	return c
+}
+
+func printCheck(a *command.App, r *fscheck.Report) error {
+	for _, p := range r.Problems {
+		text := p.Detail
+		switch {
+		case p.Path == "":
+			text = "object " + command.Printable(p.Key) + ": " + text
+		case p.Key == "":
+			text = command.Printable(p.Path) + ": " + text
+		default:
+			text = fmt.Sprintf("%s: %s (object %s)", command.Printable(p.Path), text, command.Printable(p.Key))
+		}
+		if err := a.Line("%s", text); err != nil {
+			return err
+		}
+	}
+	result, suffix := "clean", ""
+	switch {
+	case r.Incomplete:
+		return a.Line("the tree was not checked, because this damage prevents pausing the mounts")
+	case r.Damage > int64(len(r.Problems)):
+		result = fmt.Sprintf("damaged; the first %d problems are listed", len(r.Problems))
+	case r.Damage > 0:
+		result = "damaged"
+	case r.Reclaimed:
+		suffix = ", reclaimed"
+	case r.HasLeaks():
+		a.Message("run foci fs check %s --reclaim to delete the leaks", r.Name)
+	}
+	return a.Columns([][]string{
+		{"file system", r.Name},
+		{"directories", strconv.FormatInt(r.Directories, 10)},
+		{"files", fmt.Sprintf("%d (%v in %s)", r.Files, settings.Size(r.Bytes), command.Plural(int(r.Blocks), "block"))},
+		{"trash", fmt.Sprintf("%s (%v)%s", command.Plural(int(r.TrashBlocks), "block"), settings.Size(r.TrashBytes), suffix)},
+		{"leaked", fmt.Sprintf("%s (%v), %s, %s%s", command.Plural(int(r.LeakedBlocks), "block"), settings.Size(r.LeakedBytes),
+			command.Plural(int(r.LeakedPages), "page"), command.Plural(int(r.LeakedInodes), "inode"), suffix)},
+		{"mounts paused", command.FormatAge(r.Paused)},
+		{"result", result},
+	})
+}

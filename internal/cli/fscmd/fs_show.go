@@ -1,0 +1,157 @@
+package fscmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
+)
+
+func fsList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the file systems with their sizes and mounts",
+		Long: `List the file systems that you may read. SIZE includes the metadata and the trash. MOUNTS counts the
+active mounts, except for read-only mounts. The state is "unfinished" while a file system is being
+created, removed or restored, and after such a command was interrupted.
+
+  # Print one JSON object per file system
+  foci fs ls --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) (failed error) { return listFileSystems(ctx, a, cl) })
+		},
+	}
+	r.Add(a, c)
+	return c
+}
+
+func listFileSystems(ctx context.Context, a *command.App, cl *client.Client) (failed error) {
+	var rows [][]string
+	for b, err := range cl.Session(client.SessionOptions{}).Buckets(ctx) {
+		if err != nil {
+			return err
+		}
+		if !b.FileSystem {
+			continue
+		}
+		switch s, err := fsadmin.Summarize(ctx, cl, b.Name); {
+		case err != nil && ctx.Err() != nil:
+			return err
+		case err != nil && (foci.KindOf(err) == foci.Denied || foci.KindOf(err) == foci.NotFound):
+		case err != nil:
+			a.PrintError(fmt.Errorf("file system %s: %w", b.Name, err), command.StatusFailed)
+			failed = command.ErrReported
+		case a.JSON:
+			if err := a.Print(s, nil); err != nil {
+				return err
+			}
+		default:
+			rows = append(rows, []string{
+				s.Name, layout.GroupList(s.Groups), string(s.State), settings.Size(s.Bytes).String(), bucketcmd.QuotaText(s.Quota), strconv.Itoa(s.ActiveMounts()),
+			})
+		}
+	}
+	if !a.JSON {
+		if err := a.Table("NAME GROUPS STATE SIZE QUOTA MOUNTS", rows); err != nil {
+			return err
+		}
+	}
+	return failed
+}
+
+func fsStat(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "stat NAME",
+		Short: "Print a file system's settings, size and mounts",
+		Long: `Print a file system's settings, size, quota and trash, and list its mounts. The size includes the
+metadata and the trash. Mounts empty the trash, so an unmounted file system keeps its trash until you
+run foci fs check --reclaim. A deleted file appears in the trash after its mount's next checkpoint.
+
+A mount is "expired" if it has sent no heartbeat for one lease TTL. The next mount or check recovers
+its changes. Read-only mounts are not listed, because they write nothing to the cluster.
+
+  # Show which hosts have mounted home
+  foci fs stat home`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
+			s, err := fsadmin.Stat(ctx, cl, name)
+			if err != nil {
+				return err
+			}
+			return a.Print(s, func() error { return printFileSystem(a, &s) })
+		}),
+	}
+	r.Add(a, c)
+	return c
+}
+
+func printFileSystem(a *command.App, s *fsadmin.Status) error {
+	if s.Estimated {
+		a.Message("the size is an estimate, because some backends are down or are receiving data")
+	}
+	size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
+	rows := [][]string{{"file system", s.Name}, {"groups", layout.GroupList(s.Groups)}, {"state", fileSystemState(s)}}
+	switch s.State {
+	case fsadmin.Ready:
+		rows = append(rows, []string{"created", command.FormatTime(s.Created)}, []string{"lease TTL", s.TTL.String()}, []string{"trash grace", s.Grace.String()})
+	case fsadmin.Unfinished:
+		a.Message("the file system has no superblock: repeat the interrupted foci fs create, foci fs rm or foci restore")
+	case fsadmin.Damaged:
+		a.Message("the superblock is damaged: run foci scrub, or restore a backup")
+	}
+	err := a.Columns(append(rows, [][]string{
+		{"size", size(s.Bytes)},
+		{"quota", bucketcmd.QuotaText(s.Quota)},
+		{"free", size(s.Free)},
+		{"trash", trashText(&s.Trash)},
+		{"active mounts", strconv.Itoa(s.ActiveMounts())},
+	}...))
+	if err != nil || len(s.Mounts) == 0 {
+		return err
+	}
+	rows = nil
+	for _, m := range s.Mounts {
+		state := "expired"
+		if m.Active {
+			state = "active"
+		}
+		rows = append(rows, []string{
+			strconv.Itoa(int(m.Session)), command.Printable(m.Host), command.Printable(m.Path), strconv.Itoa(int(m.PID)), state,
+			command.FormatAge(max(time.Since(m.Renewed), 0)) + " ago", command.FormatTime(m.Started),
+		})
+	}
+	if err := a.Line(""); err != nil {
+		return err
+	}
+	return a.Table("SESSION HOST PATH PID STATE ~RENEWED ~STARTED", rows)
+}
+
+func fileSystemState(s *fsadmin.Status) string {
+	switch {
+	case s.FrozenBy == 0:
+		return string(s.State)
+	case s.Thawed:
+		return fmt.Sprintf("%s, session %d has paused the emptying of the trash", s.State, s.FrozenBy)
+	}
+	return fmt.Sprintf("%s, session %d has paused all changes", s.State, s.FrozenBy)
+}
+
+func trashText(t *fsadmin.Trash) string {
+	if t.Files+t.Blocks+t.Pages == 0 {
+		return "empty"
+	}
+	return fmt.Sprintf("%s, %s, %s; due by %s", command.Plural(int(t.Files), "file"), command.Plural(int(t.Blocks), "block"), command.Plural(int(t.Pages), "page"), command.FormatTime(t.Due))
+}

@@ -1,0 +1,49 @@
+package fscmd_test
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/clitest"
+)
+
+func TestMountRefusesBadFlags(t *testing.T) {
+	clitest.WithoutContexts(t)
+	for args, want := range map[string]string{
+		"mount home":                                   "want foci mount NAME DIR",
+		"mount home/sub dir":                           "a part of a bucket cannot be mounted",
+		"mount Home dir":                               "only a-z",
+		"mount home s3://dir":                          "must be a local path",
+		"mount home dir --attr-timeout -1s":            "want 0 or more",
+		"mount home dir --cache-size 1KiB":             "want 4MiB to 1TiB",
+		"mount home dir --sync-close --read-only":      "does not apply to a read-only mount",
+		"mount home dir --max-dirty 0":                 "want 4MiB to 1TiB",
+		"mount home dir --max-dirty 8MiB --read-only":  "does not apply to a read-only mount",
+		"mount home dir -o noexec,sync":                `"sync": want suid`,
+		"mount home dir --metrics 9100":                "want IP:port",
+		"mount home dir --metrics 0.0.0.0:9100":        "without a token",
+		"mount home dir --metrics-token metrics.token": "needs --metrics",
+		"umount dir --force --lazy":                    "either --force or --lazy",
+	} {
+		if status, _, stderr := clitest.Run(t, strings.Fields(args)...); status != command.StatusUsage || !strings.Contains(stderr, want) {
+			t.Errorf("foci %s: status %d, %s; want status 2 and %q", args, status, stderr, want)
+		}
+	}
+}
+
+func TestMountExplainsAMissingDirectoryOrPlatform(t *testing.T) {
+	clitest.WithoutContexts(t)
+	dir := t.TempDir() + "/missing"
+	wantMount, wantUnmount := "create it with mkdir -p", "Foci is not mounted here"
+	if runtime.GOOS != "linux" {
+		wantMount, wantUnmount = "mounting needs Linux", "mounting needs Linux"
+	}
+	if status, _, stderr := clitest.Run(t, "mount", "home", dir); status != command.StatusFailed || !strings.Contains(stderr, wantMount) {
+		t.Errorf("mount: status %d, %s", status, stderr)
+	}
+	if status, _, stderr := clitest.Run(t, "umount", dir); status != command.StatusFailed || !strings.Contains(stderr, wantUnmount) {
+		t.Errorf("umount: status %d, %s", status, stderr)
+	}
+}

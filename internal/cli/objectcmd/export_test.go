@@ -1,0 +1,7 @@
+package objectcmd
+
+type ListLine = listLine
+
+type ObjectInfo = objectInfo
+
+var ParseVersion = parseVersion

@@ -1,0 +1,95 @@
+package objectcmd
+
+import (
+	"iter"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/transfer"
+)
+
+const filterHelp = `--include and --exclude select files by their path below the named folder or prefix. A file is
+selected if it matches no --exclude and, if there is an --include, at least one --include. The order
+of the flags does not matter. A pattern without a slash, such as '*.log', matches a name at any depth.
+A pattern with a slash, such as 'logs/*.gz' or '/README', matches from the top. A pattern that matches
+a folder also matches everything in the folder. * and ? do not match a slash, ** matches any number of
+folders, and [a-z] and {jpg,png} list alternatives. Quote patterns, so that the shell does not expand them.`
+
+// filterFlags holds --include and --exclude.
+type filterFlags struct{ include, exclude []string }
+
+// add defines the flags. Their help texts use verb, such as "copy".
+func (f *filterFlags) add(c *cobra.Command, verb string) {
+	c.Flags().StringArrayVar(&f.include, "include", nil, verb+" only the paths that match this `PATTERN`; repeatable")
+	c.Flags().StringArrayVar(&f.exclude, "exclude", nil, "do not "+verb+" the paths that match this `PATTERN`, even if they are included; repeatable")
+}
+
+func (f *filterFlags) parse() (transfer.Filter, error) {
+	return transfer.ParseFilter(f.include, f.exclude)
+}
+
+// keyFilter applies a filter to the keys of a listing that starts with prefix.
+type keyFilter struct {
+	transfer.Filter
+	prefix string
+	limit  int // limit is the maximum number of selected entries, or 0 for no limit.
+}
+
+// selects reports whether to keep a key or a common prefix. A common prefix is kept unless it is
+// excluded, because it may hold included keys.
+func (f keyFilter) selects(key string, commonPrefix bool) bool {
+	// Patterns see the same path as in foci cp -r PREFIX, even if PREFIX has no final slash.
+	rel, below := strings.CutPrefix(key, transfer.Place{Key: f.prefix}.Prefix())
+	if !below {
+		rel = key[strings.LastIndexByte(f.prefix, '/')+1:]
+	}
+	if commonPrefix {
+		return !f.Excludes(rel)
+	}
+	return f.Selects(rel)
+}
+
+// noneSelected returns the error for a listing in which the filter selects nothing.
+func (f keyFilter) noneSelected(bucket string) error {
+	if f.IsZero() {
+		return noneBelow(bucket + "/" + f.prefix)
+	}
+	return foci.Errorf(foci.NotFound, "no object below %s is selected by --include and --exclude", command.Printable(bucket+"/"+f.prefix))
+}
+
+// items yields the selected items of a listing, and every error that has no key.
+func (f keyFilter) items(all iter.Seq2[client.Item, error]) iter.Seq2[client.Item, error] {
+	return func(yield func(client.Item, error) bool) {
+		count := 0
+		for item, err := range all {
+			if item.Key != "" && !f.selects(item.Key, item.Prefix) {
+				continue
+			}
+			if err == nil {
+				count++
+			}
+			if !yield(item, err) || f.limit > 0 && count == f.limit {
+				return
+			}
+		}
+	}
+}
+
+// versions yields the selected versions of a listing, and the error that ends the listing.
+func (f keyFilter) versions(all iter.Seq2[client.ObjectVersion, error]) iter.Seq2[client.ObjectVersion, error] {
+	return func(yield func(client.ObjectVersion, error) bool) {
+		count := 0
+		for v, err := range all {
+			if err == nil && !f.selects(v.Key, v.Prefix) {
+				continue
+			}
+			if count++; !yield(v, err) || count == f.limit {
+				return
+			}
+		}
+	}
+}
