@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Route is a node's entry in the route table of this client, and the paths to it.
@@ -72,7 +73,10 @@ func (r *Route) hasUsablePath(t foci.Table) bool {
 
 // links returns this client's links, keyed by node ID.
 func (c *Client) links() map[foci.NodeID]*LinkStatus {
-	own := c.peer.Mesh()
+	own, err := recode[MeshStatus](c.peer.Mesh())
+	if err != nil {
+		return nil // This process produced the JSON, so decoding should not fail.
+	}
 	links := make(map[foci.NodeID]*LinkStatus, len(own.Links))
 	for i := range own.Links {
 		links[own.Links[i].Peer.Node] = &own.Links[i]
@@ -163,16 +167,16 @@ func (c *Client) ownerPath(snap *layout.Snapshot, links map[foci.NodeID]*LinkSta
 // ProbePaths makes this client and every node probe all node addresses. It takes several seconds if
 // an address does not respond.
 func (c *Client) ProbePaths(ctx context.Context) ([]ProcessStatus[PathsStatus], error) {
-	own := make(chan PathsStatus, 1)
+	own := make(chan report.PathsStatus, 1)
 	go func() { own <- c.peer.ProbePaths() }()
-	all, err := processes(ctx, c, status.AskPaths, PathsStatus{})
+	all, err := processes[PathsStatus](ctx, c, status.AskPaths, nil)
 	if err != nil {
 		return nil, err
 	}
 	select {
 	case is := <-own:
-		all[0].Is = &is
-		return all, nil
+		all[0].Is, err = recode[PathsStatus](is)
+		return all, err
 	case <-ctx.Done():
 		return nil, foci.Errorf(foci.Canceled, "%w", context.Cause(ctx))
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
 	"strings"
 	"time"
@@ -94,12 +95,12 @@ type ProcessStatus[T any] struct {
 
 // Mesh reports the links and channels of this client and of every node.
 func (c *Client) Mesh(ctx context.Context) ([]ProcessStatus[MeshStatus], error) {
-	return processes(ctx, c, status.AskMesh, c.peer.Mesh())
+	return processes[MeshStatus](ctx, c, status.AskMesh, c.peer.Mesh())
 }
 
 // Txns reports the pending transactions of this client and of every node.
 func (c *Client) Txns(ctx context.Context) ([]ProcessStatus[TxnStatus], error) {
-	return processes(ctx, c, status.AskTxns, c.peer.Txns())
+	return processes[TxnStatus](ctx, c, status.AskTxns, c.peer.Txns())
 }
 
 // Scrubs returns the scrub status of every node. If start is set, each node also starts a scrub,
@@ -136,14 +137,29 @@ func tasks[T any](ctx context.Context, c *Client, topic string, start bool) ([]P
 
 // processes returns the report of this client and then those of the nodes, in the
 // order of the layout.
-func processes[T any](ctx context.Context, c *Client, topic string, local T) ([]ProcessStatus[T], error) {
+func processes[T any](ctx context.Context, c *Client, topic string, local any) ([]ProcessStatus[T], error) {
 	snap := c.layout.Load()
 	all := make([]ProcessStatus[T], 1+len(snap.Nodes))
-	all[0] = ProcessStatus[T]{Name: "this client", Self: true, Is: &local}
+	is, err := recode[T](local)
+	if err != nil {
+		return nil, err
+	}
+	all[0] = ProcessStatus[T]{Name: "this client", Self: true, Is: is}
 	for i, p := range askAll[T](ctx, c, snap, topic) {
 		all[1+i] = p
 	}
 	return all, ctx.Err()
+}
+
+// recode converts a report of this process to the public type that is generated from the report's type.
+// It encodes and decodes the same JSON that nodes send.
+func recode[T any](local any) (*T, error) {
+	b, err := json.Marshal(local)
+	if err != nil {
+		return nil, err
+	}
+	is := new(T)
+	return is, json.Unmarshal(b, is)
 }
 
 // askAll calls ask for all nodes of the layout.

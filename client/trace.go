@@ -29,7 +29,7 @@ func traceOf(ctx context.Context) foci.TraceID {
 // steps of all operations. If a node does not answer, Trace returns the steps of the others and an
 // error that names the node.
 func (c *Client) Trace(ctx context.Context, id foci.TraceID) ([]TraceStep, error) {
-	nodes, err := processes(ctx, c, status.AskTrace+id.String(), c.peer.Trace(id))
+	nodes, err := processes[[]TraceStep](ctx, c, status.AskTrace+id.String(), c.peer.Trace(id))
 	if err != nil {
 		return nil, err
 	}

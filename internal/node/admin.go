@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/rebalance"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
-	"github.com/foci-store/foci/report"
 )
 
 // adminService serves status requests, and starts scrubs, compactions and repairs on request. It has

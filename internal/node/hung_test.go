@@ -17,11 +17,11 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 const (

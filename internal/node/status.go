@@ -10,11 +10,11 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 // Status describes this node and its backends.

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Part is the subsystem that a log line belongs to.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // TestRing: lines about a part are events, whatever the level of the log; others are not.

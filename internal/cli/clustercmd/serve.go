@@ -22,7 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 func serveCommand(a *command.App) *cobra.Command {

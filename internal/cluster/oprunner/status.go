@@ -3,7 +3,7 @@ package oprunner
 import (
 	"slices"
 
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // maxShown is the maximum number of pending replica requests in a status.

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/serve"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 // Host is the node that a Peer belongs to. Its methods may be called before New returns.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 // The types in this file adapt a Peer to the Host interfaces of its parts, which document the methods.

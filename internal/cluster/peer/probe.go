@@ -1,14 +1,13 @@
 package peer
 
 import (
-	"maps"
 	"slices"
 	"sync"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/probe"
-	"github.com/foci-store/foci/report"
 )
 
 // prober lets concurrent callers of ProbePaths share one probe.
@@ -30,7 +29,7 @@ func (p *Peer) ProbePaths() report.PathsStatus {
 	if run := t.running; run != nil {
 		t.mu.Unlock()
 		<-run.done
-		return run.result()
+		return run.paths
 	}
 	run := &probeRun{done: make(chan struct{})}
 	t.running = run
@@ -40,16 +39,7 @@ func (p *Peer) ProbePaths() report.PathsStatus {
 	t.running = nil
 	t.mu.Unlock()
 	close(run.done)
-	return run.result()
-}
-
-// result returns a copy of the finished run's report, because several callers share one run.
-func (r *probeRun) result() report.PathsStatus {
-	s := report.PathsStatus{Tables: slices.Clone(r.paths.Tables), Classes: maps.Clone(r.paths.Classes), Probes: slices.Clone(r.paths.Probes)}
-	for class, tables := range s.Classes {
-		s.Classes[class] = slices.Clone(tables)
-	}
-	return s
+	return run.paths
 }
 
 func (p *Peer) probePaths() report.PathsStatus {

@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 // Status describes this process.

@@ -2,7 +2,7 @@ package status
 
 import (
 	"github.com/foci-store/foci/internal/base/keyring"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // AskKeys asks a node to read its master key file again, and to describe its keys. The response is a Keys.

@@ -7,9 +7,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 // These constants are the names of the status requests. AskTrace is followed by a trace ID.

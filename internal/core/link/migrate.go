@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // retired is a channel that was replaced by a channel in a better route table. It accepts no new

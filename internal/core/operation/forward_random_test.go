@@ -9,9 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
-	"github.com/foci-store/foci/report"
 )
 
 // TestForwardersFailNoWrite runs concurrent large writes through small send windows. The replicas

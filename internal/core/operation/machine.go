@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Config holds a machine's limits, defaults and callbacks.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // Status returns the health of the path to the peer in each route table.

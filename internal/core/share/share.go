@@ -19,8 +19,8 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/report"
 )
 
 const (

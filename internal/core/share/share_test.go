@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 var (

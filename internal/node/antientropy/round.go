@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // retryFailed retries the comparisons that failed for a transient reason. An operator who requests a

@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
-	"github.com/foci-store/foci/report"
 )
 
 // Report describes the latest requested collection.

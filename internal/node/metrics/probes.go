@@ -5,7 +5,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // answerProbes registers the health probes. /healthz succeeds while the process runs, and /readyz

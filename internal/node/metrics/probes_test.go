@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/testwait"
-	"github.com/foci-store/foci/report"
 )
 
 // TestProbes: probes need no token, where scrapers do.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/mesh"
-	"github.com/foci-store/foci/report"
 )
 
 // Source provides the snapshots that are exported. A node implements it.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // report records why the move is waiting and why it is stuck. Either reason may be empty.

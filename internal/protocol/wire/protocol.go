@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"github.com/foci-store/foci/report"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // The protocol versions that this code speaks. MinProtocol must never rise above 2:

@@ -11,11 +11,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
-	"github.com/foci-store/foci/report"
 )
 
 // Stats describes the contents and state of a backend. The node fills in ID, Group, Dir and Hung.

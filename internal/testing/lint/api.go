@@ -13,7 +13,7 @@ import (
 )
 
 // publicFolders hold the packages that other modules import.
-var publicFolders = []string{".", "client", "report"}
+var publicFolders = []string{".", "client"}
 
 // PublicAPI checks that no exported name of a public package exposes a type from internal/.
 // Callers cannot name such a type, and it may change without notice.

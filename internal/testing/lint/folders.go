@@ -6,7 +6,6 @@ import "fmt"
 // if that folder is in an earlier row. Folders in one row do not import each other.
 var folderOrder = [][]string{
 	{"."},
-	{"report"},
 	{"internal/protocol"},
 	{"internal/core"},
 	{"internal/base"},

@@ -14,13 +14,13 @@ type layer struct {
 }
 
 var layers = []layer{
-	{"report", 1},
 	{"internal/core/invariant", 1},
 	{"internal/core/mutant", 1},
 	{"internal/core/rate", 1},
 	{"internal/protocol/wire", 4},
 	{"internal/protocol/record", 3},
 	{"internal/protocol/fsformat", 3},
+	{"internal/protocol/report", 1},
 	{"internal/protocol", 2},
 
 	{"internal/base/usage", 3},

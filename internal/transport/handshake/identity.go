@@ -5,9 +5,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/transport/auth"
-	"github.com/foci-store/foci/report"
 )
 
 // Identity describes a peer: its claimed identity, its authenticated principal

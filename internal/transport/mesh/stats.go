@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/stream"
-	"github.com/foci-store/foci/report"
 )
 
 // Served returns statistics of the peer requests answered since the start,

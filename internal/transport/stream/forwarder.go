@@ -11,9 +11,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/frame"
-	"github.com/foci-store/foci/report"
 )
 
 // forwarder sends the bodies of incoming requests on to other nodes, so that a client uploads each body

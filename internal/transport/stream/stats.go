@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/report"
 )
 
 // counters holds a channel's statistics since it was opened.

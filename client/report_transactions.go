@@ -1,4 +1,6 @@
-package report
+// Code generated from internal/protocol/report/transactions.go. DO NOT EDIT.
+
+package client
 
 import (
 	"time"
@@ -51,7 +53,7 @@ type PendingTxn struct {
 	Age      time.Duration `json:"age_ns"`
 	Attempts int           `json:"attempts"`
 	Left     int           `json:"left"`  // remaining resends
-	Trace    foci.TraceID  `json:"trace"` // the ID to pass to client.Client.Trace
+	Trace    foci.TraceID  `json:"trace"` // the ID to pass to Client.Trace
 
 	Forwarded bool `json:"forwarded"` // Forwarded reports that Via is a forwarder, which sends the content to Peer.
 	Copies    int  `json:"copies"`    // Copies is the number of replicas to which Peer forwards the content of this request.

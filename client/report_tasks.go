@@ -1,4 +1,6 @@
-package report
+// Code generated from internal/protocol/report/tasks.go. DO NOT EDIT.
+
+package client
 
 import (
 	"time"
@@ -97,9 +99,9 @@ type CollectionReport struct {
 // MoveReport describes a range transfer, in which a backend takes over a part of its group's data.
 type MoveReport struct {
 	Backend foci.BackendID `json:"backend"`
-	Node    string         `json:"node,omitempty"` // Node is the name of the backend's node. It is set only in a client.LayoutStatus.
+	Node    string         `json:"node,omitempty"` // Node is the name of the backend's node. It is set only in a LayoutStatus.
 	Group   foci.Group     `json:"group"`
-	Share   float64        `json:"share,omitempty"`   // Share is the fraction of the group's objects. It is set only in a client.LayoutStatus.
+	Share   float64        `json:"share,omitempty"`   // Share is the fraction of the group's objects. It is set only in a LayoutStatus.
 	Lost    bool           `json:"lost,omitempty"`    // Lost means that the backend lost its directory and is being refilled.
 	Merging bool           `json:"merging,omitempty"` // Merging means that the backend owns the ranges but is out of quorum for them. Otherwise it is copying.
 	Began   time.Time      `json:"began,omitzero"`    // Began is when the transfer started or resumed after a restart, or zero.

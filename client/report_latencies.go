@@ -1,4 +1,6 @@
-package report
+// Code generated from internal/protocol/report/latencies.go. DO NOT EDIT.
+
+package client
 
 import (
 	"math"
@@ -15,13 +17,11 @@ type Latencies struct {
 	Sum     time.Duration `json:"sum_ns"`
 }
 
-// LatencyBounds returns the upper bounds of all buckets of [Latencies] except the last.
-func LatencyBounds() [11]time.Duration {
-	return [...]time.Duration{
-		100 * time.Microsecond, 300 * time.Microsecond,
-		time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond,
-		time.Second, 3 * time.Second, 10 * time.Second,
-	}
+// latencyBounds holds the upper bounds of all buckets of [Latencies] except the last.
+var latencyBounds = [...]time.Duration{
+	100 * time.Microsecond, 300 * time.Microsecond,
+	time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond, 30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond,
+	time.Second, 3 * time.Second, 10 * time.Second,
 }
 
 // Total returns the number of recorded durations.
@@ -35,13 +35,13 @@ func (l *Latencies) Total() (n uint64) {
 // Quantile returns the upper bound of the bucket that contains quantile q. It returns 0 for an
 // empty histogram, and [math.MaxInt64] if the quantile is above 10 s.
 func (l *Latencies) Quantile(q float64) time.Duration {
-	total, bounds, below := l.Total(), LatencyBounds(), uint64(0)
+	total, below := l.Total(), uint64(0)
 	for i, n := range l.Buckets {
 		if below += n; n > 0 && float64(below) >= q*float64(total) {
-			if i >= len(bounds) {
+			if i >= len(latencyBounds) {
 				return math.MaxInt64
 			}
-			return bounds[i]
+			return latencyBounds[i]
 		}
 	}
 	return 0

@@ -1,0 +1,130 @@
+// Code generated from internal/protocol/report/node.go. DO NOT EDIT.
+
+package client
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// NodeReport is the state of a node, as the node reports it.
+type NodeReport struct {
+	ID          foci.NodeID      `json:"id"`
+	Name        string           `json:"name,omitempty"`
+	Incarnation foci.Incarnation `json:"incarnation"`
+	Role        foci.Role        `json:"role"`
+	Epoch       foci.Epoch       `json:"epoch"`
+	Uptime      time.Duration    `json:"uptime_ns"`
+	Processor   time.Duration    `json:"processor_ns,omitempty"`   // CPU time since the process started; 0: unknown
+	Resident    uint64           `json:"resident_bytes,omitempty"` // resident memory of the process; 0: unknown
+	OpenFiles   uint64           `json:"open_files,omitempty"`     // open files and sockets; 0: unknown
+	MaxFiles    uint64           `json:"max_files,omitempty"`      // limit on open files; 0: unknown
+	Protocols   Protocols        `json:"protocols"`                // supported versions
+	Addrs       []string         `json:"addrs"`
+	Backends    []BackendReport  `json:"backends"`
+	Moves       []MoveReport     `json:"moves,omitempty"`           // range transfers to the node's backends
+	Freed       uint64           `json:"freed,omitempty"`           // unreferenced chunks freed since the start; each chunk is counted by one node
+	Destroyed   uint64           `json:"destroyed,omitempty"`       // tombstones purged since the start; each tombstone is counted by one node
+	Build       string           `json:"build,omitempty"`           // version of the node's binary
+	Certificate time.Time        `json:"certificate_ends,omitzero"` // expiry of the node's certificate; zero if it has none
+	DenyError   string           `json:"deny_error,omitempty"`      // DenyError says why the deny file is not in force, or is empty.
+	Served      []ServedClass    `json:"served,omitempty"`          // requests from peers that the process has served, by class
+	NotVoting   string           `json:"not_voting,omitempty"`      // why the node is out of quorum (serves no version queries or writes); otherwise empty
+	SealingKey  []byte           `json:"sealing_key,omitempty"`     // public key for sealing secrets that the cluster key can open
+	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
+	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
+
+	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
+	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
+
+	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.
+	KeyError     string           `json:"key_error,omitempty"`      // KeyError names a master key that the node needs and lacks, or is empty.
+	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
+}
+
+// Protocols is a range of protocol versions. A node that reports no range has the zero value, which
+// means version 1.
+type Protocols struct {
+	Min uint16 `json:"min"`
+	Max uint16 `json:"max"`
+}
+
+// String is "1-2", or "2" for a single version.
+func (p Protocols) String() string {
+	switch {
+	case p == Protocols{}:
+		return "1"
+	case p.Min == p.Max:
+		return strconv.Itoa(int(p.Min))
+	}
+	return strconv.Itoa(int(p.Min)) + "-" + strconv.Itoa(int(p.Max))
+}
+
+// KeyFingerprint identifies one generation of a master key. It reveals nothing about the key.
+type KeyFingerprint struct {
+	Name        string `json:"name"`
+	Fingerprint string `json:"fingerprint"`
+}
+
+// BackendReport is the state of one backend, as its node reports it.
+type BackendReport struct {
+	ID       foci.BackendID `json:"id"`
+	Group    foci.Group     `json:"group"`
+	Dir      string         `json:"dir"`
+	Records  uint64         `json:"records"`        // transactions, of objects and chunks
+	Objects  uint64         `json:"objects"`        // objects and chunks that have at least one transaction
+	Bytes    uint64         `json:"bytes"`          // payload bytes of objects and chunks
+	Segments int            `json:"segments"`       // files of the log
+	Queued   int            `json:"queued"`         // records that wait for their fsync
+	Hints    int            `json:"hints"`          // pending hints (hinted handoff): pairs of object and group
+	Unhinted uint64         `json:"unhinted"`       // hints refused because there were too many, since the start
+	ReadOnly string         `json:"read_only"`      // why the backend refuses writes; empty if it accepts them
+	NotReady string         `json:"not_ready"`      // why the backend refuses requests; empty if it accepts them
+	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
+
+	Damaged    uint64  `json:"damaged"`          // records found to be damaged
+	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0 if no scrub has finished
+	ScrubPart  float64 `json:"scrub_part"`       // progress of the running scrub, 0 to 1
+	ScrubLate  bool    `json:"scrub_late"`       // the scrub's rate limit is too low to finish within its period
+	IndexWrong string  `json:"index_wrong"`      // mismatch between index and log that a scrub found; otherwise empty
+	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except those of which only a tombstone remains; empty until computed
+	AllSum     string  `json:"all_sum"`          // digest sum of all objects
+
+	Free      uint64 `json:"free_bytes"`   // free disk space; 0: unknown or full
+	LogBytes  uint64 `json:"log_bytes"`    // total size of all segments
+	LiveBytes uint64 `json:"live_bytes"`   // current content within LogBytes; the rest is history and garbage
+	Compacts  uint64 `json:"compacts"`     // number of the segment that is being compacted; 0: none
+	Paused    string `json:"paused"`       // why compaction is slowed down; empty if it is not
+	Copied    uint64 `json:"copied_bytes"` // bytes rewritten by compaction since the start
+	Freed     uint64 `json:"freed_bytes"`  // bytes of segments that compaction removed since the start
+	Dropped   uint64 `json:"dropped"`      // history records that compaction dropped since the start
+	Left      int    `json:"left"`         // segments that cannot be compacted because they are partly unreadable
+
+	// These fields sum the backend's counters of all buckets. A large object counts in ObjectBytes or
+	// VersionBytes of the backend that stores its head, and again in ChunkBytes where its chunks are.
+	CurrentObjects int64  `json:"current_objects"` // current objects, without chunks and tombstones
+	ObjectBytes    int64  `json:"object_bytes"`    // content size of the current objects
+	Versions       int64  `json:"versions"`        // noncurrent versions and delete markers
+	VersionBytes   int64  `json:"version_bytes"`   // content size of the noncurrent versions
+	ChunkBytes     int64  `json:"chunk_bytes"`     // chunks that have not been freed
+	HeadBytes      int64  `json:"head_bytes"`      // content size of all records that list chunks; in a group's sum, the rest of ChunkBytes is unfinished uploads
+	GarbageBytes   uint64 `json:"garbage_bytes"`   // LogBytes minus LiveBytes
+
+	// KeepsHistory reports that the backend keeps all history. This is the case if the backend holds
+	// data from a release that kept every version, and the node's configuration has no [retention]
+	// section.
+	KeepsHistory bool `json:"keeps_history,omitempty"`
+
+	Syncs Latencies `json:"syncs"` // fsync latency of commit batches
+}
+
+// Event is a state change that a node has logged.
+type Event struct {
+	At    time.Time         `json:"at"`    // unique among the events of one process
+	Part  string            `json:"part"`  // peer, disk, layout, role or certificate
+	Level string            `json:"level"` // INFO, WARN or ERROR
+	What  string            `json:"what"`
+	About map[string]string `json:"about,omitempty"`
+}
