@@ -1,19 +1,19 @@
 package cli
 
 import (
-	"cmp"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // buildInfo identifies the source that this binary was built from.
 type buildInfo struct {
-	Version  string `json:"version"`            // Version is the package's version, or else the module's: "(devel)" for a working tree.
+	Version  string `json:"version"`
 	Revision string `json:"revision,omitempty"` // version control revision
 	Modified bool   `json:"modified,omitempty"` // Modified reports whether the working tree had uncommitted changes.
 	Go       string `json:"go"`
@@ -40,11 +40,11 @@ func versionCommand(a *command.App) *cobra.Command {
 }
 
 func readBuildInfo() buildInfo {
+	b := buildInfo{Version: release.Version, Go: runtime.Version(), Protocols: wire.Spoken()}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return buildInfo{Version: "unknown", Protocols: wire.Spoken()}
+		return b
 	}
-	b := buildInfo{Version: cmp.Or(status.PackageVersion(), info.Main.Version), Go: info.GoVersion, Protocols: wire.Spoken()}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

@@ -29,7 +29,7 @@ versioning, and neither can be turned off again. --default-retention protects ev
 written afterwards. Nobody can delete a version under compliance retention before the retention ends.
 
 This command needs an administrator credential. Its first use in a cluster needs every node to be up
-and upgraded, and the nodes cannot be downgraded to release 4d0204f6 afterwards.
+and upgraded, and the nodes cannot be downgraded to release 0.3.0 afterwards.
 
   # Keep every version from now on
   foci bucket set photos --versioning enabled

@@ -16,9 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/memory"
+	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
@@ -147,7 +147,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": status.Build()}}, nil)
+	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
 	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
 	f, err := openListeners(&c, s.s3IfFree, n, token, log)
 	if err != nil {
@@ -169,7 +169,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
 	// check leaves out the disks, because a node with one hung disk still serves from the others.
 	go reportToSystemd(ctx, func() { n.Mesh() }, log)
-	event.Of(log, event.Role).Info("started", "version", status.Build())
+	event.Of(log, event.Role).Info("started", "version", release.Version)
 	<-ctx.Done()
 	event.Of(log, event.Role).Info("stopping")
 	return errors.Join(f.Close(), n.Close())

@@ -69,3 +69,24 @@ func TestHealth(t *testing.T) {
 		}
 	}
 }
+
+// Old releases report "(devel)" if they were built without git, so only their protocols differ.
+func TestVersionsOfUnnumberedBuilds(t *testing.T) {
+	nodes, l := well()
+	for _, n := range nodes {
+		n.Node.Build, n.Node.Protocols = "(devel)", client.Protocols{Min: 1, Max: 6}
+	}
+	if found := Health(nodes, l, now); len(found) > 0 {
+		t.Errorf("equal builds: %+v", found)
+	}
+	expect := func(want string) {
+		t.Helper()
+		if found := Health(nodes, l, now); len(found) != 1 || !strings.HasSuffix(found[0].Why, want) {
+			t.Errorf("found %+v, want %q", found, want)
+		}
+	}
+	nodes[0].Node.Protocols.Max = 4
+	expect("(devel) with protocol 1-4 on n1; (devel) with protocol 1-6 on n2, n3")
+	nodes[0].Node.Build, nodes[0].Node.Protocols.Max = "0.5.0", 7
+	expect("(devel) with protocol 1-6 on n2, n3; 0.5.0 with protocol 1-7 on n1")
+}

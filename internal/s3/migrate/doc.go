@@ -1,4 +1,4 @@
-// Package migrate moves the versions that the S3 gateway of release 4d0204f6 stored (see package
+// Package migrate moves the versions that the S3 gateway of release 0.3.0 stored (see package
 // oldversions) into the logs of their objects. ADR 0083 explains the design.
 //
 // A bucket is migrated in these steps:
