@@ -1,12 +1,14 @@
 package fs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -102,7 +104,7 @@ func repeatFault(t *testing.T, clusters int, fault func(*round)) {
 			t.Parallel()
 			c := startCluster(t)
 			s := &series{t: t, a: c.mount(), b: c.mount(), listings: map[[2]string]listing{}}
-			for number := range sized(2, 50) / clusters {
+			for number := range (faultRounds(t) + clusters - 1) / clusters {
 				s.play(number, fault)
 			}
 			s.verifyAgain()
@@ -196,4 +198,13 @@ func (s *series) verifyAgain() {
 		}
 	}
 	s.b.finish()
+}
+
+// faultRounds returns how often each fault is repeated. FOCI_FS_ROUNDS overrides the default.
+func faultRounds(t *testing.T) int {
+	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("FOCI_FS_ROUNDS"), sized("2", "50")))
+	if err != nil || rounds < 1 {
+		t.Fatal("FOCI_FS_ROUNDS must be a positive number")
+	}
+	return rounds
 }
