@@ -200,10 +200,8 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			switch foci.KindOf(err) {
 			case foci.Denied, foci.Invalid, foci.NotFound, foci.PreconditionFailed, foci.Conflict, foci.Gone:
 				return nil, err
-			case foci.NoQuorum: // Another replica would lack the same groups.
-				return nil, lockFailure(ctx, q.Action, err)
 			}
-			failed = err
+			failed = err // Even NoQuorum is not final, because this replica may be stopping or cut off.
 		}
 		if !errors.Is(failed, foci.StaleLayout) || s.client.peer.AwaitLayout(ctx, cfg.Plan.Epoch+1, cfg.Deadline) != nil {
 			break

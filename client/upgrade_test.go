@@ -3,7 +3,10 @@ package client_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -84,4 +87,31 @@ func TestAppendsKeepTheOldETagUntilFinalized(t *testing.T) {
 		}
 		checked(0, s.Client().Admin().FinalizeUpgrade(t.Context(), client.FinalizeOptions{}))(t)
 	}
+}
+
+// A stopping replica abandons its own reads of lock records. The other replicas can still respond.
+func TestLocksAreReadableDuringARestart(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, 3)
+	s := c.dial(client.SessionOptions{})
+	checked(0, s.Client().CreateBucket(t.Context(), "locked", client.BucketOptions{ObjectLock: &client.BucketLock{}}))(t)
+	var readers, busy sync.WaitGroup
+	var stopped atomic.Bool
+	const keys = 32 // The keys prefer different replicas.
+	busy.Add(keys)
+	for i := range keys {
+		n := foci.Name{Bucket: "locked", Key: fmt.Sprint(i)}
+		checked(s.Put(t.Context(), n, strings.NewReader("x"), 1, client.PutOptions{Lock: client.ObjectLock{LegalHold: true}}))(t)
+		readers.Go(func() {
+			for started := sync.OnceFunc(busy.Done); !stopped.Load(); started() {
+				if l, err := s.ObjectLock(t.Context(), n, ""); err != nil || !l.LegalHold {
+					t.Errorf("the lock is %+v: %v", l, err)
+				}
+			}
+		})
+	}
+	busy.Wait()
+	c.stop(2)
+	stopped.Store(true)
+	readers.Wait()
 }

@@ -177,6 +177,9 @@ func (rs *replicaService) objectLock(in *mesh.Incoming, m *wire.ObjectLock) {
 		case m.Action == wire.SetLegalHold && m.Lock.Hold == record.HoldOff:
 			rs.auditLock(in, "lock.hold.lift", m.Name, m.Version, nil, err)
 		}
+		if err != nil && foci.KindOf(err) == foci.NoQuorum && rs.running.Err() != nil {
+			err = foci.Errorf(foci.NotReady, "this node is stopping") // After NoQuorum, a client of 0.4.0 tries no other replica.
+		}
 		if err != nil {
 			in.Fail(err)
 			return

@@ -22,34 +22,21 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	d := store(c, old)
 	level := c.upgradeStatus(current).Current
 	w := startTraffic(c, d.gateway.alice, old.binary, current)
-	roll := func(binary string) {
-		for i, n := range c.Nodes {
-			if binary == current {
-				c.refuses(current, "run an older release", "upgrade", "finalize", "--yes")
-			}
-			w.restart(i, func() {
-				must(t, n.Stop(patience))
-				w.progress()
-				must(t, n.Start(binary, patience))
-			})
-			w.progress()
-		}
-	}
 	putWithClass := func() response {
 		return c.send(d.gateway.alice, "PUT", "/sealed/cold", nil, "X-Amz-Storage-Class", "STANDARD_IA")
 	}
 
-	roll(current)
+	w.roll(current, true)
 	if r := putWithClass(); r.status != http.StatusNotImplemented || !bytes.Contains(r.body, []byte("foci upgrade finalize")) {
 		t.Errorf("a new feature before finalizing: %d %s", r.status, r.body)
 	}
-	roll(old.binary)
+	w.roll(old.binary, false)
 	w.paused(func() { d.compare(c, old.binary) })
-	roll(current)
+	w.roll(current, true)
 	if s := c.upgradeStatus(current); s.Current != level || !s.Ready {
 		t.Fatalf("before finalizing: %+v, want to be ready at level %d", s, level.Level)
 	}
-	c.run(current, nil, "upgrade", "finalize", "--yes")
+	c.run(current, nil, "upgrade", "finalize")
 	if s := c.upgradeStatus(current); s.Current.Level != int(feature.Newest) {
 		t.Fatalf("after finalizing: %+v", s)
 	}
@@ -96,7 +83,7 @@ func staysReversible(t *testing.T, old release, current string) {
 	}
 	c.stop()
 	c.start(current)
-	c.run(current, nil, "upgrade", "finalize", "--yes")
+	c.run(current, nil, "upgrade", "finalize")
 	c.run(old.binary, random(large), "put", "videos/c")
 }
 

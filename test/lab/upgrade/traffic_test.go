@@ -33,12 +33,12 @@ var trafficBuckets = []string{"busy-versioned", "busy-locked", "busy-encrypted"}
 
 // traffic writes and reads through commands, gateways and mounts. It never retries a request.
 type traffic struct {
-	c       *cluster
-	stop    func()
-	writers []*writer
-	running sync.RWMutex // running is held for reading during each round of a writer.
-	// restarts is odd while the first node, which serves S3, restarts.
-	restarts atomic.Int64
+	c              *cluster
+	stop           func()
+	writers        []*writer
+	running        sync.RWMutex // running is held for reading during each round of a writer.
+	gatewayRestart window       // gatewayRestart is open while the first node, which serves S3, restarts.
+	oldNodeStop    window       // oldNodeStop is open while a node of the release stops.
 
 	mu      sync.Mutex
 	objects map[string]bool   // objects holds the name and digest of each acknowledged version.
@@ -122,13 +122,37 @@ func (w *traffic) progress() {
 	}
 }
 
-// restart runs a function that restarts the node with the given index.
-func (w *traffic) restart(node int, do func()) {
-	if node == 0 {
-		w.restarts.Add(1)
-		defer w.restarts.Add(1)
+// window marks periods of time. Its value is odd during such a period.
+type window struct{ atomic.Int64 }
+
+// during runs a function, and marks that period if open is true.
+func (w *window) during(open bool, do func()) {
+	if open {
+		w.Add(1)
+		defer w.Add(1)
 	}
 	do()
+}
+
+// watch returns a function that reports whether the window has been open since the call to watch.
+func (w *window) watch() func() bool {
+	before := w.Load()
+	return func() bool { return before%2 == 1 || before != w.Load() }
+}
+
+// roll restarts each node with the given binary, and lets all writers work after each step.
+func (w *traffic) roll(binary string, upgrade bool) {
+	for i, n := range w.c.Nodes {
+		if upgrade {
+			w.c.refuses(binary, "run an older release", "upgrade", "finalize")
+		}
+		w.gatewayRestart.during(i == 0, func() {
+			w.oldNodeStop.during(upgrade, func() { must(w.c.t, n.Stop(patience)) })
+			w.progress()
+			must(w.c.t, n.Start(binary, patience))
+		})
+		w.progress()
+	}
 }
 
 // paused runs a function while no writer works.
@@ -179,16 +203,20 @@ func (c *cluster) succeed(addr string, u user, method, target string, body []byt
 
 func (w *traffic) byS3(addr string, u user) roundFunc {
 	return func(n foci.Name, content []byte) error {
-		before, sum := w.restarts.Load(), md5.Sum(content)
+		restarted, oldNodeStopped, sum := w.gatewayRestart.watch(), w.oldNodeStop.watch(), md5.Sum(content)
 		got, err := w.c.succeed(addr, u, "PUT", "/"+n.String(), content, "Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 		if err == nil {
 			w.acknowledged(n, content)
 			got, err = w.c.succeed(addr, u, "GET", "/"+n.String(), nil)
+			// A gateway of 0.4.0 gives up if the 0.4.0 node that reads the lock for it stops. No new code is involved.
+			if addr != w.c.s3 && n.Bucket == "busy-locked" && oldNodeStopped() && err != nil && bytes.Contains(got, []byte("ServiceUnavailable")) {
+				return nil
+			}
 		}
 		switch {
 		case err == nil:
 			return same(got, content)
-		case addr == w.c.s3 && (before%2 == 1 || before != w.restarts.Load()): // The connection led to the restarting process.
+		case addr == w.c.s3 && restarted(): // The connection led to the restarting process.
 			return nil
 		}
 		return err
