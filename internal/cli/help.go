@@ -13,7 +13,7 @@ import (
 )
 
 // connectionFlags are the flags that choose a cluster and control how a command talks to it.
-// command.Remote.add defines them, and the help lists them apart from a command's own flags.
+// [command.Remote.Add] defines them, and the help lists them apart from a command's own flags.
 var connectionFlags = []string{"cluster", "context", "credential", "forward", "remote", "resends", "sniff", "stall", "tables", "timeout"}
 
 // splitFlags separates a command's own flags from its connection flags. Inherited flags are in

@@ -45,7 +45,7 @@ func TestHelpListsConnectionFlagsSeparately(t *testing.T) {
 	new(command.Remote).Add(&command.App{}, c)
 	c.Flags().VisitAll(func(f *pflag.Flag) { defined = append(defined, f.Name) })
 	if !slices.Equal(defined, cli.ConnectionFlags) {
-		t.Errorf("remoteFlags defines %q, but connectionFlags is %q", defined, cli.ConnectionFlags)
+		t.Errorf("command.Remote defines %q, but connectionFlags is %q", defined, cli.ConnectionFlags)
 	}
 	for _, tt := range []struct{ command, heading, want, not string }{
 		{"put", "Flags:", "--if-absent", "--remote"},

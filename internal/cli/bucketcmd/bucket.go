@@ -137,6 +137,7 @@ func ParseName(s string) (string, error) {
 	return name, command.Usage(foci.ValidateBucket(name))
 }
 
+// ParseGroups validates the value of --groups.
 func ParseGroups(all []uint) ([]foci.Group, error) {
 	groups, err := bucketadmin.Groups(all)
 	if err != nil {

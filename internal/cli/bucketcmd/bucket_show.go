@@ -122,6 +122,7 @@ func kindText(b *client.Bucket) string {
 
 func versioningText(b *client.Bucket) string { return cmp.Or(string(b.Versioning), "off") }
 
+// QuotaText formats the limits of a quota. It returns "none" for nil.
 func QuotaText(q *client.Quota) string {
 	if q == nil {
 		return "none"

@@ -12,18 +12,18 @@ import (
 // would only flicker.
 const minProgressSize = 8 << 20
 
-// bar is the progress bar of one transfer. A nil bar displays nothing.
-type bar struct {
+// Bar is the progress bar of one transfer. A nil Bar displays nothing.
+type Bar struct {
 	all *mpb.Progress
 	one *mpb.Bar
 }
 
 // Bar starts a progress bar for a transfer of total bytes. total is -1 if the size is unknown.
-func (a *App) Bar(name string, total int64) *bar {
+func (a *App) Bar(name string, total int64) *Bar {
 	if !a.OnTerminal() || total >= 0 && total < minProgressSize {
 		return nil
 	}
-	b := &bar{all: mpb.New(mpb.WithOutput(a.Stderr))}
+	b := &Bar{all: mpb.New(mpb.WithOutput(a.Stderr))}
 	b.one = b.all.AddBar(max(total, 0),
 		mpb.BarRemoveOnComplete(),
 		mpb.PrependDecorators(decor.Name(EscapeText(name)+" ")),
@@ -46,7 +46,7 @@ func (a *App) Waiting(text string) (ended func()) {
 }
 
 // Reader wraps r so that reads advance the bar.
-func (b *bar) Reader(r io.Reader) io.Reader {
+func (b *Bar) Reader(r io.Reader) io.Reader {
 	if b == nil {
 		return r
 	}
@@ -54,14 +54,15 @@ func (b *bar) Reader(r io.Reader) io.Reader {
 }
 
 // Writer wraps w so that writes advance the bar.
-func (b *bar) Writer(w io.Writer) io.Writer {
+func (b *Bar) Writer(w io.Writer) io.Writer {
 	if b == nil {
 		return w
 	}
 	return b.one.ProxyWriter(w)
 }
 
-func (b *bar) Done() {
+// Done removes the bar from the terminal.
+func (b *Bar) Done() {
 	if b == nil {
 		return
 	}

@@ -19,7 +19,7 @@ import (
 
 // Remote holds the connection flags of a client command, and the state derived from them.
 type Remote struct {
-	app *App // set by add
+	app *App // app is set by Add.
 
 	remotes    []string
 	context    string
@@ -63,7 +63,7 @@ var askModes = map[string]client.AskMode{"": 0, "nearest": client.AskNearest, "a
 const DefaultTimeout = 30 * time.Second
 
 // Add defines the connection flags on c, and wraps c.RunE to enforce --timeout. Set RunE before
-// calling add.
+// calling Add.
 func (r *Remote) Add(a *App, c *cobra.Command) {
 	r.app, c.RunE = a, r.withCommandTimeout(a, c.RunE)
 	f := c.Flags()
@@ -265,6 +265,7 @@ func ParseName(s string) (foci.Name, error) {
 	return n, Usage(err)
 }
 
+// WithoutScheme removes the foci:// prefix from s, if s has it.
 func WithoutScheme(s string) string {
 	rest, _ := transfer.CutScheme(s)
 	return rest

@@ -105,6 +105,8 @@ func (r *Remote) saveMembers(c *client.Client) {
 	})
 }
 
+// NoContext returns the error for a context that does not exist. An empty name means that no context
+// is selected.
 func NoContext(name string) error {
 	if name == "" {
 		return foci.Errorf(foci.NotFound, "no context is selected: see foci context ls")

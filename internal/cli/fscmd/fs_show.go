@@ -30,7 +30,7 @@ created, removed or restored, and after such a command was interrupted.
   foci fs ls --json`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) (failed error) { return listFileSystems(ctx, a, cl) })
+			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return listFileSystems(ctx, a, cl) })
 		},
 	}
 	r.Add(a, c)

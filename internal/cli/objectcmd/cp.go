@@ -224,7 +224,7 @@ func checkWritable(ctx context.Context, s *client.Session, places ...transfer.Pl
 	return nil
 }
 
-// copyWith is like [app.copy], but first uses the session to check whether the copy will create a bucket.
+// copyWith is like [runCopy], but first uses the session to check whether the copy will create a bucket.
 func copyWith(ctx context.Context, a *command.App, s *client.Session, o transfer.Options) error {
 	return runCopy(ctx, a, o, o.To.Remote && !o.DryRun && bucketIsMissing(ctx, s, o.To.Bucket))
 }

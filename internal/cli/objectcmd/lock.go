@@ -141,7 +141,7 @@ func (l *lockRunner) runChild(held *lock.Held, path string, argv []string) error
 	for {
 		select {
 		case s := <-signals:
-			signal.Notify(signals, forwardedSignals...) // Register again, because start in root.go calls signal.Reset after the first signal.
+			signal.Notify(signals, forwardedSignals...) // Register again, because package cli calls signal.Reset after the first signal.
 			if s != os.Interrupt || !stdinIsTerminal() {
 				_ = cmd.Process.Signal(s) // The process may have exited already.
 			}

@@ -59,7 +59,7 @@ type versionLine struct {
 	Modified     *time.Time       `json:"modified,omitempty"`
 }
 
-// listVersions prints the versions of keys. It treats an empty result as [app.list] does.
+// listVersions prints the versions of keys. It treats an empty result as [listObjects] does.
 func listVersions(ctx context.Context, a *command.App, s *client.Session, bucket string, o client.ListOptions, filter keyFilter) error {
 	found := false
 	all := s.ListVersions(ctx, bucket, client.ListVersionsOptions{Prefix: o.Prefix, Delimiter: o.Delimiter, AfterKey: o.After, Limit: o.Limit})
