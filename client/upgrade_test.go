@@ -94,7 +94,8 @@ func TestLocksAreReadableDuringARestart(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
-	checked(0, s.Client().CreateBucket(t.Context(), "locked", client.BucketOptions{ObjectLock: &client.BucketLock{}}))(t)
+	registerBuckets(t, s, "locked")
+	checked(0, s.Client().SetBucket(t.Context(), "locked", client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}))(t)
 	var readers, busy sync.WaitGroup
 	var stopped atomic.Bool
 	const keys = 32 // The keys prefer different replicas.
