@@ -223,13 +223,26 @@ func (c *cluster) versionHistory() []check.VersionOp {
 			if v.Outcome == check.Acknowledged && !creators[v.Name] && (h.ID.IsZero() || h.ID != o.Version) {
 				continue
 			}
-			if v.Value = ""; v.Outcome == check.Acknowledged && h.ID.IsZero() {
-				v.Outcome = check.Unknown // a plain append may become the whole content later, when an older remove arrives
+			v.Value, v.Vanishes = "", h.ID.IsZero()
+			if v.Outcome == check.Acknowledged && h.ID.IsZero() && c.overlapsRemove(o) {
+				v.Outcome = check.Unknown
 			}
 		}
 		all = append(all, v)
 	}
 	return all
+}
+
+// overlapsRemove reports whether a remove that began before the append a returned can take effect
+// after a has returned. The remove may have the lower version. An unversioned append then extends the
+// old content at first, and starts a new object when the remove arrives. The append itself stays
+// acknowledged, but the time at which it creates a version is unknown. The story 11-late-remove.txt of
+// package paxos shows this case.
+func (c *cluster) overlapsRemove(a *check.Op) bool {
+	return slices.ContainsFunc(c.history, func(o check.Op) bool {
+		return o.Key == a.Key && o.Action == check.Remove && o.Call <= a.Return &&
+			(o.Outcome == check.Unknown || o.Outcome == check.Acknowledged && o.Return >= a.Return)
+	})
 }
 
 // extension describes an append, which changed the version in header h if it is not zero.
