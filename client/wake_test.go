@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -51,7 +53,9 @@ func TestClientIsWokenWhenANodeIsBack(t *testing.T) {
 	id := c.Nodes[other].ID()
 	c.stop(other)
 	soon(t, "the loss is noticed", func() bool { return p.At(id) == "" })
-	time.Sleep(100 * time.Millisecond) // so that the attempt that follows at once fails
+	soon(t, "the immediate attempt to reconnect has failed", func() bool {
+		return slices.ContainsFunc(p.Mesh().Links, func(l report.LinkStatus) bool { return l.Peer.Node == id && l.Failures > 0 })
+	})
 	c.start(other)
 	began := time.Now()
 	beforeWatchExpires(t, "it is back", func() bool { return p.At(id) != "" })

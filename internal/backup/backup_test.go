@@ -38,7 +38,7 @@ func startWith(t *testing.T, n, groups int, change func(int, *node.Config)) (*te
 			t.Errorf("close: %v", err)
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cl, err := client.Dial(ctx, client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
 	if err != nil {

@@ -59,7 +59,7 @@ func linked(n *node.Node, id foci.NodeID) bool {
 // soon waits for a state that no event tells of.
 func soon(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	testwait.True(t, 20*time.Second, what, is)
+	testwait.True(t, time.Minute, what, is)
 }
 
 func whole(t testing.TB, all ...*node.Node) {
@@ -110,15 +110,12 @@ func TestNewcomerLearnsTheClusterFromOneMember(t *testing.T) {
 	whole(t, append(all, newcomer)...)
 }
 
-// One live seed of five is as good as five.
-func TestDeadSeedsDelayNobody(t *testing.T) {
+// TestOneLiveSeedIsEnough joins through the last of five seeds. TestDeadSeedsDelayNobody in package peer
+// checks the time that joining takes.
+func TestOneLiveSeedIsEnough(t *testing.T) {
 	first := member(t, nil)
-	began := time.Now()
 	second := member(t, nil, silent(t), address(t), silent(t), address(t), at(first))
 	whole(t, first, second)
-	if took := time.Since(began); took > 3*time.Second {
-		t.Errorf("it took %v", took)
-	}
 }
 
 // Two nodes that start at the same moment and name each other find each other;

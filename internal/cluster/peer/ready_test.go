@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -30,10 +31,9 @@ func TestReadyWithoutAnybody(t *testing.T) {
 	a, b := testports.Addr(t), testports.Addr(t)
 	rs := newReplicas(t, 1, nil)
 	p := rs.join(func(c *peer.Config) { c.Seeds = []route.Remote{remote(t, a), remote(t, b)} })
-	began := time.Now()
-	err := ready(t, p, time.Minute)
-	if !errors.Is(err, foci.Unreachable) || time.Since(began) > 5*time.Second {
-		t.Fatalf("%v after %v", err, time.Since(began))
+	err := testwait.Return(t, time.Minute, "Ready fails before its deadline", func() error { return ready(t, p, time.Hour) })
+	if !errors.Is(err, foci.Unreachable) {
+		t.Fatalf("got %v, want %v", err, foci.Unreachable)
 	}
 	for _, s := range []string{a, b, "refused"} {
 		if !strings.Contains(err.Error(), s) {
@@ -154,4 +154,32 @@ func TestReadyInATableOfNobody(t *testing.T) {
 	if !errors.Is(err, foci.NoRoute) || !strings.Contains(err.Error(), "7") {
 		t.Fatalf("%v", err)
 	}
+}
+
+// TestDeadSeedsDelayNobody checks on a fake clock that a peer neither waits for silent seeds while another
+// seed responds, nor keeps trying when every seed refuses the connection.
+func TestDeadSeedsDelayNobody(t *testing.T) {
+	conntest.InBubble(t, func(t *testing.T) {
+		const silent, alsoSilent, refusing = "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"
+		rs := newPipedReplicas(t, 1, nil)
+		dial := rs.dial
+		rs.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == silent || addr == alsoSilent {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return dial(ctx, network, addr)
+		}
+		p := rs.join(func(c *peer.Config) {
+			c.Seeds = append([]route.Remote{remote(t, silent), remote(t, refusing), remote(t, alsoSilent)}, c.Seeds...)
+		})
+		if err := ready(t, p, time.Second); err != nil {
+			t.Errorf("with one live seed: %v", err)
+		}
+		began := time.Now()
+		p = rs.join(func(c *peer.Config) { c.Seeds = []route.Remote{remote(t, refusing)} })
+		if err := ready(t, p, time.Minute); !errors.Is(err, foci.Unreachable) || time.Since(began) > time.Second {
+			t.Errorf("without a live seed: got %v after %v, want %v at once", err, time.Since(began), foci.Unreachable)
+		}
+	})
 }

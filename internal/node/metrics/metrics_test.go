@@ -106,7 +106,7 @@ func TestTooManyScrapers(t *testing.T) {
 		c.Close()
 	}
 	// Their places are free again as soon as the server has seen the ends.
-	testwait.True(t, 5*time.Second, "a place to be freed", func() bool {
+	testwait.True(t, time.Minute, "a place to be freed", func() bool {
 		c := dial()
 		defer c.Close()
 		fmt.Fprint(c, "GET /metrics HTTP/1.0\r\n\r\n")

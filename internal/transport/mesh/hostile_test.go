@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -66,39 +67,45 @@ func TestSlowHello(t *testing.T) {
 	home := newPKI(t, "test")
 	hello := frame.Append(nil, &frame.Header{Type: frame.Hello}, helloOf(nil), nil)
 	for name, tc := range map[string]struct {
-		creds      *auth.Credentials
-		fast, slow []byte
+		creds *auth.Credentials
+		slow  []byte
 	}{
-		"hello":     {nil, nil, hello},
-		"plain":     {clusterKey(1), nil, hello},
-		"key":       {clusterKey(1), nil, clientHello(t)},
-		"TLS hello": {home.node(nodeID(1), time.Now()), nil, clientHello(t)},
+		"hello":     {nil, hello},
+		"plain":     {clusterKey(1), hello},
+		"key":       {clusterKey(1), clientHello(t)},
+		"TLS hello": {home.node(nodeID(1), time.Now()), clientHello(t)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nd := startNode(t, 1, func(c *Config) { c.Auth, c.Timing.Handshake = tc.creds, 200*time.Millisecond })
-			r := rawDial(t, nd.addr)
-			stop, done := make(chan struct{}), make(chan struct{})
-			go func() {
-				defer close(done)
-				_, _ = r.conn.Write(tc.fast)
-				for i := range tc.slow {
-					select {
-					case <-stop:
-						return
-					case <-time.After(20 * time.Millisecond):
-					}
-					if _, err := r.conn.Write(tc.slow[i : i+1]); err != nil {
-						return
-					}
+			conntest.InBubble(t, func(t *testing.T) {
+				var pipes pipeNet
+				nd := pipes.start(t, 1, func(c *Config) { c.Auth, c.Timing.Handshake = tc.creds, 200*time.Millisecond })
+				conn, err := pipes.dial(t.Context(), "tcp", nd.addr)
+				if err != nil {
+					t.Fatal(err)
 				}
-			}()
-			begin := time.Now()
-			r.ended()
-			close(stop)
-			<-done
-			if d := time.Since(begin); d > 3*time.Second {
-				t.Errorf("it took %v", d)
-			}
+				r := rawConn(t, conn)
+				stop, done := make(chan struct{}), make(chan struct{})
+				go func() {
+					defer close(done)
+					for i := range tc.slow {
+						select {
+						case <-stop:
+							return
+						case <-time.After(20 * time.Millisecond):
+						}
+						if _, err := r.conn.Write(tc.slow[i : i+1]); err != nil {
+							return
+						}
+					}
+				}()
+				begin := time.Now()
+				r.ended()
+				close(stop)
+				<-done
+				if d := time.Since(begin); d != 200*time.Millisecond {
+					t.Errorf("the connection ended after %v, want the handshake timeout", d)
+				}
+			})
 		})
 	}
 }
@@ -291,7 +298,7 @@ func TestUnaskedReplies(t *testing.T) {
 }
 
 func TestUnprovenLimit(t *testing.T) {
-	nd := startNode(t, 1, func(c *Config) { c.Limits.Unauthenticated = 10 })
+	nd := startNode(t, 1, func(c *Config) { c.Limits.Unauthenticated, c.Timing.Handshake = 10, time.Hour })
 	first := rawDial(t, nd.addr)
 	for range 30 {
 		rawDial(t, nd.addr)

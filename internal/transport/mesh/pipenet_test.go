@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"testing"
@@ -14,6 +15,9 @@ import (
 
 // pipeNet connects nodes through pipes, for tests that run in conntest.InBubble.
 type pipeNet struct {
+	// buffered lets both sides write at the same time, as they do at the end of a TLS handshake.
+	buffered bool
+
 	mu        sync.Mutex
 	listeners map[string]func(net.Conn) bool // listeners holds the accept function for each address.
 }
@@ -59,7 +63,22 @@ func (p *pipeNet) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	if serve == nil || !serve(far) {
 		return nil, errors.New("connection refused")
 	}
+	if p.buffered {
+		return withBuffers(near), nil
+	}
 	return delayedConn{near}, nil
+}
+
+// withBuffers puts a buffer for one write in each direction in front of conn.
+func withBuffers(conn net.Conn) net.Conn {
+	outer, inner := net.Pipe()
+	pass := func(dst, src net.Conn) {
+		_, _ = io.Copy(dst, src)
+		_ = dst.Close()
+	}
+	go pass(conn, inner)
+	go pass(inner, conn)
+	return outer
 }
 
 // delayedConn delays each write a little, so that a round trip takes time on the fake clock.

@@ -160,7 +160,7 @@ func TestRelayedRequestsGiveBack(t *testing.T) {
 		for i := range 40 {
 			q := passed(requesters[i%len(requesters)], methodHold, []int{10, 20 << 10, 10, 10, 100 << 10, 20 << 10, 10}[i%7]) // 100 KiB arrive in parts
 			ask(t, by, q)
-			held, all = append(held, <-nd.held), append(all, q)
+			held, all = append(held, testwait.Receive(t, time.Minute, "the request is admitted", nd.held)), append(all, q)
 		}
 		return all
 	}

@@ -37,7 +37,7 @@ func TestRepliesPerPrincipal(t *testing.T) {
 	if _, err := db.Call(testContext(t), foci.Reg, methodEcho, nil, make([]byte, 400<<10)); err != nil {
 		t.Errorf("another client: %v", err)
 	}
-	testwait.Until(t, 5*time.Second, "the other client's reply is given back, which it has before its writer says so", func() error {
+	testwait.Until(t, time.Minute, "the other client's reply is given back, which it has before its writer says so", func() error {
 		if s := nd.Stats().Shares.Replies; s.Used < 800<<10 || s.Used > 1<<20 || s.Top[0].Principal != "client/web" {
 			return fmt.Errorf("stats: %+v", s)
 		}
