@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"encoding/json"
 	"io"
 	"net/http/httptest"
 	"sync/atomic"
@@ -90,6 +91,10 @@ func TestSecretsAreSealed(t *testing.T) {
 	text, err := io.ReadAll(r)
 	if err != nil || len(text) == 0 || bytes.Contains(append(text, r.Meta...), []byte(secret)) {
 		t.Errorf("the record is %q, %v", text, err)
+	}
+	var stored account.User // JSON encodes bytes in base64, which would hide a plain secret from the search above.
+	if err := json.Unmarshal(text, &stored); err != nil || len(stored.Secrets) != 1 || bytes.Contains(stored.Secrets[0].Sealed, []byte(secret)) {
+		t.Errorf("the record does not hold one encrypted secret: %s, %v", text, err)
 	}
 	if _, err := u.Put(t.Context(), foci.Name{Bucket: upload.Reserved, Key: "user/thief"}, bytes.NewReader(text), int64(len(text)), client.PutOptions{}); err != nil {
 		t.Fatal(err)

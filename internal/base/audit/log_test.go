@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -144,4 +145,24 @@ func TestCloseDoesNotWaitForAHungDisk(t *testing.T) {
 	if !strings.Contains(messages.String(), "unwritten=1") {
 		t.Errorf("the node's log is %q", &messages)
 	}
+}
+
+func TestDenialsDisplaceNoChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config{Dir: t.TempDir(), MaxSize: 1000, Keep: 1}
+		for i := range 5 { // Each Close writes one batch, which fills a file.
+			l := New(cfg)
+			if i == 0 {
+				l.Change(Entry{Action: "user.set"}, nil)
+			}
+			l.Denied(Entry{Key: strings.Repeat("k", 600)})
+			l.Close()
+		}
+		if all := parse(t, read(t, filepath.Join(cfg.Dir, "changes.log"))); len(all) != 1 || all[0].Action != "user.set" {
+			t.Errorf("changes.log has %+v, want only the change", all)
+		}
+		if kept, err := filepath.Glob(filepath.Join(cfg.Dir, "denied*")); err != nil || len(kept) != 2 {
+			t.Errorf("the denials are in %v, %v; want the current file and one rotated file", kept, err)
+		}
+	})
 }

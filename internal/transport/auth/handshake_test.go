@@ -149,3 +149,18 @@ func (s *lockedFS) Open(name string) (fs.File, error) {
 	}
 	return s.FS.Open(name)
 }
+
+func TestUnreadableDenyListIsTriedAgain(t *testing.T) {
+	fsys := &lockedFS{FS: files.OS(), locked: true}
+	w := &denyFile{fs: fsys, path: filepath.Join(t.TempDir(), "deny")}
+	if err := os.WriteFile(w.path, []byte("name client/web\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.reload(); err == nil {
+		t.Fatal("the unreadable file was loaded")
+	}
+	fsys.locked = false // Like chown, this changes neither the file's time nor its size.
+	if changed, err := w.reload(); err != nil || !changed || !w.list.names["client/web"] {
+		t.Errorf("the readable file was not loaded: changed %t, %v", changed, err)
+	}
+}

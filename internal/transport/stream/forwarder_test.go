@@ -305,3 +305,23 @@ func TestForwardersDoNotDeadlock(t *testing.T) {
 		n.wantIdle(t)
 	}
 }
+
+func TestDeniedUploadLeavesNoTicket(t *testing.T) {
+	f, _, _, client := trio(t, ample)
+	refused := make(chan struct{})
+	f.onHead(func(in *Incoming) bool {
+		in.Fail(foci.Errorf(foci.Denied, "the client may not write"))
+		close(refused)
+		return false
+	})
+	sendUpload(t, client, 1, 2, randomBody(1<<20)).wantError(t, f, foci.Denied)
+	<-refused
+	fw := &f.cfg.Shares.forwarder
+	fw.mu.Lock()
+	tickets := len(fw.uploads)
+	fw.mu.Unlock()
+	if tickets != 0 {
+		t.Fatalf("the forwarder keeps %d tickets", tickets)
+	}
+	f.wantIdle(t)
+}
