@@ -135,7 +135,6 @@ var sideways = map[string]string{
 	"test/lab/upgrade -> test/*":                                 "system tests share process helpers and the lab",
 	"test/speed -> test/process":                                 "system tests share process helpers",
 	"test/deploy -> test/process":                                "system tests share process helpers",
-	"test/life -> test/process":                                  "system tests share process helpers",
 	"test/hostile -> test/process":                               "system tests share process helpers",
 }
 
