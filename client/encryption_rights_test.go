@@ -13,6 +13,7 @@ import (
 )
 
 func TestEncryptionWithLimitedRights(t *testing.T) {
+	t.Parallel()
 	c := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
 	as := func(rights string) *vault {
 		return &vault{t: t, s: c.dialWith(client.Config{Credential: credential(t, rights)}).Session(client.SessionOptions{}), dir: c.Dir(0)}
@@ -38,6 +39,7 @@ func TestEncryptionWithLimitedRights(t *testing.T) {
 }
 
 func TestImportedVersionIsEncrypted(t *testing.T) {
+	t.Parallel()
 	v, ctx := newVault(t, false), t.Context()
 	const setting = `<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>`
 	registerBuckets(t, v.s, name("").Bucket)

@@ -132,6 +132,7 @@ var smallSecret, largeSecret = phrase("secret", 100), phrase("secret", chunkedSi
 func newSecretMeta([]byte) ([]byte, error) { return smallSecret, nil }
 
 func TestEncryptedPuts(t *testing.T) {
+	t.Parallel()
 	inBothBuckets(t, func(t *testing.T, v *vault) {
 		ctx, options := t.Context(), client.PutOptions{Encryption: namedKey, Meta: client.Meta(smallSecret)}
 		for key, content := range map[string][]byte{"empty": {}, "small": smallSecret, "large": largeSecret} {
@@ -157,6 +158,7 @@ func TestEncryptedPuts(t *testing.T) {
 }
 
 func TestInvalidEncryptionStoresNothing(t *testing.T) {
+	t.Parallel()
 	v := newVault(t, false)
 	for _, e := range []client.Encryption{{Key: "unknown"}, {Key: "not a name"}, {Key: client.DefaultKey, Customer: true}} {
 		for _, content := range [][]byte{smallSecret, largeSecret} {
@@ -169,6 +171,7 @@ func TestInvalidEncryptionStoresNothing(t *testing.T) {
 }
 
 func TestChangesKeepAnObjectEncrypted(t *testing.T) {
+	t.Parallel()
 	inBothBuckets(t, func(t *testing.T, v *vault) {
 		ctx, sealed := t.Context(), v.with(namedKey)
 		for key, first := range map[string][]byte{"small": smallSecret, "large": largeSecret} {
@@ -202,6 +205,7 @@ func TestChangesKeepAnObjectEncrypted(t *testing.T) {
 }
 
 func TestNullVersionAndUndeleteStayEncrypted(t *testing.T) {
+	t.Parallel()
 	v := newVault(t, false)
 	contents := map[string][]byte{"small": smallSecret, "large": largeSecret}
 	for key, content := range contents {
@@ -220,6 +224,7 @@ func TestNullVersionAndUndeleteStayEncrypted(t *testing.T) {
 }
 
 func TestEncryptedAppendToPlainObjectIsNeverStoredInPlainText(t *testing.T) {
+	t.Parallel()
 	inBothBuckets(t, func(t *testing.T, v *vault) {
 		for key, first := range map[string][]byte{"small": []byte("plain"), "large": phrase("plain", chunkedSize)} {
 			put(t, v.s, key, first)
@@ -235,6 +240,7 @@ func TestEncryptedAppendToPlainObjectIsNeverStoredInPlainText(t *testing.T) {
 }
 
 func TestCopySharesOnlyChunksWithItsEncryption(t *testing.T) {
+	t.Parallel()
 	v := newVault(t, true)
 	plain := phrase("plain", chunkedSize)
 	put(t, v.s, "plain", plain)
@@ -270,6 +276,7 @@ func TestCopySharesOnlyChunksWithItsEncryption(t *testing.T) {
 }
 
 func TestRedescribeEncryptsOnRequest(t *testing.T) {
+	t.Parallel()
 	v := newVault(t, false)
 	content := phrase("plain", chunkedSize)
 	put(t, v.s, "a", content)
@@ -284,6 +291,7 @@ func TestRedescribeEncryptsOnRequest(t *testing.T) {
 
 // The replicas would encrypt the new head, and the object would be reported as encrypted.
 func TestNewMetadataUnderBucketDefaultEncryptsChunks(t *testing.T) {
+	t.Parallel()
 	v := newVault(t, false)
 	ctx, content := t.Context(), phrase("plain", chunkedSize)
 	put(t, v.s, "redescribed", content)
@@ -303,6 +311,7 @@ func TestNewMetadataUnderBucketDefaultEncryptsChunks(t *testing.T) {
 }
 
 func TestUploadNeedsPartsWithItsEncryption(t *testing.T) {
+	t.Parallel()
 	v := newVault(t, false)
 	ctx := t.Context()
 	for _, c := range []struct {

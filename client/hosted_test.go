@@ -9,6 +9,7 @@ import (
 
 // TestHostedClientLivesAsLongAsItsHost also covers the deprecated way to create such a client.
 func TestHostedClientLivesAsLongAsItsHost(t *testing.T) {
+	t.Parallel()
 	host := newCluster(t, 1, 1).dialWith(client.Config{})
 	//lint:ignore SA1019 released calls must keep working
 	of, process := client.Of, host.Process()

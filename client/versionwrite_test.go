@@ -9,6 +9,7 @@ import (
 
 // TestAppendsStayBelowThePartLimit appends twice as many full chunks as a head can have parts.
 func TestAppendsStayBelowThePartLimit(t *testing.T) {
+	t.Parallel()
 	var head record.Head
 	var size, kept, copied uint64
 	for range 2 * foci.MaxParts {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -19,7 +20,12 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "6"); err != nil { // The tests wait more than they compute.
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // start starts a cluster of n nodes, which are in groups in turn.
 func start(t *testing.T, n, groups int) (*testcluster.Cluster, *client.Client) {

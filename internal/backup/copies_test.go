@@ -9,6 +9,7 @@ import (
 
 // There are more copies than token ranges, so some copies follow each other in a file.
 func TestManyCopiesOfOneObject(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s, dir, content := t.Context(), from.Session(client.SessionOptions{}), t.TempDir(), random(1000, 1)
 	u, err := s.Upload(key("original"))

@@ -12,6 +12,7 @@ import (
 // TestRestoredVersionsCanBeChanged restores into a bucket with its own groups. The IDs of the restored
 // uploads then lack the bucket's mark, and replicas must still accept new heads for those uploads.
 func TestRestoredVersionsCanBeChanged(t *testing.T) {
+	t.Parallel()
 	ctx, version := t.Context(), check[client.ObjectVersion](t)
 	_, from := start(t, 1, 1)
 	s, content := from.Session(client.SessionOptions{}), random(5<<20, 1)

@@ -44,6 +44,7 @@ func startWithKeys(t *testing.T, m *keyring.Masters) (*testcluster.Cluster, *cli
 }
 
 func TestEncryptedObjectsStayEncrypted(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 3, 3)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{}), t.TempDir()
 	marks := map[string]client.Encryption{"hidden/small": defaultKey, "hidden/large": namedKey, "hidden/log": namedKey, "customer": {Customer: true}, "plain": {}}
@@ -102,6 +103,7 @@ func TestEncryptedObjectsStayEncrypted(t *testing.T) {
 }
 
 func TestRestoreWithoutMasterKeyStoresNothing(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{}), t.TempDir()
 	put(t, s, key("plain"), []byte("plain"))
@@ -162,6 +164,7 @@ func TestEncryptedFileSystemStaysEncrypted(t *testing.T) {
 
 // A node reads its key file only once a second, and an operator's script does not wait that long.
 func TestRestoreFindsKeyThatWasJustAppended(t *testing.T) {
+	t.Parallel()
 	oldKeys, ownKeys := keyring.NewFile(keyring.Default), keyring.NewFile(keyring.Default)
 	masters, err := keyring.Parse(oldKeys)
 	must(t, err)

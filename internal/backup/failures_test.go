@@ -48,6 +48,7 @@ func TestRestoreContinuesAfterAFailedItem(t *testing.T) {
 
 // The cluster refuses one record, because its version is far ahead of the clock.
 func TestRestoreContinuesAfterARefusedRecord(t *testing.T) {
+	t.Parallel()
 	_, to := start(t, 1, 1)
 	o := Options{}.defaults()
 	l := newLoader(t.Context(), newCluster(to, &o))
@@ -92,6 +93,7 @@ func TestDamagedJournalSparesTheRestOfTheBackup(t *testing.T) {
 // A run with a refused record is interrupted after it has enabled object lock. The next run loads that
 // record's file again.
 func TestResumedRestoreOfLockedBucket(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	fillLocks(t, from)
 	dir := t.TempDir()

@@ -17,6 +17,7 @@ import (
 // TestRestoreOfExtremeValues saves and restores random versions whose names, sizes, metadata and locks
 // are at their limits. A key's first version is written before its bucket has versioning.
 func TestRestoreOfExtremeValues(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s, r := t.Context(), from.Session(client.SessionOptions{}), rand.New(rand.NewPCG(1, 2))
 	keys := []string{"k", "/", " ", strings.Repeat("k", foci.MaxKeyLen), strings.Repeat("\x01", foci.MaxKeyLen), strings.Repeat("\U0010ffff", foci.MaxKeyLen/4)}

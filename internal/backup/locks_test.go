@@ -49,6 +49,7 @@ func fillLocks(t *testing.T, c *client.Client) client.VersionID {
 }
 
 func TestRestoreKeepsObjectLocks(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 3, 3)
 	large := fillLocks(t, from)
 	s := from.Session(client.SessionOptions{})

@@ -28,6 +28,7 @@ func (o *outline) String() string {
 
 // TestOutline unites the logs of two owners, and ends the next answers where these ended.
 func TestOutline(t *testing.T) {
+	t.Parallel()
 	o := owners{all: []ring.Member{{Group: 1}, {Group: 2}}}
 	for _, c := range []struct {
 		first, second [2]*wire.FetchReply

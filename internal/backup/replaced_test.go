@@ -18,6 +18,7 @@ import (
 // TestSaveOfReplacedObject replaces an object while its appends are being saved, and
 // lets compaction drop them. The backup must hold one complete version of the object.
 func TestSaveOfReplacedObject(t *testing.T) {
+	t.Parallel()
 	_, from := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge, cfg.SegmentBytes = -1, 1<<20 })
 	s, n := from.Session(client.SessionOptions{}), key("log")
 	for i := range 12 {

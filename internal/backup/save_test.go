@@ -90,6 +90,7 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 // groups: what was there before the backup began is there again, byte by byte and version by
 // version.
 func TestSaveAndRestore(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 3, 3)
 	s := from.Session(client.SessionOptions{})
 	fill(t, s, 300)
@@ -138,6 +139,7 @@ func TestSaveAndRestore(t *testing.T) {
 
 // TestSaveGoesOn: an interrupted backup keeps its whole files and reads the others again.
 func TestSaveGoesOn(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})
 	fill(t, s, 100)
@@ -178,6 +180,7 @@ func TestSaveGoesOn(t *testing.T) {
 // TestSaveIsCutOff: a backup that is given up in the middle leaves no manifest, and the next
 // run reads only what is missing. A run on another cluster refuses the files.
 func TestSaveIsCutOff(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	fill(t, from.Session(client.SessionOptions{}), 100)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -225,6 +228,7 @@ func damage(t *testing.T, file string) {
 // TestSaveWithoutOneNode reads from a quorum, and unites what differs: one node has missed
 // some writes, and another one is down.
 func TestSaveWithoutOneNode(t *testing.T) {
+	t.Parallel()
 	c, from := start(t, 3, 3)
 	s := from.Session(client.SessionOptions{})
 	fill(t, s, 50)
@@ -258,6 +262,7 @@ func TestSaveWithoutOneNode(t *testing.T) {
 // TestEnoughOwners: a backup reads so many owners of each range that any quorum has one of
 // them.
 func TestEnoughOwners(t *testing.T) {
+	t.Parallel()
 	for groups, want := range map[int]int{1: 1, 2: 1, 3: 2, 4: 2, 5: 3} {
 		_, c := start(t, groups, groups)
 		o := Options{}.defaults()
@@ -278,6 +283,7 @@ func TestEnoughOwners(t *testing.T) {
 
 // TestRestoreRefuses a cluster with an object, and a damaged backup, and says which.
 func TestRestoreRefuses(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})
 	put(t, s, key("emma"), []byte("content"))
@@ -308,6 +314,7 @@ func TestRestoreRefuses(t *testing.T) {
 // TestRestoreGoesOn: a restore that was given up half way goes on by another client, and no
 // other backup may be restored meanwhile.
 func TestRestoreGoesOn(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})
 	fill(t, s, 200)

@@ -12,6 +12,7 @@ import (
 // TestRestoreDropsPartsOfOpenUploads checks that a restored multipart upload lists no parts. A
 // backup lacks their chunks, so completing the upload would make an object that cannot be read.
 func TestRestoreDropsPartsOfOpenUploads(t *testing.T) {
+	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
 	_, from := start(t, 1, 1)
 	u := openUpload(t, from, "open")
@@ -35,6 +36,7 @@ func TestRestoreDropsPartsOfOpenUploads(t *testing.T) {
 // TestResumedRestoreKeepsNewParts checks that a resumed restore does not remove a part that was
 // uploaded to the new cluster after the first run.
 func TestResumedRestoreKeepsNewParts(t *testing.T) {
+	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
 	_, from := start(t, 1, 1)
 	old := openUpload(t, from, "old")

@@ -20,6 +20,7 @@ import (
 // being saved, and then deletes the successor. The Keep fact of the replaced version now lies in the
 // part of the log that was already read, and no remaining record implies that fact.
 func TestSaveWhileVersionsChange(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s, n := t.Context(), from.Session(client.SessionOptions{}), key("many")
 	put(t, s, n, nil)

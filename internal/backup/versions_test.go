@@ -76,6 +76,7 @@ func fillVersions(t *testing.T, c *client.Client) int {
 }
 
 func TestRestoreKeepsVersionsAndCopies(t *testing.T) {
+	t.Parallel()
 	_, from := start(t, 3, 3)
 	count := fillVersions(t, from)
 	want := versionsOf(t, from.Session(client.SessionOptions{}), "books")
@@ -123,6 +124,7 @@ func chain(times ...int64) (ids []foci.Version, records []record.Record) {
 }
 
 func TestRestoreFindsUnfinishedChanges(t *testing.T) {
+	t.Parallel()
 	ids, r := chain(10, 20, 30)
 	erase := func(i int, andOlder bool) record.Record {
 		return record.Erasure{ID: ids[i], AndOlder: andOlder}.Record(foci.ID{}, foci.Name{})

@@ -46,6 +46,7 @@ func TestComplianceRetention(t *testing.T) {
 }
 
 func TestGovernanceAndLegalHoldNeedTheAdminRight(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
 	user := c.dial(bucket + "=rw").Session(client.SessionOptions{BypassGovernance: true})
 	reader := c.dial(bucket + "=r").Session(client.SessionOptions{})
@@ -75,6 +76,7 @@ func TestGovernanceAndLegalHoldNeedTheAdminRight(t *testing.T) {
 }
 
 func TestEveryWriteGetsItsLock(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 2}), t.Context()
 	own := retained(client.Governance, time.Hour)
 	began, source := time.Now(), c.put("source", large(1), client.ObjectLock{LegalHold: true})
@@ -113,6 +115,7 @@ func TestEveryWriteGetsItsLock(t *testing.T) {
 }
 
 func TestOnlyTagsAndACLChange(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Compliance, Years: 1}), t.Context()
 	r, err := c.s.Put(ctx, name("doc"), strings.NewReader("one"), 3, client.PutOptions{Meta: client.Meta([]byte(`{"md5":"x"}`))})
 	c.must(err)
@@ -155,6 +158,7 @@ func TestOneClockCannotEndARetention(t *testing.T) {
 }
 
 func TestRetentionRacesWithDeletion(t *testing.T) {
+	t.Parallel()
 	c := newLocked(t, client.BucketLock{})
 	other := c.dial("*=rw").Session(client.SessionOptions{})
 	for i := range 20 {
@@ -180,6 +184,7 @@ func TestRetentionRacesWithDeletion(t *testing.T) {
 }
 
 func TestVersionsFromBeforeTheLock(t *testing.T) {
+	t.Parallel()
 	c, ctx := newCluster(t), t.Context()
 	_, err := c.s.Put(ctx, name("early"), strings.NewReader(""), 0, client.PutOptions{Lock: client.ObjectLock{LegalHold: true}})
 	c.wantKind("a lock without object lock", foci.Invalid, err)
@@ -215,6 +220,7 @@ func TestVersionsFromBeforeTheLock(t *testing.T) {
 }
 
 func TestUnlockedContentIsFreed(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
 	part := func(key string) (*client.Upload, client.Part) {
 		u, err := c.s.Upload(name(key))
@@ -245,6 +251,7 @@ func TestUnlockedContentIsFreed(t *testing.T) {
 
 // Replicas compare the plain text of a version, although each of them stores other ciphertext.
 func TestEncryptedVersionsAreLocked(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
 	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
 	for _, content := range [][]byte{[]byte("small"), large(1)} {

@@ -3,6 +3,7 @@ package objectlock
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"slices"
@@ -25,6 +26,13 @@ const (
 )
 
 var clusterKey = auth.Key{1}
+
+func TestMain(m *testing.M) {
+	if err := flag.Set("test.parallel", "6"); err != nil { // The tests wait more than they compute.
+		panic(err)
+	}
+	m.Run()
+}
 
 // cluster has three groups that keep no history, and clocks that the test can set.
 type cluster struct {

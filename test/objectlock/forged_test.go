@@ -191,6 +191,7 @@ func TestGatewayCannotRepairThroughARelay(t *testing.T) {
 }
 
 func TestLayoutChangesCannotEndALock(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
 	v := c.put("doc", []byte("one"), retained(client.Governance, time.Hour))
 	marker, err := c.s.Delete(ctx, v.name, client.Condition{})

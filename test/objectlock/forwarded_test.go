@@ -13,6 +13,7 @@ import (
 
 // A forwarder must not lend its identity to a member that stores nothing.
 func TestGatewayCannotRepairThroughAForwarder(t *testing.T) {
+	t.Parallel()
 	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
 	v := c.put("doc", []byte("one"), client.ObjectLock{})
 	p, r := c.gateway(), c.recordOf(v)

@@ -95,6 +95,7 @@ func TestOtherContentInOneReplicaIsIgnored(t *testing.T) {
 
 // A member's certificate does not say whether the member stores data, so a gateway could claim that role.
 func TestGatewayCannotAddItselfToTheLayout(t *testing.T) {
+	t.Parallel()
 	c := newLocked(t, client.BucketLock{})
 	p, ctx := c.gateway(), t.Context()
 	nodes := p.Layout().Nodes

@@ -65,6 +65,7 @@ func (f fillable) GetDiskUsage(path string) (pebblevfs.DiskUsage, error) {
 // Lock records are never removed, and may use the disk's reserve. A client that repeats a refused put
 // must not use up the space that deletions need.
 func TestRefusedPutsLeaveNoLockRecords(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
 	old, current := c.put("doc", []byte("one"), client.ObjectLock{}), c.put("doc", []byte("two"), client.ObjectLock{})
 	c.maintain()
@@ -94,6 +95,7 @@ func TestRefusedPutsLeaveNoLockRecords(t *testing.T) {
 }
 
 func TestEncryptedVersionsWithoutTheirKey(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
 	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
 	noKeys := func(cfg *node.Config) { cfg.MasterKeys = nil }
@@ -118,6 +120,7 @@ func TestEncryptedVersionsWithoutTheirKey(t *testing.T) {
 }
 
 func TestCopiedPartOutlivesItsSource(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
 	source := c.put("source", large(3), client.ObjectLock{})
 	from, err := c.s.Open(ctx, source.name, client.OpenOptions{})
@@ -135,6 +138,7 @@ func TestCopiedPartOutlivesItsSource(t *testing.T) {
 }
 
 func TestLocksSurviveRebalancing(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1}), t.Context()
 	all := []version{c.put("big", large(1), client.ObjectLock{})}
 	for _, old := range c.Layout.Backends {
@@ -152,6 +156,7 @@ func TestLocksSurviveRebalancing(t *testing.T) {
 }
 
 func TestWritesAndRepairsWithOneNodeDown(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{Mode: client.Governance, Days: 1}), t.Context()
 	c.must(c.admin.SetBucket(ctx, bucket, client.BucketSettings{Encryption: &client.Encryption{Key: client.DefaultKey}}))
 	var kept []version
