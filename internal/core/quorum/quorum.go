@@ -96,7 +96,6 @@ func (p *Plan) Ask(first []foci.Group) {
 // Config configures an operation.
 type Config struct {
 	Plan     Plan
-	Level    foci.Level    // how many responses and acknowledgements are required
 	Hedge    time.Duration // how long to wait for a group before also trying the next; 0 = try all at once
 	Deadline time.Duration // latest time at which the operation ends, on the same clock as the now arguments
 	Restarts int           // limit on a read's restarts after a failed write-back; 0 = 64
@@ -108,6 +107,7 @@ type Config struct {
 	// group to send the content only if the content is at least this large. The default is 16 KiB.
 	LeastAwaited uint64
 
+	Level foci.Level // Level says how many responses and acknowledgements are required.
 	// Unmarked omits the mark of [record.Op.Nonce], so that releases up to 0.4.0 compute the same ETag.
 	Unmarked bool
 

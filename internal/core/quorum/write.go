@@ -29,8 +29,8 @@ type Write struct {
 	chosen  bool
 	repair  bool          // the record is sent as a repair; see [wire.Store]
 	follows bool          // the record is a ballot stored without a prepare phase; see [NewFollow]
+	sent    int32         // number of store phases; a layout change adds one
 	seen    int64         // the newest timestamp from the version query
-	sent    int           // number of store phases; a layout change adds one
 	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the other groups; otherwise 0
 	storage queryStorage
 
