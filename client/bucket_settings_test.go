@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -68,7 +69,7 @@ func TestSetBucketConcurrently(t *testing.T) {
 // The first change of a bucket's settings needs every node, and later changes need a majority.
 func TestFirstSetBucketNeedsAllNodes(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, 3)
+	c := newClusterAt(t, feature.Base, nil)
 	s, ctx := c.dial(client.SessionOptions{}), t.Context()
 	registerBuckets(t, s, "photos")
 	c.stop(2)

@@ -172,16 +172,14 @@ func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
 	c.has(fmt.Sprint(claims.MaxClaims), content)
 }
 
-// TestSharingWaitsForAllNodes: while a node cannot confirm that it supports reference records, a copy
-// transfers its content.
-func TestSharingWaitsForAllNodes(t *testing.T) {
+func TestNewClusterSharesWithANodeDown(t *testing.T) {
 	t.Parallel()
 	c := newCollected(t, nil)
 	c.stop(2)
 	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
 	content := random(twoChunks, 1)
 	put(t, c.s, "source", content)
-	if r, err := c.s.Copy(t.Context(), name("copy"), name("source"), client.CopyOptions{}); err != nil || r.Shared {
+	if r, err := c.s.Copy(t.Context(), name("copy"), name("source"), client.CopyOptions{}); err != nil || !r.Shared {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	c.has("copy", content)

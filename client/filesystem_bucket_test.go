@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -151,7 +152,7 @@ func TestFileSystemIsRemovedAndCreatedAgain(t *testing.T) {
 
 func TestFileSystemCreationIsChecked(t *testing.T) {
 	t.Parallel()
-	c, ctx := newCluster(t, 3, 3), t.Context()
+	c, ctx := newClusterAt(t, feature.Base, nil), t.Context()
 	cl := c.dial(client.SessionOptions{}).Client()
 	if err := cl.CreateBucket(ctx, "home", client.BucketOptions{FileSystem: true, Retention: &client.Retention{Versions: 1}}); !errors.Is(err, foci.Invalid) {
 		t.Errorf("with a retention: %v", err)

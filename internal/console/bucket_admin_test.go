@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -26,7 +27,7 @@ const bucketMarkup = `"><script>alert(1)</script>`
 type bucketTest struct{ admin, other, reader *fixture }
 
 func TestBucketAdmin(t *testing.T) {
-	c := newCluster(t, 1)
+	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Base)})
 	b := bucketTest{c.console(t, "*=rw,admin"), c.console(t, "*=rw,admin"), c.console(t, "*=r")}
 	t.Run("create", b.create) // The first subtest also checks the warning about downgrades.
 	t.Run("invalid settings", b.invalidSettings)

@@ -39,9 +39,7 @@ func (p *Peer) CheckLevel(ctx context.Context, l *layout.Snapshot, level feature
 	case level > feature.MaxAutomatic:
 		return level.Refuse("this request")
 	}
-	return whileUnreachable(ctx, func() error {
-		return p.checkNodes(ctx, l.Nodes, level, "only the first use of these features needs all nodes")
-	})
+	return p.checkNodes(ctx, l.Nodes, level, "only the first use of these features needs all nodes")
 }
 
 // CheckFinalize is like [Peer.CheckLevel] for an operator's request, which may name any level.
@@ -49,9 +47,7 @@ func (p *Peer) CheckFinalize(ctx context.Context, l *layout.Snapshot, q *status.
 	if q.Level > feature.Newest {
 		return &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("this node's release does not support feature level %d", q.Level), Fix: "upgrade all nodes"}
 	}
-	return whileUnreachable(ctx, func() error {
-		return p.checkNodes(ctx, l.Nodes, q.Level, "to finalize without a lost node, name it with --skip", q.Skip...)
-	})
+	return p.checkNodes(ctx, l.Nodes, q.Level, "to finalize without a lost node, name it with --skip", q.Skip...)
 }
 
 // Finalize raises the feature level, and returns when all nodes except q.Skip have the new layout. It needs
@@ -86,7 +82,10 @@ func (p *Peer) checkNodes(ctx context.Context, nodes []layout.Node, level featur
 	eg.SetLimit(maxAsked)
 	for i := range nodes {
 		eg.Go(func() error {
-			reports[i], errs[i] = p.reportOf(ctx, nodes[i].ID)
+			errs[i] = whileUnreachable(ctx, func() (err error) {
+				reports[i], err = p.reportOf(ctx, nodes[i].ID)
+				return err
+			})
 			return nil
 		})
 	}

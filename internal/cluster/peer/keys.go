@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -88,10 +89,13 @@ func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.N
 // that has just started may still be waiting for its next dial.
 const linkPatience = 2 * time.Second
 
-// whileUnreachable repeats a call for up to linkPatience while the call fails with Unreachable.
+// noLinkYet lists the kinds of error that mean that this process or a relay may still be connecting.
+var noLinkYet = []foci.Kind{foci.Unreachable, foci.NoRoute}
+
+// whileUnreachable repeats a call for up to linkPatience while its error is in noLinkYet.
 func whileUnreachable(ctx context.Context, call func() error) error {
 	for late := time.Now().Add(linkPatience); ; {
-		if err := call(); foci.KindOf(err) != foci.Unreachable || time.Now().After(late) || !sleep(ctx, busyPause) {
+		if err := call(); err == nil || !slices.Contains(noLinkYet, foci.KindOf(err)) || time.Now().After(late) || !sleep(ctx, busyPause) {
 			return err
 		}
 	}

@@ -7,9 +7,10 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -48,7 +49,7 @@ type Creation struct {
 func Create(ctx context.Context, cl *client.Client, name string, c *Creation) error {
 	if c.Lock != nil {
 		p := peer.Of(cl)
-		if err := p.CheckLevel(ctx, p.Layout(), feature.Protection); err != nil {
+		if err := p.CheckBucketChange(ctx, p.Layout(), &layout.BucketChange{Name: name, ObjectLock: &record.BucketLock{}}); err != nil {
 			return err
 		}
 	}
