@@ -51,7 +51,7 @@ func (bs *backendSet) setAsideIfDamaged(id foci.BackendID, accept bool) error {
 	if err != nil {
 		return err
 	}
-	event.Of(bs.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished", "backend", id.Short(), "dir", kept)
+	event.Of(bs.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished, unless it needed --accept-loss", "backend", id.Short(), "dir", kept)
 	bs.setRefusal(id, refusedBackend{why: foci.Errorf(foci.NotReady, "the backend's damaged files were moved to %s", kept), dir: r.dir, emptied: true})
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -77,8 +77,11 @@ func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.Bac
 		}
 	}
 	silent := ls.silentNodes(ctx, others)
+	responds := func(source foci.BackendID, _ []ring.TokenRange) bool {
+		return !slices.Contains(silent, l.Backend(source).Node)
+	}
 	for i := range l.Moves {
-		if m := &l.Moves[i]; m.Began == l.Epoch && !m.Accepted && !hasEnoughSources(l, m, silent) {
+		if m := &l.Moves[i]; m.Began == l.Epoch && !m.Accepted && !l.HasEnoughSources(m, responds) {
 			return &foci.Error{
 				Kind: foci.Invalid, Where: "backend " + id.Short(), Msg: "the takeover could not finish, because too few of the other groups respond",
 				Fix: "start the nodes that are down; if they are permanently lost, use foci node remove --accept-loss",
@@ -86,23 +89,4 @@ func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.Bac
 		}
 	}
 	return nil
-}
-
-// hasEnoughSources reports whether a move can merge its replicated buckets without the silent nodes.
-func hasEnoughSources(l *layout.Snapshot, m *layout.Move, silent []foci.NodeID) bool {
-	sets := l.SetsWith(m.Group)
-	for _, f := range l.Fragments(m) {
-		for _, set := range sets {
-			sources := 0
-			for _, o := range f.Owners {
-				if slices.Contains(set, o.Group) && !slices.Contains(silent, l.Backend(o.Backend).Node) {
-					sources++
-				}
-			}
-			if len(set) > 1 && sources < rangetransfer.Needed(len(set)) {
-				return false
-			}
-		}
-	}
-	return true
 }

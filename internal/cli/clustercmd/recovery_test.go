@@ -124,3 +124,21 @@ func TestDoctorNamesClockThatIsDaysOff(t *testing.T) {
 		})
 	}
 }
+
+// TestRemoveLostNodeWithOnlyReplica loses the node that holds the only replica of one bucket.
+func TestRemoveLostNodeWithOnlyReplica(t *testing.T) {
+	clitest.WithoutContexts(t)
+	c := newFaultyCluster(t)
+	c.foci("bucket create single --groups 3")
+	c.put("single/key", "lost")
+	c.put("docs/replicated", "kept")
+	c.check(c.Stop(2))
+	c.foci("node add " + c.join() + " --name e --group 3")
+	c.foci("node remove n3 --accept-loss --yes --wait")
+
+	c.put("single/key", "new")
+	c.check(c.Stop(1))
+	if c.foci("get single/key") != "new" || c.foci("get docs/replicated") != "kept" {
+		t.Error("an object has the wrong content")
+	}
+}

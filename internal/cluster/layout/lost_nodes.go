@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
@@ -17,7 +18,7 @@ import (
 //  1. The other backends of each affected group own the lost token ranges immediately, in switched moves.
 //     As with [Layout.Claim], the moves of different groups may overlap.
 //  2. The copying moves of those groups end. Ranges of surviving backends keep their owners.
-//  3. Every switched move is accepted, so it finishes with the old owners that remain.
+//  3. A switched move that has too few old owners left is accepted, so it finishes with the remaining owners.
 //
 // RemoveLostNodes fails if a group would have no backend left.
 func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
@@ -47,12 +48,66 @@ func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 	}
 	for i := range next.Moves {
 		if m := &next.Moves[i]; m.Switched != 0 {
-			m.Began, m.Switched, m.Accepted = next.Epoch, next.Epoch, true
+			m.Began, m.Switched = next.Epoch, next.Epoch
 		}
 	}
 	next.recordSwitch([]TokenRange{{}}) // the whole ring
 	next.dropUnusedBackends()
+	if err := next.acceptBlockedMoves(groups); err != nil {
+		return nil, err
+	}
 	return next.validated()
+}
+
+// acceptBlockedMoves accepts the blocked moves whose groups share a bucket with an affected group. Other moves
+// must not be accepted, because an accepted move also skips a surviving owner that is down for a few minutes.
+func (l *Layout) acceptBlockedMoves(affected map[foci.Group]bool) error {
+	s, err := NewSnapshot(l)
+	if err != nil {
+		return err
+	}
+	for _, m := range s.blockedMoves() {
+		if slices.ContainsFunc(slices.Concat(s.SetsWith(m.Group)...), func(g foci.Group) bool { return affected[g] }) {
+			m.Accepted = true
+		}
+	}
+	return nil
+}
+
+// blockedMoves returns the switched moves that cannot reach enough old owners, even if every backend
+// responds. A move that only has to wait for an unblocked move is not blocked.
+func (s *Snapshot) blockedMoves() map[foci.BackendID]*Move {
+	blocked := maps.Clone(s.moves)
+	usable := func(id foci.BackendID, ranges []ring.TokenRange) bool {
+		return blocked[id] == nil || s.InSync(id, ranges)
+	}
+	for {
+		before := len(blocked)
+		maps.DeleteFunc(blocked, func(_ foci.BackendID, m *Move) bool { return m.Switched == 0 || s.HasEnoughSources(m, usable) })
+		if len(blocked) == before {
+			return blocked
+		}
+	}
+}
+
+// HasEnoughSources reports whether a move can merge its replicated buckets without a loss, from only the old
+// owners for which usable returns true.
+func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.TokenRange) bool) bool {
+	sets := s.SetsWith(m.Group)
+	for _, f := range s.Fragments(m) {
+		for _, set := range sets {
+			sources := 0
+			for _, o := range f.Owners {
+				if slices.Contains(set, o.Group) && usable(o.Backend, f.TokenRanges) {
+					sources++
+				}
+			}
+			if len(set) > 1 && sources < rangetransfer.Needed(len(set)) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // reassignLost gives the token ranges of a group's lost backends to its other backends. A range that

@@ -69,3 +69,48 @@ func checkTakeover(before, after *Snapshot, prefix uint64) error {
 	}
 	return nil
 }
+
+// TestRemoveLostNodesAcceptsOnlyBlockedMoves checks which moves may skip an old owner that is down. A move that
+// skipped a surviving owner could lose an acknowledged write.
+func TestRemoveLostNodesAcceptsOnlyBlockedMoves(t *testing.T) {
+	// Node i has one backend, in group i%groups+1.
+	lose := func(l *Layout, nodes ...int) *Layout {
+		var ids []foci.NodeID
+		for _, i := range nodes {
+			ids = append(ids, l.Nodes[i].ID)
+		}
+		return must(t)(l.RemoveLostNodes(ids))
+	}
+	healthy := made(t, plan(6, 3))
+	draining := must(t)(healthy.Change(&Change{RemoveNodes: []foci.NodeID{healthy.Nodes[0].ID}}, nil))
+	draining = must(t)(draining.SwitchMove(draining.Moves[0].To))
+
+	refilling := made(t, plan(8, 4))
+	refilling.DefaultGroups = []foci.Group{1, 2, 3}
+	for _, b := range refilling.Backends {
+		if b.Group <= 2 {
+			refilling = must(t)(refilling.Claim(b.ID, foci.Birth{1}, false))
+		}
+	}
+
+	for name, c := range map[string]struct {
+		after    *Layout
+		accepted bool
+	}{
+		"one group":                         {lose(healthy, 2), false},
+		"one group while another merges":    {lose(draining, 2), false},
+		"blocked moves in unrelated groups": {lose(refilling, 3), false},
+		"two groups":                        {lose(healthy, 1, 2), true},
+		"two groups in separate changes":    {lose(lose(healthy, 1), 2), true},
+		"two groups while the third merges": {lose(draining, 1, 2), true},
+	} {
+		if len(c.after.Moves) == 0 {
+			t.Errorf("%s: the layout has no moves", name)
+		}
+		for _, m := range c.after.Moves {
+			if m.Accepted != c.accepted {
+				t.Errorf("%s: the move in group %d has Accepted = %v, want %v", name, m.Group, m.Accepted, c.accepted)
+			}
+		}
+	}
+}
