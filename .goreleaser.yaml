@@ -1,15 +1,9 @@
-# Run deploy/release.sh, which sets FOCI_VERSION and FOCI_MANUALS and packages the chart.
-# To build one package, deploy/deb/build.sh replaces "dist" and "targets", and stops at "checksum".
+# Run deploy/release.sh, which sets FOCI_VERSION and packages the chart in .release.
 version: 2
 project_name: foci
-dist: dist
 
 snapshot:
   version_template: "{{ .Env.FOCI_VERSION }}"
-
-before:
-  hooks:
-    - deploy/deb/manuals.sh "{{ .Env.FOCI_MANUALS }}"
 
 builds:
   - main: ./cmd/foci
@@ -17,42 +11,19 @@ builds:
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
     ldflags: [-w]
+    hooks:
+      post:
+        # Users build the Debian package without GoReleaser, so a script describes the package.
+        - cmd: >-
+            {{ if eq .Os "linux" }}
+            deploy/deb/build.sh {{ .Version }} .release/foci_{{ .Version }}_{{ .Arch }}.deb "{{ .Path }}"
+            {{ else }} true {{ end }}
+          env: ["GOARCH={{ .Arch }}"]
 
 archives:
   - files: [LICENSE, README.md, CHANGELOG.md]
     format_overrides:
       - {goos: windows, formats: [zip]}
-
-# The package does not own /var/lib/foci, so removing or purging the package keeps the data.
-nfpms:
-  - formats: [deb]
-    file_name_template: "{{ .ConventionalFileName }}"
-    maintainer: Foci <https://github.com/foci-store/foci>
-    section: admin
-    priority: optional
-    description: |-
-      masterless, append-only object store
-      Foci gives several machines with disks one key space, in which every write is
-      stored by a majority of its replicas, or fails with an error that says so.
-    dependencies: [systemd]
-    recommends: [fuse3]
-    scripts:
-      postinstall: deploy/deb/postinst.sh
-      preremove: deploy/deb/prerm.sh
-    contents:
-      # The modes are explicit, because the modes in a checkout depend on its owner's umask.
-      - {src: deploy/deb/foci.toml, dst: /etc/foci/foci.toml, type: config, file_info: &readable {mode: 0644}}
-      - {src: deploy/systemd/foci.service, dst: /lib/systemd/system/foci.service, file_info: *readable}
-      - {src: deploy/systemd/foci.sysusers.conf, dst: /usr/lib/sysusers.d/foci.conf, file_info: *readable}
-      - {src: LICENSE, dst: /usr/share/doc/foci/copyright, file_info: *readable}
-      - {src: deploy/prometheus/foci.rules.yml, dst: /usr/share/doc/foci/foci.rules.yml, file_info: *readable}
-      - {src: deploy/grafana/foci.json, dst: /usr/share/doc/foci/foci.json, file_info: *readable}
-      - {src: "{{ .Env.FOCI_MANUALS }}/", dst: /usr/share, file_info: *readable}
-      # mount and umount find their helpers by the type: foci in /etc/fstab, and fuse.foci in the mount table.
-      - {src: /usr/bin/foci, dst: /sbin/mount.foci, type: symlink}
-      - {src: /usr/bin/foci, dst: /sbin/mount.fuse.foci, type: symlink}
-      - {src: /usr/bin/foci, dst: /sbin/umount.foci, type: symlink}
-      - {src: /usr/bin/foci, dst: /sbin/umount.fuse.foci, type: symlink}
 
 sboms:
   - artifacts: binary
@@ -62,13 +33,14 @@ sboms:
 
 checksum:
   name_template: SHA256SUMS
-  extra_files: &chart
+  extra_files: &packages
     - glob: .release/foci-*.tgz
+    - glob: .release/foci_*.deb
 
 changelog:
   disable: true
 
 release:
   github: {owner: foci-store, name: foci}
-  extra_files: *chart
+  extra_files: *packages
   header: See [CHANGELOG.md](https://github.com/foci-store/foci/blob/{{ .Tag }}/CHANGELOG.md) before you upgrade.

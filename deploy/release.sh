@@ -18,17 +18,17 @@ fail() {
 
 # build_files FLAG… runs GoReleaser with the given flags.
 build_files() {
-  for program in go goreleaser helm syft; do
+  for program in go goreleaser helm syft dpkg-deb; do
     command -v $program >/dev/null || fail "$program is not in PATH; see \"Making a release\" in CONTRIBUTING.md"
   done
-  # GoReleaser requires an empty dist/, so its inputs wait in another folder.
+  # GoReleaser requires an empty dist/, so the chart and the Debian packages wait in another folder.
   rm -rf .release
   trap 'rm -rf .release' EXIT
   helm package deploy/helm/foci --destination .release >/dev/null
   chart=.release/foci-$version.tgz
   [ -f "$chart" ] || fail "the chart's version is not $version; update deploy/helm/foci/Chart.yaml"
-  FOCI_VERSION=$version FOCI_MANUALS=.release/share goreleaser release --clean --timeout 1h "$@"
-  mv "$chart" dist/
+  FOCI_VERSION=$version goreleaser release --clean --timeout 1h "$@"
+  mv "$chart" .release/*.deb dist/
   echo "release.sh: the files of Foci $version are in dist/"
 }
 

@@ -19,7 +19,6 @@ func TestDebPackage(t *testing.T) {
 	}
 	dpkg := need(t, "dpkg-deb")
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
-	need(t, "goreleaser")
 	run(t, "../../deploy/deb/build.sh", deb)
 	if got := run(t, dpkg, "-f", deb, "Version"); got != release.Version+"\n" {
 		t.Errorf("version %q", got)
@@ -50,8 +49,13 @@ func TestDebPackage(t *testing.T) {
 	write(t, filepath.Join(dir, "foci.toml"), config)
 	serves(t, foci, filepath.Join(dir, "foci.toml"))
 
-	t.Run("version argument", func(t *testing.T) {
-		out := run(t, "../../deploy/deb/build.sh", "1.2.3", deb)
+	t.Run("version and binary arguments", func(t *testing.T) {
+		out := run(t, "../../deploy/deb/build.sh", "1.2.3", deb, binary)
+		unpacked := t.TempDir()
+		run(t, dpkg, "-x", deb, unpacked)
+		if read(t, filepath.Join(unpacked, "usr/bin/foci")) != read(t, binary) {
+			t.Error("the package does not contain the given binary")
+		}
 		if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" || !strings.Contains(out, "but foci reports "+release.Version) {
 			t.Errorf("the package has version %q, want 1.2.3 and a warning:\n%s", got, out)
 		}
