@@ -256,7 +256,8 @@ new, empty disk at the old path, start the node, and run this command. If you st
 disk, mount that disk instead.
 
 If damaged files keep the backend from serving, the node first moves the directory's content into a
-subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished.
+subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished, unless you
+passed --accept-loss.
 
 If a bucket is stored only in this group, its objects on this backend are lost. Pass --accept-loss
 to restart the backend without them.

@@ -62,10 +62,10 @@ func (l *Layout) AcceptLoss(to foci.BackendID) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.Accepted {
+	if m.Accepted && !m.AwaitAll {
 		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
 	}
-	m.Accepted = true
+	m.Accepted, m.AwaitAll = true, false
 	return next.validated()
 }
 

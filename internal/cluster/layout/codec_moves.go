@@ -9,6 +9,7 @@ type fileMove struct {
 	Began       foci.Epoch     `json:"began"`
 	Switched    foci.Epoch     `json:"switched"`
 	Accepted    bool           `json:"accepted"`
+	AwaitAll    bool           `json:"await_all"`
 	TokenRanges rangeList      `json:"arcs"`
 }
 
@@ -40,7 +41,7 @@ func (l *keeperList) UnmarshalJSON(b []byte) error {
 
 func (l *moveList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]Move)(l), foci.MaxBackends, "moves", func(m fileMove) (Move, error) {
-		return Move{Group: m.Group, To: m.To, Birth: m.Birth, Began: m.Began, Switched: m.Switched, Accepted: m.Accepted, TokenRanges: m.TokenRanges}, nil
+		return Move{Group: m.Group, To: m.To, Birth: m.Birth, Began: m.Began, Switched: m.Switched, Accepted: m.Accepted, AwaitAll: m.AwaitAll, TokenRanges: m.TokenRanges}, nil
 	})
 }
 

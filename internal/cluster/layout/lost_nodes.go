@@ -59,16 +59,16 @@ func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 	return next.validated()
 }
 
-// acceptBlockedMoves accepts the blocked moves whose groups share a bucket with an affected group. Other moves
-// must not be accepted, because an accepted move also skips a surviving owner that is down for a few minutes.
+// acceptBlockedMoves accepts the blocked moves whose groups share a bucket with an affected group. Those
+// moves still wait for every surviving owner.
 func (l *Layout) acceptBlockedMoves(affected map[foci.Group]bool) error {
 	s, err := NewSnapshot(l)
 	if err != nil {
 		return err
 	}
 	for _, m := range s.blockedMoves() {
-		if slices.ContainsFunc(slices.Concat(s.SetsWith(m.Group)...), func(g foci.Group) bool { return affected[g] }) {
-			m.Accepted = true
+		if !m.Accepted && slices.ContainsFunc(slices.Concat(s.SetsWith(m.Group)...), func(g foci.Group) bool { return affected[g] }) {
+			m.Accepted, m.AwaitAll = true, true
 		}
 	}
 	return nil

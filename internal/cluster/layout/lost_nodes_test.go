@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
@@ -107,8 +108,11 @@ func TestRemoveLostNodesAcceptsOnlyBlockedMoves(t *testing.T) {
 		if len(c.after.Moves) == 0 {
 			t.Errorf("%s: the layout has no moves", name)
 		}
-		for _, m := range c.after.Moves {
-			if m.Accepted != c.accepted {
+		if strings.Contains(encoded(t, c.after.ForProtocol(6)), "await_all") {
+			t.Errorf("%s: a client of 0.4.0 cannot parse the layout", name)
+		}
+		for _, m := range must(t)(Parse([]byte(encoded(t, c.after)))).Moves {
+			if m.Accepted != c.accepted || m.AwaitAll != c.accepted {
 				t.Errorf("%s: the move in group %d has Accepted = %v, want %v", name, m.Group, m.Accepted, c.accepted)
 			}
 		}

@@ -24,7 +24,9 @@ type Move struct {
 	Switched foci.Epoch `json:"switched,omitempty"` // epoch of the switch; 0 in the copy phase
 	// Accepted reports that an administrator has accepted the loss of data held
 	// only by lost old owners, so the move may finish with too few of them.
-	Accepted    bool         `json:"accepted,omitempty"`
+	Accepted bool `json:"accepted,omitempty"`
+	// AwaitAll limits the accepted loss to owners that have left the layout. It needs feature level 3.
+	AwaitAll    bool         `json:"await_all,omitempty"`
 	TokenRanges []TokenRange `json:"arcs"`
 }
 

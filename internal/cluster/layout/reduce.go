@@ -24,7 +24,11 @@ var reductions = [feature.Newest + 1]struct {
 		l.DataKeys = nil
 		l.editBuckets((*Bucket).clearProtection)
 	}},
-	feature.Recovery: {"foci.hidden-level-3", func(*Layout) {}},
+	feature.Recovery: {"foci.hidden-level-3", func(l *Layout) {
+		for i := range l.Moves {
+			l.Moves[i].AwaitAll = false
+		}
+	}},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.

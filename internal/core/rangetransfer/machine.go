@@ -30,6 +30,7 @@ type Config struct {
 	Sets      [][]foci.Group // Sets lists each set of groups that stores buckets and includes Group.
 	Switched  bool           // Switched means that the backend already owns the fragments, so it merges instead of copying.
 	Accepted  bool           // an operator has accepted the loss of data that only lost owners held
+	AwaitAll  bool           // AwaitAll means that no owner in Fragments counts as lost, however long it fails.
 	// Parts is the approximate number of parts to cut the fragments into. An interrupted pull
 	// loses its progress on the parts that it covers. If Parts is 0, fragments are not cut and
 	// one pull takes everything that an owner has.

@@ -41,7 +41,7 @@ func (m *Machine) lacks(p *fragment, set []foci.Group) int {
 		if p.pulled[k] {
 			pulled++
 		}
-		if p.pulled[k] || m.sources[s].failures < lostAfter {
+		if p.pulled[k] || m.cfg.AwaitAll || m.sources[s].failures < lostAfter {
 			left++
 		}
 	}

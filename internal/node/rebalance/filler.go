@@ -294,7 +294,7 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 }
 
 func configOf(l *layout.Snapshot, m *layout.Move) rangetransfer.Config {
-	return rangetransfer.Config{Group: m.Group, Fragments: l.Fragments(m), Sets: l.SetsWith(m.Group), Switched: m.Switched != 0, Accepted: m.Accepted, Parts: parts}
+	return rangetransfer.Config{Group: m.Group, Fragments: l.Fragments(m), Sets: l.SetsWith(m.Group), Switched: m.Switched != 0, Accepted: m.Accepted, AwaitAll: m.AwaitAll, Parts: parts}
 }
 
 // sameConfig reports whether layout l has move m in the same stage and with the same old owners.

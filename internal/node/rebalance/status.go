@@ -21,7 +21,7 @@ func (w *filling) report(m *layout.Move, waiting, stuck string) {
 // isStuck reports whether m is stuck. It ignores a report from before an administrator changed the move.
 func (w *filling) isStuck(m *layout.Move) bool {
 	stuck := w.stuck.Load()
-	return sameStage(stuck, m) && stuck.Accepted == m.Accepted
+	return sameStage(stuck, m) && stuck.Accepted == m.Accepted && stuck.AwaitAll == m.AwaitAll
 }
 
 // Status describes the moves to this node's backends.
