@@ -2,6 +2,7 @@ package s3
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"io"
 	"net/http/httptest"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -179,4 +181,40 @@ func TestPairsAreFound(t *testing.T) {
 			t.Errorf("%q is %+v", wrong, c)
 		}
 	}
+}
+
+// Release 0.4.0 stores the gateway key without copies, and cannot use a gateway key that was replaced.
+func TestGatewayKeyOfAnOldReleaseIsNotReplaced(t *testing.T) {
+	u, name := users(t), foci.Name{Bucket: upload.Reserved, Key: reserved.GatewayKey}
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	oldRecord := func() []byte {
+		var key struct {
+			Public  []byte `json:"public"`
+			Private []byte `json:"private"`
+		}
+		r, err := u.Get(t.Context(), name, client.GetOptions{})
+		check(err)
+		defer r.Close()
+		check(json.NewDecoder(r).Decode(&key))
+		text, err := json.Marshal(key)
+		check(err)
+		return text
+	}
+	check(u.Add(t.Context(), "early", rights.Data(), account.NewSecret()))
+	before := oldRecord()
+	_, err := u.Put(t.Context(), name, bytes.NewReader(before), int64(len(before)), client.PutOptions{})
+	check(err)
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // The nodes of this test run no Resealer.
+	defer cancel()
+	if err := u.Add(ctx, "late", rights.Data(), account.NewSecret()); err == nil || !bytes.Equal(oldRecord(), before) {
+		t.Fatalf("Add returned %v, and must wait for the nodes without changing the key", err)
+	}
+	check((&account.Resealer{Keys: auth.FixedKeys(account.Open), Users: u}).Reseal(t.Context()))
+	check(u.Add(t.Context(), "late", rights.Data(), account.NewSecret()))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/hpke"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -99,7 +100,10 @@ func (k *gatewayKey) mayOpenOn(n *client.NodeReport) bool {
 
 // gateway returns the public gateway key, with which secrets are sealed. It creates a gateway key if none
 // exists, or if no node can open the current key.
-func (u Users) gateway(ctx context.Context) ([]byte, error) {
+//
+// A record from an older release does not say which cluster key opens it. Such a key counts as lost only if no
+// node has added its copies by the given time.
+func (u Users) gateway(ctx context.Context, resealedBy time.Time) ([]byte, error) {
 	var r gatewayKeys
 	version, err := u.load(ctx, gatewayRecord, &r)
 	if err != nil {
@@ -123,6 +127,14 @@ func (u Users) gateway(ctx context.Context) ([]byte, error) {
 	if sealing == nil {
 		return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that encrypts the secrets of S3 users")
 	}
+	if !version.IsZero() && len(r.Copies) == 0 && time.Now().Before(resealedBy) {
+		select {
+		case <-ctx.Done():
+			return nil, &foci.Error{Kind: foci.NotReady, Msg: "the nodes have not yet checked the key that encrypts the secrets of S3 users", Err: context.Cause(ctx), Fix: "try again"}
+		case <-time.After(keyCheckInterval):
+			return u.gateway(ctx, resealedBy)
+		}
+	}
 	if lost := r.gatewayKey; !version.IsZero() {
 		r.Former = append(r.Former, &lost)
 	}
@@ -134,7 +146,7 @@ func (u Users) gateway(ctx context.Context) ([]byte, error) {
 		err = u.save(ctx, gatewayRecord, &r, version)
 	}
 	if foci.KindOf(err) == foci.PreconditionFailed { // Another process has changed the record first.
-		return u.gateway(ctx)
+		return u.gateway(ctx, resealedBy)
 	}
 	return r.Public, err
 }

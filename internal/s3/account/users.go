@@ -105,7 +105,7 @@ func (u Users) renew(ctx context.Context, user *User, secret string, version foc
 	if err := CheckSecret(secret); err != nil {
 		return err
 	}
-	key, err := u.gateway(ctx)
+	key, err := u.gateway(ctx, time.Now().Add(resealInterval+resealTimeout))
 	if err != nil {
 		return err
 	}
