@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/foci-store/foci"
@@ -255,9 +256,15 @@ func (n *Node) findBinds(l *layout.Layout) error {
 	if len(n.binds) > 0 {
 		return nil
 	}
+	if l == nil { // The node does not adopt a reduced layout, but the addresses in that layout are valid.
+		var err error
+		if l, err = identity.LoadLayout(n.home.FS(), n.cfg.Dir, identity.LayoutFile); err != nil {
+			return err
+		}
+	}
 	if l != nil {
-		if me := n.layout.Load().Node(n.self); me != nil {
-			for _, a := range me.Addrs {
+		if i := slices.IndexFunc(l.Nodes, func(m layout.Node) bool { return m.ID == n.self }); i >= 0 {
+			for _, a := range l.Nodes[i].Addrs {
 				n.binds = append(n.binds, route.Bind{Addr: a})
 			}
 		}

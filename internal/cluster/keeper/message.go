@@ -20,6 +20,9 @@ const (
 	kindElection            // TimeoutNow
 )
 
+// IsRaftMessage reports whether a message for [Keeper.Serve] comes from a Raft leader or candidate.
+func IsRaftMessage(q []byte) bool { return len(q) > 0 && q[0] >= kindAppend }
+
 // maxIndex bounds terms and indexes, so that Raft's arithmetic on them cannot overflow.
 const maxIndex = 1 << 60
 
