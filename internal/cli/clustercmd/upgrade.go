@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -73,6 +74,8 @@ func printUpgrade(a *command.App, s *client.UpgradeStatus) error {
 	switch {
 	case s.ClientIsOlder:
 		next = errOlderCommand.Msg + "; " + errOlderCommand.Fix
+	case slices.ContainsFunc(s.Nodes, func(n client.UpgradeNode) bool { return n.Error == "" && n.Supports < s.Current.Level }):
+		next = "a node does not support the cluster's level; upgrade that node to " + s.Current.Release + " or later"
 	case s.Ready:
 		next = "all nodes are ready; finish with: foci upgrade finalize"
 	case len(s.Pending) > 0:
@@ -105,7 +108,7 @@ is upgraded. On a terminal, it asks for confirmation. It is safe to repeat.
 		Args: command.UsageArgs(cobra.NoArgs),
 	}
 	o := client.FinalizeOptions{Why: "foci upgrade finalize"}
-	c.Flags().StringSliceVar(&o.Skip, "skip", nil, "`NAME` of a node that need not respond; it cannot rejoin until it is upgraded")
+	c.Flags().StringSliceVar(&o.Skip, "skip", nil, "`NAME` of a node that need not respond; upgrade it before you start it again")
 	yes := c.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
