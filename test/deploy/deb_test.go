@@ -49,17 +49,7 @@ func TestDebPackage(t *testing.T) {
 	write(t, filepath.Join(dir, "foci.toml"), config)
 	serves(t, foci, filepath.Join(dir, "foci.toml"))
 
-	t.Run("version and binary arguments", func(t *testing.T) {
-		out := run(t, "../../deploy/deb/build.sh", "1.2.3", deb, binary)
-		unpacked := t.TempDir()
-		run(t, dpkg, "-x", deb, unpacked)
-		if read(t, filepath.Join(unpacked, "usr/bin/foci")) != read(t, binary) {
-			t.Error("the package does not contain the given binary")
-		}
-		if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" || !strings.Contains(out, "but foci reports "+release.Version) {
-			t.Errorf("the package has version %q, want 1.2.3 and a warning:\n%s", got, out)
-		}
-	})
+	t.Run("version and binary arguments", packagesGivenBinary)
 	t.Run("unit", func(t *testing.T) {
 		analyze := need(t, "systemd-analyze")
 		unit := filepath.Join(t.TempDir(), "foci.service")
@@ -74,4 +64,17 @@ func TestDebPackage(t *testing.T) {
 			t.Errorf("no user foci: %s", got)
 		}
 	})
+}
+
+func packagesGivenBinary(t *testing.T) {
+	dpkg, deb := need(t, "dpkg-deb"), filepath.Join(t.TempDir(), "foci.deb")
+	out := run(t, "../../deploy/deb/build.sh", "1.2.3", deb, binary)
+	unpacked := t.TempDir()
+	run(t, dpkg, "-x", deb, unpacked)
+	if read(t, filepath.Join(unpacked, "usr/bin/foci")) != read(t, binary) {
+		t.Error("the package does not contain the given binary")
+	}
+	if got := run(t, dpkg, "-f", deb, "Version"); got != "1.2.3\n" || !strings.Contains(out, "but foci reports "+release.Version) {
+		t.Errorf("the package has version %q, want 1.2.3 and a warning:\n%s", got, out)
+	}
 }
