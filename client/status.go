@@ -151,7 +151,7 @@ func processes[T any](ctx context.Context, c *Client, topic string, local any) (
 	return all, ctx.Err()
 }
 
-// recode converts a report of this process to the public type that is generated from the report's type.
+// recode converts one of this process's internal reports to the corresponding public type.
 // It encodes and decodes the same JSON that nodes send.
 func recode[T any](local any) (*T, error) {
 	b, err := json.Marshal(local)

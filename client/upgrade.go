@@ -20,7 +20,7 @@ type FeatureLevel struct {
 	Adds    string `json:"adds"`    // Adds lists the features that the level adds.
 }
 
-// UpgradeNode is the release of one node of the layout.
+// UpgradeNode describes which release a node in the layout runs.
 type UpgradeNode struct {
 	Name     string `json:"name"`
 	Build    string `json:"build,omitempty"` // Build is the version that the node reports.

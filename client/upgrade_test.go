@@ -55,7 +55,7 @@ func TestFinalizeNeedsEveryNodeThatIsNotSkipped(t *testing.T) {
 	finalize := func(skip ...string) error {
 		return s.Client().Admin().FinalizeUpgrade(t.Context(), client.FinalizeOptions{Skip: skip})
 	}
-	checked(0, s.Client().CreateBucket(t.Context(), "first", client.BucketOptions{}))(t) // The keepers start with all nodes.
+	checked(0, s.Client().CreateBucket(t.Context(), "first", client.BucketOptions{}))(t) // Start the keepers while all nodes are up.
 	c.stop(2)
 	if err := finalize("n2"); !errors.Is(err, foci.Unreachable) || !strings.Contains(err.Error(), "n3") {
 		t.Errorf("with n3 down: %v", err)

@@ -9,8 +9,8 @@
 //  4. This package refuses the headers and parameters that the operation would ignore.
 //  5. A handler in package objects, multipart, buckets or objlock runs a few operations of package client.
 //
-// A handler cannot reach the Server or its configuration. The fields of the handler's type list the parts
-// that it uses, and wiring.go supplies them.
+// A handler cannot reach the Server or its configuration. Each handler is a method of a struct whose fields
+// are its dependencies, and wiring.go supplies them.
 //
 // S3 objects are ordinary Foci objects, so S3 clients and native clients see each other's data.
 // State that only S3 needs, such as bucket settings and open uploads, is stored in the reserved

@@ -13,7 +13,7 @@ import (
 )
 
 // call holds the parts that serve one request, in one allocation. Only the steps before the handler use a
-// call. A handler receives the parts that its type lists, from one of the functions below.
+// call. The functions below give each handler only the parts that it needs.
 type call struct {
 	server  *Server
 	req     request.Request

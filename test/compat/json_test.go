@@ -36,8 +36,8 @@ func (s *source) jsonFields(command, summary string) []string {
 	return lines
 }
 
-// implementsCommands reports whether a package is internal/cli, the package of a section of the help, or
-// the package that the sections share.
+// implementsCommands reports whether a package is internal/cli, a command package such as objectcmd, or the
+// shared package command.
 func implementsCommands(path string) bool {
 	rest, ok := strings.CutPrefix(path, commandPackage)
 	return ok && (rest == "" || rest == "/command" || strings.HasSuffix(rest, "cmd"))

@@ -66,7 +66,8 @@ func (l *Layout) checkLevel() error {
 	return nil
 }
 
-// parseError explains why text is not a layout. If a newer release wrote the text, that is the cause.
+// parseError explains why text is not a layout. If the text has a feature level that this release does not
+// support, the error names that level.
 func parseError(text []byte, err error) error {
 	var s StoredLevel
 	if json.Unmarshal(text, &s) == nil && s.Level() > feature.Newest {

@@ -18,7 +18,8 @@ import (
 //  1. The other backends of each affected group own the lost token ranges immediately, in switched moves.
 //     As with [Layout.Claim], the moves of different groups may overlap.
 //  2. The copying moves of those groups end. Ranges of surviving backends keep their owners.
-//  3. A switched move that has too few old owners left is accepted, so it finishes with the remaining owners.
+//  3. If a switched move has too few old owners left, its loss is accepted, so the move finishes with the
+//     remaining owners.
 //
 // RemoveLostNodes fails if a group would have no backend left.
 func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
@@ -90,8 +91,8 @@ func (s *Snapshot) blockedMoves() map[foci.BackendID]*Move {
 	}
 }
 
-// HasEnoughSources reports whether a move can merge its replicated buckets without a loss, from only the old
-// owners for which usable returns true.
+// HasEnoughSources reports whether a move can merge its replicated buckets without a loss. It counts only
+// the old owners for which usable returns true.
 func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.TokenRange) bool) bool {
 	sets := s.SetsWith(m.Group)
 	for _, f := range s.Fragments(m) {

@@ -31,7 +31,7 @@ func (p *Peer) reportOf(ctx context.Context, node foci.NodeID) (s releaseReport,
 
 // CheckLevel returns nil if l has the given feature level, or if every node reports support for it. It fails
 // with Invalid if a node runs an older release, and with Unreachable if a node does not respond. The error
-// names these nodes. A level above [feature.MaxAutomatic] is refused unless l has it.
+// names these nodes. A level above [feature.MaxAutomatic] is refused unless l already has that level.
 func (p *Peer) CheckLevel(ctx context.Context, l *layout.Snapshot, level feature.Level) error {
 	switch {
 	case l.Allows(level):

@@ -89,7 +89,7 @@ func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.N
 // that has just started may still be waiting for its next dial.
 const linkPatience = 2 * time.Second
 
-// noLinkYet lists the kinds of error that mean that this process or a relay may still be connecting.
+// noLinkYet lists the error kinds that can occur while this process or a relay is still connecting.
 var noLinkYet = []foci.Kind{foci.Unreachable, foci.NoRoute}
 
 // whileUnreachable repeats a call for up to linkPatience while its error is in noLinkYet.

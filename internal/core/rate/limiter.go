@@ -20,10 +20,10 @@ func Cost(n, perSecond int64) time.Duration {
 
 // Limiter tracks how far work has run ahead of its rate. The zero Limiter has no debt.
 type Limiter struct {
-	paid time.Time // paid is the time by which the rate covers all work that has been charged.
+	paid time.Time // paid is the time at which the debt reaches zero.
 }
 
-// Debt returns the time until the rate covers all charged work. Idle time earns no credit.
+// Debt returns how long it takes until all charged work is paid off. Idle time earns no credit.
 func (l *Limiter) Debt(now time.Time) time.Duration { return max(0, l.paid.Sub(now)) }
 
 // Charge adds the cost of some work, and returns the new debt.

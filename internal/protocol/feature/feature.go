@@ -4,7 +4,7 @@
 //
 // To add a stored format:
 //
-//  1. Unless the newest level is still unreleased, append a level to the constants and to the table.
+//  1. If the newest level has been released, append a level to the constants and to the table.
 //     Give the level a new protocol version, and raise wire.MaxProtocol.
 //  2. Write the format only if the layout allows the level. Otherwise return [Level.Refuse].
 //  3. If the layout gains a field, hide the field from older clients in the table layout.reductions.

@@ -2,7 +2,7 @@ package lint
 
 import "testing"
 
-// TestCommandsAndConsoleStaySeparate uses imports that the heights alone would allow.
+// TestCommandsAndConsoleStaySeparate uses imports that the order of packages alone would allow.
 func TestCommandsAndConsoleStaySeparate(t *testing.T) {
 	m := unpack(t, "clean.txtar", func(dir string) {
 		write(t, dir, "internal/cli/contexts/a.go", "package contexts\n")

@@ -233,8 +233,8 @@ func (c *cluster) versionHistory() []check.VersionOp {
 	return all
 }
 
-// overlapsRemove reports whether a remove that began before the append a returned can take effect
-// after a has returned. The remove may have the lower version. An unversioned append then extends the
+// overlapsRemove reports whether any remove began before the given append returned, and can still take
+// effect afterwards. The remove may have the lower version. An unversioned append then extends the
 // old content at first, and starts a new object when the remove arrives. The append itself stays
 // acknowledged, but the time at which it creates a version is unknown. The story 11-late-remove.txt of
 // package paxos shows this case.

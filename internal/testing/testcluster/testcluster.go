@@ -34,7 +34,7 @@ type Config struct {
 	Tables [][]foci.Table                // by node: the route tables in which it has an address
 	Groups int                           // number of groups; nodes are assigned round-robin
 	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
-	Level  *feature.Level                // Level is the first feature level. If it is nil, the cluster has the newest level.
+	Level  *feature.Level                // Level is the initial feature level. If it is nil, the cluster has the newest level.
 }
 
 // Nodes returns a Config.Tables value for n nodes with one address each.

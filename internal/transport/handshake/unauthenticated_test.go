@@ -91,8 +91,8 @@ func (o *observedFS) Stat(path string) (fs.FileInfo, error) {
 	return o.FS.Stat(path)
 }
 
-// TestVerificationHoldsACPU observes the verification of the peer's certificates through the reload of the
-// deny list, with which the verification begins.
+// TestVerificationHoldsACPU needs to observe when the peer's certificates are verified. Verification begins
+// by reloading the deny list, so the test observes that reload.
 func TestVerificationHoldsACPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		creds, fsys := auth.WithKey(auth.Key{1}), &observedFS{files.OS(), func() {}}

@@ -135,7 +135,8 @@ func opensData(t *testing.T, old release, current string, end func(*cluster)) {
 	storesAndOpens(startRelease(t, old), old, current, end)
 }
 
-// opensUnfinalizedData checks that a release opens everything that this tree stores in the release's cluster.
+// opensUnfinalizedData checks that an old release can open everything that the current build stores before
+// the upgrade is finalized.
 func opensUnfinalizedData(t *testing.T, old, tree release) {
 	c := startRelease(t, old)
 	c.stop()

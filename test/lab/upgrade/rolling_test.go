@@ -16,7 +16,7 @@ import (
 )
 
 // rollsBackAndFinalizes upgrades a cluster under load, downgrades it, upgrades it again and finalizes the
-// upgrade. A gateway, a mount and commands of the release work all the time.
+// upgrade. A gateway, a mount and commands of the old release keep working throughout.
 func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	d := store(c, old)
@@ -44,7 +44,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 		t.Errorf("a new feature after finalizing: %d %s", r.status, r.body)
 	}
 	w.progress()
-	// Object lock makes older layouts stale, so the running processes of the release must adopt a finalized layout.
+	// Object lock makes older layouts stale, so the old release's running processes must adopt a finalized layout.
 	c.run(old.binary, nil, "bucket", "create", "late", "--object-lock")
 	w.progress()
 	w.stop()
@@ -68,7 +68,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	}
 }
 
-// staysReversible checks that large objects do not end the way back to a release without shared copies.
+// staysReversible checks that large objects do not prevent a downgrade to a release without shared copies.
 func staysReversible(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	c.stop()

@@ -38,7 +38,7 @@ type traffic struct {
 	writers        []*writer
 	running        sync.RWMutex // running is held for reading during each round of a writer.
 	gatewayRestart window       // gatewayRestart is open while the first node, which serves S3, restarts.
-	oldNodeStop    window       // oldNodeStop is open while a node of the release stops.
+	oldNodeStop    window       // oldNodeStop is open while a node of the old release stops.
 
 	mu      sync.Mutex
 	objects map[string]bool   // objects holds the name and digest of each acknowledged version.
@@ -125,7 +125,7 @@ func (w *traffic) progress() {
 // window marks periods of time. Its value is odd during such a period.
 type window struct{ atomic.Int64 }
 
-// during runs a function, and marks that period if open is true.
+// during runs a function. If open is true, the window is open while the function runs.
 func (w *window) during(open bool, do func()) {
 	if open {
 		w.Add(1)
