@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func appendTo(ctx context.Context, s *client.Session, key, text string) (client.Result, error) {
@@ -52,43 +54,53 @@ func TestOrderOfOneSession(t *testing.T) {
 	}
 }
 
-// TestTurnsEnd: a change that waits for its turn ends when its time or its
-// context does, and the turn goes on to the next.
+// TestTurnsEnd checks that a queued write ends with its timeout or its context, even if the write
+// ahead of it never ends, and that the key then passes to the next write.
 func TestTurnsEnd(t *testing.T) {
 	c := newCluster(t, 3, 3)
-	cl := c.dialWith(client.Config{})
-	s := cl.Session(client.SessionOptions{Timeout: 300 * time.Millisecond})
-	put(t, s.With(client.SessionOptions{Timeout: patience}), "k", []byte("x"))
+	s := c.dial(neverGivesUp)
+	put(t, s, "k", []byte("x"))
 	c.stop(1)
 	c.stop(2)
-	ctx, cancel := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	for i := range 20 {
-		wg.Go(func() {
-			in := t.Context()
-			if i%2 == 0 {
-				in = ctx
+	// abandon starts 20 appends. It cancels half of them, and the others time out.
+	abandon := func(want ...foci.Kind) {
+		t.Helper()
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error, 20)
+		for range cap(ended) / 2 {
+			go func() {
+				_, err := appendTo(ctx, s, "k", "y")
+				ended <- err
+			}()
+			go func() {
+				_, err := appendTo(t.Context(), s.With(briefly), "k", "y")
+				ended <- err
+			}()
+		}
+		defer cancel()
+		for range cap(ended) {
+			if err := testwait.Receive(t, patience, "an append ends", ended); err == nil || !slices.Contains(want, foci.KindOf(err)) {
+				t.Errorf("got %v, want one of %v", err, want)
 			}
-			began := time.Now()
-			_, err := appendTo(in, s, "k", "y")
-			switch k := foci.KindOf(err); {
-			case err == nil:
-				t.Error("acknowledged without a quorum")
-			case k != foci.Busy && k != foci.NoQuorum && k != foci.Canceled && k != foci.OutcomeUnknown:
-				t.Error(err)
-			case time.Since(began) > 5*time.Second:
-				t.Errorf("it took %v, allowed were 300 ms", time.Since(began))
-			}
-		})
+			cancel() // Canceling only after the first timeout gives the appends time to enter the queue.
+		}
 	}
-	cancel()
-	wg.Wait()
+	abandon(foci.Busy, foci.Canceled, foci.NoQuorum, foci.OutcomeUnknown)
+
+	front := appendAsync(s, t.Context(), "k", "y", nil)
+	abandon(foci.Busy, foci.Canceled)
+	next := appendAsync(s.With(client.SessionOptions{Timeout: patience}), t.Context(), "k", "z", nil)
+	front.Cancel()
+	if _, err := front.Result(); !errors.Is(err, foci.Canceled) {
+		t.Errorf("the write at the front of the queue: %v, want Canceled", err)
+	}
 	c.start(1)
 	c.start(2)
-	long := cl.Session(client.SessionOptions{})
-	put(t, long, "k", []byte("z"))
-	if got := get(t, long, "k", client.GetOptions{}); string(got) != "z" {
-		t.Fatalf("got %q", got)
+	if _, err := next.Result(); err != nil {
+		t.Fatal(err)
+	}
+	if got := get(t, s, "k", client.GetOptions{}); !bytes.HasSuffix(got, []byte("z")) {
+		t.Fatalf("got %q, want the last append at the end", got)
 	}
 }
 

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/s3xml"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // versioned makes a bucket with versions.
@@ -218,11 +218,22 @@ func TestTagsKeepNewContent(t *testing.T) {
 
 // A setting that is changed at one server is in force at the others within a second.
 func TestSettingsOfOtherServers(t *testing.T) {
-	d, other := newDoor(t), newDoor(t)
+	var elapsed atomic.Int64
+	began := time.Now()
+	d, other := newDoor(t), newDoorWith(t, func(cfg *Config) {
+		cfg.Now = func() time.Time { return began.Add(time.Duration(elapsed.Load())) }
+	})
 	d.bucket("settings-test")
 	d.want(other.do("PUT", "/settings-test/a", "x"), 200, "")
+	d.want(other.do("GET", "/settings-test/a", ""), 200, "x")
+
+	// Versioning is stored in the layout, whereas each server caches the policy.
 	d.versioning("settings-test", s3xml.Enabled)
-	testwait.True(t, 5*time.Second, "another server keeps versions", func() bool {
-		return other.do("PUT", "/settings-test/a", "x").header.Get("X-Amz-Version-Id") != ""
-	})
+	const policy = `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::settings-test/*"}]}`
+	d.want(d.do("PUT", "/settings-test?policy", policy), 204, "")
+	elapsed.Store(int64(time.Second) + 1)
+	if a := other.do("PUT", "/settings-test/a", "x"); a.header.Get("X-Amz-Version-Id") == "" {
+		t.Errorf("the other server created no version: status %d, %s", a.status, a.body)
+	}
+	d.want(other.do("GET", "/settings-test/a", ""), 403, "AccessDenied")
 }

@@ -64,14 +64,24 @@ func TestWatch(t *testing.T) {
 		t.Fatalf("nothing has changed: %+v, %v", a, err)
 	}
 	q.Wait = wire.MaxWatch
-	began := time.Now()
-	time.AfterFunc(50*time.Millisecond, func() { p.Learn(foci.NodeID{9}, told(2, 5)) })
-	if a, err = ask(q); err != nil || len(a.Routes) == 0 || time.Since(began) > 10*time.Second {
-		t.Fatalf("a change: %+v, %v after %v", a, err, time.Since(began))
+	// askDuring makes a change while the watch is pending. Only the change can cause the response,
+	// because ask gives up before MaxWatch.
+	askDuring := func(change func()) (a wire.Watched, err error) {
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			a, err = ask(q)
+		}()
+		testwait.True(t, 20*time.Second, "the watch waits", func() bool { return p.Watchers() == 1 })
+		change()
+		<-done
+		return a, err
+	}
+	if a, err = askDuring(func() { p.Learn(foci.NodeID{9}, told(2, 5)) }); err != nil || len(a.Routes) == 0 {
+		t.Fatalf("a change: %+v, %v", a, err)
 	}
 	q.Sums = a.Sums
-	time.AfterFunc(50*time.Millisecond, func() { p.watchers.linkUp(foci.NodeID{2}) })
-	if a, err = ask(q); err != nil || a.Ups != q.Ups+1 {
+	if a, err = askDuring(func() { p.watchers.linkUp(foci.NodeID{2}) }); err != nil || a.Ups != q.Ups+1 {
 		t.Fatalf("a peer that came up: %+v, %v", a, err)
 	}
 	q.Ups = a.Ups

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -122,23 +123,29 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-// A resolver that says nothing is given up in time.
+// TestSilentResolver checks that a lookup without a response ends at the caller's deadline or after
+// five seconds, whichever comes first.
 func TestSilentResolver(t *testing.T) {
-	c, err := net.ListenPacket("udp4", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	remote := route.Remote{Host: "n.test", Port: 1}
+	// The first lookup creates global channels in package net, which must not belong to a synctest bubble.
+	new(zone).serve(t)
+	if _, err := Resolve(t.Context(), remote); err == nil {
+		t.Fatal("an empty zone resolves the name")
 	}
-	defer c.Close()
-	before := resolver
-	defer func() { resolver = before }()
-	resolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "udp4", c.LocalAddr().String())
-	}}
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	began := time.Now()
-	if _, err := Resolve(ctx, route.Remote{Host: "n.test", Port: 1}); foci.KindOf(err) != foci.Unreachable || time.Since(began) > 5*time.Second {
-		t.Errorf("%v after %v", err, time.Since(began))
+	for _, deadline := range []time.Duration{100 * time.Millisecond, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			resolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+				near, far := net.Pipe()
+				context.AfterFunc(t.Context(), func() { _ = far.Close() })
+				return near, nil
+			}}
+			ctx, cancel := context.WithTimeout(t.Context(), deadline)
+			defer cancel()
+			began := time.Now()
+			_, err := Resolve(ctx, remote)
+			if took, limit := time.Since(began), min(deadline, 5*time.Second); foci.KindOf(err) != foci.Unreachable || took == 0 || took > limit {
+				t.Errorf("%v after %v, want Unreachable after a wait of at most %v", err, took, limit)
+			}
+		})
 	}
 }

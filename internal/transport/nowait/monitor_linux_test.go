@@ -23,12 +23,22 @@ func TestReaderIsPreempted(t *testing.T) {
 		readAll(t, script)
 		var ran atomic.Bool
 		go ran.Store(true)
-		for began := time.Now(); !ran.Load(); {
-			if time.Since(began) > 3*time.Second {
+		for began := cpuTime(t); !ran.Load(); {
+			if cpuTime(t)-began > 3*time.Second {
 				t.Fatalf("%s: the reader keeps its processor", script)
 			}
 		}
 	}
+}
+
+// cpuTime returns the CPU time of this process, which does not advance while a busy machine runs
+// other processes. Getrusage is a raw call, so it does not wake the runtime's monitor.
+func cpuTime(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // readAll reads the output of a script to its end, with raw calls alone.
