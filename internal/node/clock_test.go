@@ -161,3 +161,23 @@ func TestStoppedNodeDoesNotVote(t *testing.T) {
 		}
 	}
 }
+
+// TestClientClocksAreIgnored checks that node clients with wrong clocks cannot take a storage node out of
+// quorum, even if they are the majority of the members.
+func TestClientClocksAreIgnored(t *testing.T) {
+	n := newTimed(t, 0).nodes[0]
+	for range 2 {
+		c := member(t, func(c *node.Config) {
+			c.Role = foci.RoleClient
+			c.Now = func() int64 { return time.Now().Add(2 * foci.MaxClockAhead).UnixNano() }
+		}, at(n))
+		soon(t, "the node has measured the client's clock", func() bool {
+			o, known := n.Peer().Paths().ClockOffset(c.ID())
+			return known && o.By-o.Bound > foci.MaxClockAhead
+		})
+	}
+	n.CheckClock()
+	if why := n.Status().NotVoting; why != "" {
+		t.Errorf("the node is out of quorum: %s", why)
+	}
+}

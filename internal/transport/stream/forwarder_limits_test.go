@@ -2,6 +2,7 @@ package stream
 
 import (
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
@@ -72,5 +73,16 @@ func TestLateCopyIsBusy(t *testing.T) {
 	f.cfg.Shares.forwarder.tick(latency.Now() + copyTimeout)
 	sendCopy(t, client, 1, 1).wantError(t, f, foci.Busy)
 	slow.Cancel()
+	f.wantIdle(t)
+}
+
+// A client that disconnects before it sends its copy requests occupies the forwarder for at most 2 s.
+func TestAbandonedUploadIsFreedInTime(t *testing.T) {
+	f, _, _, client := trio(t, ample)
+	body := randomBody(1 << 20)
+	sendUpload(t, client, 1, 2, body).wantReceipt(t, f, body)
+	retainedBody(t, f, len(body))
+	client.Close(errShutdown)
+	f.cfg.Shares.forwarder.tick(latency.Now() + 2*time.Second)
 	f.wantIdle(t)
 }
