@@ -20,6 +20,14 @@ import (
 	"github.com/foci-store/foci/internal/transport/handshake"
 )
 
+// These constants size the attacks on each node's memory.
+const (
+	conns        = 16   // conns is the number of connections of announceBodies and of hoardReplies.
+	headers      = 100  // headers is the number of bodies that each connection announces.
+	fetches      = 12   // fetches is the number of replies that each connection leaves unread.
+	keptChannels = 1000 // keptChannels limits takeConnections. A slow machine opens fewer channels.
+)
+
 // attacker holds the state of one hostile process.
 type attacker struct {
 	remotes []string
@@ -165,7 +173,6 @@ func impersonate(ctx context.Context, a *attacker) error {
 
 // announceBodies starts large requests and never sends their bodies.
 func announceBodies(ctx context.Context, a *attacker) error {
-	const conns, headers = 16, 100
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		var wg sync.WaitGroup
 		for range conns {
@@ -196,7 +203,6 @@ func hoardReplies(ctx context.Context, a *attacker) error {
 	if _, err := a.client.Session(client.SessionOptions{}).Put(ctx, name, bytes.NewReader(body), int64(len(body)), client.PutOptions{}); err != nil {
 		return nil // the node has already disconnected this client
 	}
-	const conns, fetches = 16, 12
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		var wg sync.WaitGroup
 		for range conns {
@@ -220,10 +226,9 @@ func hoardReplies(ctx context.Context, a *attacker) error {
 
 // takeConnections opens as many channels as it can, and keeps them.
 func takeConnections(ctx context.Context, a *attacker) error {
-	const most = 1000 // per node; about as many handshakes as two CPUs finish during the attack
 	return a.each(ctx, func(ctx context.Context, node int) error {
 		var kept []*channel
-		for ctx.Err() == nil && len(kept) < most {
+		for ctx.Err() == nil && len(kept) < keptChannels {
 			c, err := open(ctx, a.remotes[node], a.certs, nil)
 			if err != nil {
 				pause(ctx, 20*time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/test/process"
 )
@@ -36,11 +37,28 @@ func build(t *testing.T) (binary string) {
 	return binary
 }
 
-// The attack's length, and how much a node may grow under it.
+const attackFor = 12 * time.Second
+
+// The node's limits allow the attackers to hold this much memory. The attackers come closer to these amounts
+// on a faster machine. TestIdleMemory and TestUnauthenticatedMemory check the cost of one connection.
 const (
-	attackFor = 12 * time.Second
-	mayGrow   = 128 << 20
+	channelMemory   = keptChannels * 40 << 10
+	handshakeMemory = 256*45<<10 + 768*9<<10 // Of 1,024 unauthenticated connections, 256 may be in a TLS handshake.
+	replyMemory     = 256 << 20 / 8          // One principal may use an eighth of the budget for replies.
+	otherMemory     = 8 << 20                // This amount covers watches, hints and the honest client.
+
+	// mayGrow is twice the sum, because Go lets the heap double between two collections.
+	mayGrow = 2 * (channelMemory + handshakeMemory + replyMemory + otherMemory)
 )
+
+// A node that buffered even a third of the announced bodies or of the unread replies would fail TestHostile.
+func TestAttacksDemandFarMoreThanTheBound(t *testing.T) {
+	for name, payloads := range map[string]int64{"announce bodies": conns * headers, "hoard replies": conns * fetches} {
+		if demand := payloads * foci.MaxPayload; demand < 3*mayGrow {
+			t.Errorf("%s demands only %d MiB, and a node may grow by %d MiB", name, demand>>20, mayGrow>>20)
+		}
+	}
+}
 
 // TestHostile: while a client and strangers attack, no operation of another
 // client fails and no node grows by more than mayGrow; afterwards everything
