@@ -152,7 +152,6 @@ func residentMiB(t *testing.T) int {
 
 // diskBytes is what an object of 1 KiB with a name of 32 bytes may take on the disk, log
 // and index together.
-// Wanted are 1200: docs/reference/performance.md says what the rest is.
 const diskBytes = 1228
 
 // TestDiskPerObject stores objects of 1 KiB. It wants to be asked, too.
