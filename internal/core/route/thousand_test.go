@@ -238,7 +238,7 @@ func (s *simMesh) restart(t testing.TB) {
 }
 
 // TestThousandNodes is how fast tables become whole, and what it costs. With
-// -v and -mesh.nodes 1000 it prints the table of docs/reference/performance.md.
+// -v and -mesh.nodes 1000 it prints the rounds and the traffic of each scenario.
 func TestThousandNodes(t *testing.T) {
 	n := *simNodes
 	if testing.Short() {
