@@ -206,7 +206,7 @@ func afterwards(t *testing.T, c *target, l *load) {
 
 // TestHostileSpeed: an attacker that has a tenth of a processor costs others no
 // more than a fifth of their rate and twice their p99, compared with a process
-// that only burns as much: medians of five, in turn.
+// that only burns as much. The two processes take turns for five rounds.
 func TestHostileSpeed(t *testing.T) {
 	if os.Getenv(lengthEnv) != "full" {
 		t.Skip("set " + lengthEnv + "=full: it takes two minutes and wants a quiet machine")
@@ -241,14 +241,29 @@ func TestHostileSpeed(t *testing.T) {
 			tails[i] = append(tails[i], l.p99().Seconds())
 		}
 	}
-	rate, tail := median(rates[1])/median(rates[0]), median(tails[1])/median(tails[0])
+	rate, tail := medianRatio(rates[1], rates[0]), medianRatio(tails[1], tails[0])
 	t.Logf("rates: %.0f under attack, %.0f beside a spinner: %.2f x; p99 %.2f x", rates[1], rates[0], rate, tail)
 	if rate < 0.8 || tail > 2 {
 		t.Errorf("others work at %.2f x (at least 0.8), their p99 is %.2f x (at most 2)", rate, tail)
 	}
 }
 
-func median(v []float64) float64 {
-	slices.Sort(v)
-	return v[len(v)/2]
+// medianRatio compares the two measurements of each round, because a shared machine changes its speed between rounds.
+func medianRatio(attacked, base []float64) float64 {
+	ratios := make([]float64, len(base))
+	for i := range base {
+		ratios[i] = attacked[i] / base[i]
+	}
+	slices.Sort(ratios)
+	return ratios[len(ratios)/2]
+}
+
+func TestMedianRatioIgnoresAChangeOfSpeed(t *testing.T) {
+	base := []float64{100, 100, 100, 50, 50} // The machine slows down between the two measurements of the third round.
+	if got := medianRatio([]float64{100, 100, 50, 50, 50}, base); got != 1 {
+		t.Errorf("a harmless attack has the ratio %v", got)
+	}
+	if got := medianRatio([]float64{75, 75, 37.5, 37.5, 37.5}, base); got != 0.75 {
+		t.Errorf("an attack that costs a quarter has the ratio %v", got)
+	}
 }
