@@ -11,7 +11,6 @@ import (
 func TestHostedClientLivesAsLongAsItsHost(t *testing.T) {
 	t.Parallel()
 	host := newCluster(t, 1, 1).dialWith(client.Config{})
-	//lint:ignore SA1019 released calls must keep working
 	of, process := client.Of, host.Process()
 	if _, err := of("text"); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("Of a string: %v, want Invalid", err)

@@ -67,7 +67,10 @@ func TestOlderCopy(t *testing.T) {
 	c.stop(2)
 	c.putBack(2, older)
 	c.start(2)
-	soon(t, "the older copy is reported", func() bool { return strings.Contains(notReady(t, conn, 2), "older copy") })
+	soon(t, "the older copy is detected", func() bool {
+		// The report ends when the refill begins, which gives the backend a new disk generation.
+		return strings.Contains(notReady(t, conn, 2), "older copy") || !c.Nodes[2].Layout().Backends[2].Birth.IsZero()
+	})
 	c.stop(2)
 	c.start(2)
 	soon(t, "it is lost after another start, or was filled before that", func() bool {

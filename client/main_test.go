@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	for name, value := range map[string]string{"rapid.checks": "25", "test.parallel": "10"} { // most tests wait more than they compute
+	for name, value := range map[string]string{"rapid.checks": "25", "test.parallel": "4"} { // most tests wait more than they compute
 		if err := flag.Set(name, value); err != nil {
 			panic(err)
 		}
