@@ -54,26 +54,43 @@ func (p *Peer) SetBucket(ctx context.Context, c *layout.BucketChange, why string
 	if err := p.CheckBucketChange(ctx, p.Layout(), c); err != nil { // an old node would not understand the request
 		return err
 	}
-	done, err := p.changeIdempotently(ctx, &status.ChangeRequest{SetBucket: c, Why: why})
+	epoch, err := p.changeIdempotently(ctx, p.senderOf(&status.ChangeRequest{SetBucket: c, Why: why}))
 	if err != nil {
 		return err
 	}
-	if err := p.AwaitLayout(ctx, done.Epoch, p.Now()+setBucketTimeout); err != nil {
+	if err := p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout); err != nil {
 		return errNotInEffect(c.Name, "this client has not received the new layout", err)
 	}
-	return p.AwaitOwners(ctx, c.Name, done.Epoch)
+	return p.AwaitOwners(ctx, c.Name, epoch)
+}
+
+// changeSender asks one node for a layout change, and returns the epoch of a layout that has the change.
+type changeSender func(context.Context, foci.NodeID) (foci.Epoch, error)
+
+// senderOf returns the changeSender for an administrator's request.
+func (p *Peer) senderOf(q *status.ChangeRequest) changeSender {
+	return func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {
+		done, err := p.ChangeLayout(ctx, n, q, false)
+		if err != nil {
+			return 0, err
+		}
+		return done.Epoch, nil
+	}
 }
 
 // changeIdempotently requests a layout change that is safe to repeat. It retries while the keepers are busy,
 // and after an unknown outcome.
-func (p *Peer) changeIdempotently(ctx context.Context, q *status.ChangeRequest) (done *status.Change, err error) {
+func (p *Peer) changeIdempotently(ctx context.Context, send changeSender) (epoch foci.Epoch, err error) {
 	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
 		err = p.AnyNode(func(n foci.NodeID) (err error) {
-			done, err = p.ChangeLayout(ctx, n, q, false)
+			epoch, err = send(ctx, n)
 			return err
 		})
-		if k := foci.KindOf(err); err == nil || k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
-			return done, err
+		if err == nil {
+			return epoch, nil
+		}
+		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
+			return 0, err
 		}
 	}
 }

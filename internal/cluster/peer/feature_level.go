@@ -60,19 +60,19 @@ func (p *Peer) Finalize(ctx context.Context, q *status.Finalize, why string) err
 			return err
 		}
 	}
-	done, err := p.changeIdempotently(ctx, &status.ChangeRequest{Finalize: q, Why: why})
+	epoch, err := p.changeIdempotently(ctx, p.senderOf(&status.ChangeRequest{Finalize: q, Why: why}))
 	if err != nil {
 		return err
 	}
 	for _, n := range p.Layout().Nodes {
-		if !slices.Contains(q.Skip, n.ID) && !p.pollEpoch(ctx, n.ID, done.Epoch) {
+		if !slices.Contains(q.Skip, n.ID) && !p.pollEpoch(ctx, n.ID, epoch) {
 			return &foci.Error{
 				Kind: foci.OutcomeUnknown, Msg: "the upgrade is finalized, but node " + n.Name + " has not confirmed the new layout", Err: context.Cause(ctx),
 				Fix: "run foci upgrade status to check that the node is up and upgraded",
 			}
 		}
 	}
-	return p.AwaitLayout(ctx, done.Epoch, p.Now()+setBucketTimeout)
+	return p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout)
 }
 
 // checkNodes fails unless all nodes support a level. The nodes in mayBeDown need not respond.

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -55,34 +54,21 @@ func (p *Peer) RotateKey(ctx context.Context, name, why string) (foci.Epoch, err
 	if err := keyring.CheckName(name); err != nil { // An empty name would make the request another kind of change.
 		return 0, err
 	}
-	return p.changeKeys(ctx, func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {
-		done, err := p.ChangeLayout(ctx, n, &status.ChangeRequest{RotateKey: name, Why: why}, false)
-		if err != nil {
-			return 0, err
-		}
-		return done.Epoch, nil
-	})
+	return p.changeKeys(ctx, p.senderOf(&status.ChangeRequest{RotateKey: name, Why: why}))
 }
 
 // changeKeys sends an idempotent request to any node, and waits for the layout that the response names.
-func (p *Peer) changeKeys(ctx context.Context, send func(context.Context, foci.NodeID) (foci.Epoch, error)) (epoch foci.Epoch, err error) {
+func (p *Peer) changeKeys(ctx context.Context, send changeSender) (foci.Epoch, error) {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
 	defer cancel()
 	if err := p.CheckLevel(ctx, p.Layout(), feature.Protection); err != nil { // an old node would not understand the request
 		return 0, err
 	}
-	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
-		err = p.AnyNode(func(n foci.NodeID) (err error) {
-			epoch, err = send(ctx, n)
-			return err
-		})
-		if err == nil {
-			return epoch, p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout)
-		}
-		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
-			return 0, err
-		}
+	epoch, err := p.changeIdempotently(ctx, send)
+	if err != nil {
+		return 0, err
 	}
+	return epoch, p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout)
 }
 
 // linkPatience is how long a check of all nodes waits for the link to a node to connect. The link to a node
