@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -66,7 +65,7 @@ func (a *Admin) UpgradeStatus(ctx context.Context) (*UpgradeStatus, error) {
 		if n.Node == nil {
 			node.Error = cmp.Or(n.Error, "the node did not respond")
 		} else {
-			node.Build, node.Supports = release.Name(n.Node.Build), int(feature.Supported(n.Node.Protocols.Max))
+			node.Build, node.Supports = n.Node.Build, int(feature.Supported(n.Node.Protocols.Max))
 			s.ClientIsOlder = s.ClientIsOlder || n.Node.Protocols.Max > wire.MaxProtocol
 		}
 		s.Nodes, s.Ready = append(s.Nodes, node), s.Ready && node.Supports == int(feature.Newest)

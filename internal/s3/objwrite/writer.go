@@ -14,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -217,7 +218,7 @@ func (w *Writer) ShowExpiration(written foci.Version, a *objmeta.Attributes) {
 // checkStorageClass refuses a storage class that a downgrade would lose.
 func (w *Writer) checkStorageClass() error {
 	class := w.Req.HTTP.Header.Get("X-Amz-Storage-Class")
-	if class == "" || class == objmeta.Standard || w.Session.Client().Admin().FeatureLevel().Level >= int(feature.Recovery) {
+	if class == "" || class == objmeta.Standard || peer.Of(w.Session.Client()).Layout().Allows(feature.Recovery) {
 		return nil
 	}
 	return s3err.NotImplemented("the storage class").With("%v", feature.Recovery.Refuse("the storage class "+foci.Clip(class)))
