@@ -28,8 +28,8 @@ With --object-lock, versions can be protected from deletion; see foci retention.
 versioning, and neither can be turned off again. --default-retention protects every version that is
 written afterwards. Nobody can delete a version under compliance retention before the retention ends.
 
-This command needs an administrator credential. Its first use in a cluster needs every node to be up
-and upgraded, and the nodes cannot be downgraded to release 0.3.0 afterwards.
+This command needs an administrator credential. A setting may raise the feature level of an upgraded
+cluster, which needs every node to be up and cannot be undone; see foci upgrade status.
 
   # Keep every version from now on
   foci bucket set photos --versioning enabled
