@@ -97,6 +97,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if err := c.changeBucket(ctx, q, &o); err != nil || o.DryRun || o.NoWait {
 		return err
 	}
+	c.peer.AwaitConnected(ctx, c.layout.Epoch())
 	if err := c.AwaitBucket(ctx, name); err != nil || !o.FileSystem {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -221,5 +222,26 @@ func TestBucketWithVersionsCannotBeRemoved(t *testing.T) {
 	}
 	for v, err := range s.ListVersions(ctx, n.Bucket, client.ListVersionsOptions{}) {
 		t.Errorf("the new bucket has kept %+v, %v", v, err)
+	}
+}
+
+// The next command may get its layout from any node, including a node with a slow disk.
+func TestEveryConnectedNodeKnowsACreatedBucket(t *testing.T) {
+	t.Parallel()
+	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
+		cfg.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+			if i == 2 && strings.HasSuffix(op.Path, "layout.json.tmp") {
+				time.Sleep(100 * time.Millisecond) // The pause simulates the slow disk.
+			}
+			return nil
+		})
+	})
+	s := c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})
+	put(t, s, "key", nil) // The put connects the client to all nodes.
+	checked(0, s.Client().CreateBucket(t.Context(), "photos", client.BucketOptions{}))(t)
+	for i, n := range c.Nodes {
+		if _, known := n.Layout().Buckets["photos"]; !known {
+			t.Errorf("node %d does not know the bucket", i+1)
+		}
 	}
 }

@@ -148,6 +148,23 @@ func (p *Peer) awaitOwners(ctx context.Context, bucket string, epoch foci.Epoch,
 	return nil
 }
 
+// spreadTimeout limits how long a hung node can delay [Peer.AwaitConnected].
+const spreadTimeout = 5 * time.Second
+
+// AwaitConnected waits until the connected nodes have the given epoch, so that the next client finds the
+// change on any of them. It gives up after spreadTimeout without an error, because the change is committed.
+func (p *Peer) AwaitConnected(ctx context.Context, epoch foci.Epoch) {
+	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
+	defer cancel()
+	var polls sync.WaitGroup
+	for _, n := range p.Layout().Nodes {
+		if p.Paths().IsUp(n.ID) {
+			polls.Go(func() { p.pollEpoch(ctx, n.ID, epoch) })
+		}
+	}
+	polls.Wait()
+}
+
 func errNotInEffect(bucket, why string, cause error) error {
 	return &foci.Error{
 		Kind: foci.OutcomeUnknown, Where: "bucket " + bucket, Err: cause,
