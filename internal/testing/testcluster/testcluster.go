@@ -131,11 +131,10 @@ func (c *Cluster) Close() error {
 	return errors.Join(errs...)
 }
 
-// Logger returns the logger for nodes and clients in tests. It returns nil unless
-// FOCI_TEST_LOG is set.
+// Logger returns a logger that writes to standard error if FOCI_TEST_LOG is set, and otherwise discards its messages.
 func Logger() *slog.Logger {
 	if os.Getenv("FOCI_TEST_LOG") == "" {
-		return nil
+		return slog.New(slog.DiscardHandler)
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
