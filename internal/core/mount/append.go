@@ -18,7 +18,7 @@ func (c *Call) WriteIfAtEnd(h *Handle, off int64, data []byte) (end int64, err e
 // one TTL for that call.
 func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) {
 	m := c.m
-	if hold := h.hold; hold != nil && hold.generation == m.generation && c.generation == m.generation {
+	if hold := h.hold; hold != nil && hold.restarts == m.restarts && c.restarts == m.restarts {
 		if p := hold.pinned[0]; !slices.Contains(c.pinned, p) {
 			c.pin(slices.Concat(c.pinned, hold.pinned))
 		}

@@ -26,8 +26,8 @@ const (
 	pageDamaged
 )
 
-// snapshot is the result of reading a page's object.
-type snapshot struct {
+// fetched is the result of reading a page's object.
+type fetched struct {
 	fsformat.Page
 	revision revision
 	state    pageState
@@ -48,7 +48,7 @@ const (
 // page is a cached page. While the mount has the lease, the rows include the changes that are not
 // committed yet, and Applied and revision describe the stored object.
 type page struct {
-	snapshot
+	fetched
 	arrivedAt time.Duration // arrivedAt is when the mount last received different content.
 	size      int64
 	element   *list.Element // element is the page's place in cache.evictable.
@@ -66,8 +66,9 @@ type page struct {
 	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
 	yieldUntil         time.Duration // yieldUntil is how long that mount has to take the released lease.
 
-	changedIn   uint64 // changedIn is the slot of the last change.
-	committedIn uint64 // committedIn is the slot of the last committed change.
+	changedIn   uint64              // changedIn is the slot of the last change.
+	committedIn uint64              // committedIn is the slot of the last committed change.
+	reservedIn  fsformat.Generation // reservedIn is the last generation in which space was reserved for a saved copy.
 	// undoOpen and undoFlushing map the keys that the open batch and the batch being flushed have changed to
 	// their previous values.
 	undoOpen, undoFlushing map[string]string
@@ -87,7 +88,7 @@ func (m *Machine) page(id fsformat.PageID) *page {
 	p := m.pages[id]
 	switch {
 	case p == nil:
-		p = &page{snapshot: snapshot{Page: fsformat.Page{ID: id}, validAt: longAgo}, wantSince: longAgo}
+		p = &page{fetched: fetched{Page: fsformat.Page{ID: id}, validAt: longAgo}, wantSince: longAgo}
 		m.pages[id] = p
 		p.element = m.evictable.PushBack(p)
 		m.resize(p, pageOverhead)
@@ -106,12 +107,12 @@ func (m *Machine) resize(p *page, size int64) {
 }
 
 // install replaces the cached content of a page that the mount does not lease.
-func (m *Machine) install(p *page, s snapshot) {
+func (m *Machine) install(p *page, s fetched) {
 	if s.revision != p.revision || !s.revision.exists() {
 		p.arrivedAt = m.now
 	}
 	s.validAt = max(s.validAt, p.validAt)
-	p.snapshot = s
+	p.fetched = s
 	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)))
 }
 

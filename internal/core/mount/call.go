@@ -44,14 +44,15 @@ type Call struct {
 
 // progress holds what a call has achieved in the current session.
 type progress struct {
-	generation  uint64
+	restarts    uint64
 	admitted    bool   // admitted reports that the call has passed the limits on memory.
 	syncSlot    uint64 // syncSlot-1 is the slot that the call waits for. syncSlot is 0 before the first attempt.
 	closeWaited bool   // closeWaited reports that Flush has finished waiting, with the result closeErrno.
 	closeErrno  Errno
 	job         *task
-	freezing    bool // freezing reports that the call has begun a freeze and not yet returned.
-	confirmed   bool // confirmed reports that the freeze was still valid when the call began.
+	jobErrno    Errno // jobErrno is the result of a job that can fail.
+	freezing    bool  // freezing reports that the call has begun a freeze and not yet returned.
+	confirmed   bool  // confirmed reports that the freeze was still valid when the call began.
 	// doubting reports that the call has found inconsistent pages. doubtedAt is when that first happened.
 	doubting  bool
 	doubtedAt time.Duration
@@ -66,7 +67,7 @@ func (m *Machine) Begin() *Call {
 	m.now++
 	return &Call{
 		m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, namesSince: longAgo,
-		losses: m.loss.count, staleLink: -1, progress: progress{generation: m.generation},
+		losses: m.loss.count, staleLink: -1, progress: progress{restarts: m.restarts},
 	}
 }
 
@@ -80,7 +81,7 @@ func (c *Call) End() {
 		p.users--
 	}
 	c.used = nil
-	if c.freezing && c.generation == c.m.generation {
+	if c.freezing && c.restarts == c.m.restarts {
 		c.freezing, c.m.freezeWanted, c.m.needsRun = false, notFrozen, true
 	}
 }
@@ -160,8 +161,8 @@ func (c *Call) enter() {
 	m := c.m
 	c.require(m.fatal == 0, m.fatal)
 	c.require(!m.closing, EBADF)
-	if c.generation != m.generation {
-		c.pinned, c.used, c.progress = nil, nil, progress{generation: m.generation}
+	if c.restarts != m.restarts {
+		c.pinned, c.used, c.progress = nil, nil, progress{restarts: m.restarts}
 	}
 	if !m.ready {
 		c.wait()
@@ -258,6 +259,7 @@ func (c *Call) lease(id fsformat.PageID) *page {
 		if !m.leasesValid() {
 			c.wait()
 		}
+		c.reserveCopy(p)
 		p.usedAt = m.now
 		c.leases = append(c.leases, p)
 	case p.lease != noLease:

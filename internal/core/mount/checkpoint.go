@@ -210,6 +210,9 @@ type image struct {
 	page    *page
 	header  fsformat.Page // header holds the fields other than the rows.
 	encoded []byte
+	// mustSave reports that snapshots need the stored rows, which must first be saved under the span save.
+	mustSave bool
+	save     fsformat.Span
 }
 
 // committedImage returns a page as of the last committed slot.
@@ -227,9 +230,13 @@ func (m *Machine) committedImage(p *page) image {
 			}
 		}
 	}
-	encoded := content.Encode()
-	content.Rows = nil
-	return image{p, content, encoded}
+	im := image{page: p}
+	if p.committedIn > p.Applied {
+		im.save, im.mustSave = m.advance(&content.History, m.lastGeneration)
+	}
+	im.encoded, im.header = content.Encode(), content
+	im.header.Rows = nil
+	return im
 }
 
 // writeBack stores all new pages and then the given pages, as of the last committed slot.
@@ -253,12 +260,16 @@ func (m *Machine) writeBack(t *task, pages []*page) {
 
 func (m *Machine) writeImage(t *task, im image) {
 	p := im.page
+	if im.mustSave && !mutant.On(mutant.CheckpointWithoutSaving) {
+		m.saveStored(t, p.ID, im.save)
+	}
 	rev, ok := t.swap(p.ID.Key(), p.revision, im.encoded)
 	m.stats.PagesWritten++
 	if !ok && p.lease != leaseReleasing {
 		m.abandon(t, EIO) // only a recovery writes a page that has changes in this session's journal
 	}
 	p.Holder, p.Applied, p.Born, p.revision = im.header.Holder, im.header.Applied, im.header.Born, rev
+	p.History = im.header.History
 	if p.lease == leaseReleasing {
 		// A failed release needs no retry. An earlier attempt succeeded and another mount has taken the lease,
 		// or the page was deleted, or a recovery has replayed the changes.
@@ -269,6 +280,7 @@ func (m *Machine) writeImage(t *task, im image) {
 // trim stores all changed pages, and then drops the slots that they include from the journal.
 func (m *Machine) trim(t *task) {
 	first, last, nextBlock, u := m.stored.First, m.written, m.committedBlocks, m.untrimmed
+	generation := m.lastGeneration
 	m.untrimmed = untrimmed{}
 	var changed []*page
 	for _, p := range m.leased {
@@ -277,7 +289,7 @@ func (m *Machine) trim(t *task) {
 		}
 	}
 	m.writeBack(t, changed)
-	m.writeTrash(t, m.id, last, u.delayed, u.due)
+	m.writeTrash(t, m.id, last, generation, u.delayed, u.due)
 	m.record.First, m.record.NextBlock, m.beatWanted = last+1, nextBlock, true
 	t.until(func() bool { return m.stored.First > last })
 

@@ -13,6 +13,8 @@ type Config struct {
 	Super fsformat.Superblock
 	// ReadOnly makes the mount write nothing, so that it has no session and needs only the right to read.
 	ReadOnly bool
+	// Snapshot, if not 0, makes the mount show that snapshot. It implies ReadOnly.
+	Snapshot fsformat.Generation
 	Nonce    uint64 // Nonce must be random.
 	// Host, Path and PID tell operators where the mount runs.
 	Host, Path string
@@ -34,6 +36,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
+	c.ReadOnly = c.ReadOnly || c.Snapshot != 0
 	c.FlushInterval = cmp.Or(c.FlushInterval, 100*time.Millisecond)
 	c.CheckpointInterval = cmp.Or(c.CheckpointInterval, 10*time.Second)
 	c.MinHold = cmp.Or(c.MinHold, 20*time.Millisecond)
@@ -74,10 +77,10 @@ func Format(s fsformat.Superblock, mode, uid, gid uint32) []Object {
 	// Session IDs start at a random number. A mount of an earlier file system in the same bucket may still be sending
 	// blocks, and must not overwrite the blocks of a new session that has the same ID.
 	counter := fsformat.Counter{Last: fsformat.SessionID(binary.LittleEndian.Uint32(s.ID[:])) & (fsformat.MaxSession / 4)}
-	return []Object{
-		{fsformat.CounterKey, counter.Encode()},
-		{rename.ID.Key(), rename.Encode()},
-		{root.ID.Key(), root.Encode()},
-		{fsformat.SuperKey, s.Encode()},
+	objects := []Object{{fsformat.CounterKey, counter.Encode()}, {rename.ID.Key(), rename.Encode()}, {root.ID.Key(), root.Encode()}}
+	if s.Format2 {
+		catalog := fsformat.Catalog{Generation: 1}
+		objects = append(objects, Object{fsformat.CatalogKey, catalog.Encode()})
 	}
+	return append(objects, Object{fsformat.SuperKey, s.Encode()})
 }

@@ -116,6 +116,7 @@ const (
 	StallEnded                         // the refused data is stored or deleted
 	BatchPostponed                     // Event.Slot will hold only deletions, and its other changes move to the next slot
 	UnlinkOvertook                     // the removal of Event.Link moves into Event.Slot
+	SnapshotRemoved                    // the mount has stopped, because the snapshot that it shows has been removed
 )
 
 // Event is something that an operator should see in the log.
@@ -138,6 +139,8 @@ func (e Event) String() string {
 		return fmt.Sprintf("session %d ended unexpectedly; its locks are lost, but all its changes are stored", e.Session)
 	case e.Kind == FileSystemRemoved:
 		return "the file system has been removed or replaced; unmount it"
+	case e.Kind == SnapshotRemoved:
+		return "the snapshot has been removed"
 	case e.Kind == StallBegan:
 		return fmt.Sprintf("written data cannot be stored and stays in memory: %v; keep this mount running, and delete files through it or add space", e.Err)
 	case e.Kind == StallEnded:
@@ -164,5 +167,6 @@ type Stats struct {
 	BlocksWritten, BlocksDeleted          uint64
 	RecallsSent, RecallsReceived          uint64
 	Recoveries, SessionsLost              uint64
+	PagesSaved                            uint64 // PagesSaved counts the copies that were stored for snapshots.
 	StripesDefragmented                   uint64
 }

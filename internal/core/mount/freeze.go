@@ -2,10 +2,11 @@ package mount
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// freezing holds the mount's state for a freeze. A freeze gives a backup or a check a stable view of the
+// freezing holds the mount's state for a freeze. A freeze gives a snapshot, a backup or a check a stable view of the
 // pages.
 //
 // The owner creates the freeze object. Each mount then stops changing pages and deleting garbage, checkpoints,
@@ -19,6 +20,8 @@ type freezing struct {
 	freezerRunning              bool
 	freezeErr                   Errno
 	freezes                     uint32
+	snapshotWanted              bool
+	taken                       fsformat.Snapshot // taken is the snapshot of this freeze, once the attempt to take it has ended.
 }
 
 type freezeStage uint8
@@ -37,6 +40,10 @@ func (m *Machine) readFreeze(t *task) object {
 		obj := t.get(fsformat.FreezeKey)
 		freeze, err := fsformat.DecodeFreeze(obj.data)
 		if err == nil || obj.missing() {
+			// A snapshot may have been taken, and changes must not resume in the old generation.
+			if (freeze != m.freeze && !mutant.On(mutant.ResumeWithoutCatalog)) || !m.ready {
+				m.requireCatalog(t)
+			}
 			m.freeze = freeze
 			return obj
 		}
@@ -89,17 +96,15 @@ func (m *Machine) runFreeze(t *task) {
 			t.sleep(m.backoff(polls)) // another mount has a freeze
 		}
 	}
+	var snapshot fsformat.Snapshot
 	if !canceled() {
-		inParallel(t, m.otherSessions(t), func(t *task, p *peer) {
-			m.watchPeer(t, p, func() bool { return p.record.Frozen == freeze.ID() || canceled() })
-			if p.damaged {
-				m.freezeErr, m.freezeWanted = EIO, notFrozen
-			}
-		})
+		snapshot = m.awaitAcknowledgments(t, freeze, canceled)
 	}
-	t.until(func() bool { return m.stored.Frozen == freeze.ID() || canceled() })
 	if !canceled() {
 		m.freezeReached = frozen
+	}
+	if t.until(func() bool { return m.freezeWanted != frozen || m.snapshotWanted }); m.freezeWanted == frozen {
+		m.taken, m.freezeErr = m.recordSnapshot(t, snapshot)
 	}
 	t.until(func() bool { return m.freezeWanted != frozen })
 	if freeze.Thawed = m.freezeWanted == thawed; freeze.Thawed {
@@ -109,6 +114,27 @@ func (m *Machine) runFreeze(t *task) {
 	}
 	t.removeIf(fsformat.FreezeKey, rev)
 	m.freezeReached, m.freezerRunning = notFrozen, false
+}
+
+// awaitAcknowledgments waits until every session has acknowledged a freeze or has ended. It returns the part of a
+// snapshot that says which blocks exist.
+func (m *Machine) awaitAcknowledgments(t *task, freeze fsformat.Freeze, canceled func() bool) fsformat.Snapshot {
+	s := fsformat.Snapshot{Owner: freeze.Owner, Seq: freeze.Seq, LastSession: fsformat.MaxSession}
+	// A session that takes its ID after this read sees the freeze before its first change.
+	if counter, err := fsformat.DecodeCounter(t.get(fsformat.CounterKey).data); err == nil {
+		s.LastSession = counter.Last
+	}
+	inParallel(t, m.otherSessions(t), func(t *task, p *peer) {
+		m.watchPeer(t, p, func() bool { return p.record.Frozen == freeze.ID() || canceled() })
+		if p.damaged {
+			m.freezeErr, m.freezeWanted = EIO, notFrozen
+		} else if !p.ended {
+			s.NextBlocks = append(s.NextBlocks, fsformat.BlockID{Session: p.id, Seq: p.record.NextBlock})
+		}
+	})
+	t.until(func() bool { return m.stored.Frozen == freeze.ID() || canceled() })
+	s.NextBlocks = append(s.NextBlocks, fsformat.BlockID{Session: m.id, Seq: m.stored.NextBlock})
+	return s
 }
 
 // Freeze waits until all mounts have stored their changes in the pages, and have stopped making changes and
@@ -123,6 +149,7 @@ func (c *Call) Freeze() (err error) {
 		}
 		c.freezing = true
 		m.freezerRunning, m.freezeWanted, m.freezeErr = true, frozen, 0
+		m.snapshotWanted, m.taken = false, fsformat.Snapshot{}
 		m.spawn(m.runFreeze)
 	}
 	if m.freezeErr == 0 && m.freezeReached != frozen {

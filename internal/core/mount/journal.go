@@ -27,6 +27,8 @@ type journal struct {
 	written     uint64 // written is the last slot that is known to be stored. It exceeds committed only during a stall.
 	closedIn    uint64 // closedIn is the last slot with changes to a file whose close has succeeded without waiting.
 	flushWanted uint64 // flushWanted is the last slot that a call or a task is waiting for.
+	// firstGeneration and lastGeneration are the generations of the first and the last stored slot.
+	firstGeneration, lastGeneration fsformat.Generation
 }
 
 // batch collects the changes for one slot.
@@ -125,8 +127,8 @@ func (m *Machine) setRow(p *page, key, value string) {
 // createPage adds an empty page, which starts out leased to the mount.
 func (m *Machine) createPage(id fsformat.PageID) *page {
 	p := m.page(id)
-	p.snapshot = snapshot{Page: fsformat.Page{ID: id, Holder: m.id, Born: m.batch.slot}, state: pageLoaded, validAt: m.now}
-	p.arrivedAt = m.now
+	p.fetched = fetched{Page: fsformat.Page{ID: id, Holder: m.id, Born: m.batch.slot}, state: pageLoaded, validAt: m.now}
+	p.arrivedAt, p.Generation = m.now, m.catalog.Generation
 	m.beginLease(p)
 	m.enlist(p)
 	m.unstoredPages = append(m.unstoredPages, p)
@@ -164,9 +166,13 @@ func (b *batch) blocksStored() bool {
 }
 
 func (m *Machine) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
+	slot.Generation = m.catalog.Generation
 	data := slot.Encode()
 	m.writeSlot(t, n, data)
-	m.written = n
+	if m.written == 0 {
+		m.firstGeneration = slot.Generation
+	}
+	m.written, m.lastGeneration = n, slot.Generation
 	m.stats.SlotsWritten++
 	m.noteCommit(slot, len(data))
 }

@@ -15,12 +15,15 @@ func (m *Machine) request(p *page, since time.Duration, lease bool) {
 	}
 	p.loading = true
 	m.spawn(func(t *task) {
-		if m.cfg.ReadOnly {
-			for p.wanted() {
+		for p.wanted() {
+			switch {
+			case m.cfg.Snapshot != 0:
+				m.loadFromSnapshot(t, p)
+			case m.cfg.ReadOnly:
 				m.loadWithJournal(t, p)
+			default:
+				m.load(t, p)
 			}
-		} else {
-			m.load(t, p)
 		}
 		p.loading = false
 	})
@@ -33,8 +36,8 @@ func (p *page) wanted() bool {
 }
 
 // fetchPage reads a page's object. If known is not nil and still current, its content is reused.
-func (m *Machine) fetchPage(t *task, id fsformat.PageID, known *snapshot) snapshot {
-	var s snapshot
+func (m *Machine) fetchPage(t *task, id fsformat.PageID, known *fetched) fetched {
+	var s fetched
 	if known != nil && known.state == pageLoaded {
 		s = *known
 	}
@@ -43,25 +46,30 @@ func (m *Machine) fetchPage(t *task, id fsformat.PageID, known *snapshot) snapsh
 		s.validAt = obj.asked
 		return s
 	}
+	return m.decodePage(id, id.Key(), obj)
+}
+
+// decodePage decodes a page, or a saved copy of the page, that was read from a key.
+func (m *Machine) decodePage(id fsformat.PageID, key string, obj object) fetched {
 	m.stats.PagesRead++
 	content, err := fsformat.DecodePage(id, obj.data)
 	switch {
 	case obj.missing():
 		return unusable(id, pageMissing, obj.asked)
 	case err != nil:
-		m.reportDamage(id.Key())
+		m.reportDamage(key)
 		return unusable(id, pageDamaged, obj.asked)
 	}
-	return snapshot{Page: content, revision: obj.revision, state: pageLoaded, validAt: obj.asked}
+	return fetched{Page: content, revision: obj.revision, state: pageLoaded, validAt: obj.asked}
 }
 
-func unusable(id fsformat.PageID, state pageState, at time.Duration) snapshot {
-	return snapshot{Page: fsformat.Page{ID: id}, state: state, validAt: at}
+func unusable(id fsformat.PageID, state pageState, at time.Duration) fetched {
+	return fetched{Page: fsformat.Page{ID: id}, state: state, validAt: at}
 }
 
 // settle checks whether a page that was read is current. If a session may have newer changes to the page in
 // memory or in its journal, settle returns that session. Otherwise it returns nil.
-func (m *Machine) settle(s *snapshot) (holder *peer) {
+func (m *Machine) settle(s *fetched) (holder *peer) {
 	if s.state != pageLoaded || s.Holder == 0 {
 		return nil
 	}
@@ -79,8 +87,8 @@ func (m *Machine) settle(s *snapshot) (holder *peer) {
 // the lease, load recalls it. A reader is satisfied once that lease has ended, even if the session has taken a
 // new one, because the release stored every change that was made before the read began.
 func (m *Machine) load(t *task, p *page) {
-	s := p.snapshot
-	var blocked *snapshot // blocked is the last read that found the page leased.
+	s := p.fetched
+	var blocked *fetched // blocked is the last read that found the page leased.
 	polls := 0
 	for p.wanted() {
 		if p.wantLease && m.now < p.yieldUntil {
@@ -132,7 +140,7 @@ func (m *Machine) load(t *task, p *page) {
 func (m *Machine) acquire(t *task, p *page) {
 	// The mount's earlier slots may contain changes from a previous lease. Applied keeps recovery from
 	// repeating them over the changes that other mounts have made since.
-	leased := fsformat.Page{ID: p.ID, Holder: m.id, Tenure: p.Tenure + 1, Applied: m.written, Rows: p.Rows}
+	leased := fsformat.Page{ID: p.ID, Holder: m.id, Tenure: p.Tenure + 1, Applied: m.written, Rows: p.Rows, History: p.History}
 	if rev, ok := t.swap(p.ID.Key(), p.revision, leased.Encode()); ok {
 		p.Page, p.revision = leased, rev
 		m.beginLease(p)

@@ -181,6 +181,9 @@ func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error)
 	defer c.finish(&err)
 	c.enter()
 	c.useHandle(h)
+	if c.m.cfg.Snapshot != 0 {
+		return Lock{}, false, nil // The stored locks belonged to the live file.
+	}
 	c.Fresh()
 	held, found := c.conflict(c.readNode(h.ino).locks(), c.storedLock(l))
 	if !found {

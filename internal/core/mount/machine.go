@@ -34,15 +34,16 @@ type Machine struct {
 	scheduler
 	*session // session holds everything that the mount discards when it loses its session.
 
-	// generation counts the sessions that the mount has lost.
-	generation uint64
-	peers      map[fsformat.SessionID]*peer
-	files      map[Ino]*openFile
-	loss       lossReport
+	// restarts counts the sessions that the mount has lost.
+	restarts uint64
+	peers    map[fsformat.SessionID]*peer
+	files    map[Ino]*openFile
+	loss     lossReport
 	// incomplete holds the files that lost writes after they were closed, with the cause.
 	incomplete map[Ino]Errno
 	space      space
-	stats      Stats
+	catalogView
+	stats Stats
 
 	closing bool  // closing reports that Shutdown has begun.
 	fatal   Errno // fatal is the error of every call once the mount has stopped working.
@@ -60,7 +61,7 @@ func New(cfg Config) *Machine {
 		files:      map[Ino]*openFile{},
 		space:      space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo, reportedAt: never},
 	}
-	if cfg.ReadOnly {
+	if m.cfg.ReadOnly {
 		m.ready = true
 		m.spawn(m.watchReadOnly)
 	} else {

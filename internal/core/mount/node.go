@@ -127,7 +127,7 @@ func (m *Machine) countChange(n *fsformat.Inode) {
 
 func (c *Call) attr(n *node) Attr {
 	// The odd factors spread the three counters over the stamp, so that a change of one cannot cancel a change of another.
-	stamp := n.Epoch*0x9e3779b97f4a7c15 + c.m.generation*0xc2b2ae3d27d4eb4f
+	stamp := n.Epoch*0x9e3779b97f4a7c15 + c.m.restarts*0xc2b2ae3d27d4eb4f
 	if n.Writer != c.m.id {
 		stamp += n.Changes + 1
 	}
@@ -139,7 +139,7 @@ func (c *Call) attr(n *node) Attr {
 
 // cacheTime returns how much longer the content of a page is within the attribute timeout.
 func (m *Machine) cacheTime(p *page) time.Duration {
-	if p.held() {
+	if p.held() || p.validAt == never {
 		return m.cfg.AttrTimeout
 	}
 	return max(p.validAt+m.cfg.AttrTimeout-m.now, 0)

@@ -25,6 +25,7 @@ func (m *Machine) watchReadOnly(t *task) {
 		if super, err := fsformat.DecodeSuperblock(obj.data); obj.missing() || err == nil && super.ID != m.cfg.Super.ID {
 			m.failRemoved(t)
 		}
+		m.confirmSnapshot(t)
 		for _, id := range slices.Sorted(maps.Keys(m.tails)) {
 			m.refreshTail(t, m.peer(id), m.now-m.cfg.Super.TTL)
 		}
@@ -35,7 +36,7 @@ func (m *Machine) watchReadOnly(t *task) {
 // holder's committed slots to its own copy of the page.
 func (m *Machine) loadWithJournal(t *task, p *page) {
 	since := p.wantSince
-	s := m.fetchPage(t, p.ID, &p.snapshot)
+	s := m.fetchPage(t, p.ID, &p.fetched)
 	var sessions []fsformat.SessionID
 	if holder := m.settle(&s); holder != nil {
 		sessions = append(sessions, holder.id)

@@ -17,6 +17,15 @@ type slotRange struct {
 // end returns the number of the slot after the range.
 func (r *slotRange) end() uint64 { return r.first + uint64(len(r.slots)) }
 
+// generation returns the generation of the slots. A recovery must not use the current generation, because a faster
+// recovery and a snapshot may have come in between.
+func (r *slotRange) generation() fsformat.Generation {
+	if len(r.slots) == 0 {
+		return 0
+	}
+	return r.slots[len(r.slots)-1].Generation
+}
+
 // creation returns the slot that created a page, or 0 if that slot is not in the range.
 func (r *slotRange) creation(id fsformat.PageID) uint64 {
 	for i := range r.slots {
@@ -120,7 +129,7 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 	if m.readPeer(t, p); p.ended || p.damaged {
 		return
 	}
-	inParallel(t, pages, func(t *task, s *snapshot) { m.replay(t, p, &journal, *s) })
+	inParallel(t, pages, func(t *task, s *fetched) { m.replay(t, p, &journal, *s) })
 
 	var delayed, due fsformat.Garbage
 	if mutant.On(mutant.SweepCheckpointedBlocks) {
@@ -131,7 +140,7 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 		due.Add(s.Due)
 		record.NextBlock = s.NextBlock
 	}
-	m.writeTrash(t, p.id, journal.end()-1, delayed, due)
+	m.writeTrash(t, p.id, journal.end()-1, journal.generation(), delayed, due)
 	record.State, record.Seal = fsformat.Recovered, journal.end()
 	if _, ok := t.swap(p.id.Key(), rev, record.Encode()); ok {
 		m.stats.Recoveries++
@@ -201,18 +210,18 @@ func (m *Machine) readSlots(t *task, r *slotRange) journalEnd {
 
 // createMissing reads the pages, and stores those that the journal created and that are missing. Such a page
 // starts empty and unconfirmed.
-func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.PageID) []*snapshot {
-	pages := make([]*snapshot, len(ids))
+func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.PageID) []*fetched {
+	pages := make([]*fetched, len(ids))
 	for i, id := range ids {
-		pages[i] = &snapshot{Page: fsformat.Page{ID: id}}
+		pages[i] = &fetched{Page: fsformat.Page{ID: id}}
 	}
-	inParallel(t, pages, func(t *task, s *snapshot) {
+	inParallel(t, pages, func(t *task, s *fetched) {
 		id := s.ID
 		if *s = m.fetchPage(t, id, nil); s.state != pageMissing {
 			return
 		}
 		if born := journal.creation(id); born != 0 {
-			empty := fsformat.Page{ID: id, Holder: journal.session, Born: born}
+			empty := fsformat.Page{ID: id, Holder: journal.session, Born: born, History: fsformat.History{Generation: journal.generation()}}
 			t.swap(id.Key(), revision{}, empty.Encode())
 			*s = m.fetchPage(t, id, nil)
 		}
@@ -222,7 +231,7 @@ func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.Page
 
 // replay applies the journal to one page and confirms the page. The lease stays with the dead session, so
 // that other mounts see either none or all of the replayed changes.
-func (m *Machine) replay(t *task, p *peer, journal *slotRange, s snapshot) {
+func (m *Machine) replay(t *task, p *peer, journal *slotRange, s fetched) {
 	for s.state == pageLoaded && !p.ended {
 		if s.Holder != journal.session {
 			if !mutant.On(mutant.ReplayWithoutLease) {
@@ -230,8 +239,12 @@ func (m *Machine) replay(t *task, p *peer, journal *slotRange, s snapshot) {
 			}
 			s.Applied = 0
 		}
+		stored := s.Rows
 		if changed := journal.apply(&s.Page); !changed && s.Born < journal.first {
 			return
+		}
+		if span, needed := m.advance(&s.History, journal.generation()); needed && !mutant.On(mutant.ReplayWithoutSaving) {
+			m.savePage(t, s.ID, stored, span)
 		}
 		s.Born = 0
 		if _, ok := t.swap(s.ID.Key(), s.revision, s.Encode()); ok {

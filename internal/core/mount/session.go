@@ -151,7 +151,7 @@ func (m *Machine) restart() {
 	m.failHandles()
 	m.emit(event)
 	m.stats.SessionsLost++
-	m.generation++
+	m.restarts++
 	record, ending := m.record, m.ending
 	m.session = newSession()
 	m.spawn(func(t *task) {

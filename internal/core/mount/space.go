@@ -17,6 +17,8 @@ type space struct {
 	// found the last report too old.
 	doubtUntil   time.Duration
 	reportWanted bool
+	// overdraft counts the bytes of the pages that were saved for snapshots since the disks became full.
+	overdraft int64
 }
 
 const (
@@ -41,6 +43,9 @@ func (m *Machine) SetSpace(available int64, full Errno) {
 	m.needsRun = m.needsRun || m.spaceIsLow() // Calls may be waiting for this report.
 	m.space.noteReport(available, m.now)
 	m.space.available = max(available-m.dirtyLength, 0)
+	if m.space.available > 0 {
+		m.space.overdraft = 0
+	}
 	if full != 0 {
 		m.space.errno = full
 	}

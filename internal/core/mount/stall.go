@@ -105,7 +105,7 @@ func (m *Machine) reapUnstored(b *batch) {
 	for _, block := range slices.Concat(b.blocks, m.batch.blocks) {
 		if !block.done && !block.dropped {
 			c := m.Begin()
-			_, _ = c.reap(block.stripe.ino) // The next round tries again.
+			_, _ = c.reap(block.stripe.ino, new(fsformat.Garbage)) // The next round tries again.
 			c.End()
 		}
 	}

@@ -73,7 +73,7 @@ func (t *task) do(r Request) (Response, time.Duration) {
 // stops. Any other mount keeps its changes and retries, because a denial can be temporary: a certificate may be
 // renewed, or a single node may have denied the request while there was no quorum.
 func (m *Machine) noteDenial(t *task, since time.Duration) {
-	if !m.ready && m.generation == 0 {
+	if !m.ready && m.restarts == 0 {
 		m.fail(EACCES)
 		t.halt()
 	}

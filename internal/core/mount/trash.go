@@ -15,16 +15,20 @@ type janitor struct {
 	deleting    int  // deleting counts the deletions in flight.
 	// withheld holds the pages that the janitor has given up waiting for during the current pass.
 	withheld map[fsformat.PageID]bool
+	// freeAt is when freeSnapshots is due, and freedEdits identifies the catalog of its last run.
+	freeAt     time.Duration
+	freedEdits uint64
 }
 
 func (m *Machine) wakeJanitor() { m.trashWanted, m.needsRun = true, true }
 
 // writeTrash stores the garbage of a session's slots up to the given one.
-func (m *Machine) writeTrash(t *task, s fsformat.SessionID, slot uint64, delayed, due fsformat.Garbage) {
+func (m *Machine) writeTrash(t *task, s fsformat.SessionID, slot uint64, generation fsformat.Generation, delayed, due fsformat.Garbage) {
 	write := func(g fsformat.Garbage, at int64) {
 		if g.Len() > 0 {
 			id := fsformat.TrashID{Due: at, Session: s, Slot: slot}
-			t.do(Request{Kind: Put, Key: id.Key(), Data: g.Encode(), Priority: Essential})
+			trash := fsformat.Trash{Garbage: g, Generation: generation}
+			t.do(Request{Kind: Put, Key: id.Key(), Data: trash.Encode(), Priority: Essential})
 			m.trashWanted = m.trashWanted || at == 0 || m.shortOfSpace()
 		}
 	}
@@ -35,11 +39,23 @@ func (m *Machine) writeTrash(t *task, s fsformat.SessionID, slot uint64, delayed
 func (m *Machine) watchTrash(t *task) {
 	for {
 		t.wait(func() bool { return m.trashWanted }, m.now+m.cfg.JanitorInterval)
-		t.until(func() bool { return !m.emptying })
-		m.trashWanted, m.emptying = false, true
-		m.emptyTrash(t, m.shortOfSpace(), m.shortOfSpace())
-		m.emptying = false
+		m.asJanitor(t, func() {
+			m.trashWanted = false
+			m.emptyTrash(t, m.shortOfSpace(), m.shortOfSpace())
+			if m.now >= m.freeAt || m.shortOfSpace() && m.freedEdits != m.catalog.Edits {
+				m.freeSnapshots(t)
+			}
+		})
 	}
+}
+
+// asJanitor runs f with a current catalog, while no other task of the mount works on the trash.
+func (m *Machine) asJanitor(t *task, f func()) {
+	t.until(func() bool { return !m.emptying })
+	m.emptying = true
+	m.tidyCatalog(t)
+	f()
+	m.emptying = false
 }
 
 // emptyTrash processes the trash objects whose grace period has passed, or all of them if early is set. It
@@ -83,28 +99,13 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 		}
 		return false
 	}
-	var left fsformat.Garbage // left holds the files that are open, and whatever could not be deleted.
-	inParallel(t, g.Blocks, m.deleteBlock)
-	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) {
-		if !m.deletePage(t, id) {
-			left.Pages = append(left.Pages, id)
-		}
-	})
-	deleted = len(g.Blocks)+len(g.Pages) > len(left.Pages)
-	slices.Sort(g.Inodes)
-	inParallel(t, g.Inodes, func(t *task, ino Ino) {
-		err := m.janitorCall(t, ino.Page(), func(c *Call) error {
-			reaped, err := c.reap(ino)
-			deleted = deleted || reaped
-			return err
-		})
-		if err != nil {
-			left.Inodes = append(left.Inodes, ino)
-		}
-	})
-	if len(left.Inodes) < len(g.Inodes) && !m.commitUnlessStalled(t, m.lastSlot()) {
-		left.Inodes = g.Inodes
+	if g.Generation > m.catalog.Generation {
+		return false // The mount does not know all snapshots that may need this trash. The next pass reads the catalog.
 	}
+	left := fsformat.Trash{Generation: g.Generation} // left holds the files that are open, and whatever could not be deleted.
+	left.Pages = m.dispose(t, g)
+	left.Inodes, deleted = m.reapAll(t, g)
+	deleted = deleted || len(g.Blocks)+len(g.Pages) > len(left.Pages)
 	// Open files stay in this object. A new object for them would be duplicated whenever two mounts work on the
 	// trash at once, and would keep the janitor busy while the store is full.
 	switch {
@@ -114,6 +115,32 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 		t.do(Request{Kind: Put, Key: key, Data: left.Encode(), Priority: Essential})
 	}
 	return deleted
+}
+
+// reapAll removes the files that some trash lists. It returns the files that must stay, and reports whether it
+// removed any.
+func (m *Machine) reapAll(t *task, g fsformat.Trash) (left []Ino, deleted bool) {
+	content := fsformat.Trash{Generation: g.Generation}
+	slices.Sort(g.Inodes)
+	inParallel(t, g.Inodes, func(t *task, ino Ino) {
+		err := m.janitorCall(t, ino.Page(), func(c *Call) error {
+			reaped, err := c.reap(ino, &content.Garbage)
+			deleted = deleted || reaped
+			return err
+		})
+		if err != nil {
+			left = append(left, ino)
+		}
+	})
+	if len(left) < len(g.Inodes) && !m.commitUnlessStalled(t, m.lastSlot()) {
+		return g.Inodes, deleted
+	}
+	// The journal lists the files' content as garbage of the current generation. The snapshots that were taken during
+	// the grace period would then keep that content, although the files have no names in them.
+	if m.catalog.Needs(fsformat.Span{From: g.Generation, To: m.catalog.Generation}) {
+		m.dispose(t, content)
+	}
+	return left, deleted
 }
 
 // janitorCall runs a call that needs the given page. When space is short, it gives up with ErrWait after a while,
@@ -144,8 +171,8 @@ func (m *Machine) deleteBlock(t *task, id fsformat.BlockID) {
 	m.stats.BlocksDeleted++
 }
 
-// deletePage deletes an unreachable page, after its children and blocks. It reports whether it succeeded.
-func (m *Machine) deletePage(t *task, id fsformat.PageID) bool {
+// deletePage deletes an unreachable page, after its children and blocks. It keeps whatever the holders need.
+func (m *Machine) deletePage(t *task, id fsformat.PageID, h holders) (result disposal) {
 	var children []fsformat.PageID
 	var blocks []fsformat.BlockID
 	err := m.janitorCall(t, id, func(c *Call) (err error) {
@@ -158,6 +185,9 @@ func (m *Machine) deletePage(t *task, id fsformat.PageID) bool {
 			c.wait()
 		}
 		p := c.read(id, c.start)
+		if h.needPage(p) {
+			result = heldBySnapshot
+		}
 		for i := 0; i < fsformat.Fanout && p.IsSplit(); i++ {
 			children = append(children, id.Child(i))
 		}
@@ -168,21 +198,28 @@ func (m *Machine) deletePage(t *task, id fsformat.PageID) bool {
 		}
 		return nil
 	})
-	ok := err == nil
-	inParallel(t, children, func(t *task, child fsformat.PageID) { ok = m.deletePage(t, child) && ok })
-	inParallel(t, blocks, m.deleteBlock)
-	if ok {
+	if err != nil {
+		return postponed
+	}
+	if len(m.deleteBlocks(t, blocks, h)) > 0 {
+		result = heldBySnapshot
+	}
+	inParallel(t, children, func(t *task, child fsformat.PageID) {
+		outcome := m.deletePage(t, child, h)
+		result = max(result, outcome)
+	})
+	if result == disposed {
 		m.deleteGarbage(t, id.Key())
 	}
-	return ok
+	return result
 }
 
 // errStillOpen means that a file without names cannot be removed yet.
 var errStillOpen = errors.New("the file is still open")
 
-// reap removes the rows of a file without names, and frees its content. It fails with errStillOpen if this
-// mount or the file's keeper has the file open.
-func (c *Call) reap(ino Ino) (reaped bool, err error) {
+// reap removes the rows of a file without names, frees its content, and adds that content to freed. It fails with
+// errStillOpen if this mount or the file's keeper has the file open.
+func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	defer c.finish(&err)
 	c.deleting = true
 	c.enterToChange()
@@ -200,7 +237,9 @@ func (c *Call) reap(ino Ino) (reaped bool, err error) {
 	if n.Keeper != 0 && n.Keeper != m.id && c.sessionAlive(n.Keeper) {
 		return false, errStillOpen
 	}
+	before := m.batch.due
 	c.erase(n, 0, fsformat.MaxFileSize, true)
+	freed.Add(fsformat.Garbage{Blocks: m.batch.due.Blocks[len(before.Blocks):], Pages: m.batch.due.Pages[len(before.Pages):]})
 	for _, row := range slices.Clone(n.page.WithPrefix(ino.RowPrefix())) {
 		m.setRow(n.page, row.Key, "")
 	}
@@ -268,14 +307,14 @@ func (c *Call) Reclaim(all bool) (err error) {
 			beat := p.record.Beat
 			m.watchPeer(t, p, func() bool { return p.record.Beat != beat })
 		})
-		t.until(func() bool { return !m.emptying })
-		m.emptying = true
-		for range reclaimRounds {
-			if m.checkpointAll(t); !m.emptyTrash(t, all, true) {
-				break
+		m.asJanitor(t, func() {
+			for range reclaimRounds {
+				if m.checkpointAll(t); !m.emptyTrash(t, all, true) {
+					break
+				}
 			}
-		}
-		m.emptying = false
+			m.freeSnapshots(t)
+		})
 	})
 	return nil
 }

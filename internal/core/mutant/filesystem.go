@@ -30,4 +30,19 @@ const (
 	UnknownSlotFailed Name = "unknown-slot-failed"
 	// FreeBeforeCommit deletes blocks before the slot that frees them is committed.
 	FreeBeforeCommit Name = "free-before-commit"
+
+	// SnapshotWithoutHeartbeat accepts a snapshot without proof that its freeze has lasted.
+	SnapshotWithoutHeartbeat Name = "snapshot-without-heartbeat"
+	// ResumeWithoutCatalog continues after a freeze without reading the new generation.
+	ResumeWithoutCatalog Name = "resume-without-catalog"
+	// CheckpointWithoutSaving makes a checkpoint overwrite rows that a snapshot needs.
+	CheckpointWithoutSaving Name = "checkpoint-without-saving"
+	// ReplayWithoutSaving makes a recovery overwrite rows that a snapshot needs.
+	ReplayWithoutSaving Name = "replay-without-saving"
+	// SnapshotReadsLivePage ignores the saved copies of pages.
+	SnapshotReadsLivePage Name = "snapshot-reads-live-page"
+	// FreeBlockOfSnapshot deletes a block that a snapshot contains.
+	FreeBlockOfSnapshot Name = "free-block-of-snapshot"
+	// FreePageOfSnapshot deletes a page that a snapshot contains.
+	FreePageOfSnapshot Name = "free-page-of-snapshot"
 )

@@ -147,7 +147,7 @@ func (c *checker) readTrash() {
 		c.damagedObject(key, c.snap.Damaged[key])
 	}
 	for _, key := range c.snap.Keys(fsformat.TrashPrefix) {
-		var g fsformat.Garbage
+		var g fsformat.Trash
 		data, err := c.snap.Read(key)
 		if err == nil {
 			g, err = fsformat.DecodeTrash(data)

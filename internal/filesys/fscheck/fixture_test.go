@@ -199,5 +199,5 @@ func (f *fixture) mapPage(path string) fsformat.PageID {
 
 // trash adds a trash object that is not due during the test.
 func (f *fixture) trash(g fsformat.Garbage) {
-	f.set(fsformat.TrashID{Due: time.Now().Add(time.Hour).UnixMilli(), Session: 1, Slot: 1 << 30}.Key(), g.Encode())
+	f.set(fsformat.TrashID{Due: time.Now().Add(time.Hour).UnixMilli(), Session: 1, Slot: 1 << 30}.Key(), (&fsformat.Trash{Garbage: g}).Encode())
 }

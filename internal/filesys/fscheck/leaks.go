@@ -165,7 +165,7 @@ func (c *checker) reclaim() error {
 	// Removing an inode needs the lease of its page, so leaked inodes go through the trash.
 	for inodes := range slices.Chunk(c.leakedInodes, 4096) {
 		id := fsformat.TrashID{Due: time.Now().UnixMilli(), Slot: rand.Uint64() >> 1}
-		data := (&fsformat.Garbage{Inodes: inodes}).Encode()
+		data := (&fsformat.Trash{Garbage: fsformat.Garbage{Inodes: inodes}}).Encode()
 		if _, err := c.session.Put(c.ctx, foci.Name{Bucket: c.Name, Key: id.Key()}, bytes.NewReader(data), int64(len(data)), client.PutOptions{}); err != nil {
 			return err
 		}

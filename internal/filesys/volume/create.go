@@ -45,7 +45,7 @@ type CreateOptions struct {
 func Create(ctx context.Context, c *client.Client, bucket string, o CreateOptions) error {
 	super := fsformat.Superblock{
 		Created: time.Now().UnixNano(), TTL: cmp.Or(o.TTL, DefaultTTL), Grace: cmp.Or(o.Grace, DefaultGrace),
-		Geometry: fsformat.DefaultGeometry,
+		Geometry: fsformat.DefaultGeometry, Format2: true,
 	}
 	_, _ = rand.Read(super.ID[:]) // never fails
 	if err := cmp.Or(foci.ValidateBucket(bucket), o.validate()); err != nil {

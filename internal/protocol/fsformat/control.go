@@ -2,7 +2,7 @@ package fsformat
 
 import "time"
 
-// Superblock holds the settings of a file system. It never changes.
+// Superblock holds the settings of a file system. Only an upgrade changes it.
 type Superblock struct {
 	ID      [16]byte // ID is random.
 	Created int64    // Created is in Unix nanoseconds.
@@ -11,6 +11,8 @@ type Superblock struct {
 	// Grace is how long deleted data stays readable for mounts that have the file open.
 	Grace time.Duration
 	Geometry
+	// Format2 reports that the file system has format 2, and therefore a [Catalog].
+	Format2 bool
 }
 
 // Geometry holds the sizes that decide where data and metadata are stored.
@@ -48,6 +50,9 @@ func (s *Superblock) Encode() []byte {
 	for _, f := range s.fields() {
 		w.uints(uint64(*f))
 	}
+	if s.Format2 {
+		w.beginFormat2()
+	}
 	return w.finish()
 }
 
@@ -61,6 +66,7 @@ func DecodeSuperblock(b []byte) (s Superblock, err error) {
 		for _, f := range s.fields() {
 			*f = r.uint32()
 		}
+		s.Format2 = r.format2
 		r.require(len(id) == len(s.ID) && s.TTL > 0 && s.valid())
 	})
 	return s, err

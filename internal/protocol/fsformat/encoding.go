@@ -8,8 +8,11 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Version is the format version that this package reads and writes.
-const Version = 1
+// The format versions. An object has format 2 only if it needs a field of that format.
+const (
+	Format1 = 1
+	Format2 = 2
+)
 
 // objectType is the first byte of an encoded object.
 type objectType byte
@@ -23,6 +26,7 @@ const (
 	typeSlot    objectType = 'J'
 	typeRecalls objectType = 'R'
 	typeTrash   objectType = 'T'
+	typeCatalog objectType = 'G'
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -31,7 +35,19 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type writer []byte
 
 func newObject(t objectType, size int) writer {
-	return append(make(writer, 0, size+64), byte(t), Version)
+	return append(make(writer, 0, size+64), byte(t), Format1)
+}
+
+// beginFormat2 marks the object as format 2. The fields of that format follow those of format 1.
+func (w writer) beginFormat2() { w[1] = Format2 }
+
+// generation begins the fields of format 2 with a generation. It writes nothing and returns false for generation 0.
+func (w *writer) generation(g Generation) bool {
+	if g != 0 {
+		w.beginFormat2()
+		w.uints(uint64(g))
+	}
+	return g != 0
 }
 
 // finish appends the checksum of an object.
@@ -69,8 +85,9 @@ func (w *writer) blockID(b BlockID) { w.uints(uint64(b.Session), b.Seq) }
 // reader decodes values from a string, so that rows can share the memory of their page. After the
 // first invalid value it returns only zeros.
 type reader struct {
-	rest string
-	bad  bool
+	rest    string
+	bad     bool
+	format2 bool // format2 reports that the object has the fields of format 2.
 }
 
 // decodeObject verifies the envelope of an object and calls body to read the content.
@@ -79,10 +96,10 @@ func decodeObject(b []byte, t objectType, name string, body func(*reader)) error
 	if end < 2 || objectType(b[0]) != t || binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return foci.Errorf(foci.Corrupt, "the file system's %s has a wrong type or checksum", name)
 	}
-	if b[1] != Version {
-		return foci.Errorf(foci.Protocol, "the file system's %s has format %d, but this program reads format %d; upgrade foci", name, b[1], Version)
+	if b[1] != Format1 && b[1] != Format2 {
+		return foci.Errorf(foci.Protocol, "the file system's %s has format %d, but this program reads formats up to %d; upgrade foci", name, b[1], Format2)
 	}
-	r := reader{rest: string(b[2:end])}
+	r := reader{rest: string(b[2:end]), format2: b[1] == Format2}
 	if body(&r); !r.done() {
 		return foci.Errorf(foci.Corrupt, "the file system's %s is malformed", name)
 	}
@@ -136,6 +153,16 @@ func (r *reader) string() string {
 	s := r.rest[:n]
 	r.rest = r.rest[n:]
 	return s
+}
+
+// generation reads the first field of format 2, or returns 0 for an object of format 1.
+func (r *reader) generation() Generation {
+	if !r.format2 {
+		return 0
+	}
+	g := Generation(r.uint32())
+	r.require(g != 0)
+	return g
 }
 
 func (r *reader) session() SessionID { return SessionID(r.upTo(uint64(MaxSession))) }

@@ -65,7 +65,7 @@ func formats() []format {
 		{"freeze", Freeze{2, 3, true}.Encode(), recoder(DecodeFreeze, (*Freeze).Encode), "5a01020301ae7ae21c"},
 		{"session", session.Encode(), recoder(DecodeSession, (*Session).Encode), "53010201020304050c070168022f6dee93e81f"},
 		{"recalls", EncodeRecalls([]Recall{{dir.ID, 3, true}}), recoder(DecodeRecalls, func(r *[]Recall) []byte { return EncodeRecalls(*r) }), "520101010000000301fc093efa"},
-		{"trash", sampleTrash.Encode(), recoder(DecodeTrash, (*Garbage).Encode), "54010102090101000105018681808080209b55f30f"},
+		{"trash", (&Trash{Garbage: sampleTrash}).Encode(), recoder(DecodeTrash, (*Trash).Encode), "54010102090101000105018681808080209b55f30f"},
 		{"slot", slot.Encode(), recoder(DecodeSlot, (*Slot).Encode), "4a010002020100000000010aff5538975141b327b961000281808080200000010202066114a483020506010063000000010800000002000100020664047465787401020901010001050186818080802000000090364e02"},
 		{"directory", dir.Encode(), pageRecoder(dir.ID), "500101000000020304000202016114ed830100000200010000000000000001000000000aff5538975141b327b9610786818080802008ccd156f0"},
 		{"inodes", inodes.Encode(), pageRecoder(inodes.ID), "50010281808080200000020000010602066114a483020506010063000000010800000002000100020664047465787402066c08010201030405010006066d000000020682808080200a060673000000010b0201020200030401020100080678757365722e61013d8a35204a"},
@@ -99,7 +99,7 @@ func TestEveryChangedByteIsDetected(t *testing.T) {
 }
 
 func TestNewerFormatIsRefused(t *testing.T) {
-	if _, err := DecodeSuperblock(writer{byte(typeSuper), Version + 1}.finish()); foci.KindOf(err) != foci.Protocol {
+	if _, err := DecodeSuperblock(writer{byte(typeSuper), Format2 + 1}.finish()); foci.KindOf(err) != foci.Protocol {
 		t.Errorf("got %v, want an error of kind Protocol", err)
 	}
 }

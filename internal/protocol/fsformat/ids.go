@@ -115,6 +115,7 @@ const (
 	SuperKey   = "super"
 	CounterKey = "counter"
 	FreezeKey  = "freeze"
+	CatalogKey = "catalog"
 )
 
 // The key prefixes of the other objects.
@@ -125,6 +126,8 @@ const (
 	JournalPrefix = "j/"
 	RecallPrefix  = "r/"
 	TrashPrefix   = "t/"
+	SavedPrefix   = "o/"
+	HeldPrefix    = "h/"
 )
 
 const pageLetters = "rdim"

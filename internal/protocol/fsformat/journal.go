@@ -10,6 +10,8 @@ type Slot struct {
 	Changes   []PageChange
 	// Delayed is deleted after the grace period, and Due is deleted as soon as possible.
 	Delayed, Due Garbage
+	// Generation is the generation in which the slot was written.
+	Generation Generation
 }
 
 // PageChange holds the new values of the rows that a slot changes in one page.
@@ -19,7 +21,7 @@ type PageChange struct {
 	Rows    []Row // Rows are sorted by key.
 }
 
-// Garbage lists what has become unreachable. It is also the content of a trash object.
+// Garbage lists what has become unreachable.
 type Garbage struct {
 	Blocks []BlockID
 	Pages  []PageID // Each page stands for itself, its child pages and its blocks.
@@ -53,6 +55,7 @@ func (s *Slot) Encode() []byte {
 	}
 	w.garbage(&s.Delayed)
 	w.garbage(&s.Due)
+	w.generation(s.Generation)
 	return w.finish()
 }
 
@@ -65,20 +68,29 @@ func DecodeSlot(b []byte) (s Slot, err error) {
 			return PageChange{Page: id, Created: r.bool(), Rows: r.rows(id, true)}
 		})
 		s.Delayed, s.Due = r.garbage(), r.garbage()
+		s.Generation = r.generation()
 	})
 	return s, err
 }
 
-// Encode returns the content of a trash object.
-func (g *Garbage) Encode() []byte {
+// Trash is the content of a trash object or of a held list.
+type Trash struct {
+	Garbage
+	// Generation is the generation in which the garbage became unreachable. Only earlier snapshots can need it.
+	Generation Generation
+}
+
+// Encode returns the content of the object.
+func (g *Trash) Encode() []byte {
 	w := newObject(typeTrash, 12*g.Len())
-	w.garbage(g)
+	w.garbage(&g.Garbage)
+	w.generation(g.Generation)
 	return w.finish()
 }
 
 // DecodeTrash decodes a trash object. It fails with Corrupt if the object is damaged.
-func DecodeTrash(b []byte) (g Garbage, err error) {
-	err = decodeObject(b, typeTrash, "trash list", func(r *reader) { g = r.garbage() })
+func DecodeTrash(b []byte) (g Trash, err error) {
+	err = decodeObject(b, typeTrash, "trash list", func(r *reader) { g = Trash{r.garbage(), r.generation()} })
 	return g, err
 }
 

@@ -18,6 +18,7 @@ type Page struct {
 	// lease or recovery has confirmed it. See [Session.Disowns].
 	Born uint64
 	Rows []Row // Rows are sorted by key.
+	History
 }
 
 // Encode returns the content of the page's object.
@@ -26,6 +27,12 @@ func (p *Page) Encode() []byte {
 	w.pageID(p.ID)
 	w.uints(uint64(p.Holder), p.Tenure, p.Applied, p.Born)
 	w.rows(p.Rows)
+	if w.generation(p.Generation) {
+		w.count(len(p.Saved))
+		for _, s := range p.Saved {
+			w.uints(uint64(s.From), uint64(s.To))
+		}
+	}
 	return w.finish()
 }
 
@@ -36,6 +43,13 @@ func DecodePage(id PageID, b []byte) (p Page, err error) {
 		p = Page{ID: r.pageID(), Holder: r.session(), Tenure: r.uint64(), Applied: r.uint64(), Born: r.uint64()}
 		r.require(p.ID == id)
 		p.Rows = r.rows(id, false)
+		if p.Generation = r.generation(); p.Generation != 0 {
+			p.Saved = readList(r, func() Span {
+				s := Span{Generation(r.uint32()), Generation(r.uint32())}
+				r.require(s.From < s.To && s.To <= p.Generation)
+				return s
+			})
+		}
 	})
 	return p, err
 }

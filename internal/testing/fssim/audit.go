@@ -51,7 +51,10 @@ func (w *worker) removeAll(dir ino) {
 
 // checkEmpty fails if the store holds more than an empty file system needs.
 func (s *sim) checkEmpty() {
-	left := slices.Concat(s.store.keys(fsformat.BlockPrefix), s.store.keys(fsformat.PagePrefix), s.store.keys(fsformat.TrashPrefix))
+	var left []string
+	for _, prefix := range []string{fsformat.BlockPrefix, fsformat.PagePrefix, fsformat.TrashPrefix, fsformat.SavedPrefix, fsformat.HeldPrefix} {
+		left = append(left, s.store.keys(prefix)...)
+	}
 	left = slices.DeleteFunc(left, func(key string) bool {
 		p, isPage := fsformat.ParsePageKey(key)
 		// A mount that survives the loss of its session must delete its own stray blocks.

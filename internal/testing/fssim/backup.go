@@ -17,11 +17,13 @@ type backup struct {
 func (w *worker) takeBackup() {
 	w.patient = true
 	w.sleep(w.UpTo(20 * w.think))
+	w.ownFreeze()
+	defer func() { w.host.freezing = false }()
 	var b backup
 	if w.freezeStep("freeze", (*mount.Call).Freeze, &b.model) != nil {
 		return
 	}
-	for _, prefix := range []string{fsformat.SuperKey, fsformat.CounterKey, fsformat.PagePrefix, fsformat.TrashPrefix} {
+	for _, prefix := range []string{fsformat.SuperKey, fsformat.CounterKey, fsformat.CatalogKey, fsformat.PagePrefix, fsformat.TrashPrefix} {
 		w.copyObjects(&b, prefix)
 	}
 	thawErr := w.freezeStep("thaw", (*mount.Call).Thaw, nil)

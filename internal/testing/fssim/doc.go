@@ -5,11 +5,13 @@
 // A run has these phases:
 //
 //  1. Workers on two to four hosts make random calls while hosts crash and pause, requests are lost
-//     or delayed, and the store fills up. Some runs take a backup meanwhile.
+//     or delayed, and the store fills up. Some runs take a backup meanwhile, and some take, read and
+//     remove snapshots.
 //  2. The faults stop, and every call must finish.
 //  3. One host is killed while it holds leases, and another must continue within one TTL plus the
 //     time for the replay.
-//  4. A new mount reads the whole tree, and then deletes it. No block or page may remain.
+//  4. A new mount reads the whole tree, and then deletes it. Each snapshot must still equal the model
+//     at the time of its freeze, and is then removed. No block or page may remain.
 //  5. The backup is restored into an empty store, and must equal the model at the time of the freeze.
 //
 // The checks rest on three rules:

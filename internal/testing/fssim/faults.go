@@ -20,7 +20,7 @@ type shortage struct {
 // key, so that faults also hit the rare steps of the protocol. A host with uncommitted changes is at
 // a higher risk too.
 func (s *sim) ambush(h *host, r *mount.Request) {
-	if !s.stormy || h.stopped {
+	if !s.stormy || h.stopped || h.Snapshot != 0 {
 		return
 	}
 	if s.recoveryFaults > 0 && h.recovers(r) && s.Chance(0.15) {

@@ -24,6 +24,8 @@ type host struct {
 	stopped bool
 	// unmounted reports that Shutdown has completed.
 	unmounted bool
+	// freezing reports that a worker is in the steps of a freeze.
+	freezing bool
 
 	runAt    time.Duration // runAt is the time of the next scheduled Run, or -1.
 	monoZero time.Duration // monoZero is the simulated time at which the monotonic clock showed zero.
@@ -55,17 +57,23 @@ type link = mount.Link
 func (h *host) String() string { return fmt.Sprintf("host %d", h.id) }
 
 func (s *sim) newHost(readOnly bool) *host {
+	config := s.config
+	config.ReadOnly = readOnly
+	return s.startHost(config)
+}
+
+func (s *sim) startHost(config mount.Config) *host {
 	h := &host{
-		Config: s.config, sim: s, id: len(s.hosts) + 1, runAt: -1, monoZero: s.Now - s.UpTo(time.Hour),
+		Config: config, sim: s, id: len(s.hosts) + 1, runAt: -1, monoZero: s.Now - s.UpTo(time.Hour),
 		skew: s.Between(-s.maxSkew, s.maxSkew), written: map[ino]int{}, floors: map[item]int{}, stamps: map[ino]cached{},
 		known: []link{{Ino: fsformat.Root}},
 	}
-	h.ReadOnly, h.Nonce, h.Host = readOnly, s.Rand.Uint64(), h.String()
+	h.Nonce, h.Host = s.Rand.Uint64(), h.String()
 	h.SyncClose = h.Nonce%4 == 0
-	h.reordered = readOnly && s.history.overtaken()
+	h.reordered = h.ReadOnly && s.history.overtaken()
 	h.machine = mount.New(h.Config)
 	s.hosts = append(s.hosts, h)
-	s.trace("%v starts, read-only: %v", h, readOnly)
+	s.trace("%v starts, read-only: %v", h, h.ReadOnly)
 	h.scheduleRun(s.Now)
 	return h
 }

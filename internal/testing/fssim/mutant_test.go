@@ -13,10 +13,11 @@ import (
 // These patterns match the violations that show real harm. A mutant must cause such a violation, and not
 // only a leak or a stuck call, which could be a side effect of the way in which the rule is switched off.
 const (
-	missingData   = `needs block`
-	wrongResult   = `but the states of the model|listing that lacks`
-	brokenTree    = `damaged or missing|input/output error`
-	lostAfterSync = `sync .* is not committed`
+	missingData     = `needs block`
+	wrongResult     = `but the states of the model|listing that lacks`
+	brokenTree      = `damaged or missing|input/output error`
+	changedSnapshot = `the snapshot has changed`
+	lostAfterSync   = `sync .* is not committed`
 )
 
 // caughtBy holds, for each mutant, the expected violation and a seed that shows it. A change of the
@@ -39,6 +40,14 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.ReleaseBeforeFlush:      {2, wrongResult},
 	mutant.UnknownSlotFailed:       {396, missingData},
 	mutant.FreeBeforeCommit:        {591, missingData},
+
+	mutant.SnapshotWithoutHeartbeat: {1, changedSnapshot},
+	mutant.ResumeWithoutCatalog:     {1, changedSnapshot},
+	mutant.CheckpointWithoutSaving:  {1, changedSnapshot},
+	mutant.ReplayWithoutSaving:      {1, changedSnapshot},
+	mutant.SnapshotReadsLivePage:    {1, changedSnapshot},
+	mutant.FreeBlockOfSnapshot:      {1, changedSnapshot},
+	mutant.FreePageOfSnapshot:       {1, changedSnapshot},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.

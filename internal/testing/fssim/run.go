@@ -37,6 +37,7 @@ type sim struct {
 	hosts     []*host
 	processes []*process
 	backup    *backup
+	snapshots []*snapshot
 	sent      uint64 // sent counts requests.
 	owners    uint64 // owners counts lock owners.
 	crossed   bool   // crossed reports that the run has had its crossing moves.
@@ -79,6 +80,7 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 		w.audit()
 		w.removeAll(fsformat.Root)
 		w.reclaim(true)
+		w.checkSnapshots()
 	})
 	s.checkEmpty()
 	if s.backup != nil {
@@ -205,6 +207,7 @@ type Counts struct {
 	UnknownApplied, AppliedLate, Confirmations, Refused, Stalls, OvertakingUnlinks    int
 	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges              int
 	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups int
+	Snapshots, SnapshotsRead, SavedPages, HeldLists                                   int
 }
 
 // observe counts a change of the store.
@@ -212,6 +215,10 @@ func (c *Counts) observe(key string, o *object) {
 	switch {
 	case strings.HasPrefix(key, fsformat.BlockPrefix) && !o.exists:
 		c.DeletedBlocks++
+	case strings.HasPrefix(key, fsformat.SavedPrefix) && o.exists:
+		c.SavedPages++
+	case strings.HasPrefix(key, fsformat.HeldPrefix) && o.exists:
+		c.HeldLists++
 	case strings.HasPrefix(key, fsformat.TrashPrefix) && o.exists:
 		c.TrashLists++
 	case strings.HasPrefix(key, fsformat.PagePrefix) && !o.exists:

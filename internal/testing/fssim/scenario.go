@@ -22,6 +22,7 @@ type scenario struct {
 	think            time.Duration // think is the longest usual pause between two operations of a worker.
 	takesBackup      bool
 	reclaimsAll      bool
+	snapshotsLeft    int // snapshotsLeft is the number of snapshots that workers will still try to take.
 
 	faulty         bool
 	faults         []fault
@@ -46,6 +47,7 @@ func (s *sim) chooseSettings() {
 	const ms, ttl = time.Millisecond, 2 * time.Second
 	s.super = fsformat.Superblock{Created: wallEpoch, TTL: ttl, Grace: oneOf(s, 20*ms, 300*ms, ttl, time.Hour)}
 	s.super.ID[0] = byte(s.Rand.Uint32())
+	s.super.Format2 = s.Chance(0.7) // A file system of format 1 is upgraded for its first snapshot.
 	s.super.Geometry = fsformat.Geometry{
 		StripeSize: oneOf[uint32](s, 8, 16, 32), InlineSize: oneOf[uint32](s, 0, 4, 8), DirectStripes: oneOf[uint32](s, 1, 2),
 		MapStripes: oneOf[uint32](s, 1, 2, 3), PageInodes: oneOf[uint32](s, 1, 2, 4, 64), PageEntries: oneOf[uint32](s, 2, 3, 5, 100),
@@ -67,6 +69,7 @@ func (s *sim) chooseWorkload() {
 	s.maxFileSize = int64(s.super.StripeSize) * oneOf[int64](s, 1, 3, 8)
 	s.think = oneOf(s, time.Millisecond, 10*time.Millisecond, 50*time.Millisecond)
 	s.takesBackup, s.reclaimsAll = s.Chance(0.2), s.Chance(0.2)
+	s.snapshotsLeft = oneOf(s, 0, 0, 2, 6)
 	for _, g := range operationGroups {
 		for range max(oneOf(s, 0, 0, 1, 1, 4), g.minWeight) {
 			s.operations = append(s.operations, g.operations...)
@@ -85,6 +88,6 @@ func (s *sim) chooseFaults() {
 	}
 	s.faultsLeft, s.faultRate = 1+s.Rand.IntN(6), oneOf(s, 0.001, 0.003, 0.01)
 	s.recoveryFaults = oneOf(s, 0, 1, 3)
-	s.ambushPrefix = oneOf(s, fsformat.PagePrefix, fsformat.BlockPrefix, fsformat.SessionPrefix, fsformat.JournalPrefix, fsformat.RecallPrefix, fsformat.TrashPrefix)
+	s.ambushPrefix = oneOf(s, fsformat.PagePrefix, fsformat.BlockPrefix, fsformat.SessionPrefix, fsformat.JournalPrefix, fsformat.RecallPrefix, fsformat.TrashPrefix, fsformat.CatalogKey)
 	s.lossRate, s.slowRate = oneOf(s, 0, 0, 0.01, 0.08), oneOf(s, 0, 0, 0.005, 0.03)
 }

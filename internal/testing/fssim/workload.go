@@ -35,6 +35,9 @@ var operationGroups = []struct {
 
 // startWorkers runs the random workload on a host.
 func (s *sim) startWorkers(h *host) {
+	if !h.ReadOnly && s.snapshotsLeft > 0 {
+		h.spawn((*worker).manageSnapshots)
+	}
 	for range s.workersPerHost {
 		h.spawn(func(w *worker) {
 			for s.budget > 0 {

@@ -1,0 +1,118 @@
+package mount
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// holders are the snapshots from before some garbage became unreachable. Each of them contains the garbage that
+// existed when the snapshot was taken.
+type holders []fsformat.Snapshot
+
+func (h holders) needBlock(b fsformat.BlockID) bool {
+	return slices.ContainsFunc(h, func(s fsformat.Snapshot) bool { return s.Follows(b) }) && !mutant.On(mutant.FreeBlockOfSnapshot)
+}
+
+func (h holders) needPage(p *page) bool {
+	return p.state == pageLoaded && !mutant.On(mutant.FreePageOfSnapshot) && slices.ContainsFunc(h, func(s fsformat.Snapshot) bool {
+		_, existed := p.KeyAt(s.Generation)
+		return existed
+	})
+}
+
+// disposal is the result of an attempt to delete a page. A page takes the highest result among its children.
+type disposal uint8
+
+const (
+	disposed disposal = iota
+	heldBySnapshot
+	postponed // the page is leased or unreadable
+)
+
+// dispose deletes the blocks and pages of some trash. The items that snapshots need move to a held list of the newest
+// such snapshot, so that the janitor does not read them again before that snapshot is removed. dispose returns the
+// pages that it has to try again. The catalog must have reached the trash's generation.
+func (m *Machine) dispose(t *task, g fsformat.Trash) (left []fsformat.PageID) {
+	h := holders(m.catalog.Before(g.Generation))
+	held := fsformat.Trash{Generation: g.Generation}
+	held.Blocks = m.deleteBlocks(t, g.Blocks, h)
+	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) {
+		switch m.deletePage(t, id, h) {
+		case heldBySnapshot:
+			held.Pages = append(held.Pages, id)
+		case postponed:
+			left = append(left, id)
+		}
+	})
+	if held.Len() > 0 {
+		slices.SortFunc(held.Pages, fsformat.PageID.Compare)
+		data := held.Encode()
+		t.do(Request{Kind: Put, Key: fsformat.HeldKey(h[len(h)-1].Generation, data), Data: data, Priority: Essential})
+	}
+	return left
+}
+
+// deleteBlocks deletes the blocks that no snapshot needs, and returns the others.
+func (m *Machine) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (held []fsformat.BlockID) {
+	var unused []fsformat.BlockID
+	for _, b := range blocks {
+		if h.needBlock(b) {
+			held = append(held, b)
+		} else {
+			unused = append(unused, b)
+		}
+	}
+	inParallel(t, unused, m.deleteBlock)
+	return held
+}
+
+// freeIntervals is the number of janitor intervals between two searches for the objects of removed snapshots. The
+// mount that removes a snapshot searches at once, so these searches find only what crashes and races have left.
+const freeIntervals = 60
+
+// freeSnapshots deletes the saved pages and the held garbage that only removed snapshots needed.
+func (m *Machine) freeSnapshots(t *task) {
+	m.freeAt, m.freedEdits = m.now+freeIntervals*m.cfg.JanitorInterval, m.catalog.Edits
+	if m.catalog.Generation <= 1 {
+		return
+	}
+	m.withheld = map[fsformat.PageID]bool{}
+	m.listUnneeded(t, fsformat.SavedPrefix, func(keys []string) { inParallel(t, keys, m.deleteGarbage) })
+	m.listUnneeded(t, fsformat.HeldPrefix, func(keys []string) {
+		for _, key := range keys {
+			m.processTrash(t, key)
+		}
+	})
+}
+
+// listUnneeded passes to f the keys with a prefix whose spans contain no snapshot. It skips over long runs of
+// other keys.
+func (m *Machine) listUnneeded(t *task, prefix string, f func(keys []string)) {
+	for after, more := "", true; more; {
+		r, _ := t.do(Request{Kind: List, Key: prefix, After: after, Limit: listLimit})
+		var unneeded []string
+		for _, key := range r.Keys {
+			after = key
+			if s, ok := fsformat.ParseSpanKey(prefix, key); ok && m.catalog.Needs(s) {
+				after = max(key, s.KeyPrefix(prefix)+"~")
+			} else if ok {
+				unneeded = append(unneeded, key)
+			}
+		}
+		f(unneeded)
+		more = len(r.Keys) == listLimit
+	}
+}
+
+// FreeSnapshots frees the space of removed snapshots. Deleted files whose grace period has not passed stay in the trash.
+func (c *Call) FreeSnapshots() (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	c.runJob(func(t *task) {
+		m.asJanitor(t, func() { m.freeSnapshots(t) })
+	})
+	return nil
+}

@@ -1,0 +1,93 @@
+package mount
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// A stored page lists its saved copies, and is not deleted while a snapshot contains the page. A snapshot's reader
+// therefore needs at most two reads for a page, however many snapshots there are.
+
+// advance updates the history of a page whose rows change in generation g. If a snapshot needs the stored rows,
+// advance returns the span under which the caller must save them first.
+func (m *Machine) advance(h *fsformat.History, g fsformat.Generation) (save fsformat.Span, needed bool) {
+	if g <= h.Generation {
+		return save, false
+	}
+	save = fsformat.Span{From: h.Generation, To: g}
+	saved := append(slices.Clone(h.Saved), save)
+	*h = fsformat.History{Generation: g, Saved: slices.DeleteFunc(saved, func(s fsformat.Span) bool { return !m.catalog.Needs(s) })}
+	return save, m.catalog.Needs(save)
+}
+
+// savePage stores a copy of a page for the snapshots in a span. All writers of a copy store the same rows, so the
+// write needs no condition.
+func (m *Machine) savePage(t *task, id fsformat.PageID, rows []fsformat.Row, s fsformat.Span) {
+	saved := fsformat.Page{ID: id, Rows: rows, History: fsformat.History{Generation: s.From}}
+	t.do(Request{Kind: Put, Key: id.SavedKey(s), Data: saved.Encode(), Priority: Essential})
+	m.stats.PagesSaved++
+}
+
+// saveStored saves the stored rows of a leased page, which the mount has overwritten in its memory.
+func (m *Machine) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
+	// If the generation differs, a recovery has saved and replaced the rows, and the caller's write fails.
+	stored := m.fetchPage(t, id, nil)
+	if stored.state == pageDamaged {
+		m.abandon(t, EIO) // The page must not be replaced while a repair may still bring its rows back.
+	}
+	if stored.state == pageLoaded && stored.Generation == s.From {
+		m.savePage(t, id, stored.Rows, s)
+	}
+}
+
+// maxOverdraft limits the saved pages that a mount adds to full disks. They use the nodes' reserve, which must keep
+// enough room for removing a snapshot.
+const maxOverdraft = 4 << 20
+
+// reserveCopy accounts for the saved copy that a change of a leased page would cause.
+func (c *Call) reserveCopy(p *page) {
+	m, s := c.m, &c.m.space
+	g := m.catalog.Generation
+	if p.reservedIn == g || !m.catalog.Needs(fsformat.Span{From: p.Generation, To: g}) {
+		return
+	}
+	size := int64(fsformat.RowsSize(p.Rows)) + metadataCost
+	if size > s.available && s.errno == ENOSPC && !c.unlocking {
+		m.noteShortage()
+		if s.overdraft >= maxOverdraft {
+			c.awaitCatalog() // The user may just have removed the snapshot.
+			c.fail(ENOSPC)
+		}
+		s.overdraft += size
+	}
+	s.available, p.reservedIn = max(s.available-size, 0), g
+}
+
+// loadFromSnapshot reads a page for a mount of a snapshot. Such a mount ignores leases and journals, and never has
+// to read a cached page again.
+func (m *Machine) loadFromSnapshot(t *task, p *page) {
+	s := m.fetchPage(t, p.ID, nil)
+	switch key, existed := s.KeyAt(m.cfg.Snapshot); {
+	case !existed:
+		s = unusable(p.ID, pageMissing, s.validAt)
+	case key != p.ID.Key() && !mutant.On(mutant.SnapshotReadsLivePage):
+		s = m.decodePage(p.ID, key, t.get(key))
+	}
+	if s.state == pageLoaded {
+		s.validAt = never
+	} else {
+		m.confirmSnapshot(t)
+	}
+	m.install(p, s)
+}
+
+// confirmSnapshot stops a mount of a snapshot that has been removed.
+func (m *Machine) confirmSnapshot(t *task) {
+	if m.cfg.Snapshot != 0 && m.readCatalog(t) && m.catalog.Find(m.cfg.Snapshot) == nil {
+		m.emit(Event{Kind: SnapshotRemoved})
+		m.fail(ESTALE)
+		t.halt()
+	}
+}

@@ -1,0 +1,128 @@
+package mount
+
+import (
+	"math"
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// A snapshot is taken in these steps:
+//
+//  1. [Call.Freeze] brings all changes into the stored pages.
+//  2. [Call.TakeSnapshot] adds a temporary snapshot to the catalog and raises the generation. A heartbeat then
+//     proves that the freeze has lasted.
+//  3. [Call.EndFreeze] lets the mounts continue. Each of them reads the catalog first.
+//  4. [Call.NameSnapshot] makes the snapshot permanent and visible.
+//
+// These invariants hold for a snapshot S that has passed step 2:
+//
+//  1. A slot from before S has a generation of at most S, and a later slot has a higher one. No journal holds both.
+//  2. A page's rows are saved before a slot from after S first changes the stored page; see saved.go.
+//  3. Garbage from after S is not deleted if it existed at S; see held.go.
+//
+// If the freeze expires during step 2, the mounts may disagree about the generation until the next freeze. That is
+// harmless, because the snapshot between the two generations is never read.
+
+// recordSnapshot performs step 2. The snapshot s lacks its generation and its time.
+func (m *Machine) recordSnapshot(t *task, s fsformat.Snapshot) (fsformat.Snapshot, Errno) {
+	s.Time = m.wall
+	errno := m.editCatalog(t, func(c *fsformat.Catalog) Errno {
+		switch earlier := c.Find(s.Generation); {
+		case c.Generation == 0:
+			return EOPNOTSUPP
+		case c.Generation == math.MaxUint32:
+			return EMLINK
+		case earlier == nil || earlier.Owner != s.Owner || earlier.Seq != s.Seq:
+			s.Generation = c.Generation
+			c.Generation, c.Snapshots = c.Generation+1, append(c.Snapshots, s)
+		}
+		return 0
+	})
+	if !mutant.On(mutant.SnapshotWithoutHeartbeat) {
+		beat := m.record.Beat
+		m.beatWanted = true
+		t.until(func() bool { return m.stored.Beat > beat })
+	}
+	return s, errno
+}
+
+// TakeSnapshot takes a temporary snapshot during a freeze that this mount owns. It fails with ESTALE if the freeze
+// has expired, and with EOPNOTSUPP if the file system has format 1.
+func (c *Call) TakeSnapshot() (s fsformat.Snapshot, err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	c.require(m.freezeReached == frozen && m.freezeWanted == frozen, ESTALE)
+	if !m.snapshotWanted {
+		m.snapshotWanted, m.needsRun = true, true
+	}
+	if m.taken.Owner == 0 {
+		c.wait()
+	}
+	return m.taken, m.freezeErr.asError()
+}
+
+// NameSnapshot makes a result of TakeSnapshot permanent. It fails with EEXIST if the name is in use, with EMLINK
+// if there are too many snapshots, and with ESTALE if the snapshot has ended with its session.
+func (c *Call) NameSnapshot(g fsformat.Generation, name string) error {
+	return c.editCatalog(func(catalog *fsformat.Catalog) Errno {
+		switch s := catalog.Find(g); {
+		case !fsformat.ValidName(name):
+			return EINVAL
+		case s == nil:
+			return ESTALE
+		case s.Name == name:
+		case catalog.Named(name) != nil:
+			return EEXIST
+		case len(catalog.Visible()) >= fsformat.MaxSnapshots:
+			return EMLINK
+		default:
+			s.Name = name
+		}
+		return 0
+	})
+}
+
+// RemoveSnapshot removes a snapshot if it exists. Call [Call.FreeSnapshots] afterwards to free its space at once.
+func (c *Call) RemoveSnapshot(g fsformat.Generation) error {
+	return c.editCatalog(func(catalog *fsformat.Catalog) Errno {
+		catalog.Snapshots = slices.DeleteFunc(catalog.Snapshots, func(s fsformat.Snapshot) bool { return s.Generation == g })
+		return 0
+	})
+}
+
+// tidyCatalog reads the catalog, and removes the temporary snapshots of ended sessions.
+//
+// A snapshot misses a session that has its ID but no object yet, and would keep all blocks that the session ever
+// writes. tidyCatalog adds the mount's own session to such snapshots.
+func (m *Machine) tidyCatalog(t *task) {
+	if !m.readCatalog(t) {
+		return
+	}
+	abandoned := func(s fsformat.Snapshot) bool { return s.Name == "" && s.Owner != m.id && m.peer(s.Owner).ended }
+	missesSession := func(s fsformat.Snapshot) bool {
+		return s.Generation < m.firstGeneration && s.Follows(fsformat.BlockID{Session: m.id})
+	}
+	untidy := false
+	for _, s := range m.catalog.Snapshots {
+		if s.Name == "" && s.Owner != m.id {
+			m.inspect(t, m.peer(s.Owner))
+		}
+		untidy = untidy || abandoned(s) || missesSession(s)
+	}
+	if !untidy {
+		return
+	}
+	m.editCatalog(t, func(c *fsformat.Catalog) Errno {
+		c.Snapshots = slices.DeleteFunc(c.Snapshots, abandoned)
+		for i, s := range c.Snapshots {
+			if missesSession(s) {
+				c.Snapshots[i].NextBlocks = append([]fsformat.BlockID{{Session: m.id}}, s.NextBlocks...)
+			}
+		}
+		return 0
+	})
+	m.freeAt = longAgo
+}
