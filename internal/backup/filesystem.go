@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -84,7 +84,7 @@ func (b *saving) saveFileSystems(ctx context.Context, m *archive.Manifest) error
 		switch err := s.run(ctx); {
 		case errors.Is(err, volume.ErrNotFormatted):
 			b.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", bucket)
-		case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, snapshot.ErrMountStalled):
+		case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, fscopy.ErrMountStalled):
 			b.failures.add(fmt.Errorf("file system %s is not in the backup: %w", bucket, err))
 		case err != nil:
 			return &foci.Error{Kind: foci.KindOf(err), Op: "back up", Where: "file system " + bucket, Msg: err.Error(), Err: foci.Cause(err)}
@@ -117,7 +117,7 @@ func (b *saving) removeUnlisted(m *archive.Manifest) error {
 // fileSystemSaver saves one file system.
 type fileSystemSaver struct {
 	*saving
-	snap   *snapshot.Snapshot
+	snap   *fscopy.Copy
 	source archive.Source
 
 	writing sync.Mutex // writing guards the fields below while blocks are copied.
@@ -129,7 +129,7 @@ type fileSystemSaver struct {
 
 func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 	bucket := s.saved.Bucket
-	if s.snap, err = snapshot.Take(ctx, s.client, bucket, snapshot.Options{Purpose: "(foci backup)", Patience: s.patience}); err != nil {
+	if s.snap, err = fscopy.Take(ctx, s.client, bucket, fscopy.Options{Purpose: "(foci backup)", Patience: s.patience}); err != nil {
 		return err
 	}
 	defer s.snap.Close()
@@ -179,7 +179,7 @@ func (s *fileSystemSaver) keepFiles(ctx context.Context, blocks []fsformat.Block
 		var held []int
 		r, err := archive.ReadFileSystemFile(s.fs, s.dir, name, func(key string, _ []byte) error {
 			id, ok := fsformat.ParseBlockKey(key)
-			at, needed := slices.BinarySearchFunc(blocks, id, snapshot.CompareBlocks)
+			at, needed := slices.BinarySearchFunc(blocks, id, fscopy.CompareBlocks)
 			if !ok || !needed || kept[at] {
 				return errOutdated
 			}
@@ -222,9 +222,9 @@ func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.Bloc
 		}
 		eg.Go(func() error {
 			n := foci.Name{Bucket: s.source.Bucket, Key: id.Key()}
-			var block snapshot.Object
+			var block fscopy.Object
 			err := s.retry(copying, n.String, func(int) (err error) {
-				block, err = snapshot.GetObject(copying, session, n)
+				block, err = fscopy.GetObject(copying, session, n)
 				return err
 			})
 			s.writing.Lock()
@@ -246,7 +246,7 @@ func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.Bloc
 }
 
 func (s *fileSystemSaver) saveMetadata(ctx context.Context) error {
-	err := s.snap.Export(ctx, func(o snapshot.Object) error { return s.add(ctx, o) })
+	err := s.snap.Export(ctx, func(o fscopy.Object) error { return s.add(ctx, o) })
 	if err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (s *fileSystemSaver) saveMetadata(ctx context.Context) error {
 }
 
 // add writes an object to the current file, and starts or finishes a file if necessary.
-func (s *fileSystemSaver) add(ctx context.Context, o snapshot.Object) (err error) {
+func (s *fileSystemSaver) add(ctx context.Context, o fscopy.Object) (err error) {
 	if s.file == nil {
 		s.number++
 		if s.file, err = archive.CreateFileSystemFile(s.fs, s.dir, s.header(0), s.source, s.number); err != nil {

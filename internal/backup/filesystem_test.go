@@ -23,7 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -258,7 +258,7 @@ func TestBackupFailsIfItsFreezeExpires(t *testing.T) {
 	s := from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	// Another mount marks the backup's session as dead, as it does when the heartbeats stop.
 	expire := func() error {
-		data, _, err := snapshot.Get(t.Context(), s, foci.Name{Bucket: home, Key: fsformat.FreezeKey})
+		data, _, err := fscopy.Get(t.Context(), s, foci.Name{Bucket: home, Key: fsformat.FreezeKey})
 		if err != nil {
 			return err
 		}

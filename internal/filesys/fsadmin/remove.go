@@ -12,7 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
@@ -121,7 +121,7 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	if err := requireNoRenewal(ctx, c, s); err != nil {
 		return err
 	}
-	data, _, err := snapshot.Get(ctx, session(c), n)
+	data, _, err := fscopy.Get(ctx, session(c), n)
 	if err != nil && s.State == Ready {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -126,7 +126,7 @@ func (s *Summary) ttl() time.Duration { return cmp.Or(s.TTL, volume.DefaultTTL) 
 // damaged sessions, whose mounts cannot renew their leases.
 func mounts(ctx context.Context, c *client.Client, bucket string, ttl time.Duration) ([]Mount, error) {
 	all := []Mount{}
-	err := snapshot.Fetch(ctx, session(c), bucket, fsformat.SessionPrefix, func(o snapshot.Object) error {
+	err := fscopy.Fetch(ctx, session(c), bucket, fsformat.SessionPrefix, func(o fscopy.Object) error {
 		id, ok := fsformat.ParseSessionKey(o.Key)
 		s, damage := fsformat.DecodeSession(o.Data)
 		if ok && damage == nil && s.State < fsformat.Recovered {
@@ -154,10 +154,10 @@ func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err e
 	if s.Free = space.Free; s.Quota != nil && s.Quota.Bytes > 0 {
 		s.Free = max(0, min(s.Free, s.Quota.Bytes-s.Bytes))
 	}
-	if err := snapshot.Fetch(ctx, session(c), bucket, fsformat.TrashPrefix, s.Trash.add); err != nil {
+	if err := fscopy.Fetch(ctx, session(c), bucket, fsformat.TrashPrefix, s.Trash.add); err != nil {
 		return s, err
 	}
-	err = snapshot.Fetch(ctx, session(c), bucket, fsformat.FreezeKey, func(o snapshot.Object) error {
+	err = fscopy.Fetch(ctx, session(c), bucket, fsformat.FreezeKey, func(o fscopy.Object) error {
 		f, damage := fsformat.DecodeFreeze(o.Data)
 		if damage == nil && slices.ContainsFunc(s.Mounts, func(m Mount) bool { return m.Session == uint32(f.Owner) }) {
 			s.FrozenBy, s.Thawed = uint32(f.Owner), f.Thawed
@@ -168,7 +168,7 @@ func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err e
 }
 
 // add counts a trash object. It skips a damaged object, which a check reports.
-func (t *Trash) add(o snapshot.Object) error {
+func (t *Trash) add(o fscopy.Object) error {
 	id, ok := fsformat.ParseTrashKey(o.Key)
 	if g, damage := fsformat.DecodeTrash(o.Data); ok && damage == nil {
 		t.Files, t.Blocks, t.Pages = t.Files+int64(len(g.Inodes)), t.Blocks+int64(len(g.Blocks)), t.Pages+int64(len(g.Pages))

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -20,7 +20,7 @@ type Options struct {
 	// Reclaim deletes the leaks and empties the trash, without regard to the grace period. It has no
 	// effect if the check finds damage.
 	Reclaim bool
-	// Patience is as in [snapshot.Options].
+	// Patience is as in [fscopy.Options].
 	Patience time.Duration
 }
 
@@ -40,7 +40,7 @@ func Check(ctx context.Context, cl *client.Client, bucket string, o Options) (*R
 	if err != nil {
 		return nil, err
 	}
-	if c.snap, err = snapshot.Take(ctx, cl, bucket, snapshot.Options{Purpose: "(foci fs check)", Patience: o.Patience}); err != nil {
+	if c.snap, err = fscopy.Take(ctx, cl, bucket, fscopy.Options{Purpose: "(foci fs check)", Patience: o.Patience}); err != nil {
 		return c.explain(err)
 	}
 	defer c.snap.Close()
@@ -68,7 +68,7 @@ type checker struct {
 	Report
 	ctx     context.Context
 	session *client.Session
-	snap    *snapshot.Snapshot
+	snap    *fscopy.Copy
 	err     error // err is the first failure of the check itself.
 
 	// writers holds the block prefixes of the sessions that had stored a block before the freeze.
@@ -115,7 +115,7 @@ func (c *checker) problem(kind Kind, ino fsformat.Ino, key, format string, args 
 
 // damagedObject records the error of reading or decoding an object.
 func (c *checker) damagedObject(key string, err error) {
-	if snapshot.IsDamage(err) {
+	if fscopy.IsDamage(err) {
 		c.problem(DamagedObject, 0, key, "%v", err)
 	} else {
 		c.err = cmp.Or(c.err, err)
@@ -125,7 +125,7 @@ func (c *checker) damagedObject(key string, err error) {
 // page returns a page, or nil if the page is missing, disowned or damaged.
 func (c *checker) page(id fsformat.PageID) *fsformat.Page {
 	p, err := c.snap.Page(id)
-	if !snapshot.IsDamage(err) {
+	if !fscopy.IsDamage(err) {
 		c.err = cmp.Or(c.err, err)
 	}
 	return p
@@ -177,7 +177,7 @@ func (c *checker) readInodes() {
 		}
 		p, err := c.snap.Page(id)
 		switch {
-		case errors.Is(err, snapshot.ErrDisowned):
+		case errors.Is(err, fscopy.ErrDisowned):
 			c.pages[id] = disowned
 		case err != nil:
 			c.pages[id] = damaged

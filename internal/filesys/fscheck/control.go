@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -35,7 +35,7 @@ func (c *checker) explain(failure error) (*Report, error) {
 		return nil, failure
 	}
 	for _, kind := range controlObjects {
-		err := snapshot.Fetch(c.ctx, c.session, c.Name, kind.prefix, func(o snapshot.Object) error {
+		err := fscopy.Fetch(c.ctx, c.session, c.Name, kind.prefix, func(o fscopy.Object) error {
 			if err := cmp.Or(o.Err, kind.decode(o.Data)); err != nil {
 				c.damagedObject(o.Key, err)
 			}
@@ -46,7 +46,7 @@ func (c *checker) explain(failure error) (*Report, error) {
 		}
 	}
 	if _, err := c.session.Stat(c.ctx, foci.Name{Bucket: c.Name, Key: fsformat.CounterKey}); err != nil && foci.KindOf(err) == foci.NotFound {
-		c.damagedObject(fsformat.CounterKey, snapshot.ErrMissing)
+		c.damagedObject(fsformat.CounterKey, fscopy.ErrMissing)
 	}
 	if c.Damage == 0 {
 		return nil, failure

@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -128,7 +128,7 @@ func (f *fixture) clean() *Report {
 
 // get returns an object, or nil if it does not exist.
 func (f *fixture) get(key string) []byte {
-	data, _, err := snapshot.Get(context.Background(), f.session, foci.Name{Bucket: bucket, Key: key})
+	data, _, err := fscopy.Get(context.Background(), f.session, foci.Name{Bucket: bucket, Key: key})
 	if foci.KindOf(err) != foci.NotFound {
 		f.must(err)
 	}

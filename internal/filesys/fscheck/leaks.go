@@ -14,7 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
-	"github.com/foci-store/foci/internal/filesys/snapshot"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -80,14 +80,14 @@ func (c *checker) isTrash(id fsformat.PageID) bool {
 
 // checkBlocks merges the sorted uses of blocks with the listing of the bucket's blocks.
 func (c *checker) checkBlocks() {
-	slices.SortFunc(c.trashBlocks, snapshot.CompareBlocks)
-	slices.SortFunc(c.doomed, snapshot.CompareBlocks)
+	slices.SortFunc(c.trashBlocks, fscopy.CompareBlocks)
+	slices.SortFunc(c.doomed, fscopy.CompareBlocks)
 	slices.SortFunc(c.uses, func(a, b blockUse) int {
-		return cmp.Or(snapshot.CompareBlocks(a.block, b.block), cmp.Compare(a.ino, b.ino), cmp.Compare(a.stripe, b.stripe))
+		return cmp.Or(fscopy.CompareBlocks(a.block, b.block), cmp.Compare(a.ino, b.ino), cmp.Compare(a.stripe, b.stripe))
 	})
 	rest := c.uses
 	err := c.snap.ListBlocks(c.ctx, func(id fsformat.BlockID, size int64) {
-		for len(rest) > 0 && snapshot.CompareBlocks(rest[0].block, id) < 0 {
+		for len(rest) > 0 && fscopy.CompareBlocks(rest[0].block, id) < 0 {
 			rest = c.checkBlock(rest, -1)
 		}
 		switch {
@@ -106,8 +106,8 @@ func (c *checker) checkBlocks() {
 }
 
 func (c *checker) willBeDeleted(id fsformat.BlockID) bool {
-	_, listed := slices.BinarySearchFunc(c.trashBlocks, id, snapshot.CompareBlocks)
-	_, doomed := slices.BinarySearchFunc(c.doomed, id, snapshot.CompareBlocks)
+	_, listed := slices.BinarySearchFunc(c.trashBlocks, id, fscopy.CompareBlocks)
+	_, doomed := slices.BinarySearchFunc(c.doomed, id, fscopy.CompareBlocks)
 	return listed || doomed
 }
 

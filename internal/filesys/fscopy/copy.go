@@ -1,4 +1,4 @@
-package snapshot
+package fscopy
 
 import (
 	"cmp"
@@ -31,8 +31,8 @@ const (
 	closeTimeout = 5 * time.Second
 )
 
-// Snapshot is a copy of a file system's metadata: its session counter, its pages and its trash.
-type Snapshot struct {
+// Copy is a copy of a file system's metadata: its session counter, its pages and its trash.
+type Copy struct {
 	Super fsformat.Superblock
 	Time  time.Time // Time is when the file system was frozen.
 	// Paused is how long the mounts could not make changes.
@@ -57,10 +57,10 @@ type stored struct {
 	sealedWith string
 }
 
-// Take takes a snapshot of the file system in a bucket. The client needs the rights to read and to
-// write the bucket. The caller must close the snapshot.
-func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Snapshot, error) {
-	s := &Snapshot{
+// Take takes a copy of the file system in a bucket. The client needs the rights to read and to
+// write the bucket. The caller must close the copy.
+func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Copy, error) {
+	s := &Copy{
 		Sessions: map[fsformat.SessionID]fsformat.Session{}, Damaged: map[string]error{},
 		bucket: bucket, session: c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
 		spool: spool{limit: spoolMemory}, objects: map[string]stored{},
@@ -91,7 +91,7 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Sna
 // ErrMountStalled reports that a running mount did not acknowledge the freeze, although the cluster responds.
 var ErrMountStalled = errors.New("a mount has not stored its changes")
 
-func (s *Snapshot) freeze(ctx context.Context, c *client.Client) error {
+func (s *Copy) freeze(ctx context.Context, c *client.Client) error {
 	owned := false
 	err := s.call(ctx, "pause the mounts", func(call *mount.Call) error {
 		owned = owned || call.OwnsFreeze()
@@ -111,7 +111,7 @@ func (s *Snapshot) freeze(ctx context.Context, c *client.Client) error {
 	}
 }
 
-func (s *Snapshot) copyFrozen(ctx context.Context, c *client.Client) error {
+func (s *Copy) copyFrozen(ctx context.Context, c *client.Client) error {
 	began := time.Now()
 	s.frozen = true
 	if err := s.freeze(ctx, c); err != nil {
@@ -133,7 +133,7 @@ func (s *Snapshot) copyFrozen(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-func (s *Snapshot) addSession(o Object) error {
+func (s *Copy) addSession(o Object) error {
 	id, ok := fsformat.ParseSessionKey(o.Key)
 	if !ok {
 		return nil
@@ -147,7 +147,7 @@ func (s *Snapshot) addSession(o Object) error {
 	return nil
 }
 
-func (s *Snapshot) add(o Object) error {
+func (s *Copy) add(o Object) error {
 	if o.Err != nil {
 		s.Damaged[o.Key] = o.Err
 		return nil
@@ -158,7 +158,7 @@ func (s *Snapshot) add(o Object) error {
 }
 
 // call runs one step of the freeze, and explains its failure.
-func (s *Snapshot) call(ctx context.Context, step string, f func(*mount.Call) error) error {
+func (s *Copy) call(ctx context.Context, step string, f func(*mount.Call) error) error {
 	limited, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
 	err := s.volume.Do(limited, f)
@@ -181,18 +181,18 @@ func (s *Snapshot) call(ctx context.Context, step string, f func(*mount.Call) er
 }
 
 // Release lets the mounts delete blocks again. It fails if the freeze has expired, in which case
-// blocks of the snapshot may have been deleted. The metadata stays readable.
-func (s *Snapshot) Release(ctx context.Context) error {
+// blocks of the copy may have been deleted. The metadata stays readable.
+func (s *Copy) Release(ctx context.Context) error {
 	err := s.call(ctx, "end the freeze", (*mount.Call).EndFreeze)
 	s.frozen = s.frozen && err != nil
 	return err
 }
 
-// Volume returns the volume that holds the freeze. It is valid until the snapshot is closed.
-func (s *Snapshot) Volume() *volume.Volume { return s.volume }
+// Volume returns the volume that holds the freeze. It is valid until the copy is closed.
+func (s *Copy) Volume() *volume.Volume { return s.volume }
 
 // Close ends the freeze and the session, and discards the copy.
-func (s *Snapshot) Close() {
+func (s *Copy) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if s.frozen {
@@ -203,18 +203,18 @@ func (s *Snapshot) Close() {
 }
 
 // Keys returns the sorted keys of the copied objects that have a prefix.
-func (s *Snapshot) Keys(prefix string) []string {
+func (s *Copy) Keys(prefix string) []string {
 	keys := slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
 	slices.Sort(keys)
 	return keys
 }
 
-// ErrMissing is the error for an object that the snapshot does not have.
+// ErrMissing is the error for an object that the copy does not have.
 var ErrMissing error = &foci.Error{Kind: foci.NotFound, Msg: "the object is missing"}
 
 // Read returns a copied object, which the caller must not modify. It fails with [ErrMissing], with
 // Corrupt if the object was unreadable, and with Internal if the temporary file fails.
-func (s *Snapshot) Read(key string) ([]byte, error) {
+func (s *Copy) Read(key string) ([]byte, error) {
 	o, ok := s.objects[key]
 	if !ok {
 		return nil, cmp.Or(s.Damaged[key], ErrMissing)
@@ -223,15 +223,15 @@ func (s *Snapshot) Read(key string) ([]byte, error) {
 }
 
 // Version returns the version of a copied object.
-func (s *Snapshot) Version(key string) foci.Version { return s.objects[key].version }
+func (s *Copy) Version(key string) foci.Version { return s.objects[key].version }
 
 // ErrDisowned is the error for a page that a delayed writer stored after the page had been deleted.
 // The file system treats such a page as missing.
 var ErrDisowned error = &foci.Error{Kind: foci.NotFound, Msg: "the page is a leftover of a recovered session"}
 
-// Page returns a decoded page. It fails like [Snapshot.Read], with Corrupt if the page is malformed,
+// Page returns a decoded page. It fails like [Copy.Read], with Corrupt if the page is malformed,
 // and with [ErrDisowned].
-func (s *Snapshot) Page(id fsformat.PageID) (*fsformat.Page, error) {
+func (s *Copy) Page(id fsformat.PageID) (*fsformat.Page, error) {
 	data, err := s.Read(id.Key())
 	if err != nil {
 		return nil, err

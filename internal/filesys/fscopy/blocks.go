@@ -1,4 +1,4 @@
-package snapshot
+package fscopy
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ func CompareBlocks(a, b fsformat.BlockID) int {
 // Blocks returns the sorted blocks of the files that have a name, and the number of pages that it
 // could not decode. If that number is not zero, the result also has all other blocks of the bucket,
 // because the damaged pages may refer to any of them.
-func (s *Snapshot) Blocks(ctx context.Context) (blocks []fsformat.BlockID, damaged int, err error) {
+func (s *Copy) Blocks(ctx context.Context) (blocks []fsformat.BlockID, damaged int, err error) {
 	var visit func(id fsformat.PageID) error
 	visit = func(id fsformat.PageID) error {
 		p, err := s.Page(id)
@@ -59,9 +59,9 @@ func (s *Snapshot) Blocks(ctx context.Context) (blocks []fsformat.BlockID, damag
 	return slices.Compact(blocks), damaged, err
 }
 
-// ListBlocks calls each, in order, for the blocks that the bucket has now. Before [Snapshot.Release],
+// ListBlocks calls each, in order, for the blocks that the bucket has now. Before [Copy.Release],
 // they include all blocks that it had during the freeze.
-func (s *Snapshot) ListBlocks(ctx context.Context, each func(id fsformat.BlockID, size int64)) error {
+func (s *Copy) ListBlocks(ctx context.Context, each func(id fsformat.BlockID, size int64)) error {
 	for item, err := range s.session.List(ctx, s.bucket, client.ListOptions{Prefix: fsformat.BlockPrefix}) {
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func (s *Snapshot) ListBlocks(ctx context.Context, each func(id fsformat.BlockID
 
 // Export calls each for every object that a copy of the file system needs besides the superblock and
 // the blocks. It leaves out disowned pages, because the copy lacks the sessions that disown them.
-func (s *Snapshot) Export(ctx context.Context, each func(Object) error) error {
+func (s *Copy) Export(ctx context.Context, each func(Object) error) error {
 	for key, err := range s.Damaged {
 		if _, isSession := fsformat.ParseSessionKey(key); !isSession {
 			return err

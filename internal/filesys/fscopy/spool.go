@@ -1,4 +1,4 @@
-package snapshot
+package fscopy
 
 import (
 	"crypto/aes"
@@ -60,7 +60,7 @@ func newSpoolCipher() (cipher.AEAD, error) {
 
 func (s *spool) flush() (err error) {
 	if s.file == nil {
-		if s.file, err = vfs.CreateTemp("foci-snapshot-"); err != nil {
+		if s.file, err = vfs.CreateTemp("foci-copy-"); err != nil {
 			return err
 		}
 	}
