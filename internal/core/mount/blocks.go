@@ -138,7 +138,7 @@ func (m *Machine) upload(t *task, b *block) bool {
 		priorities = priorities[1:]
 	}
 	for _, priority := range priorities {
-		r, asked := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority})
+		r, asked := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority, Order: m.guess()})
 		errno := r.Status.spaceErrno()
 		if errno == 0 {
 			m.stats.BlocksWritten++

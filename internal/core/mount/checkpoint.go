@@ -299,7 +299,7 @@ func (m *Machine) trim(t *task) {
 		for n := first; n <= last; n++ {
 			keys = append(keys, m.id.SlotKey(n))
 		}
-		inParallel(t, keys, (*task).remove)
+		inParallel(t, keys, m.removeSlot)
 		m.trimming--
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/version"
 )
 
 // Output holds the effects of one [Machine.Run].
@@ -61,6 +62,9 @@ type Request struct {
 	After    string
 	Limit    int
 	Wait     time.Duration
+	// Order lets a write skip a round trip, or places a write above such writes. A store may ignore the field, if it
+	// does so for all requests of all mounts.
+	Order version.Order
 }
 
 // Status is the outcome of a request.

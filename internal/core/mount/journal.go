@@ -208,7 +208,7 @@ func (m *Machine) writeSlot(t *task, n uint64, data []byte) {
 		}
 		m.abandon(t, EIO)
 	}
-	if _, ok := t.swap(key, revision{}, data); !ok {
+	if _, ok := t.swapInOrder(key, revision{}, data, m.slotOrder()); !ok {
 		m.abandon(t, EIO)
 	}
 }

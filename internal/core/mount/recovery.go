@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/version"
 )
 
 // slotRange is a sequence of consecutive slots of one session's journal.
@@ -114,7 +115,7 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 	if mutant.On(mutant.SealFromStart) {
 		journal.first = 1
 	}
-	intact := m.seal(t, &journal)
+	intact := m.seal(t, &journal, sealOrder(p.id, &record, rev))
 	// A faster recovery deletes the slots after it has finished. The seal that this recovery has written may
 	// then be in the wrong slot.
 	if m.readPeer(t, p); p.ended || p.damaged {
@@ -152,7 +153,7 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 }
 
 // seal reads a journal into r and writes a seal into the first empty slot. It reports whether the slots were intact.
-func (m *Machine) seal(t *task, r *slotRange) bool {
+func (m *Machine) seal(t *task, r *slotRange, order version.Order) bool {
 	seal := (&fsformat.Slot{Seal: true}).Encode()
 	for {
 		switch m.readSlots(t, r) {
@@ -164,7 +165,7 @@ func (m *Machine) seal(t *task, r *slotRange) bool {
 		if mutant.On(mutant.TakeoverWithoutSeal) {
 			return true
 		}
-		if _, ok := t.swap(r.session.SlotKey(r.end()), revision{}, seal); ok {
+		if _, ok := t.swapInOrder(r.session.SlotKey(r.end()), revision{}, seal, order); ok {
 			return true
 		}
 	}

@@ -110,6 +110,7 @@ func (m *Machine) heartbeat(t *task) {
 
 func (m *Machine) writeSession(t *task) {
 	m.record.Beat++
+	m.record.Format2 = m.format2() || m.cfg.Super.Format2
 	m.beatWanted = false
 	record, sent := m.record, m.now
 	rev, ok := t.swap(m.id.Key(), m.revision, record.Encode())

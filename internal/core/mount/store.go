@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/version"
 )
 
 // revision identifies one state of an object. The zero value stands for a missing object.
@@ -98,8 +99,13 @@ func (t *task) getChanged(key string, known revision) object {
 // on success. It returns false if the object has other content. An attempt with an unknown outcome may
 // then have been applied before that content replaced it.
 func (t *task) swap(key string, old revision, data []byte) (revision, bool) {
+	return t.swapInOrder(key, old, data, version.Order{})
+}
+
+// swapInOrder is like swap, and sets [Request.Order].
+func (t *task) swapInOrder(key string, old revision, data []byte, order version.Order) (revision, bool) {
 	for {
-		r, _ := t.do(Request{Kind: Swap, Key: key, Data: data, Version: old.version, Priority: Essential})
+		r, _ := t.do(Request{Kind: Swap, Key: key, Data: data, Version: old.version, Priority: Essential, Order: order})
 		if r.Status == OK {
 			return revision{r.Version, xxhash.Sum64(data)}, true
 		}

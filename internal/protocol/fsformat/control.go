@@ -119,6 +119,10 @@ type Session struct {
 	Started    int64 // Started is in Unix nanoseconds.
 	PID        uint32
 	Host, Path string
+
+	// Format2 reports that the session may write slots in one round trip. Mounts that know only format 1 cannot
+	// seal such a journal safely, so the mark also prevents them from decoding the object.
+	Format2 bool
 }
 
 // Disowns reports whether a page that the session holds is a leftover that must be treated as missing.
@@ -134,6 +138,9 @@ func (s *Session) Encode() []byte {
 	w.uints(uint64(s.PID))
 	w.string(s.Host)
 	w.string(s.Path)
+	if s.Format2 {
+		w.beginFormat2()
+	}
 	return w.finish()
 }
 
@@ -142,7 +149,7 @@ func DecodeSession(b []byte) (s Session, err error) {
 	err = decodeObject(b, typeSession, "session", func(r *reader) {
 		s = Session{
 			State: SessionState(r.upTo(uint64(Swept))), Beat: r.uint64(), First: r.uint64(), NextBlock: r.uint64(), Seal: r.uint64(),
-			Frozen: r.uint64(), Started: r.int(), PID: r.uint32(), Host: r.string(), Path: r.string(),
+			Frozen: r.uint64(), Started: r.int(), PID: r.uint32(), Host: r.string(), Path: r.string(), Format2: r.format2,
 		}
 		r.require(s.First >= 1)
 	})

@@ -1,0 +1,37 @@
+package mount
+
+import (
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/version"
+)
+
+// A session writes its slots and blocks in one round trip, under a guessed version. A guess skips the prepare phase,
+// so the guess must be older than any seal of the same slot. The session object provides that order without a clock:
+//
+//  1. A guess has the timestamp of a successful heartbeat.
+//  2. The write that marks the session dead follows all successful heartbeats, so its version is newer.
+//  3. The ballot of a seal has a later timestamp than that write.
+
+// guess returns the order for a write that may be applied twice.
+func (m *Machine) guess() version.Order { return version.Order{Guess: m.revision.version.Time} }
+
+// slotOrder returns the order for a slot. The stored session object must announce the guesses to recovering mounts.
+func (m *Machine) slotOrder() version.Order {
+	if !m.stored.Format2 {
+		return version.Order{}
+	}
+	return m.guess()
+}
+
+// sealOrder returns the order for a seal. dead is a revision of the session object from after its last heartbeat.
+func sealOrder(id fsformat.SessionID, s *fsformat.Session, dead revision) version.Order {
+	if !s.Format2 {
+		return version.Order{}
+	}
+	return version.Order{Above: dead.version, Anchor: id.Key()}
+}
+
+// removeSlot deletes a trimmed slot. The guess is newer than the slot, because a trim ends with a heartbeat.
+func (m *Machine) removeSlot(t *task, key string) {
+	t.do(Request{Kind: Remove, Key: key, Priority: Essential, Order: m.guess()})
+}
