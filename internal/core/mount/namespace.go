@@ -11,6 +11,7 @@ import (
 // NewNode describes an inode to create.
 type NewNode struct {
 	Mode     uint32 // Mode holds the file type and the permissions.
+	Umask    uint32 // Umask is cleared from Mode, unless the directory has a default ACL.
 	UID, GID uint32
 	Rdev     uint64 // Rdev is the number of a device.
 	Target   string // Target is the content of a symbolic link.
@@ -48,7 +49,7 @@ func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
 	at := c.locate(dirIno, name, c.lease)
 	c.require(!at.exists(), EEXIST)
 	c.requireNumbers()
-	c.reserve(metadataCost)
+	c.reserve(metadataCost + dir.inheritanceCost())
 
 	now := fsformat.TimestampOf(c.m.wall)
 	inode := fsformat.Inode{Mode: spec.Mode, UID: spec.UID, GID: spec.GID, Nlink: 1, Atime: now, Mtime: now, Ctime: now, Writer: c.m.id}
@@ -63,6 +64,7 @@ func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
 		inode.Rdev = spec.Rdev
 	}
 	n := c.newNode(inode)
+	c.inherit(n, dir, spec.Umask)
 	if fileType == fsformat.ModeSymlink {
 		c.setInline(n, spec.Target)
 		n.Size = int64(len(spec.Target))

@@ -24,6 +24,8 @@ type Attr struct {
 	Used                  int64 // Used counts the bytes that are not holes.
 	Atime, Mtime, Ctime   Timestamp
 	Parent                Ino // Parent is set for a directory.
+	// ACL is the encoded access ACL, or empty if the mode alone decides about access.
+	ACL string
 	// Stamp changes when another mount has changed the content, or this mount has lost changes. Content that
 	// was cached under another stamp must be dropped.
 	Stamp uint64
@@ -134,6 +136,7 @@ func (c *Call) attr(n *node) Attr {
 	return Attr{
 		Ino: n.ino, Mode: n.Mode, Nlink: n.Nlink, UID: n.UID, GID: n.GID, Rdev: n.Rdev, Size: n.Size, Used: n.Used,
 		Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime, Parent: n.Parent, Stamp: stamp, Valid: c.m.cacheTime(n.page),
+		ACL: n.encodedACL(fsformat.AccessACL),
 	}
 }
 
@@ -183,7 +186,7 @@ func (c *Call) SetAttr(ino Ino, h *Handle, change AttrChange) (a Attr, err error
 	}
 	c.touch(n)
 	if change.Mode != nil {
-		n.Mode = n.Mode&fsformat.ModeType | *change.Mode&fsformat.ModePerm
+		c.chmod(n, *change.Mode)
 	}
 	assign(&n.UID, change.UID)
 	assign(&n.GID, change.GID)

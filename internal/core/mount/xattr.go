@@ -46,8 +46,11 @@ func (c *Call) ListXattr(ino Ino) (names []string, err error) {
 }
 
 // SetXattr sets an extended attribute. It fails with ENOSPC if the names and values of the inode's attributes
-// would exceed [fsformat.MaxXattrs].
+// would exceed [fsformat.MaxXattrs]. For an ACL, it calls [Call.SetACL] and ignores the flags, as Linux does.
 func (c *Call) SetXattr(ino Ino, name string, value []byte, flags uint32) (err error) {
+	if fsformat.IsACL(name) {
+		return c.SetACL(ino, name, value, false)
+	}
 	defer c.finish(&err)
 	c.enterToChange()
 	key := c.xattrKey(ino, name)
@@ -57,21 +60,29 @@ func (c *Call) SetXattr(ino Ino, name string, value []byte, flags uint32) (err e
 	exists := n.page.Get(key) != ""
 	c.require(flags&XattrCreate == 0 || !exists, EEXIST)
 	c.require(flags&XattrReplace == 0 || exists, ENODATA)
-	total := len(name) + len(value)
-	for _, row := range n.xattrs() {
-		if row.Key != key {
-			total += len(row.XattrName()) + len(row.XattrValue())
-		}
-	}
-	c.require(total <= fsformat.MaxXattrs, ENOSPC)
-	c.reserve(len(name) + len(value))
+	c.reserveXattr(n, name, len(value))
 	c.m.setRow(n.page, key, fsformat.EncodeXattr(value))
 	c.touch(n)
 	return nil
 }
 
-// RemoveXattr removes an extended attribute.
+// reserveXattr fails the call unless an attribute's new value fits into the inode and into the store.
+func (c *Call) reserveXattr(n *node, name string, size int) {
+	total := len(name) + size
+	for _, row := range n.xattrs() {
+		if row.XattrName() != name {
+			total += len(row.XattrName()) + len(row.XattrValue())
+		}
+	}
+	c.require(total <= fsformat.MaxXattrs, ENOSPC)
+	c.reserve(len(name) + size)
+}
+
+// RemoveXattr removes an extended attribute. For an ACL, it calls [Call.SetACL].
 func (c *Call) RemoveXattr(ino Ino, name string) (err error) {
+	if fsformat.IsACL(name) {
+		return c.SetACL(ino, name, nil, false)
+	}
 	defer c.finish(&err)
 	c.enterToChange()
 	key := c.xattrKey(ino, name)

@@ -161,6 +161,8 @@ func (r Row) validValue(page PageID) bool {
 		in.extents()
 	case EntryRow:
 		in.entry()
+	case XattrRow:
+		return r.validXattr()
 	default:
 		return r.Value != ""
 	}

@@ -1,0 +1,63 @@
+package fsformat
+
+import (
+	"slices"
+	"testing"
+)
+
+func aclOfTags(tags ...ACLTag) string {
+	var acl ACL
+	for _, tag := range tags {
+		acl = append(acl, ACLEntry{Tag: tag, Perm: 5, ID: 7})
+	}
+	return string(acl.Encode())
+}
+
+func TestParseACL(t *testing.T) {
+	const owner, user, group, named, mask, other = ACLOwner, ACLUser, ACLOwningGroup, ACLGroup, ACLMask, ACLOther
+	withUsers := func(n int) string {
+		return aclOfTags(slices.Concat([]ACLTag{owner}, slices.Repeat([]ACLTag{user}, n), []ACLTag{group, mask, other})...)
+	}
+	minimal := aclOfTags(owner, group, other)
+	for name, c := range map[string]struct {
+		value string
+		valid bool
+	}{
+		"minimal":            {minimal, true},
+		"only a mask":        {aclOfTags(owner, group, mask, other), true},
+		"largest":            {withUsers(507), true},
+		"too large":          {withUsers(508), false},
+		"no mask":            {aclOfTags(owner, group, named, other), false},
+		"no owner":           {aclOfTags(group, mask, other), false},
+		"two masks":          {aclOfTags(owner, group, mask, mask, other), false},
+		"wrong order":        {aclOfTags(owner, group, user, mask, other), false},
+		"unknown tag":        {aclOfTags(owner, 3, group, mask, other), false},
+		"truncated":          {minimal[:len(minimal)-1], false},
+		"unknown version":    {"\x03" + minimal[1:], false},
+		"unknown permission": {minimal[:6] + "\x08" + minimal[7:], false},
+		"user without an ID": {withUsers(1)[:16] + "\xff\xff\xff\xff" + withUsers(1)[20:], false},
+	} {
+		if _, ok := ParseACL(c.value); ok != c.valid {
+			t.Errorf("%s: valid is %v, want %v", name, ok, c.valid)
+		}
+		p := sampleDirectory()
+		p.Set(Root.RowKey(XattrRow)+DefaultACL, EncodeXattr([]byte(c.value)))
+		if _, err := DecodePage(p.ID, p.Encode()); (err == nil) != c.valid {
+			t.Errorf("%s: decoding a page with the ACL returned %v", name, err)
+		}
+	}
+}
+
+func FuzzParseACL(f *testing.F) {
+	f.Add(aclOfTags(ACLOwner, ACLUser, ACLOwningGroup, ACLGroup, ACLMask, ACLOther), uint32(0o2640))
+	f.Fuzz(func(t *testing.T, value string, mode uint32) {
+		acl, _ := ParseACL(value)
+		if acl == nil {
+			return
+		}
+		acl.SetMode(mode)
+		if again, _ := ParseACL(string(acl.Encode())); !slices.Equal(again, acl) || again.Mode() != mode&0o777 {
+			t.Fatalf("%v with the mode %o was decoded as %v", acl, mode, again)
+		}
+	})
+}
