@@ -14,11 +14,12 @@ import (
 // sumSize is what one object takes in the answer that names it: its id and its sum.
 const sumSize = 64 + record.SumSize
 
-// TestHundredDiffer repairs two replicas of which one lacks a hundred objects. Each object
-// that one side reads to find them it tells the other, or compares with what it was told.
+// TestHundredDiffer repairs two replicas of which one lacks a hundred objects. The sum of each object
+// that the replicas compare crosses the network, so the traffic bounds the number of objects read.
 func TestHundredDiffer(t *testing.T) {
 	asked(t)
-	keys, differ := sized(2_000_000), 100
+	// The size is fixed, because finding 100 objects reads more than 1 % of a small store.
+	const keys, differ = 2_000_000, 100
 	r := repairLoaded(t, keys, differ)
 	read := 2 * r.sent / sumSize // at most
 	t.Logf("%d of %d objects differed: repaired after %v, with %d KiB sent, so at most %d objects were read: %.2f %%",
