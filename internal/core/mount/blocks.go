@@ -1,6 +1,9 @@
 package mount
 
-import "github.com/foci-store/foci/internal/protocol/fsformat"
+import (
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
 
 // uploads holds the file data that is not stored yet.
 type uploads struct {
@@ -9,13 +12,15 @@ type uploads struct {
 	filling   map[stripeID]*block // filling holds the block to which writes to each stripe are appended.
 	// dirtyBytes is the memory of the unstored blocks, and dirtyLength is the size of their content.
 	dirtyBytes, dirtyLength int64
+	carriedBytes            int64 // carriedBytes is the share of the carried blocks in dirtyBytes.
 
 	uploadQueue    []*block
 	uploading      int
 	uploadingBytes int
 }
 
-// block is a block that the mount has not stored yet. It belongs to the batch in which it was started.
+// block is a block that the mount has not stored yet. Unless slots carry the block, it belongs to the batch in
+// which it was started.
 type block struct {
 	id      fsformat.BlockID
 	stripe  stripeID
@@ -24,6 +29,8 @@ type block struct {
 	done    bool // done reports that the block is stored, or that no extent refers to it.
 	refused bool // refused reports that the store had no space for the block, even in its reserve.
 	dropped bool // dropped reports that the block became garbage during a stall, and need not be stored.
+	carried bool // carried reports that slots hold the data, and that a checkpoint stores the block; see carry.go.
+	storing bool // storing reports that a checkpoint has begun to store the carried block.
 }
 
 // Limits on the blocks that are being uploaded.
@@ -37,7 +44,7 @@ const (
 func (m *Machine) appendToBlock(s stripeID, off int, data []byte, sizeHint int) fsformat.Extent {
 	limit := int(m.cfg.Super.StripeSize)
 	b := m.filling[s]
-	if b != nil && len(b.data)+len(data) > limit {
+	if b != nil && (len(b.data)+len(data) > limit || b.carried && !m.mayCarry(m.batch, len(data))) {
 		m.sealBlock(b)
 		b = nil
 	}
@@ -48,9 +55,16 @@ func (m *Machine) appendToBlock(s stripeID, off int, data []byte, sizeHint int) 
 	e := fsformat.Extent{Off: off, Len: len(data), Block: b.id, BlockOff: len(b.data)}
 	content := b.data
 	if need := len(content) + len(data); need > cap(content) {
-		content = append(make([]byte, 0, min(max(need, 4*cap(content), sizeHint), limit)), content...)
+		size := max(4*cap(content), sizeHint)
+		if b.carried {
+			size = 2 * cap(content)
+		}
+		content = append(make([]byte, 0, min(max(need, size), limit)), content...)
 	}
 	m.setBlockData(b, append(content, data...))
+	if b.carried {
+		m.batch.carry(b, e.BlockOff)
+	}
 	if len(b.data) == limit {
 		m.sealBlock(b)
 	}
@@ -69,10 +83,13 @@ func (m *Machine) startBlock(s stripeID) *block {
 func (m *Machine) setBlockData(b *block, data []byte) {
 	m.dirtyBytes += int64(cap(data) - cap(b.data))
 	m.dirtyLength += int64(len(data) - len(b.data))
+	if b.carried {
+		m.carriedBytes += int64(cap(data) - cap(b.data))
+	}
 	b.data = data
 }
 
-// sealBlock ends the writes to a block and starts its upload.
+// sealBlock ends the writes to a block, and starts its upload unless slots carry the block.
 func (m *Machine) sealBlock(b *block) {
 	if b.sealed {
 		return
@@ -81,6 +98,9 @@ func (m *Machine) sealBlock(b *block) {
 	if m.filling[b.stripe] == b {
 		delete(m.filling, b.stripe)
 	}
+	if b.carried {
+		return
+	}
 	m.uploadQueue = append(m.uploadQueue, b)
 	m.startUploads()
 	m.checkFragmentation(b.stripe)
@@ -88,7 +108,12 @@ func (m *Machine) sealBlock(b *block) {
 
 // freeBlock handles a block to which no extent refers any more.
 func (m *Machine) freeBlock(id fsformat.BlockID, due bool) {
-	if b := m.unstored[id]; b != nil && !b.sealed {
+	if b := m.unstored[id]; b != nil && b.carried {
+		m.sealBlock(b) // The committed rows need the block until the batch is committed.
+		if mutant.On(mutant.DropCarriedBeforeCommit) {
+			m.dropCarried(fsformat.Garbage{Blocks: []fsformat.BlockID{id}})
+		}
+	} else if b != nil && !b.sealed {
 		b.sealed = true
 		delete(m.filling, b.stripe)
 		m.forgetBlock(b)

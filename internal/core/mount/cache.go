@@ -34,6 +34,8 @@ type fetched struct {
 	// validAt says how recent the rows are. They include every change that any mount made to the page before
 	// that time.
 	validAt time.Duration
+	// replayed holds the blocks that the rows refer to, and that may exist only in the holder's journal.
+	replayed map[fsformat.BlockID][]byte
 }
 
 type leaseState uint8
@@ -72,6 +74,8 @@ type page struct {
 	// undoOpen and undoFlushing map the keys that the open batch and the batch being flushed have changed to
 	// their previous values.
 	undoOpen, undoFlushing map[string]string
+	// carried holds the blocks that committed slots have begun since the last write of the page.
+	carried []*block
 }
 
 // Estimates of the memory that a page and a row take besides their content.
@@ -113,7 +117,7 @@ func (m *Machine) install(p *page, s fetched) {
 	}
 	s.validAt = max(s.validAt, p.validAt)
 	p.fetched = s
-	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)))
+	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)+p.replayedBytes()))
 }
 
 // beginLease records that the mount has taken the lease of a page.

@@ -14,7 +14,7 @@ import (
 // These invariants hold:
 //
 //  1. A stored page includes only committed slots.
-//  2. A new page is stored before any page that may refer to it.
+//  2. A new page or a carried block is stored before any page that may refer to it.
 //  3. A lease is released only after all changes to its page are committed and stored.
 //  4. A new page's lease is released only after the slot that created the page is trimmed. Recovery
 //     could otherwise create the page again after another mount has deleted it.
@@ -54,8 +54,8 @@ func (m *Machine) noteCommit(slot *fsformat.Slot, size int) {
 	}
 	u.slots++
 	u.bytes += size
-	u.delayed.Add(slot.Delayed)
-	u.due.Add(slot.Due)
+	u.delayed.Add(m.dropCarried(slot.Delayed))
+	u.due.Add(m.dropCarried(slot.Due))
 	m.committedBlocks = slot.NextBlock
 }
 
@@ -66,7 +66,7 @@ func (m *Machine) trimAt() time.Duration {
 	switch {
 	case u.slots == 0:
 		return never
-	case m.trimWanted >= m.stored.First && m.trimWanted <= m.committed,
+	case m.trimWanted >= m.stored.First && m.trimWanted <= m.committed, m.carriesTooMuch(),
 		u.slots >= maxJournalSlots, u.bytes >= maxJournalBytes, garbage >= maxGarbageItems, len(m.unstoredPages) >= maxUnstoredPages:
 		return longAgo
 	case garbage > 0 && m.shortOfSpace():
@@ -251,6 +251,7 @@ func (m *Machine) writeBack(t *task, pages []*page) {
 		created = append(created, m.committedImage(m.unstoredPages[0]))
 		m.unstoredPages = m.unstoredPages[1:]
 	}
+	m.storeCarried(t, slices.Concat(created, changed))
 	if mutant.On(mutant.ParentBeforeChild) {
 		created, changed = changed, created
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// defragmenter holds the state of the task that rewrites a stripe as one block. Without it, small writes
+// defragmenter holds the state of the task that merges the blocks of a stripe. Without it, small writes
 // would make reads slow, and partly overwritten blocks would waste space.
 type defragmenter struct {
 	defragQueue  []stripeRef
@@ -15,32 +15,66 @@ type defragmenter struct {
 	defragErrors map[stripeRef]Errno // defragErrors holds the reason why the last rewrite of a stripe failed.
 }
 
-// hardExtentFactor limits fragmentation. Writes to a stripe wait for its rewrite while the stripe has more
-// than hardExtentFactor * Geometry.MaxExtents extents.
-const hardExtentFactor = 8
+// The limits on the extents of a stripe, as multiples of Geometry.MaxExtents.
+const (
+	// softExtentFactor makes the mount rewrite the whole stripe. In the default geometry, aligned writes of 4 KiB
+	// cannot exceed this limit.
+	softExtentFactor = 4
+	// hardExtentFactor makes writes wait for the rewrite.
+	hardExtentFactor = 8
+)
 
-// needsRewrite reports whether a stripe has too many extents, or wastes more space than a rewrite would take.
-func (m *Machine) needsRewrite(extents []fsformat.Extent) bool {
-	if len(extents) < 2 {
-		return false
+// rewritePlan says which data of a stripe moves to a new block.
+type rewritePlan struct {
+	old []fsformat.Extent // old holds all extents of the blocks to replace.
+	// whole makes the new block cover the gaps between the old extents too, so that they become one extent.
+	whole bool
+}
+
+// blockUsage holds the bytes of a block that extents refer to, and a lower bound of the block's size.
+type blockUsage struct{ live, size int }
+
+// planRewrite picks the cheapest remedy for a stripe that exceeds a limit. The plan is empty for any other stripe.
+//
+//  1. Too many extents make pages large. The remedy is to rewrite the whole stripe.
+//  2. Overwritten bytes waste space. The remedy is to replace the blocks that are mostly overwritten.
+//  3. Too many blocks make reads slow. The remedy is to merge the smaller half of the blocks. The merged block is
+//     much larger than its sources, so a byte is copied only a few times.
+func (m *Machine) planRewrite(extents []fsformat.Extent) rewritePlan {
+	limit := int(m.cfg.Super.MaxExtents)
+	if len(extents) == 0 || len(extents) > softExtentFactor*limit {
+		return rewritePlan{extents, true}
 	}
-	if len(extents) > int(m.cfg.Super.MaxExtents) {
-		return true
-	}
-	sizes := map[fsformat.BlockID]int{} // the end of a block's last extent is a lower bound of its size
+	blocks := map[fsformat.BlockID]blockUsage{}
 	for _, e := range extents {
-		sizes[e.Block] = max(sizes[e.Block], e.BlockOff+e.Len)
+		u := blocks[e.Block]
+		blocks[e.Block] = blockUsage{u.live + e.Len, max(u.size, e.BlockOff+e.Len)}
 	}
-	wasted := -extentBytes(extents)
-	for _, size := range sizes {
-		wasted += size
+	wasted, live := 0, make([]int, 0, len(blocks))
+	for _, u := range blocks {
+		wasted, live = wasted+u.size-u.live, append(live, u.live)
 	}
-	return wasted > max(extents[len(extents)-1].End()-extents[0].Off, int(m.cfg.Super.StripeSize)/4)
+	length := extents[len(extents)-1].End() - extents[0].Off
+	var keep func(blockUsage) bool
+	switch {
+	case wasted > max(length, int(m.cfg.Super.StripeSize)/4):
+		keep = func(u blockUsage) bool { return 2*u.live >= u.size }
+	case len(blocks) > limit:
+		slices.Sort(live)
+		keep = func(u blockUsage) bool { return u.live > 2*live[len(live)/2] }
+	default:
+		return rewritePlan{}
+	}
+	old := slices.DeleteFunc(slices.Clone(extents), func(e fsformat.Extent) bool { return keep(blocks[e.Block]) })
+	if 5*extentBytes(old) > 2*length { // Copying the rest too costs little more, and leaves a single extent.
+		return rewritePlan{extents, true}
+	}
+	return rewritePlan{old: old}
 }
 
 // checkFragmentation queues a stripe that the mount has written, if the stripe needs a rewrite.
 func (m *Machine) checkFragmentation(s stripeID) {
-	if p := m.pages[s.page]; p != nil && !m.fragmented[s.stripeRef] && m.needsRewrite(fsformat.DecodeExtents(p.Get(s.key()))) {
+	if p := m.pages[s.page]; p != nil && !m.fragmented[s.stripeRef] && len(m.planRewrite(fsformat.DecodeExtents(p.Get(s.key()))).old) > 0 {
 		m.queueRewrite(s.stripeRef)
 	}
 }
@@ -82,69 +116,86 @@ func (m *Machine) defragment(t *task) {
 	}
 }
 
-// rewrite copies the stored extents of a stripe into one new block. Writes to the stripe continue meanwhile.
+// rewrite copies some extents of a stripe into one new block. Writes to the stripe continue meanwhile.
 func (m *Machine) rewrite(t *task, ref stripeRef) error {
-	var old []fsformat.Extent
+	var plan rewritePlan
+	carried := map[fsformat.BlockID][]byte{}
 	err := t.call(func(c *Call) (err error) {
 		defer c.finish(&err)
 		c.enterToChange()
 		s := c.findStripe(c.leaseNode(ref.ino), ref.index, c.leaseMap)
-		if m.needsRewrite(s.extents) {
-			old = slices.DeleteFunc(s.extents, func(e fsformat.Extent) bool { return m.unstored[e.Block] != nil })
+		plan = m.planRewrite(s.extents)
+		for _, id := range blocksOf(plan.old) {
+			if b := m.unstored[id]; b != nil && b.carried {
+				m.sealBlock(b) // The copy would lack later writes to the block.
+				carried[id] = b.data
+			}
 		}
+		plan.old = slices.DeleteFunc(plan.old, func(e fsformat.Extent) bool { return m.unstored[e.Block] != nil && carried[e.Block] == nil })
 		return nil
 	})
-	if err != nil || len(old) < 2 {
+	old := plan.old
+	if err != nil || len(old) == 0 {
 		return err
 	}
 	start := old[0].Off
 	data := make([]byte, old[len(old)-1].End()-start)
 	var unreadable []fsformat.BlockID
 	inParallel(t, blocksOf(old), func(t *task, id fsformat.BlockID) {
-		r, _ := t.do(Request{Kind: Get, Key: id.Key()})
+		content := carried[id]
+		if content == nil {
+			r, _ := t.do(Request{Kind: Get, Key: id.Key()})
+			content = r.Data
+		}
 		for _, e := range old {
 			switch {
 			case e.Block != id:
-			case e.BlockOff+e.Len > len(r.Data):
+			case e.BlockOff+e.Len > len(content):
 				unreadable = append(unreadable, id)
 				return
 			default:
-				copy(data[e.Off-start:e.End()-start], r.Data[e.BlockOff:])
+				copy(data[e.Off-start:e.End()-start], content[e.BlockOff:])
 			}
 		}
 	})
-	return t.call(func(c *Call) error { return c.installRewrite(ref, old, data, unreadable) })
+	return t.call(func(c *Call) error { return c.installRewrite(ref, plan, data, unreadable) })
 }
 
-// installRewrite stores data as a new block, and maps to that block the parts of the old extents that are still
-// in use. Holes between the old extents become zeros in the block.
-func (c *Call) installRewrite(ref stripeRef, old []fsformat.Extent, data []byte, unreadable []fsformat.BlockID) (err error) {
+// installRewrite moves to a new block the parts of the plan's extents that are still in use. data holds their
+// content, from the offset of the first extent on.
+func (c *Call) installRewrite(ref stripeRef, plan rewritePlan, data []byte, unreadable []fsformat.BlockID) (err error) {
 	defer c.finish(&err)
-	m := c.m
+	m, old := c.m, plan.old
 	c.enterToChange()
 	n := c.leaseNode(ref.ino)
 	s := c.findStripe(n, ref.index, c.leaseMap)
 	if slices.ContainsFunc(old, func(e fsformat.Extent) bool { return !covers(s.extents, e) }) {
 		return nil // the file has been truncated, or has a new hole
 	}
-	copied := map[fsformat.BlockID]bool{}
-	for _, e := range old {
-		copied[e.Block] = true
-	}
-	whole := fsformat.Extent{Off: old[0].Off, Len: len(data), Block: fsformat.BlockID{Session: m.id, Seq: m.nextBlock}}
-	merged := []fsformat.Extent{whole}
-	for _, e := range s.extents {
-		c.require(!slices.Contains(unreadable, e.Block), EIO)
-		if !copied[e.Block] {
-			merged, _ = replaceRange(merged, e.Off, e.End(), e)
-		}
-	}
+	copied := setOf(blocksOf(old))
+	c.require(!slices.ContainsFunc(s.extents, func(e fsformat.Extent) bool { return slices.Contains(unreadable, e.Block) }), EIO)
 	if !slices.ContainsFunc(s.extents, func(e fsformat.Extent) bool { return copied[e.Block] }) {
 		return nil // everything has been overwritten
 	}
-	c.reserve(len(data))
+	target := fsformat.Extent{Off: old[0].Off, Len: len(data), Block: fsformat.BlockID{Session: m.id, Seq: m.nextBlock}}
+	var merged []fsformat.Extent
+	var packed []byte
+	if plan.whole {
+		merged, packed = []fsformat.Extent{target}, data
+	}
+	for _, e := range s.extents {
+		if copied[e.Block] {
+			if plan.whole {
+				continue
+			}
+			e.Block, e.BlockOff = target.Block, len(packed)
+			packed = append(packed, data[e.Off-target.Off:][:e.Len]...)
+		}
+		merged, _ = replaceRange(merged, e.Off, e.End(), e)
+	}
+	c.reserve(len(packed))
 	b := m.startBlock(stripeID{ref, s.page.ID})
-	m.setBlockData(b, data)
+	m.setBlockData(b, packed)
 	c.replaceExtents(n, &s, 0, fsformat.MaxBlockSize, false, merged...)
 	m.sealBlock(b)
 	m.stats.StripesDefragmented++

@@ -172,5 +172,6 @@ type Stats struct {
 	RecallsSent, RecallsReceived          uint64
 	Recoveries, SessionsLost              uint64
 	PagesSaved                            uint64 // PagesSaved counts the copies that were stored for snapshots.
+	BytesJournaled                        uint64 // BytesJournaled counts the file data in the written slots.
 	StripesDefragmented                   uint64
 }

@@ -17,7 +17,7 @@ import (
 //
 //  1. A batch contains only complete operations, and no operation is committed before an earlier one. The only
 //     exception is a deletion during a [stall].
-//  2. A slot is written only after every block that it refers to.
+//  2. A slot is written only after every block that it refers to, except for the blocks that slots carry.
 //  3. Only one slot is in flight, and it is resent until its outcome is known.
 //
 // A row that changes many times within a batch is therefore written only once.
@@ -39,6 +39,8 @@ type batch struct {
 	bytes        int
 	pages        []*page
 	blocks       []*block
+	parts        []carriedPart
+	partBytes    int
 	delayed, due fsformat.Garbage
 	// unlinks and reaped hold the deletions that may be committed ahead of the batch.
 	unlinks []unlink
@@ -174,6 +176,7 @@ func (m *Machine) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
 	}
 	m.written, m.lastGeneration = n, slot.Generation
 	m.stats.SlotsWritten++
+	m.commitCarried(slot)
 	m.noteCommit(slot, len(data))
 }
 
@@ -181,6 +184,7 @@ func (m *Machine) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
 func (m *Machine) cut() fsformat.Slot {
 	b := m.batch
 	m.batch = &batch{slot: b.slot + 1}
+	m.carryNewBlocks(b)
 	for _, block := range b.blocks {
 		m.sealBlock(block)
 	}
@@ -190,12 +194,13 @@ func (m *Machine) cut() fsformat.Slot {
 		change := fsformat.PageChange{Page: p.ID, Created: p.Born == b.slot, Rows: make([]fsformat.Row, 0, len(p.undoOpen))}
 		for _, key := range slices.Sorted(maps.Keys(p.undoOpen)) {
 			if value := p.Get(key); value != p.undoOpen[key] {
-				change.Rows = append(change.Rows, fsformat.Row{Key: key, Value: value})
+				m.logRow(&change, fsformat.Row{Key: key, Value: value}, p.undoOpen[key])
 			}
 		}
 		slot.Changes = append(slot.Changes, change)
 		p.undoOpen, p.undoFlushing = nil, p.undoOpen
 	}
+	m.attachParts(b, &slot)
 	return slot
 }
 

@@ -59,8 +59,8 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 			at := int(p.FileOff - off)
 			clear(buf[done:at])
 			done = at + p.Len
-			if b := c.m.unstored[p.Block]; b != nil && p.BlockOff+p.Len <= len(b.data) {
-				copy(buf[at:done], b.data[p.BlockOff:])
+			if data := c.m.blockInMemory(s.page, p.Block); p.BlockOff+p.Len <= len(data) {
+				copy(buf[at:done], data[p.BlockOff:])
 			} else {
 				pieces = append(pieces, p)
 			}
@@ -125,7 +125,7 @@ func (c *Call) Locate(h *Handle, off, length int64) (pieces []Piece) {
 	for sp := range m.spans(off, off+min(length, n.Size-off)) {
 		s := c.findStripe(n, sp.index, cachedMap)
 		for _, p := range s.pieces(sp) {
-			if m.unstored[p.Block] == nil {
+			if m.blockInMemory(s.page, p.Block) == nil {
 				pieces = append(pieces, p)
 			}
 		}

@@ -48,22 +48,21 @@ func findChange(s *fsformat.Slot, id fsformat.PageID) *fsformat.PageChange {
 
 // apply makes the changes of the slots after p.Applied, and reports whether there were any. It copies the
 // rows before it changes them.
-func (r *slotRange) apply(p *fsformat.Page) (changed bool) {
+func (r *slotRange) apply(p *fetched) (changed bool) {
+	var changes []*fsformat.PageChange
 	for i := range r.slots {
 		n := r.first + uint64(i)
 		c := findChange(&r.slots[i], p.ID)
 		if c == nil || n <= p.Applied && !mutant.On(mutant.ReplayWithoutApplied) {
 			continue
 		}
-		if !changed {
-			p.Rows, changed = slices.Clone(p.Rows), true
-		}
-		for _, row := range c.Rows {
-			p.Set(row.Key, row.Value)
-		}
+		changes = append(changes, c)
 		p.Applied = max(p.Applied, n)
 	}
-	return changed
+	if len(changes) > 0 {
+		p.redo(changes)
+	}
+	return len(changes) > 0
 }
 
 // pages returns the pages that the slots change.
@@ -96,7 +95,7 @@ func (m *Machine) recoverOwn(t *task, id fsformat.SessionID) {
 //
 //  1. Mark the session dead, which stops its mount from deleting slots.
 //  2. Seal the journal, which stops its mount from committing changes.
-//  3. Apply the slots to the pages that the session leases.
+//  3. Apply the slots to the pages that the session leases, after storing the blocks that the slots carry.
 //  4. Move the slots' garbage to the trash.
 //  5. Mark the session recovered, which voids its leases and locks.
 //
@@ -241,12 +240,13 @@ func (m *Machine) replay(t *task, p *peer, journal *slotRange, s fetched) {
 			s.Applied = 0
 		}
 		stored := s.Rows
-		if changed := journal.apply(&s.Page); !changed && s.Born < journal.first {
+		if changed := journal.apply(&s); !changed && s.Born < journal.first {
 			return
 		}
 		if span, needed := m.advance(&s.History, journal.generation()); needed && !mutant.On(mutant.ReplayWithoutSaving) {
 			m.savePage(t, s.ID, stored, span)
 		}
+		m.storeReplayed(t, p, &s)
 		s.Born = 0
 		if _, ok := t.swap(s.ID.Key(), s.revision, s.Encode()); ok {
 			return

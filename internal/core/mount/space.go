@@ -46,6 +46,7 @@ func (m *Machine) SetSpace(available int64, full Errno) {
 	if m.space.available > 0 {
 		m.space.overdraft = 0
 	}
+	m.needsRun = m.needsRun || m.carriesTooMuch()
 	if full != 0 {
 		m.space.errno = full
 	}

@@ -148,6 +148,7 @@ func (m *Machine) postpone(t *task, b *batch) {
 		}
 	}
 	next.blocks = append(b.blocks, next.blocks...)
+	next.parts, next.partBytes = append(b.parts, next.parts...), b.partBytes+next.partBytes
 	next.delayed.Add(b.delayed)
 	next.due.Add(b.due)
 	unlinks, reaped := append(b.unlinks, next.unlinks...), append(b.reaped, next.reaped...)

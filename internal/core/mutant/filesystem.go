@@ -31,6 +31,15 @@ const (
 	// FreeBeforeCommit deletes blocks before the slot that frees them is committed.
 	FreeBeforeCommit Name = "free-before-commit"
 
+	// PageBeforeCarriedBlocks checkpoints a page without waiting for the blocks whose data is only in slots.
+	PageBeforeCarriedBlocks Name = "page-before-carried-blocks"
+	// DropCarriedBeforeCommit forgets a carried block before the slot that frees the block is committed.
+	DropCarriedBeforeCommit Name = "drop-carried-before-commit"
+	// ReplayWithoutBlocks makes a recovery ignore the data in the slots.
+	ReplayWithoutBlocks Name = "replay-without-blocks"
+	// ReplayPartialBlock rebuilds a block although its first bytes are in slots that the page already includes.
+	ReplayPartialBlock Name = "replay-partial-block"
+
 	// SnapshotWithoutHeartbeat accepts a snapshot without proof that its freeze has lasted.
 	SnapshotWithoutHeartbeat Name = "snapshot-without-heartbeat"
 	// ResumeWithoutCatalog continues after a freeze without reading the new generation.

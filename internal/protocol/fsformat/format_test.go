@@ -57,7 +57,7 @@ func pageRecoder(id PageID) func([]byte) ([]byte, error) {
 
 func formats() []format {
 	dir, inodes := sampleDirectory(), sampleInodes()
-	slot := Slot{NextBlock: 2, Delayed: sampleTrash, Changes: []PageChange{{dir.ID, false, []Row{{dir.Rows[1].Key, ""}}}, {inodes.ID, true, inodes.Rows[:2]}}}
+	slot := Slot{NextBlock: 2, Delayed: sampleTrash, Changes: []PageChange{{Page: dir.ID, Rows: []Row{{dir.Rows[1].Key, ""}}}, {Page: inodes.ID, Created: true, Rows: inodes.Rows[:2]}}}
 	session := Session{State: Recovered, Beat: 1, First: 2, NextBlock: 3, Seal: 4, Frozen: 5, Started: 6, PID: 7, Host: "h", Path: "/m"}
 	return []format{
 		{"superblock", sampleSuper.Encode(), recoder(DecodeSuperblock, (*Superblock).Encode), "460110010203000000000000000000000000000e80c8afa02580b09dc2df018080800280100480024080088002e3fa34b0"},
@@ -130,6 +130,8 @@ func TestChildrenDivideTheHashRange(t *testing.T) {
 // FuzzObjects adds a valid checksum to its input, so that the input reaches the decoders.
 func FuzzObjects(f *testing.F) {
 	all := formats()
+	small := sampleSmallWrite().Encode()
+	f.Add(small[:len(small)-4])
 	for _, format := range all {
 		f.Add(format.sample[:len(format.sample)-4])
 	}

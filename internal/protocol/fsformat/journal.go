@@ -19,6 +19,34 @@ type PageChange struct {
 	Page    PageID
 	Created bool  // Created reports that the page did not exist before this slot.
 	Rows    []Row // Rows are sorted by key.
+
+	// The remaining fields need format 2.
+
+	// Patches are stripe rows that hold only new extents, sorted by key. Each new extent replaces all extents that it
+	// overlaps, and the stripe's other extents stay.
+	Patches []Row
+	// Parts hold data that was written to the page's stripes, in the order of the writes.
+	Parts []BlockPart
+}
+
+// BlockPart holds the bytes at offset Off of a block that may not be stored yet.
+type BlockPart struct {
+	Block BlockID
+	Off   int
+	Data  string
+}
+
+// DataSize returns the number of bytes of file content in the change, including inline content.
+func (c *PageChange) DataSize() (n int) {
+	for _, part := range c.Parts {
+		n += len(part.Data)
+	}
+	for _, row := range c.Rows {
+		if row.Kind() == InlineRow {
+			n += len(row.Value)
+		}
+	}
+	return n
 }
 
 // Garbage lists what has become unreachable.
@@ -42,7 +70,10 @@ func (g *Garbage) Add(o Garbage) {
 func (s *Slot) Encode() []byte {
 	size := 0
 	for _, c := range s.Changes {
-		size += RowsSize(c.Rows) + 32
+		size += RowsSize(c.Rows) + RowsSize(c.Patches) + 32
+		for _, part := range c.Parts {
+			size += len(part.Data) + 16
+		}
 	}
 	w := newObject(typeSlot, size)
 	w.bool(s.Seal)
@@ -55,7 +86,9 @@ func (s *Slot) Encode() []byte {
 	}
 	w.garbage(&s.Delayed)
 	w.garbage(&s.Due)
-	w.generation(s.Generation)
+	if w.generation(s.Generation) {
+		w.smallWrites(s.Changes)
+	}
 	return w.finish()
 }
 
@@ -68,9 +101,39 @@ func DecodeSlot(b []byte) (s Slot, err error) {
 			return PageChange{Page: id, Created: r.bool(), Rows: r.rows(id, true)}
 		})
 		s.Delayed, s.Due = r.garbage(), r.garbage()
-		s.Generation = r.generation()
+		if s.Generation = r.generation(); s.Generation != 0 {
+			r.smallWrites(s.Changes)
+		}
 	})
 	return s, err
+}
+
+// smallWrites writes the patches and the parts of each change.
+func (w *writer) smallWrites(changes []PageChange) {
+	for _, c := range changes {
+		w.rows(c.Patches)
+		w.count(len(c.Parts))
+		for _, part := range c.Parts {
+			w.blockID(part.Block)
+			w.count(part.Off)
+			w.string(part.Data)
+		}
+	}
+}
+
+func (r *reader) smallWrites(changes []PageChange) {
+	for i := range changes {
+		c := &changes[i]
+		c.Patches = r.rows(c.Page, false)
+		for _, row := range c.Patches {
+			r.require(!r.bad && row.Kind() == StripeRow)
+		}
+		c.Parts = readList(r, func() BlockPart {
+			part := BlockPart{r.blockID(), int(r.upTo(MaxBlockSize)), r.string()}
+			r.require(part.Data != "" && part.Off+len(part.Data) <= MaxBlockSize)
+			return part
+		})
+	}
 }
 
 // Trash is the content of a trash object or of a held list.

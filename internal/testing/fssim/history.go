@@ -106,6 +106,9 @@ func (h *history) stored(key string, o *object) {
 		case slot.Seal:
 			h.end(id)
 		case !h.session(id).ended:
+			if n > h.session(id).committed {
+				h.sim.noteCarried(&slot)
+			}
 			h.commit(id, n)
 		}
 	}

@@ -14,8 +14,9 @@ const maxLatency = 2 * time.Millisecond
 // request is a request on its way through the network.
 type request struct {
 	mount.Request
-	from   *host
-	serial uint64 // serial orders requests by the time at which they were sent.
+	from    *host
+	serial  uint64             // serial orders requests by the time at which they were sent.
+	session fsformat.SessionID // session is the sender's session at that time.
 }
 
 func (r *request) writes() bool {
@@ -34,7 +35,8 @@ func (s *sim) latency() time.Duration {
 func (s *sim) send(h *host, req mount.Request) {
 	s.counts.Requests++
 	s.sent++
-	r := &request{req, h, s.sent}
+	session, _ := h.machine.Position()
+	r := &request{req, h, s.sent, session}
 	if h.ReadOnly && r.writes() {
 		s.fail("read-only %v sent %s %s", h, r.Kind, r.Key)
 	}
@@ -113,6 +115,9 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 	}
 	if creates && resp.Status == mount.OK && s.history.writtenByZombie(r.Key, r.Data) {
 		s.strays[r.Key] = r.from
+	}
+	if r.Kind == mount.Put && strings.HasPrefix(r.Key, fsformat.BlockPrefix) {
+		s.noteBlock(r, creates)
 	}
 	return resp
 }

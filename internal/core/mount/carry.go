@@ -1,0 +1,166 @@
+package mount
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// In format 2, slots carry the data of small writes, so that an fsync is one request. A carried block stays open
+// across slots, and each slot holds the bytes that were appended since the previous slot. The next write of the
+// block's page, by a checkpoint or by a recovery, stores the block. These invariants hold:
+//
+//  1. Every byte of a carried block is in the slot of its write, even if the block has been stored meanwhile.
+//  2. A carried block is sealed and stored before its page includes the block's first slot, unless the page also
+//     includes the slot that frees the block.
+//
+// The slots after a page's Applied therefore hold all committed bytes of each block that the store may lack. A mount
+// and its recoveries can store the same block in any order, because their copies differ only in uncommitted bytes
+// at the end.
+
+// carriedPart is data that waits for its slot.
+type carriedPart struct {
+	fsformat.BlockPart
+	page fsformat.PageID
+}
+
+const (
+	// maxSlotData limits the data in one slot. Carried data is written twice, which for more data would take longer
+	// than a second request.
+	maxSlotData = 128 << 10
+	// partOverhead estimates how many bytes of a slot a part takes besides its data.
+	partOverhead = 16
+	// maxCarried limits the memory of the carried blocks. They may have to fit into the nodes' reserve.
+	maxCarried = 8 << 20
+)
+
+func (m *Machine) carryLimit() int64 { return min(m.cfg.MaxDirty/2, maxCarried) }
+
+// mayCarry reports whether a batch may take n more bytes of data. Slots are exempt from the limits on space, so they
+// take no data while space is low.
+func (m *Machine) mayCarry(b *batch, n int) bool {
+	return m.format2() && !m.spaceIsLow() && b.partBytes+n <= maxSlotData && m.carriedBytes+int64(n) <= m.carryLimit()
+}
+
+// carriesTooMuch reports whether a checkpoint should store the carried blocks at once.
+func (m *Machine) carriesTooMuch() bool {
+	return m.carriedBytes > m.carryLimit()/2 || m.carriedBytes > 0 && m.spaceIsLow()
+}
+
+// carry adds the bytes of a block from an offset on to the batch.
+func (b *batch) carry(block *block, off int) {
+	part := fsformat.BlockPart{Block: block.id, Off: off, Data: string(block.data[off:])}
+	b.parts = append(b.parts, carriedPart{part, block.stripe.page})
+	b.partBytes += len(part.Data) + partOverhead
+}
+
+// carryNewBlocks moves the blocks of a closed batch into its slot, if the slot then has to wait for no upload.
+func (m *Machine) carryNewBlocks(b *batch) {
+	b.blocks = slices.DeleteFunc(b.blocks, func(block *block) bool { return block.done })
+	size := 0
+	for _, block := range b.blocks {
+		if block.sealed {
+			return
+		}
+		size += len(block.data)
+	}
+	if !m.mayCarry(b, size) {
+		return
+	}
+	for _, block := range b.blocks {
+		m.setBlockData(block, append(make([]byte, 0, len(block.data)), block.data...))
+		block.carried = true
+		m.carriedBytes += int64(cap(block.data))
+		b.carry(block, 0)
+	}
+	b.blocks = nil
+}
+
+// attachParts adds the data of a closed batch to the changes of its slot.
+func (m *Machine) attachParts(b *batch, slot *fsformat.Slot) {
+	checked := map[*block]bool{}
+	for _, part := range b.parts {
+		// A page has left the batch if the deletion of the written file was committed during a stall.
+		if change := findChange(slot, part.page); change != nil {
+			change.Parts = append(change.Parts, part.BlockPart)
+		}
+		if block := m.unstored[part.Block]; block != nil && !checked[block] {
+			checked[block] = true
+			m.checkFragmentation(block.stripe)
+		}
+	}
+}
+
+// commitCarried assigns the blocks that begin in a committed slot to their pages.
+func (m *Machine) commitCarried(slot *fsformat.Slot) {
+	for _, change := range slot.Changes {
+		m.stats.BytesJournaled += uint64(change.DataSize())
+		for _, part := range change.Parts {
+			if p, b := m.pages[change.Page], m.unstored[part.Block]; b != nil && part.Off == 0 {
+				p.carried = append(p.carried, b)
+			}
+		}
+	}
+}
+
+// dropCarried forgets the carried blocks among committed garbage, unless a checkpoint is storing them. It returns
+// the rest of the garbage.
+func (m *Machine) dropCarried(g fsformat.Garbage) fsformat.Garbage {
+	var stored []fsformat.BlockID
+	for _, id := range g.Blocks {
+		if b := m.unstored[id]; b != nil && b.carried && !b.storing {
+			m.forgetBlock(b)
+		} else {
+			stored = append(stored, id)
+		}
+	}
+	g.Blocks = stored
+	return g
+}
+
+// storeCarried stores the carried blocks of some images. The task must not have waited since it took the images.
+func (m *Machine) storeCarried(t *task, images []image) {
+	var blocks []*block
+	for _, im := range images {
+		for _, b := range im.page.carried {
+			if !b.done {
+				m.sealBlock(b)
+				b.storing = true
+				blocks = append(blocks, b)
+			}
+		}
+		im.page.carried = nil
+	}
+	store := func(t *task) {
+		inParallel(t, blocks, func(t *task, b *block) {
+			t.until(m.leasesValid) // After a recovery the block may have been deleted, and another copy would leak.
+			m.putCommitted(t, Request{Kind: Put, Key: b.id.Key(), Data: b.data, Order: m.guess()})
+			m.forgetBlock(b)
+		})
+	}
+	if mutant.On(mutant.PageBeforeCarriedBlocks) {
+		m.spawn(store)
+		return
+	}
+	store(t)
+}
+
+// putCommitted stores a block whose data is in committed slots. On a full store the block counts as metadata, because
+// deletions free no space until the slots are trimmed.
+func (m *Machine) putCommitted(t *task, put Request) {
+	if r, _ := t.do(put); r.Status.spaceErrno() != 0 {
+		m.refuseGrowth(r.Status.spaceErrno())
+		put.Priority = Essential
+		t.do(put)
+	}
+	m.stats.BlocksWritten++
+}
+
+// blockInMemory returns the content of a block that a page refers to, if the store may lack the block.
+func (m *Machine) blockInMemory(p *page, id fsformat.BlockID) []byte {
+	if b := m.unstored[id]; b != nil {
+		return b.data
+	}
+	return p.replayed[id]
+}
