@@ -31,6 +31,7 @@ type block struct {
 	dropped bool // dropped reports that the block became garbage during a stall, and need not be stored.
 	carried bool // carried reports that slots hold the data, and that a checkpoint stores the block; see carry.go.
 	storing bool // storing reports that a checkpoint has begun to store the carried block.
+	parts   int  // parts counts the parts of the carried block that have been added to slots.
 }
 
 // Limits on the blocks that are being uploaded.

@@ -33,6 +33,9 @@ const (
 	partOverhead = 16
 	// maxCarried limits the memory of the carried blocks. They may have to fit into the nodes' reserve.
 	maxCarried = 8 << 20
+	// checkInterval is the number of a block's parts from one check for fragmentation to the next. A check of a
+	// long extent list would add noticeably to each fsync.
+	checkInterval = 16
 )
 
 func (m *Machine) carryLimit() int64 { return min(m.cfg.MaxDirty/2, maxCarried) }
@@ -79,15 +82,15 @@ func (m *Machine) carryNewBlocks(b *batch) {
 
 // attachParts adds the data of a closed batch to the changes of its slot.
 func (m *Machine) attachParts(b *batch, slot *fsformat.Slot) {
-	checked := map[*block]bool{}
 	for _, part := range b.parts {
 		// A page has left the batch if the deletion of the written file was committed during a stall.
 		if change := findChange(slot, part.page); change != nil {
 			change.Parts = append(change.Parts, part.BlockPart)
 		}
-		if block := m.unstored[part.Block]; block != nil && !checked[block] {
-			checked[block] = true
-			m.checkFragmentation(block.stripe)
+		if block := m.unstored[part.Block]; block != nil {
+			if block.parts++; block.parts%checkInterval == 1 {
+				m.checkFragmentation(block.stripe)
+			}
 		}
 	}
 }

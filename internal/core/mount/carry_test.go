@@ -210,7 +210,7 @@ func TestWriteAmplification(t *testing.T) {
 		"synced appends":       {smallWrites{3 << 20, 100, 1500, 1, 0}, 2, 2},
 		"random writes":        {smallWrites{4 << 20, 4096, 4400, 50, 1024}, 2, 0.1},
 		"synced random writes": {smallWrites{4 << 20, 4096, 2200, 1, 1024}, 3, 0.1},
-		"synced overwrites":    {smallWrites{4096, 4096, 1000, 1, 1}, 1.5, 0.1},
+		"synced overwrites":    {smallWrites{4096, 4096, 1000, 1, 1}, 2, 0.1},
 	} {
 		for _, format2 := range []bool{false, true} {
 			data, total := c.run(t, format2)

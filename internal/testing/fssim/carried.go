@@ -32,3 +32,19 @@ func (s *sim) noteBlock(r *request, created bool) {
 		s.strays[r.Key] = nil
 	}
 }
+
+// transact makes several small writes to one stripe and syncs most of them, as a database does.
+func (w *worker) transact() {
+	h := w.file()
+	if h == nil {
+		return
+	}
+	stripe := int64(w.super.StripeSize)
+	base := w.Rand.Int64N(w.maxFileSize/stripe) * stripe
+	for range 2 + w.Rand.IntN(5) {
+		w.writeAt(h, base+w.Rand.Int64N(stripe), w.bytes(1+w.Rand.Int64N(3)))
+		if w.Chance(0.7) {
+			w.sync()
+		}
+	}
+}

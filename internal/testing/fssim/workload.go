@@ -30,6 +30,7 @@ var operationGroups = []struct {
 	{0, []operation{(*worker).truncate, (*worker).fallocate, (*worker).seek, (*worker).read}},
 	{0, []operation{(*worker).setLock, (*worker).setLock, (*worker).getLock, (*worker).close}},
 	{0, []operation{(*worker).sync, (*worker).sync}},
+	{0, []operation{(*worker).transact}},
 	{0, []operation{(*worker).maintain}},
 }
 
