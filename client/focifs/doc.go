@@ -20,7 +20,9 @@
 // [FS.OpenFile] or [FS.Readlink].
 //
 // Symbolic links never lead out of the file system: an absolute target starts at its root, and ".."
-// in the root is the root.
+// in the root is the root. With Options.Subdir, that directory is the root.
+//
+// An FS has no .snapshots directory. To read a snapshot, pass a name from [FS.Snapshots] as Options.Snapshot.
 //
 // # Consistency
 //

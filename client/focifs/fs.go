@@ -21,6 +21,8 @@ var (
 	ErrExists = volume.ErrExists
 	// ErrNotFileSystem means that the bucket does not exist or is an ordinary bucket.
 	ErrNotFileSystem = volume.ErrNotFileSystem
+	// ErrNoSnapshot means that the file system has no snapshot with the name Options.Snapshot.
+	ErrNoSnapshot = volume.ErrNoSnapshot
 )
 
 // Owner is a numeric user and group.
@@ -70,6 +72,12 @@ type Options struct {
 	// ReadOnly makes every change fail with EROFS. It is required if the credential may only read
 	// the bucket. A read-only FS cannot take locks, and reports ENOLCK.
 	ReadOnly bool
+	// Snapshot is the name of a snapshot to open instead of the current files. It implies ReadOnly. If the
+	// snapshot is removed, operations start to fail with ESTALE.
+	Snapshot string
+	// Subdir is the path of a directory, such as "users/ann", that becomes the root of the FS. The path must
+	// not contain symbolic links. The FS follows the directory if another mount renames it.
+	Subdir string
 	// AttrTimeout is how long cached attributes and names are used. The default is 1 s, and
 	// [client.Off] disables this cache.
 	AttrTimeout time.Duration
@@ -113,7 +121,7 @@ var (
 func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, error) {
 	v, err := volume.Open(ctx, c, name, volume.Options{
 		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
-		SyncClose: o.SyncClose, Logger: o.Logger,
+		SyncClose: o.SyncClose, Snapshot: o.Snapshot, Subdir: o.Subdir, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, err

@@ -47,9 +47,9 @@ func validPath(name string) bool {
 }
 
 // run resolves the path from the root. It may return [mount.ErrWait].
-func (w *walk) run(c *mount.Call) (err error) {
+func (w *walk) run(c *mount.Call, root mount.Ino) (err error) {
 	w.visited = w.visited[:0]
-	dirs := append(make([]mount.Ino, 0, 16), fsformat.Root)
+	dirs := append(make([]mount.Ino, 0, 16), root)
 	for rest, more, links := w.path, true, 0; more; {
 		var name string
 		name, rest, more = strings.Cut(rest, "/")
@@ -117,7 +117,7 @@ func (f *FS) resolve(want freshness, op func(c *mount.Call) error, walks ...*wal
 		}
 	}
 	for range maxRestarts {
-		r := resolution{walks: walks, want: want}
+		r := resolution{root: f.volume.Root(), walks: walks, want: want}
 		err = f.do(func(c *mount.Call) error {
 			if err := r.step(c); err != nil {
 				return err
@@ -138,6 +138,7 @@ func (f *FS) resolve(want freshness, op func(c *mount.Call) error, walks ...*wal
 // therefore walks the cached path first, revalidates all of its entries in parallel, and then walks
 // again.
 type resolution struct {
+	root    mount.Ino
 	walks   []*walk
 	want    freshness
 	guessed bool // guessed reports that the walk through the cache has ended.
@@ -172,7 +173,7 @@ func (r *resolution) step(c *mount.Call) error {
 
 func (r *resolution) runAll(c *mount.Call) error {
 	for _, w := range r.walks {
-		if err := w.run(c); err != nil {
+		if err := w.run(c, r.root); err != nil {
 			return err
 		}
 	}

@@ -48,8 +48,8 @@ func mountHelper(a *command.App, args []string) int {
 		return command.StatusDone
 	}
 	// mount -a does not always recognize a mount, because it may take the name for a path.
-	if mounting.IsMounted(r.Bucket, r.Dir) {
-		a.Message("%s is already mounted at %s", r.Bucket, r.Dir)
+	if mounting.IsMounted(r.Source, r.Dir) {
+		a.Message("%s is already mounted at %s", r.Source, r.Dir)
 		return command.StatusDone
 	}
 	// mount(8) removes HOME from the environment. The contexts and the log are located through it.
@@ -57,7 +57,7 @@ func mountHelper(a *command.App, args []string) int {
 		_ = os.Setenv("HOME", me.HomeDir) // The name is valid.
 	}
 	args = append([]string{"mount", "--background"}, r.Flags...)
-	return helperStatus(start(a, append(args, "--", r.Bucket, r.Dir)))
+	return helperStatus(start(a, append(args, "--", r.Source, r.Dir)))
 }
 
 // unmountHelper runs foci umount for umount(8), which would otherwise return before the changes are stored.

@@ -3,6 +3,7 @@ package fscmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
@@ -50,6 +51,10 @@ read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
   foci mount home /mnt/home
   # Mount it for all users, and return when it is ready
   foci mount home /mnt/home --background --allow-other
+  # Mount one directory of a file system
+  foci mount home/ann /mnt/ann
+  # Mount a snapshot, which is read-only
+  foci mount home /mnt/monday --snapshot monday
   # Browse the objects of a bucket
   foci mount photos /mnt/photos
 
@@ -62,13 +67,13 @@ In /etc/fstab, use the type foci:
   home /mnt/home foci _netdev,foci_context=prod,allow_other,nosuid,nodev 0 0
 
 The options there are ro, allow_other, nosuid, nodev, noexec and foci_context, and these flags with
-underscores: attr_timeout, cache_size, max_dirty, sync_close, metrics, metrics_token, log, remote,
-cluster, credential, tables, sniff, timeout, stall, resends and forward.`
+underscores: attr_timeout, cache_size, max_dirty, sync_close, snapshot, metrics, metrics_token, log,
+remote, cluster, credential, tables, sniff, timeout, stall, resends and forward.`
 
 func mountCommand(a *command.App) *cobra.Command {
 	m := &mountFlags{remote: command.Remote{TimeoutPerOperation: true}, cacheSize: volume.DefaultCacheBytes}
 	c := &cobra.Command{
-		Use:   "mount NAME DIR",
+		Use:   "mount NAME[/PATH] DIR",
 		Short: "Mount a file system, or a bucket read-only",
 		Long:  mountHelp,
 		Args:  command.UsageArgs(cobra.ExactArgs(2)),
@@ -84,6 +89,7 @@ func mountCommand(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.BoolVar(&m.cfg.ReadOnly, "read-only", false, "refuse all changes; a read-only credential is then enough")
+	f.StringVar(&m.cfg.Snapshot, "snapshot", "", "name of a snapshot to mount instead of the current files; implies --read-only")
 	f.BoolVar(&m.cfg.AllowOther, "allow-other", false, "let other users access the mount, as far as the permissions of each file allow")
 	f.BoolVar(&m.background, "background", false, "keep running in the background, and return when the mount is ready")
 	command.DurationVar(f, &m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
@@ -104,12 +110,19 @@ func mountCommand(a *command.App) *cobra.Command {
 // check validates the arguments and the mount point, and completes m.cfg.
 func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 	cfg := &m.cfg
-	cfg.Bucket, cfg.Dir = strings.TrimSuffix(command.WithoutScheme(name), "/"), dir
+	if cfg.Bucket, cfg.Subdir, err = mounting.ParseSource(command.WithoutScheme(name)); err != nil {
+		return command.Usage(err)
+	}
+	if cfg.Dir = dir; !f.Changed("read-only") && cfg.Snapshot != "" {
+		cfg.ReadOnly = true
+	}
 	cfg.CacheBytes, cfg.MaxDirty = int64(m.cacheSize), int64(m.maxDirty)
 	unknown := slices.IndexFunc(cfg.Kernel, func(o string) bool { return !slices.Contains(mounting.KernelOptions, o) })
 	switch {
-	case strings.Contains(cfg.Bucket, "/"):
-		return command.Usagef("%.80q: want the name of a file system or bucket; a part of a bucket cannot be mounted", name)
+	case f.Changed("snapshot") && cfg.Snapshot == "":
+		return command.Usagef("--snapshot is empty: want the name of a snapshot")
+	case cfg.Snapshot != "" && !cfg.ReadOnly:
+		return command.Usagef("--read-only=false does not apply to a snapshot; leave one of the flags out")
 	case dir == "":
 		return command.Usagef("DIR is empty: want the directory to mount at")
 	case cfg.AttrTimeout < 0:
@@ -127,7 +140,7 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 	case m.token != "" && cfg.Metrics == "":
 		return command.Usagef("--metrics-token needs --metrics")
 	}
-	if err := errors.Join(foci.ValidateBucket(cfg.Bucket), command.CheckLocalPath("DIR", dir), command.CheckLocalPath("--log", m.log)); err != nil {
+	if err := errors.Join(command.CheckLocalPath("DIR", dir), command.CheckLocalPath("--log", m.log)); err != nil {
 		return command.Usage(err)
 	}
 	if cfg.Metrics != "" {
@@ -158,7 +171,7 @@ func (m *mountFlags) spawn(ctx context.Context, a *command.App, f *pflag.FlagSet
 		}
 	})
 	a.SetGrace(command.ServeGrace)
-	ready, err := mounting.Spawn(ctx, append(args, "--", m.cfg.Bucket, m.cfg.Dir), a.Stderr)
+	ready, err := mounting.Spawn(ctx, append(args, "--", m.cfg.Source(), m.cfg.Dir), a.Stderr)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
 		return command.ChildExit(exit.ExitCode()) // The process has printed its error.
 	} else if err != nil {
@@ -281,6 +294,12 @@ func announceMount(a *command.App, r mounting.Ready) error {
 		what, mode, log := "bucket", "", ""
 		if r.FileSystem {
 			what = "file system"
+		}
+		if r.Snapshot != "" {
+			what = fmt.Sprintf("snapshot %q of the %s", r.Snapshot, what)
+		}
+		if r.Subdir != "" {
+			what = fmt.Sprintf("directory %q of the %s", r.Subdir, what)
 		}
 		if r.ReadOnly {
 			mode = " read-only"

@@ -12,20 +12,23 @@ import (
 func TestMountRefusesBadFlags(t *testing.T) {
 	clitest.WithoutContexts(t)
 	for args, want := range map[string]string{
-		"mount home":                                   "want foci mount NAME DIR",
-		"mount home/sub dir":                           "a part of a bucket cannot be mounted",
-		"mount Home dir":                               "only a-z",
-		"mount home s3://dir":                          "must be a local path",
-		"mount home dir --attr-timeout -1s":            "want 0 or more",
-		"mount home dir --cache-size 1KiB":             "want 4MiB to 1TiB",
-		"mount home dir --sync-close --read-only":      "does not apply to a read-only mount",
-		"mount home dir --max-dirty 0":                 "want 4MiB to 1TiB",
-		"mount home dir --max-dirty 8MiB --read-only":  "does not apply to a read-only mount",
-		"mount home dir -o noexec,sync":                `"sync": want suid`,
-		"mount home dir --metrics 9100":                "want IP:port",
-		"mount home dir --metrics 0.0.0.0:9100":        "without a token",
-		"mount home dir --metrics-token metrics.token": "needs --metrics",
-		"umount dir --force --lazy":                    "either --force or --lazy",
+		"mount home":                                    "want foci mount NAME[/PATH] DIR",
+		"mount home/a/../b dir":                         "want a path such as a/b",
+		"mount home dir --snapshot=":                    "--snapshot is empty",
+		"mount home dir --snapshot a --read-only=false": "does not apply to a snapshot",
+		"mount home dir --snapshot a --sync-close":      "does not apply to a read-only mount",
+		"mount Home dir":                                "only a-z",
+		"mount home s3://dir":                           "must be a local path",
+		"mount home dir --attr-timeout -1s":             "want 0 or more",
+		"mount home dir --cache-size 1KiB":              "want 4MiB to 1TiB",
+		"mount home dir --sync-close --read-only":       "does not apply to a read-only mount",
+		"mount home dir --max-dirty 0":                  "want 4MiB to 1TiB",
+		"mount home dir --max-dirty 8MiB --read-only":   "does not apply to a read-only mount",
+		"mount home dir -o noexec,sync":                 `"sync": want suid`,
+		"mount home dir --metrics 9100":                 "want IP:port",
+		"mount home dir --metrics 0.0.0.0:9100":         "without a token",
+		"mount home dir --metrics-token metrics.token":  "needs --metrics",
+		"umount dir --force --lazy":                     "either --force or --lazy",
 	} {
 		if status, _, stderr := clitest.Run(t, strings.Fields(args)...); status != command.StatusUsage || !strings.Contains(stderr, want) {
 			t.Errorf("foci %s: status %d, %s; want status 2 and %q", args, status, stderr, want)

@@ -38,12 +38,12 @@ func CheckMountPoint(cfg *Config) (string, error) {
 	return dir, checkUnprivileged(dir, cfg)
 }
 
-// IsMounted reports whether a running process has mounted the bucket at dir.
-func IsMounted(bucket, dir string) bool {
+// IsMounted reports whether a running process has mounted the source at dir.
+func IsMounted(source, dir string) bool {
 	table, _ := readMountTable() // Without the table, the attempt to mount reports the error.
 	dir, err := table.resolve(dir)
 	e := table.at(dir)
-	return err == nil && e.fsType == fsType && e.source == bucket && !isStale(dir)
+	return err == nil && e.fsType == fsType && e.source == source && !isStale(dir)
 }
 
 // isStale reports whether the process behind a FUSE mount is gone. It uses statfs, because the kernel

@@ -1,15 +1,22 @@
 package mounting
 
 import (
+	"cmp"
 	"log/slog"
+	"path"
+	"strings"
 	"time"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node/metrics"
 )
 
 // Config describes a mount.
 type Config struct {
 	Bucket     string
+	Subdir     string // Subdir is the directory of the file system to mount, or empty for the root.
+	Snapshot   string // Snapshot is the name of the snapshot to mount, or empty. It requires ReadOnly.
 	Dir        string // Dir is the mount point, as [CheckMountPoint] returns it.
 	ReadOnly   bool
 	AllowOther bool
@@ -24,6 +31,15 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
+// Source returns the name of the mount in the mount table: NAME or NAME/PATH.
+func (c *Config) Source() string { return path.Join(c.Bucket, c.Subdir) }
+
+// ParseSource splits NAME or NAME/PATH, which may end with a slash.
+func ParseSource(source string) (bucket, subdir string, err error) {
+	bucket, subdir, _ = strings.Cut(strings.TrimSuffix(source, "/"), "/")
+	return bucket, subdir, cmp.Or(foci.ValidateBucket(bucket), volume.CheckSubdir(subdir))
+}
+
 // GuardName is the program name under which the main function must call [RunGuard].
 const GuardName = "fuse-guard"
 
@@ -34,6 +50,8 @@ var KernelOptions = []string{"suid", "nosuid", "dev", "nodev", "exec", "noexec"}
 type Ready struct {
 	Event      string `json:"event"` // Event is always "ready".
 	Name       string `json:"name"`
+	Subdir     string `json:"subdir,omitempty"`
+	Snapshot   string `json:"snapshot,omitempty"`
 	Dir        string `json:"dir"`
 	PID        int    `json:"pid"`
 	FileSystem bool   `json:"file_system"` // FileSystem is false for an ordinary bucket.

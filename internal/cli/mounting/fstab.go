@@ -2,6 +2,7 @@ package mounting
 
 import (
 	"io"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ var valueOptions = map[string]string{
 	"foci_context": "context", "remote": "remote", "cluster": "cluster", "credential": "credential", "tables": "tables",
 	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends", "forward": "forward",
 	"attr_timeout": "attr-timeout", "cache_size": "cache-size", "max_dirty": "max-dirty",
-	"metrics": "metrics", "metrics_token": "metrics-token", "log": "log",
+	"metrics": "metrics", "metrics_token": "metrics-token", "log": "log", "snapshot": "snapshot",
 }
 
 // satisfiedOptions need no action: mount(8) or systemd handles them, or they describe every Foci mount.
@@ -28,10 +29,11 @@ var satisfiedOptions = []string{
 
 // Request is what mount(8) asks of its helper.
 type Request struct {
-	Bucket, Dir string
-	Flags       []string // Flags are the flags for foci mount.
-	Fake        bool     // Fake asks to check the request without mounting.
-	Skipped     []string // Skipped lists the unknown options that mount -s allows the helper to skip.
+	Source  string // Source is NAME or NAME/PATH.
+	Dir     string
+	Flags   []string // Flags are the flags for foci mount.
+	Fake    bool     // Fake asks to check the request without mounting.
+	Skipped []string // Skipped lists the unknown options that mount -s allows the helper to skip.
 }
 
 // ParseMountHelper parses the arguments of mount.foci: NAME DIR [-sfnv] [-o OPTIONS] [-t TYPE].
@@ -45,7 +47,7 @@ func ParseMountHelper(args []string, privileged bool) (r Request, err error) {
 	if err := parseHelper(f, args, 2, "NAME DIR [-sfnv] [-o OPTIONS]"); err != nil {
 		return r, err
 	}
-	if r.Bucket, err = bucketOfSource(f.Arg(0)); err != nil {
+	if r.Source, err = sourceOf(f.Arg(0)); err != nil {
 		return r, err
 	}
 	r.Dir = f.Arg(1)
@@ -60,6 +62,9 @@ func ParseMountHelper(args []string, privileged bool) (r Request, err error) {
 		if err := r.add(option, *sloppy); err != nil {
 			return r, err
 		}
+	}
+	if slices.ContainsFunc(r.Flags, func(f string) bool { return strings.HasPrefix(f, "--snapshot=") }) {
+		r.Flags = append(r.Flags, "--read-only") // mount(8) adds rw to every line that lacks ro.
 	}
 	if !slices.ContainsFunc(r.Flags, func(f string) bool { return strings.HasPrefix(f, "--context=") || strings.HasPrefix(f, "--remote=") }) {
 		return r, &foci.Error{
@@ -122,18 +127,29 @@ func splitOptions(list string) (options []string, err error) {
 	return options, nil
 }
 
-// bucketOfSource returns the bucket that the first field of an fstab line names. If the current directory
-// has a file of that name, mount(8) passes the file's path instead: in /, "home" arrives as "/home".
-func bucketOfSource(source string) (string, error) {
-	name := strings.TrimPrefix(source, "foci://")
-	if strings.HasPrefix(source, "/") {
-		name = filepath.Base(source)
-		local, _ := filepath.Abs(name) // After an error, the comparison fails.
-		if resolved, _ := filepath.EvalSymlinks(local); resolved != source {
-			return "", &foci.Error{Kind: foci.Invalid, Msg: foci.Clip(source) + " is a path, not the name of a file system or bucket", Fix: "write the name as foci://NAME"}
+// sourceOf returns the NAME or NAME/PATH in the first field of an fstab line. If the current directory has a
+// file of that name, mount(8) passes the file's path instead: in /, "home" arrives as "/home".
+func sourceOf(field string) (string, error) {
+	source := strings.TrimPrefix(field, "foci://")
+	if strings.HasPrefix(field, "/") {
+		if source = relativeSuffix(field); source == "" {
+			return "", &foci.Error{Kind: foci.Invalid, Msg: foci.Clip(field) + " is a path, not the name of a file system or bucket", Fix: "write the name as foci://NAME"}
 		}
 	}
-	return name, foci.ValidateBucket(name)
+	bucket, subdir, err := ParseSource(source)
+	return path.Join(bucket, subdir), err
+}
+
+// relativeSuffix returns the shortest end of an absolute path that leads to the same file from the current
+// directory, or "" if there is none.
+func relativeSuffix(abs string) string {
+	for i := strings.LastIndexByte(abs, '/'); i >= 0; i = strings.LastIndexByte(abs[:i], '/') {
+		local, _ := filepath.Abs(abs[i+1:]) // After an error, the comparison fails.
+		if resolved, _ := filepath.EvalSymlinks(local); resolved == abs {
+			return abs[i+1:]
+		}
+	}
+	return ""
 }
 
 // ParseUnmountHelper parses the arguments of umount.fuse.foci, DIR [-flnv] [-t TYPE], and returns the

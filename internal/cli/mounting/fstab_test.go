@@ -27,6 +27,8 @@ func TestParseMountHelper(t *testing.T) {
 		{args: "home /mnt -o foci_context", err: "needs a value"},
 		{args: `home /mnt -o tables="2,0`, err: "closing quote"},
 		{args: "home /mnt -N 1", err: "-N"},
+		{args: "home /mnt -o rw,snapshot=monday,remote=a:1", flags: "--read-only=false --snapshot=monday --remote=a:1 --read-only"},
+		{args: "home/../other /mnt -o remote=a:1", err: "want a path such as a/b"},
 		{args: "home", err: "NAME DIR"},
 		{args: "Home /mnt -o remote=a:1", err: "only a-z"},
 		{args: "/dev/home /mnt -o remote=a:1", err: "foci://NAME"},
@@ -36,7 +38,7 @@ func TestParseMountHelper(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("%s: %v, want an error with %q", tt.args, err, tt.err)
 			}
-		} else if err != nil || r.Bucket != "home" || r.Dir != "/mnt" || strings.Join(r.Flags, " ") != tt.flags {
+		} else if err != nil || r.Source != "home" || r.Dir != "/mnt" || strings.Join(r.Flags, " ") != tt.flags {
 			t.Errorf("%s: %+v, %v; want the flags %s", tt.args, r, err, tt.flags)
 		}
 	}
@@ -48,14 +50,16 @@ func TestSourceThatMountTookForAPath(t *testing.T) {
 	}
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err == nil {
-		err = os.Mkdir(dir+"/home", 0o700)
+		err = os.MkdirAll(dir+"/home/ann", 0o700)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(dir)
-	if name, err := bucketOfSource(dir + "/home"); name != "home" || err != nil {
-		t.Errorf("got %q, %v; want home", name, err)
+	for _, want := range []string{"home", "home/ann"} {
+		if got, err := sourceOf(dir + "/" + want); got != want || err != nil {
+			t.Errorf("got %q, %v; want %s", got, err, want)
+		}
 	}
 }
 
@@ -71,6 +75,7 @@ func TestParseUnmountHelper(t *testing.T) {
 func FuzzParseMountHelper(f *testing.F) {
 	f.Add("home", `rw,_netdev,foci_context=prod,tables="2,0",x-a=b`, "-n")
 	f.Add("foci://home", `remote=a:1,"`, "-s")
+	f.Add("foci://home/a/b/", "remote=a:1,snapshot=monday", "-n")
 	known := []string{"read-only", "allow-other", "sync-close", "options"}
 	for _, flag := range valueOptions {
 		known = append(known, flag)
@@ -84,7 +89,7 @@ func FuzzParseMountHelper(f *testing.F) {
 			}
 			return
 		}
-		if foci.ValidateBucket(r.Bucket) != nil || len(r.Skipped) > 0 && !strings.Contains(source+extra, "s") {
+		if _, _, err := ParseSource(r.Source); err != nil || len(r.Skipped) > 0 && !strings.Contains(source+extra, "s") {
 			t.Errorf("accepted %+v", r)
 		}
 		for _, flag := range r.Flags {

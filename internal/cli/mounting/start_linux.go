@@ -86,7 +86,7 @@ func (m *Mount) open(ctx context.Context) (err error) {
 	cfg := &m.cfg
 	m.volume, err = volume.Open(ctx, m.client, cfg.Bucket, volume.Options{
 		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty,
-		SyncClose: cfg.SyncClose, Path: cfg.Dir, Logger: cfg.Logger,
+		SyncClose: cfg.SyncClose, Snapshot: cfg.Snapshot, Subdir: cfg.Subdir, Path: cfg.Dir, Logger: cfg.Logger,
 	})
 	if !errors.Is(err, volume.ErrNotFileSystem) {
 		return err
@@ -96,6 +96,10 @@ func (m *Mount) open(ctx context.Context) (err error) {
 		return err
 	case !exists:
 		return refusal(foci.NotFound, cfg.Bucket, "there is no file system or bucket with this name", "list them with foci bucket ls, or run foci fs create "+cfg.Bucket)
+	case cfg.Subdir != "":
+		return refusal(foci.Invalid, cfg.Bucket, "a part of a bucket cannot be mounted, unless the bucket is a file system", "mount the whole bucket")
+	case cfg.Snapshot != "":
+		return refusal(foci.Invalid, cfg.Bucket, "--snapshot does not apply to an ordinary bucket, which has no snapshots", "leave the flag out")
 	case cfg.SyncClose:
 		return refusal(foci.Invalid, cfg.Bucket, "--sync-close does not apply to an ordinary bucket, which is mounted read-only", "leave the flag out")
 	case cfg.MaxDirty != 0:
@@ -132,7 +136,7 @@ func (m *Mount) serve() (err error) {
 	m.device = table.at(cfg.Dir).device
 	signal.Notify(m.forced, forceSignal)
 	m.status = serveStatus(m.device, cfg.Logger)
-	if e := table.at(cfg.Dir); e.fsType == fsType && e.source == cfg.Bucket { // The mount may already be gone.
+	if e := table.at(cfg.Dir); e.fsType == fsType && e.source == cfg.Source() { // The mount may already be gone.
 		if m.guard, err = startGuard(e); err != nil {
 			cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
 		}
@@ -144,7 +148,7 @@ func (m *Mount) mount() (*fuse.Server, error) {
 	cfg := &m.cfg
 	if m.volume != nil {
 		f, err := fusefs.Mount(m.volume, cfg.Dir, fusefs.Options{
-			Name: cfg.Bucket, ReadOnly: cfg.ReadOnly, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
+			Name: cfg.Source(), ReadOnly: cfg.ReadOnly, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
 		})
 		if err != nil {
 			return nil, err
@@ -177,6 +181,7 @@ func hideDeviceFromChildren() {
 // Ready describes the mount.
 func (m *Mount) Ready() Ready {
 	r := Ready{Event: "ready", Name: m.cfg.Bucket, Dir: m.cfg.Dir, PID: os.Getpid(), FileSystem: m.volume != nil, ReadOnly: m.cfg.ReadOnly}
+	r.Subdir, r.Snapshot = m.cfg.Subdir, m.cfg.Snapshot
 	if m.metrics != nil {
 		r.Metrics = m.metrics.Addr().String()
 	}

@@ -219,7 +219,7 @@ func (fs *fileSystem) dropAttrs(ino mount.Ino) { fs.dropPages(ino, -1, 0) }
 // dropPages drops the attributes and a range of pages in the kernel. It waits for requests on these pages.
 func (fs *fileSystem) dropPages(ino mount.Ino, off, length int64) {
 	// ENOENT means that the kernel has nothing cached.
-	if status := fs.server.InodeNotify(uint64(ino), off, length); !status.Ok() && status != fuse.ENOENT {
+	if status := fs.server.InodeNotify(fs.nodeID(ino), off, length); !status.Ok() && status != fuse.ENOENT {
 		fs.logger.Warn("could not invalidate the kernel's cache", "inode", uint64(ino), "error", status)
 	}
 }

@@ -155,7 +155,7 @@ func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName,
 	if in.Flags&^uint32(mount.NoReplace|mount.Exchange) != 0 {
 		return r.end(mount.EINVAL)
 	}
-	from, to, flags := link{r.ino, oldName}, link{mount.Ino(in.Newdir), newName}, mount.RenameFlags(in.Flags)
+	from, to, flags := link{r.ino, oldName}, link{fs.inoOf(in.Newdir), newName}, mount.RenameFlags(in.Flags)
 	return r.end(r.do(func(c *mount.Call) error {
 		c.ActAs(r.caller)
 		moved, other, err := c.Rename(from.dir, from.name, to.dir, to.name, flags)

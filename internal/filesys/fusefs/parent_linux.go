@@ -21,7 +21,7 @@ const movePatience = 5 * time.Second
 func (r *request) followMove(a *mount.Attr) {
 	moved := false
 	r.fs.nodes.update(a.Ino, func(n *node) { moved = n.dir != a.Parent })
-	if !moved || a.Ino == fsformat.Root || a.Nlink == 0 {
+	if !moved || a.Ino == r.fs.volume.Root() || a.Nlink == 0 {
 		return
 	}
 	path, err := r.pathOf(a.Ino)
@@ -45,7 +45,10 @@ func (r *request) followMove(a *mount.Attr) {
 // pathOf returns the absolute path of a directory.
 func (r *request) pathOf(dir mount.Ino) (string, error) {
 	path := ""
-	for dir != fsformat.Root {
+	for dir != r.fs.volume.Root() {
+		if dir == fsformat.Root {
+			return "", mount.ENOENT // The directory has left the mounted subdirectory.
+		}
 		l, err := r.linkOf(dir)
 		if err != nil {
 			return "", err

@@ -25,7 +25,7 @@ type request struct {
 }
 
 func (fs *fileSystem) begin(op string, cancel <-chan struct{}, h *fuse.InHeader) request {
-	r := request{fs: fs, op: op, cancel: cancel, caller: caller(h.Caller), ino: mount.Ino(h.NodeId)}
+	r := request{fs: fs, op: op, cancel: cancel, caller: caller(h.Caller), ino: fs.inoOf(h.NodeId)}
 	if fs.observe != nil {
 		r.start = time.Now()
 	}

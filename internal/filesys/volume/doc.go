@@ -5,7 +5,8 @@
 // [Create] makes a file system, and [Open] starts a session on it. [Volume.Do] runs one operation
 // of the machine, and a [Reader] reads the content of an open file.
 //
-// A Volume owns the machine, a bounded cache of blocks, and an estimate of the free space.
+// A Volume owns the machine, a bounded cache of blocks, and an estimate of the free space. [Volume.View]
+// lends out further volumes, which show snapshots and share the cache of blocks.
 //
 // # Goroutines
 //
@@ -24,5 +25,5 @@
 // # Locks
 //
 // The machine, the block cache and the space estimate each have a mutex. None of them is held while
-// another is taken or during I/O.
+// another is taken or during I/O. The mutex of the views comes before all three.
 package volume

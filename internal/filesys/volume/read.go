@@ -113,8 +113,11 @@ func (r *Reader) plan(ctx context.Context, p []byte, off int64, first bool, miss
 }
 
 // lostBlockError returns the error for a file whose current extents name a missing block. That is
-// expected only while a deleted file is being reclaimed.
+// expected only while a deleted file is being reclaimed, or after the file's snapshot has been removed.
 func (r *Reader) lostBlockError(c *mount.Call) error {
+	if err := r.v.confirmSnapshot(c); err != nil {
+		return err
+	}
 	attr, err := c.GetAttr(r.handle.Ino())
 	switch {
 	case err != nil:

@@ -26,6 +26,10 @@ const (
 type Options struct {
 	// ReadOnly makes every change fail with EROFS. A read-only volume writes nothing to the bucket.
 	ReadOnly bool
+	// Snapshot is the name of a snapshot to show instead of the current files. It implies ReadOnly.
+	Snapshot string
+	// Subdir is the path of the directory that [Volume.Root] returns. See [CheckSubdir].
+	Subdir string
 	// AttrTimeout is how long attributes and directory entries are used without revalidation. A
 	// negative value disables this caching.
 	AttrTimeout time.Duration
@@ -50,6 +54,8 @@ type Volume struct {
 	store    *store
 	blocks   *blockCache
 	space    *spacePoller
+	views    viewPool
+	scope
 
 	// ctx ends when the volume stops. Its cause is the error that calls return from then on.
 	ctx        context.Context
@@ -74,15 +80,27 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if o.CacheBytes < 0 || o.MaxDirty < 0 {
 		return nil, foci.Errorf(foci.Invalid, "cache size %d, dirty limit %d: want more than 0, or 0 for the default", o.CacheBytes, o.MaxDirty)
 	}
+	if err := CheckSubdir(o.Subdir); err != nil {
+		return nil, err
+	}
 	super, err := Superblock(ctx, c, bucket)
 	if err != nil {
 		return nil, err
 	}
-	v := start(c, bucket, super, o)
+	snapshot, err := findSnapshot(ctx, c, bucket, o.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	o.ReadOnly = o.ReadOnly || snapshot != 0
+	v := start(c, bucket, super, snapshot, o)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
 		v.stop(ErrClosed)
 		v.goroutines.Wait()
 		return nil, openError(bucket, err, v.store.lastError())
+	}
+	if err := v.findRoot(ctx, o.Subdir); err != nil {
+		_ = v.Close(ctx) // The session has no changes, and expires if it cannot be ended.
+		return nil, err
 	}
 	if !o.ReadOnly {
 		v.space.awaitFirst(ctx)
@@ -108,22 +126,25 @@ func openError(bucket string, err, last error) error {
 	return e
 }
 
-// start builds a volume and starts its goroutines.
-func start(c *client.Client, bucket string, super fsformat.Superblock, o Options) *Volume {
+// start builds a volume with its own store and block cache.
+func start(c *client.Client, bucket string, super fsformat.Superblock, snapshot fsformat.Generation, o Options) *Volume {
 	host, _ := os.Hostname() // The name is only shown to administrators.
+	log := cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("bucket", bucket)
+	return launch(newStore(c, bucket, log), newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes)), mount.Config{
+		Super: super, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
+		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
+		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
+	})
+}
+
+// launch builds a volume and starts its goroutines.
+func launch(s *store, blocks *blockCache, cfg mount.Config) *Volume {
 	v := &Volume{
-		super: super, readOnly: o.ReadOnly, started: time.Now(),
-		log:  cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("bucket", bucket),
-		work: make(chan struct{}, 1), timer: time.NewTimer(0),
-		machine: mount.New(mount.Config{
-			Super: super, ReadOnly: o.ReadOnly, Nonce: rand.Uint64(),
-			Host: host, Path: o.Path, PID: uint32(os.Getpid()),
-			AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
-		}),
+		super: cfg.Super, readOnly: cfg.ReadOnly, started: time.Now(), log: s.log, store: s, blocks: blocks,
+		scope: scope{snapshot: cfg.Snapshot, root: fsformat.Root},
+		work:  make(chan struct{}, 1), timer: time.NewTimer(0), machine: mount.New(cfg),
 	}
 	v.ctx, v.stop = context.WithCancelCause(context.Background())
-	v.store = newStore(c, bucket, v.log)
-	v.blocks = newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes))
 	v.space = newSpacePoller(v)
 	v.goroutines.Go(v.loop)
 	v.goroutines.Go(v.space.loop)
@@ -144,6 +165,7 @@ func (v *Volume) Close(ctx context.Context) error {
 		err := v.Do(ctx, (*mount.Call).Shutdown)
 		v.stop(ErrClosed)
 		v.goroutines.Wait()
+		v.views.close()
 		v.blocks.clear()
 		if err != nil && !v.readOnly {
 			v.closeErr = closeError(v.store.bucket, err)
