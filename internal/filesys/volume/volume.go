@@ -190,7 +190,7 @@ type Stats struct {
 	// CacheMisses counts the ranges for which a read had to start a fetch.
 	CacheHits, CacheMisses uint64
 	// BytesFetched and BytesStored count the bytes of blocks that were read from and written to the
-	// cluster.
+	// cluster. BytesStored also counts the file data in journal slots.
 	BytesFetched, BytesStored uint64
 	// Requests counts the finished requests to the cluster. RequestErrors counts those that failed for
 	// a reason other than a missing object or an unmet condition.
@@ -209,5 +209,6 @@ func (v *Volume) Stats() Stats {
 	if s.Mount = v.final; !v.stopped {
 		s.Mount = v.machine.Stats()
 	}
+	s.BytesStored += s.Mount.BytesJournaled
 	return s
 }

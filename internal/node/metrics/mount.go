@@ -53,7 +53,7 @@ var fileSystemMetrics = []struct {
 	value func(*volume.Stats) float64
 }{
 	{counter("mount_requests_total", "Requests to the cluster that have finished."), func(s *volume.Stats) float64 { return float64(s.Requests) }},
-	{counter("mount_stored_bytes_total", "Bytes of blocks that were written to the cluster."), func(s *volume.Stats) float64 { return float64(s.BytesStored) }},
+	{counter("mount_stored_bytes_total", "Bytes of file data that were written to the cluster, in blocks and in the journal."), func(s *volume.Stats) float64 { return float64(s.BytesStored) }},
 	{counter("mount_cache_hits_total", "Block ranges that a read found in the cache or in the read-ahead."), func(s *volume.Stats) float64 { return float64(s.CacheHits) }},
 	{counter("mount_cache_misses_total", "Block ranges that a read had to fetch."), func(s *volume.Stats) float64 { return float64(s.CacheMisses) }},
 	{gauge("mount_dirty_bytes", "Memory that holds file data which is not stored yet. Writers block at --max-dirty."), func(s *volume.Stats) float64 { return float64(s.Mount.DirtyBytes) }},
