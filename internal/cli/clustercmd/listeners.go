@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3"
@@ -99,8 +100,8 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 	return f, err
 }
 
-// startTasks migrates the S3 versions of earlier releases and reseals the secrets of S3 users, in the background.
-// Every node runs both tasks, because they are needed even if no node serves S3.
+// startTasks migrates the S3 versions of earlier releases, reseals the secrets of S3 users and runs the snapshot
+// schedules, in the background. Every node runs these tasks, because they are needed even if no node serves S3.
 func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
 	keys, err := c.Keys(nil) // The node logs the errors of this file.
 	if err != nil {
@@ -115,6 +116,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 	running.Go(func() {
 		(&account.Resealer{Keys: keys, Users: account.Users{Session: own.Session(client.SessionOptions{})}}).Run(ctx, event.Of(log, event.S3))
 	})
+	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
 	return func() {
 		cancel()
 		running.Wait()

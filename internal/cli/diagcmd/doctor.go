@@ -2,6 +2,7 @@ package diagcmd
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
@@ -36,6 +39,7 @@ has one of these kinds:
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
+  snapshots           a file system's snapshot schedule keeps failing
   versions            nodes run different versions
 
 The exit status is 1 if there are any findings.
@@ -45,6 +49,24 @@ The exit status is 1 if there are any findings.
   # Print one JSON object per finding
   foci doctor --json`,
 	}, func(ctx context.Context, cl *client.Client) error { return runDoctor(ctx, a, cl) })
+}
+
+// schedulesTimeout keeps a file system without a quorum from delaying the other findings.
+const schedulesTimeout = 5 * time.Second
+
+func failingSchedules(ctx context.Context, a *command.App, cl *client.Client, status *client.LayoutStatus) []doctor.Finding {
+	ctx, cancel := context.WithTimeout(ctx, schedulesTimeout)
+	defer cancel()
+	var l layout.Layout
+	var failing map[string]string
+	err := json.Unmarshal(status.Text, &l)
+	if err == nil {
+		failing, err = fsadmin.FailingSchedules(ctx, cl, &l)
+	}
+	if err != nil {
+		a.Message("not all snapshot schedules were checked: %v", err)
+	}
+	return doctor.Schedules(failing)
 }
 
 func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
@@ -67,6 +89,7 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	}
 	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
 	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
+	found = append(found, failingSchedules(ctx, a, cl, l)...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.WithNodeNames(f.Why)

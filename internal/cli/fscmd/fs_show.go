@@ -3,6 +3,7 @@ package fscmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -76,9 +77,10 @@ func fsStat(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stat NAME",
 		Short: "Print a file system's settings, size and mounts",
-		Long: `Print a file system's settings, size, quota and trash, and list its mounts. The size includes the
-metadata and the trash. Mounts empty the trash, so an unmounted file system keeps its trash until you
-run foci fs check --reclaim. A deleted file appears in the trash after its mount's next checkpoint.
+		Long: `Print a file system's settings, size, quota, trash and snapshots, and list its mounts. The size includes
+the metadata, the trash and the snapshots. Mounts empty the trash, so an unmounted file system can keep
+its trash until you run foci fs check --reclaim.
+A deleted file appears in the trash after its mount's next checkpoint.
 
 A mount is "expired" if it has sent no heartbeat for one lease TTL. The next mount or check recovers
 its changes. Read-only mounts are not listed, because they write nothing to the cluster.
@@ -112,13 +114,13 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	case fsadmin.Damaged:
 		a.Message("the superblock is damaged: run foci scrub, or restore a backup")
 	}
-	err := a.Columns(append(rows, [][]string{
+	err := a.Columns(slices.Concat(rows, [][]string{
 		{"size", size(s.Bytes)},
 		{"quota", bucketcmd.QuotaText(s.Quota)},
 		{"free", size(s.Free)},
 		{"trash", trashText(&s.Trash)},
 		{"active mounts", strconv.Itoa(s.ActiveMounts())},
-	}...))
+	}, snapshotRows(s.Snapshots)))
 	if err != nil || len(s.Mounts) == 0 {
 		return err
 	}

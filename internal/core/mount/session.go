@@ -113,6 +113,9 @@ func (m *Machine) writeSession(t *task) {
 	m.record.Format2 = m.format2() || m.cfg.Super.Format2
 	m.beatWanted = false
 	record, sent := m.record, m.now
+	if m.stalled != 0 {
+		record.Frozen = fsformat.CannotFreeze
+	}
 	rev, ok := t.swap(m.id.Key(), m.revision, record.Encode())
 	if !ok {
 		m.abandon(t, EIO)

@@ -77,6 +77,8 @@ type Status struct {
 	// Free estimates the bytes that can still be written, within the quota.
 	Free  int64 `json:"free"`
 	Trash Trash `json:"trash"`
+	// Snapshots is nil for a file system of format 1.
+	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
 	// FrozenBy is the session of the backup or check that holds a freeze, or 0.
 	FrozenBy uint32 `json:"frozen_by,omitempty"`
 	// Thawed reports that the freeze pauses only the deletion of blocks.
@@ -142,9 +144,12 @@ func mounts(ctx context.Context, c *client.Client, bucket string, ttl time.Durat
 	return all, err
 }
 
-// Stat is like [Summarize], but also reads the trash, the freeze and the free space.
+// Stat is like [Summarize], but also reads the snapshots, the trash, the freeze and the free space.
 func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err error) {
 	if s.Summary, err = Summarize(ctx, c, bucket); err != nil || c.Bucket(bucket).Creating {
+		return s, err
+	}
+	if s.Snapshots, err = snapshotStatus(ctx, c, bucket); err != nil {
 		return s, err
 	}
 	space, err := session(c).FreeSpace(ctx, bucket)

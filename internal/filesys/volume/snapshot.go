@@ -1,9 +1,11 @@
 package volume
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -17,21 +19,92 @@ func (v *Volume) Catalog(ctx context.Context) (catalog fsformat.Catalog, err err
 	return catalog, err
 }
 
-// CreateSnapshot pauses all mounts and takes a snapshot. If the name is empty, the snapshot is temporary. The errors are
-// those of [mount.Call.TakeSnapshot] and [mount.Call.NameSnapshot].
-func (v *Volume) CreateSnapshot(ctx context.Context, name string) (s fsformat.Snapshot, err error) {
-	if err := v.Do(ctx, (*mount.Call).Freeze); err != nil {
-		return s, err
+// ErrMountStalled reports that a running mount did not acknowledge a freeze.
+var ErrMountStalled = errors.New("a mount has not stored its changes")
+
+// CreateSnapshot is a short form of [Volume.TakeSnapshot]. If the name is empty, the snapshot is temporary.
+func (v *Volume) CreateSnapshot(ctx context.Context, name string) (fsformat.Snapshot, error) {
+	r := mount.SnapshotRequest{Name: name}
+	if name == "" {
+		r.Kind = mount.Temporary
 	}
-	err = v.Do(ctx, func(c *mount.Call) (err error) {
-		s, err = c.TakeSnapshot()
+	result, err := v.TakeSnapshot(ctx, r)
+	return result.Snapshot, err
+}
+
+// TakeSnapshot pauses all mounts and takes a snapshot. Its errors wrap those of [mount.Call.CreateSnapshot]. If ctx
+// ends first, the snapshot may still be taken.
+func (v *Volume) TakeSnapshot(ctx context.Context, r mount.SnapshotRequest) (mount.SnapshotResult, error) {
+	var result mount.SnapshotResult
+	if err := v.Do(ctx, func(c *mount.Call) error { return c.CreateSnapshot(r, &result) }); err != nil {
+		return mount.SnapshotResult{}, v.snapshotError(r.Name, err)
+	}
+	return result, nil
+}
+
+// RemoveSnapshots removes snapshots and frees their space. It removes nothing if one of the names does not exist.
+func (v *Volume) RemoveSnapshots(ctx context.Context, names ...string) error {
+	catalog, err := v.Catalog(ctx)
+	if err != nil {
+		return v.snapshotError("", err)
+	}
+	if catalog.Generation == 0 {
+		return FormatError(v.store.bucket)
+	}
+	for _, name := range names {
+		if catalog.Named(name) == nil {
+			return v.snapshotError(name, mount.ENOENT)
+		}
+	}
+	for _, name := range names {
+		if err := v.Do(ctx, func(c *mount.Call) error { return c.RemoveSnapshot(catalog.Named(name).Generation) }); err != nil {
+			return v.snapshotError(name, err)
+		}
+	}
+	if err := v.Do(ctx, (*mount.Call).FreeSnapshots); err != nil {
+		return fmt.Errorf("the snapshots are removed, and the nodes will free the rest of their space: %w", err)
+	}
+	return nil
+}
+
+// FormatError returns the error for using snapshots in a file system of format 1.
+func FormatError(bucket string) error {
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "file system " + bucket, Msg: "has format 1, which does not support snapshots",
+		Fix: "run foci fs upgrade " + bucket, Err: foci.Cause(errors.Join(mount.EOPNOTSUPP, errors.ErrUnsupported)),
+	}
+}
+
+// snapshotError explains why a snapshot was not created or removed. The result also matches the platform's errno.
+func (v *Volume) snapshotError(name string, err error) error {
+	bucket, cause := v.store.bucket, errors.Join(err, Errno(err))
+	e := &foci.Error{Kind: foci.Invalid, Where: "file system " + bucket}
+	switch name = foci.Clip(name); err {
+	case mount.EOPNOTSUPP:
+		return FormatError(bucket)
+	case mount.EINVAL:
+		e.Msg = fmt.Sprintf("%q is not a valid snapshot name", name)
+		e.Fix = fmt.Sprintf("use a file name of up to %d bytes that does not start with %q", fsformat.MaxName, fsformat.ScheduledPrefix)
+	case mount.EEXIST:
+		e.Msg, e.Fix = fmt.Sprintf("snapshot %q already exists", name), "use another name, or remove the snapshot with foci fs snapshot rm"
+	case mount.ENOENT:
+		e.Kind, e.Msg, e.Fix = foci.NotFound, fmt.Sprintf("has no snapshot %q", name), "list the snapshots with foci fs snapshot ls "+bucket
+	case mount.EMLINK:
+		e.Kind, e.Msg, e.Fix = foci.TooLarge, fmt.Sprintf("has reached the limit of %d snapshots", fsformat.MaxSnapshots), "remove some with foci fs snapshot rm"
+	case mount.ENOSPC:
+		e.Kind, e.Msg, cause = foci.Busy, "no snapshot was taken, because a mount has no space for its changes", errors.Join(cause, ErrMountStalled)
+		e.Fix = "remove snapshots, delete files through that mount, or add space"
+	case mount.EAGAIN:
+		e.Kind, e.Msg, cause = foci.Busy, "no snapshot was taken, because a mount did not store its changes in time", errors.Join(cause, ErrMountStalled)
+		e.Fix = "try again, or lower --max-dirty on mounts with a slow network; foci fs stat " + bucket + " lists the mounts"
+	case mount.EIO:
+		e.Kind, e.Msg, e.Fix = foci.Corrupt, "the list of snapshots, a session or a journal is damaged", "run foci fs check "+bucket
+	case context.DeadlineExceeded:
+		e.Kind, e.Msg = foci.OutcomeUnknown, "timed out while changing the snapshots"
+		e.Fix = "run foci fs snapshot ls " + bucket + " to see the result, and foci nodes to see which nodes are down"
+	default:
 		return err
-	})
-	// The mounts must resume even if ctx has ended. If the cluster does not respond for this long, the session expires.
-	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*v.super.TTL)
-	defer cancel()
-	if err = cmp.Or(err, v.Do(cleanup, (*mount.Call).EndFreeze)); err == nil && name != "" {
-		s.Name, err = name, v.Do(ctx, func(c *mount.Call) error { return c.NameSnapshot(s.Generation, name) })
 	}
-	return s, err
+	e.Err = foci.Cause(cause)
+	return e
 }

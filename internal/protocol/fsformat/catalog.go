@@ -16,6 +16,8 @@ type Catalog struct {
 	Generation Generation // Generation is the current generation.
 	Edits      uint64     // Edits grows with every change of the catalog.
 	Snapshots  []Snapshot // Snapshots are sorted by generation.
+	Schedule   Schedule
+	Attempts   Attempts
 }
 
 // Snapshot describes one snapshot.
@@ -103,6 +105,7 @@ func (c *Catalog) Encode() []byte {
 			w.blockID(b)
 		}
 	}
+	w.schedule(c.Schedule, c.Attempts)
 	return w.finish()
 }
 
@@ -121,6 +124,7 @@ func DecodeCatalog(b []byte) (c Catalog, err error) {
 			previous = s.Generation
 			return s
 		})
+		c.Schedule, c.Attempts = r.schedule()
 	})
 	return c, err
 }

@@ -125,6 +125,9 @@ type Session struct {
 	Format2 bool
 }
 
+// CannotFreeze is the value of [Session.Frozen] while the mount has no space for its changes. No freeze has this ID.
+const CannotFreeze = 1 << 63
+
 // Disowns reports whether a page that the session holds is a leftover that must be treated as missing.
 // Recovery confirms every page that an untrimmed slot created, by clearing [Page.Born]. If Born still names
 // such a slot after the recovery, a delayed write has stored the page after the real page was deleted.

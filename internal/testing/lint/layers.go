@@ -29,6 +29,7 @@ var layers = []layer{
 	{"internal/base/errno", 1},
 	{"internal/base", 2},
 
+	{"internal/core/schedule", 4},
 	{"internal/core/operation", 6},
 	{"internal/core/paxos", 6},
 	{"internal/core/versioning", 7},

@@ -1,0 +1,178 @@
+package mount
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/schedule"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// SnapshotKind says how long a snapshot lasts.
+type SnapshotKind uint8
+
+// The kinds of snapshots.
+const (
+	Manual    SnapshotKind = iota // until a user removes it
+	Scheduled                     // until the schedule expires it
+	Temporary                     // until the session ends
+)
+
+const (
+	// firstPause limits the first freeze for a snapshot. It is enough unless a mount is dead, stalled or slow.
+	firstPause = time.Second
+	// DefaultMaxPause is the default of [SnapshotRequest.MaxPause].
+	DefaultMaxPause = 10 * time.Second
+)
+
+// SnapshotRequest describes a snapshot to take.
+type SnapshotRequest struct {
+	Kind SnapshotKind
+	// Name is the name of a manual snapshot. The default is the snapshot's time in UTC.
+	Name string
+	// MaxPause is how long one freeze may wait for the slowest mount.
+	MaxPause time.Duration
+}
+
+// SnapshotResult describes a new snapshot.
+type SnapshotResult struct {
+	fsformat.Snapshot
+	Paused time.Duration // Paused is the total time during which the mounts could not make changes.
+}
+
+// CreateSnapshot performs all steps of a snapshot, and fills in result. The steps continue if the call ends early, so
+// they leave neither a freeze nor an unnamed snapshot behind.
+//
+// It fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, and with EEXIST
+// if a scheduled snapshot is not due. The other errors are those of [Call.TakeSnapshot] and [Call.NameSnapshot].
+func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	c.runJob(func(t *task) { c.jobErrno = c.m.createSnapshot(t, r, result) })
+	return c.jobErrno.asError()
+}
+
+func (m *Machine) createSnapshot(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
+	if errno := m.checkSnapshotRequest(t, r); errno != 0 {
+		return errno
+	}
+	limit := cmp.Or(r.MaxPause, DefaultMaxPause)
+	errno := m.snapshotWithin(t, min(firstPause, limit), result)
+	if errno == EAGAIN {
+		// The other mounts keep working during the TTL that it takes to detect a dead mount.
+		if errno = m.awaitHeartbeats(t); errno == 0 {
+			errno = m.snapshotWithin(t, limit, result)
+		}
+	}
+	if errno != 0 || r.Kind == Temporary {
+		return errno
+	}
+	errno = m.editCatalog(t, func(c *fsformat.Catalog) (errno Errno) {
+		result.Name, errno = r.publish(c, result.Generation)
+		return errno
+	})
+	if errno != 0 {
+		_ = t.call(func(c *Call) error { return c.RemoveSnapshot(result.Generation) }) // It also ends with the session.
+	}
+	return errno
+}
+
+// checkSnapshotRequest tries a request on a copy of the catalog, so that a bad request pauses no mount.
+func (m *Machine) checkSnapshotRequest(t *task, r SnapshotRequest) (errno Errno) {
+	switch {
+	case r.Name != "" && (r.Kind != Manual || !fsformat.ValidName(r.Name) || strings.HasPrefix(r.Name, fsformat.ScheduledPrefix)):
+		return EINVAL
+	case !m.readCatalog(t):
+		return EIO
+	case !m.format2():
+		return EOPNOTSUPP
+	case r.Kind != Temporary:
+		trial := m.catalog
+		trial.Snapshots = append(slices.Clone(trial.Snapshots), fsformat.Snapshot{Generation: trial.Generation, Time: m.wall})
+		_, errno = r.publish(&trial, trial.Generation)
+	}
+	return errno
+}
+
+// snapshotWithin takes a temporary snapshot. It fails with EAGAIN if the mounts do not acknowledge the freeze within
+// the limit. The wait for another freeze does not count.
+func (m *Machine) snapshotWithin(t *task, limit time.Duration, result *SnapshotResult) Errno {
+	began := never
+	err := t.call(func(c *Call) error {
+		if c.freezing && c.OwnsFreeze() {
+			began = min(began, m.now)
+		}
+		if err := c.Freeze(); err != ErrWait || began == never {
+			return err
+		}
+		if m.now-began >= limit {
+			return EAGAIN // The end of the call cancels the freeze.
+		}
+		m.wakeCallsAt(began + limit)
+		return ErrWait
+	})
+	if err == nil {
+		err = t.call(func(c *Call) (err error) {
+			result.Snapshot, err = c.TakeSnapshot()
+			return err
+		})
+		m.freezeWanted = notFrozen // TakeSnapshot has already proved that the freeze lasted.
+	}
+	freezes := m.freezes
+	t.until(func() bool { return !m.freezerRunning || m.freezes != freezes })
+	result.Paused += max(m.now-began, 0)
+	errno, _ := err.(Errno) // These calls return no other errors.
+	return errno
+}
+
+// awaitHeartbeats waits until every other session has sent a heartbeat or has been recovered. It fails with ENOSPC if
+// a mount is stalled.
+func (m *Machine) awaitHeartbeats(t *task) Errno {
+	peers := m.otherSessions(t)
+	inParallel(t, peers, m.awaitHeartbeat)
+	if m.stalled != 0 || slices.ContainsFunc(peers, func(p *peer) bool { return !p.ended && p.record.Frozen == fsformat.CannotFreeze }) {
+		return ENOSPC
+	}
+	return 0
+}
+
+func (m *Machine) awaitHeartbeat(t *task, p *peer) {
+	m.inspect(t, p)
+	beat := p.record.Beat
+	m.watchPeer(t, p, func() bool { return p.record.Beat != beat })
+}
+
+// publish names a temporary snapshot, and returns the name. After an error, the caller must discard the catalog.
+func (r SnapshotRequest) publish(c *fsformat.Catalog, g fsformat.Generation) (name string, errno Errno) {
+	s := c.Find(g)
+	switch {
+	case s == nil:
+		return "", ESTALE
+	case s.Name != "":
+		return s.Name, 0
+	case c.Named(r.Name) != nil, r.Kind == Scheduled && !schedule.Due(c, s.Time):
+		return "", EEXIST
+	case r.Kind == Scheduled:
+		s.Name = unusedName(c, fsformat.ScheduledPrefix, s.Time)
+		schedule.Complete(c, s.Time)
+	default:
+		s.Name = cmp.Or(r.Name, unusedName(c, "", s.Time))
+	}
+	if len(c.Visible()) > fsformat.MaxSnapshots {
+		return "", EMLINK
+	}
+	return s.Name, 0
+}
+
+// unusedName derives a name from a time. The name has no colons, which scp and rsync would misread.
+func unusedName(c *fsformat.Catalog, prefix string, at int64) string {
+	base := prefix + time.Unix(0, at).UTC().Format("2006-01-02T150405Z")
+	name := base
+	for n := 2; c.Named(name) != nil; n++ {
+		name = fmt.Sprintf("%s-%d", base, n)
+	}
+	return name
+}

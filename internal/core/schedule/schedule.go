@@ -1,0 +1,110 @@
+// Package schedule decides when a file system gets a scheduled snapshot, and which scheduled snapshots expire. Its
+// functions are pure. Times are in Unix nanoseconds, and periods follow the calendar in UTC.
+//
+// A schedule has one rule for each kind of period. A rule keeps the first snapshot of each of the last N periods
+// that have a snapshot. Rules count snapshots in the order of their creation and never look at their age. After
+// downtime or a clock jump, a new snapshot therefore still displaces at most one snapshot per rule.
+//
+// A caller performs these steps, each as a compare-and-set on the catalog:
+//
+//  1. Call [Claim], and stop if it returns false. The claim only keeps several nodes from pausing the mounts.
+//  2. Take a temporary snapshot.
+//  3. If the snapshot's time is still [Due], name the snapshot and call [Complete]. This check rules out duplicates.
+//  4. After a failure, call [Fail].
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+const (
+	// maxSkew is how far in the future a snapshot may be and still count for the current period. A node whose clock
+	// is behind then takes no second snapshot, and a snapshot with a far later time does not stop the schedule.
+	maxSkew = time.Hour
+	// The time between two attempts doubles from firstRetry to lastRetry.
+	firstRetry, lastRetry = 30 * time.Second, 8 * time.Minute
+	// Lateness is how long a snapshot may be due before the schedule counts as failing.
+	Lateness = 15 * time.Minute
+	// maxError limits the stored text of an error, in bytes.
+	maxError = 512
+)
+
+type rule struct {
+	keep   uint16
+	length time.Duration // length is 0 for a calendar month.
+}
+
+func rules(s fsformat.Schedule) []rule {
+	const day = 24 * time.Hour
+	all := []rule{{s.Keep, s.Every}, {s.Hourly, time.Hour}, {s.Daily, day}, {s.Weekly, 7 * day}, {s.Monthly, 0}}
+	return slices.DeleteFunc(all, func(r rule) bool { return r.keep == 0 })
+}
+
+// period returns a number that identifies the period of a time.
+func (r rule) period(at int64) int64 {
+	t := time.Unix(0, at).UTC()
+	if r.length == 0 {
+		return int64(12*t.Year() + int(t.Month()))
+	}
+	return t.Truncate(r.length).Unix() // Truncate counts from midnight on a Monday.
+}
+
+// Due reports whether the current period of some rule has no scheduled snapshot.
+func Due(c *fsformat.Catalog, now int64) bool {
+	return slices.ContainsFunc(rules(c.Schedule), func(r rule) bool {
+		return !slices.ContainsFunc(c.Snapshots, func(s fsformat.Snapshot) bool {
+			return s.Scheduled() && (r.period(s.Time) == r.period(now) || now < s.Time && s.Time < now+int64(maxSkew))
+		})
+	})
+}
+
+// Kept returns the snapshots that have not expired. Nothing expires while the schedule is off.
+func Kept(c *fsformat.Catalog) []fsformat.Snapshot {
+	kept := map[fsformat.Generation]bool{}
+	for _, r := range rules(c.Schedule) {
+		var firsts []fsformat.Generation
+		seen := map[int64]bool{}
+		for _, s := range c.Snapshots {
+			if period := r.period(s.Time); s.Scheduled() && !seen[period] {
+				seen[period], firsts = true, append(firsts, s.Generation)
+			}
+		}
+		for _, g := range firsts[max(len(firsts)-int(r.keep), 0):] {
+			kept[g] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.Snapshots), func(s fsformat.Snapshot) bool {
+		return c.Schedule.Total() > 0 && s.Scheduled() && !kept[s.Generation]
+	})
+}
+
+// Claim records the start of an attempt. It returns false if no snapshot is due, or if the last attempt is too recent.
+func Claim(c *fsformat.Catalog, now int64) bool {
+	a := &c.Attempts
+	if !Due(c, now) || a.Count > 0 && time.Duration(now-a.Began).Abs() < min(firstRetry<<min(a.Count-1, 10), lastRetry) {
+		return false
+	}
+	a.Count, a.Began = a.Count+1, now
+	return true
+}
+
+// Complete records that a scheduled snapshot has been named, and removes the expired snapshots.
+func Complete(c *fsformat.Catalog, now int64) {
+	c.Snapshots, c.Attempts = Kept(c), fsformat.Attempts{Since: now}
+}
+
+// Fail records why an attempt failed, unless another attempt has succeeded or the schedule has changed.
+func Fail(c *fsformat.Catalog, why string) {
+	if c.Attempts.Count > 0 {
+		c.Attempts.Error = why[:min(len(why), maxError)]
+	}
+}
+
+// Failing reports whether the schedule needs attention: a retry has not helped so far, or a snapshot is late.
+func Failing(c *fsformat.Catalog, now int64) bool {
+	a, earlier := c.Attempts, now-int64(Lateness)
+	return Due(c, now) && (a.Count > 1 && a.Error != "" || a.Since < earlier && Due(c, earlier))
+}

@@ -1,0 +1,92 @@
+package fsadmin
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+const (
+	// snapshotPatience limits the wait for a session or a snapshot, in addition to the time for detecting dead mounts.
+	snapshotPatience = 2 * time.Minute
+	// sessionEndTimeout limits the attempt to end a session. If the attempt fails, the session expires.
+	sessionEndTimeout = 5 * time.Second
+)
+
+// withSession calls f with a writable volume. The purpose stands in for the mount point in the list of mounts.
+func withSession(ctx context.Context, c *client.Client, bucket, purpose string, f func(*volume.Volume) error) error {
+	opening, cancel := context.WithTimeout(ctx, snapshotPatience)
+	defer cancel()
+	v, err := volume.Open(opening, c, bucket, volume.Options{Path: purpose})
+	if foci.KindOf(err) == foci.Denied {
+		return &foci.Error{
+			Kind: foci.Denied, Where: "file system " + bucket, Msg: "changing snapshots needs the rights to read and to write the bucket",
+			Fix: "pass a credential with those rights, with --credential",
+		}
+	}
+	if err != nil {
+		return err
+	}
+	err = f(v)
+	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), sessionEndTimeout)
+	defer cancel()
+	_ = v.Close(closing) // The session has changed no files.
+	return err
+}
+
+func takeSnapshot(ctx context.Context, v *volume.Volume, r mount.SnapshotRequest) (mount.SnapshotResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, snapshotPatience+r.MaxPause+3*v.Superblock().TTL)
+	defer cancel()
+	return v.TakeSnapshot(ctx, r)
+}
+
+// CreateSnapshot runs [volume.Volume.TakeSnapshot] in a session of its own.
+func CreateSnapshot(ctx context.Context, c *client.Client, bucket string, r mount.SnapshotRequest) (s mount.SnapshotResult, err error) {
+	err = withSession(ctx, c, bucket, "(foci fs snapshot create)", func(v *volume.Volume) (err error) {
+		s, err = takeSnapshot(ctx, v, r)
+		return err
+	})
+	return s, err
+}
+
+// RemoveSnapshots runs [volume.Volume.RemoveSnapshots] in a session of its own.
+func RemoveSnapshots(ctx context.Context, c *client.Client, bucket string, names ...string) error {
+	return withSession(ctx, c, bucket, "(foci fs snapshot rm)", func(v *volume.Volume) error { return v.RemoveSnapshots(ctx, names...) })
+}
+
+// Snapshot describes a named snapshot. Its sizes are those of one replica, and leave out what the live files use.
+type Snapshot struct {
+	Name      string    `json:"name"`
+	Created   time.Time `json:"created"`
+	Scheduled bool      `json:"scheduled"`
+	// Exclusive counts the bytes that only this snapshot holds, and Shared those that other snapshots hold too.
+	Exclusive int64 `json:"exclusive_bytes"`
+	Shared    int64 `json:"shared_bytes"`
+}
+
+// Snapshots lists the snapshots of a file system, oldest first. It needs only the right to read the bucket. The sizes
+// are approximate while files change, and leave out damaged objects.
+func Snapshots(ctx context.Context, c *client.Client, bucket string) ([]Snapshot, error) {
+	catalog, err := requireCatalog(ctx, c, bucket)
+	if catalog.Snapshots = catalog.Visible(); err != nil || len(catalog.Snapshots) == 0 {
+		return nil, err
+	}
+	h := heldSpace{
+		session: session(c), bucket: bucket, catalog: catalog,
+		blocks: garbage[fsformat.BlockID]{}, pages: garbage[fsformat.PageID]{}, files: map[fsformat.PageID]garbage[fsformat.Ino]{},
+	}
+	for _, s := range catalog.Snapshots {
+		h.result = append(h.result, Snapshot{Name: s.Name, Created: time.Unix(0, s.Time), Scheduled: s.Scheduled()})
+	}
+	for _, step := range []func(context.Context) error{h.readGarbage, h.expandFiles, h.countPages, h.countBlocks, h.countSavedPages} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return h.result, nil
+}

@@ -1,0 +1,22 @@
+package doctor
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// Snapshots is the kind of finding for a file system whose snapshot schedule keeps failing.
+const Snapshots Kind = "snapshots"
+
+// Schedules returns the findings for failing snapshot schedules. The map holds the reason for each file system.
+// Any writer of a file system can choose its reason, so the reason is quoted.
+func Schedules(failing map[string]string) (found []Finding) {
+	for _, name := range slices.Sorted(maps.Keys(failing)) {
+		found = append(found, Finding{
+			Snapshots, "file system " + name, "the schedule takes no snapshots: " + strconv.Quote(failing[name]),
+			"look at the nodes' logs, and run foci fs snapshot create " + name + " to test a fix; the nodes retry by themselves",
+		})
+	}
+	return found
+}
