@@ -62,7 +62,11 @@ func (f *File) open(perm fs.FileMode) (created bool, err error) {
 			return true, err
 		}
 	}
-	err = f.fs.resolve(fresh, func(c *mount.Call) (err error) {
+	want := fresh // Mounts of release 0.4.0 do not respect the leases on names.
+	if f.fs.volume.Superblock().Format2 {
+		want = currentNames
+	}
+	err = f.fs.resolve(want, func(c *mount.Call) (err error) {
 		switch created = w.attr.Ino == 0; {
 		case created:
 			if err = create(c); err == mount.EEXIST && w.mode != parentOnly { // Another caller was faster, so resolve the path again.

@@ -156,7 +156,9 @@ func (r *resolution) step(c *mount.Call) error {
 			return mount.ErrWait
 		}
 		r.guessed = true
-		c.Fresh()
+		if c.CurrentNames(); r.want == fresh {
+			c.Fresh()
+		}
 		for _, w := range r.walks {
 			for _, link := range w.visited {
 				_, _ = c.Lookup(link.Dir, link.Name) // Only the requests that this starts matter.

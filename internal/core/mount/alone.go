@@ -23,6 +23,8 @@ type nameLease struct {
 	aloneSince, aloneUntil time.Duration
 	removalsFrom           time.Duration // removalsFrom is when no other session can have the lease any more.
 	surveyAt               time.Duration // surveyAt is the earliest time for the next listing.
+
+	treeLease // treeLease covers some names while there are other sessions.
 }
 
 // nameLeaseTime is the duration of a name lease. All mounts of a file system must agree on it.
@@ -34,6 +36,7 @@ func (c *Config) nameLeaseTime() time.Duration { return min(c.Super.TTL/4, time.
 func (m *Machine) joinSessions() {
 	m.removalsFrom = m.now + m.cfg.nameLeaseTime()*5/4
 	m.startSurvey()
+	m.spawn(m.watchTree)
 }
 
 func (m *Machine) startSurvey() {
@@ -65,7 +68,7 @@ func (m *Machine) survey(t *task) {
 func (c *Call) awaitNameLeases() {
 	if m := c.m; m.now < m.removalsFrom && !mutant.On(mutant.RemoveDuringNameLease) {
 		m.wakeCallsAt(m.removalsFrom)
-		c.wait()
+		c.waitOn(WaitNames, 0)
 	}
 }
 
@@ -83,7 +86,7 @@ func (c *Call) Alone() bool {
 }
 
 // CurrentNames makes the call's lookups see every change of names that completed before Begin. Unlike Fresh, it
-// accepts cached attributes, and also cached names while the mount has the name lease.
+// accepts cached attributes, and also the cached names that the name lease or the tree lease covers.
 func (c *Call) CurrentNames() {
 	c.namesSince = c.start
 	if c.Alone() {

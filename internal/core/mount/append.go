@@ -29,7 +29,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 	m.endHold(h)
 	if more && err == nil {
 		hold := m.Begin()
-		hold.pin([]*page{m.page(h.ino.Page())})
+		hold.pin([]*page{m.page(m.cachedPageOf(h.ino))})
 		h.hold = hold
 		m.spawn(func(t *task) {
 			t.wait(func() bool { return h.hold != hold || h.file == nil }, hold.start+m.cfg.Super.TTL)

@@ -60,6 +60,7 @@ type page struct {
 	loading   bool
 	wantSince time.Duration // wantSince is the validAt that calls are waiting for.
 	wantLease bool
+	blockedBy fsformat.SessionID // blockedBy is the session whose lease the load is waiting for, or 0.
 
 	lease leaseState
 	// pins counts the waiting calls that need the lease. The lease is not released while the page has pins.
@@ -67,6 +68,7 @@ type page struct {
 	heldSince, usedAt  time.Duration
 	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
 	yieldUntil         time.Duration // yieldUntil is how long that mount has to take the released lease.
+	contendedUntil     time.Duration // contendedUntil is how long the last recall counts as recent.
 
 	changedIn   uint64              // changedIn is the slot of the last change.
 	committedIn uint64              // committedIn is the slot of the last committed change.

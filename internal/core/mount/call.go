@@ -31,6 +31,8 @@ type Call struct {
 	// These fields describe the current attempt.
 	seen, leases []*page
 	nodes        []*node
+	waitKind     WaitKind
+	waitHolder   fsformat.SessionID
 
 	used, pinned []*page // used and pinned are the pages whose users and pins count this call.
 	staleLink    int
@@ -127,6 +129,7 @@ func (c *Call) waitFor(awaited *page, pin bool) {
 	if pin {
 		keep = append(keep, awaited)
 	}
+	c.waitKind, c.waitHolder = WaitPage, awaited.blockedBy
 	c.suspend(keep)
 }
 
@@ -159,6 +162,7 @@ func (c *Call) pin(pages []*page) {
 // enter starts an attempt.
 func (c *Call) enter() {
 	m := c.m
+	c.waitKind, c.waitHolder = "", 0
 	c.require(m.fatal == 0, m.fatal)
 	c.require(!m.closing, EBADF)
 	if c.restarts != m.restarts {
@@ -181,7 +185,7 @@ func (c *Call) enterToChange() {
 	c.enterWritable()
 	m := c.m
 	if m.changesFrozen() && !(c.deleting && m.stallDelaysFreeze()) {
-		c.wait()
+		c.waitOn(WaitFreeze, m.freeze.Owner)
 	}
 	if c.admitted || c.unlocking {
 		return
@@ -205,8 +209,9 @@ func (c *Call) waitForStore() {
 	c.require(errno == 0, errno)
 	if until := c.m.space.doubtUntil; c.m.now < until {
 		c.m.wakeCallsAt(until)
+		c.waitOn(WaitSpace, 0)
 	}
-	c.wait()
+	c.waitOn(WaitJournal, 0)
 }
 
 // refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. A refused

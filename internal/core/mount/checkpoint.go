@@ -171,7 +171,7 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 // changes. In a large directory, each single page changes rarely. If its lease were released, the next change
 // would have to take the lease again. Changes would then become slower, and even more pages would look idle.
 func (m *Machine) lastUse(p *page) time.Duration {
-	if p.ID.Depth > 0 {
+	if p.ID.Kind == fsformat.DirectoryPage && p.ID.Depth > 0 {
 		if first := m.pages[p.ID.Ino(0).Page()]; first != nil && first.held() {
 			return max(p.usedAt, first.usedAt)
 		}

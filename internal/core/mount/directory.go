@@ -134,8 +134,12 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.checkName(name)
+	namesSince := c.namesSince
+	if namesSince > c.since && c.certainName(dir, name) != 0 {
+		namesSince = longAgo
+	}
 	for {
-		at := c.locate(dir, name, func(id fsformat.PageID) *page { return c.read(id, max(c.since, c.namesSince)) })
+		at := c.locate(dir, name, func(id fsformat.PageID) *page { return c.read(id, max(c.since, namesSince)) })
 		fresh := at.page.held() || at.page.validAt >= c.start
 		if !at.exists() {
 			if fresh {
@@ -144,10 +148,10 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 			c.Fresh()
 			continue
 		}
-		n := nodeIn(c.readRecent(at.Ino.Page()), at.Ino)
+		n := nodeIn(c.pageOf(at.Ino, c.readRecent), at.Ino)
 		switch {
 		case n == nil:
-			c.retry(at.Ino, at.Ino.Page())
+			c.retry(at.Ino, c.m.cachedPageOf(at.Ino))
 		case n.Nlink == 0 && !fresh:
 			c.Fresh()
 		default:
@@ -203,7 +207,7 @@ func (c *Call) prefetchLeaves(dir Ino, after uint64) {
 func (c *Call) Prefetch(entries []DirEntry) {
 	if m := c.m; m.ready && m.working() {
 		for _, e := range entries {
-			c.prefetch(e.Ino.Page(), c.since)
+			c.prefetch(m.cachedPageOf(e.Ino), c.since)
 		}
 	}
 }

@@ -31,6 +31,7 @@ type openFile struct {
 	changedIn uint64        // changedIn is the slot of the last change.
 	locks     []fsformat.Lock
 	origins   lockOrigins
+	changing  bool  // changing reports that a call has needed the file's lease.
 	original  bool  // original reports that the file counts among the [originals].
 	kept      bool  // kept reports that Inode.Keeper names this session.
 	lost      Errno // lost is the error of every operation after the file has lost changes or locks.
@@ -98,6 +99,9 @@ func (m *Machine) noteIncomplete() {
 				}
 				ino := row.Ino(p.ID)
 				n, f := nodeIn(p, ino), m.files[ino]
+				if own := m.pages[ino.OwnPage()]; own != nil && p.HasMoved(ino) {
+					n = nodeIn(own, ino)
+				}
 				if n != nil && n.Changes != fsformat.DecodeInode(old).Changes && (f == nil || f.changedIn <= m.committed) {
 					m.incomplete[ino] = m.lost
 				}
@@ -137,7 +141,7 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.Fresh()
-	c.prefetch(ino.Page(), c.since)
+	c.prefetch(c.m.cachedPageOf(ino), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)
 	h = c.newHandle(ino)
@@ -157,11 +161,16 @@ func (c *Call) CheckPath(path []Link) (err error) {
 }
 
 func (c *Call) checkPath(path []Link) {
-	for _, l := range path {
-		c.require(l.Dir.IsDir(), ENOTDIR)
-		c.prefetch(c.m.cachedLeaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
-	}
+	var uncertain []int
 	for i, l := range path {
+		c.require(l.Dir.IsDir(), ENOTDIR)
+		if c.certainName(l.Dir, l.Name) != l.Ino {
+			uncertain = append(uncertain, i)
+			c.prefetch(c.m.cachedLeaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
+		}
+	}
+	for _, i := range uncertain {
+		l := path[i]
 		c.staleLink = i
 		c.require(c.locate(l.Dir, l.Name, c.readRecent).Ino == l.Ino, ESTALE)
 	}

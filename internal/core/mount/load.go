@@ -25,7 +25,7 @@ func (m *Machine) request(p *page, since time.Duration, lease bool) {
 				m.load(t, p)
 			}
 		}
-		p.loading = false
+		p.loading, p.blockedBy = false, 0
 	})
 }
 
@@ -116,7 +116,7 @@ func (m *Machine) load(t *task, p *page) {
 			m.install(p, released)
 			polls = 0
 		}
-		blocked = new(s)
+		blocked, p.blockedBy = new(s), holder.id
 		if !p.wanted() {
 			return
 		}
@@ -144,6 +144,7 @@ func (m *Machine) acquire(t *task, p *page) {
 	if rev, ok := t.swap(p.ID.Key(), p.revision, leased.Encode()); ok {
 		p.Page, p.revision = leased, rev
 		m.beginLease(p)
+		m.separateFiles(p)
 		m.matchRecalls()
 	}
 }

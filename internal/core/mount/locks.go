@@ -58,6 +58,7 @@ type lockWait struct {
 	attempts int
 	until    time.Duration
 	unlocks  uint64
+	holder   fsformat.SessionID // holder had the conflicting lock in the last attempt.
 }
 
 func (c *Call) storedLock(l Lock) fsformat.Lock {
@@ -161,12 +162,12 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 		c.unlock(h, n, locks, want)
 		return c.attr(n), nil
 	}
-	if _, found := c.conflict(locks, want); found {
+	if held, found := c.conflict(locks, want); found {
 		if l.Flock {
 			c.unlock(h, n, locks, want)
 		}
 		c.require(wait, EAGAIN)
-		c.lockWait = lockWait{attempts: c.lockWait.attempts + 1, until: m.now + m.backoff(c.lockWait.attempts), unlocks: m.unlocks}
+		c.lockWait = lockWait{attempts: c.lockWait.attempts + 1, until: m.now + m.backoff(c.lockWait.attempts), unlocks: m.unlocks, holder: held.Session}
 		m.wakeCallsAt(c.lockWait.until)
 		c.wait()
 	}

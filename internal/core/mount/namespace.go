@@ -130,6 +130,9 @@ func (c *Call) leaseRemovable(ino Ino, wantDir bool) *node {
 	c.require(wantDir || !ino.IsDir(), EISDIR)
 	n := c.leaseTarget(ino)
 	c.require(!wantDir || n.Size == 0, ENOTEMPTY)
+	if wantDir {
+		c.awaitTreeLeases()
+	}
 	return n
 }
 

@@ -53,9 +53,9 @@ func nodeIn(p *page, ino Ino) *node {
 
 // readNode returns an inode for reading, or fails with ESTALE.
 func (c *Call) readNode(ino Ino) *node {
-	n := nodeIn(c.read(ino.Page(), c.since), ino)
+	n := nodeIn(c.pageOf(ino, c.readRecent), ino)
 	if n == nil {
-		n = nodeIn(c.read(ino.Page(), c.start), ino)
+		n = nodeIn(c.pageOf(ino, func(id fsformat.PageID) *page { return c.read(id, c.start) }), ino)
 	}
 	c.require(n != nil, ESTALE)
 	return n
@@ -69,7 +69,7 @@ func (c *Call) tryLeaseNode(ino Ino) *node {
 			return n
 		}
 	}
-	n := nodeIn(c.lease(ino.Page()), ino)
+	n := nodeIn(c.pageOf(ino, c.lease), ino)
 	if n != nil {
 		c.nodes = append(c.nodes, n)
 	}
@@ -79,6 +79,9 @@ func (c *Call) tryLeaseNode(ino Ino) *node {
 // leaseNode is like tryLeaseNode, but fails with ESTALE. A removed directory counts as missing, because its
 // page may be deleted at any time.
 func (c *Call) leaseNode(ino Ino) *node {
+	if f := c.m.files[ino]; f != nil {
+		f.changing = true
+	}
 	n := c.tryLeaseNode(ino)
 	c.require(n != nil && (n.Nlink > 0 || !ino.IsDir()), ESTALE)
 	return n
@@ -88,7 +91,7 @@ func (c *Call) leaseNode(ino Ino) *node {
 func (c *Call) leaseTarget(ino Ino) *node {
 	n := c.tryLeaseNode(ino)
 	if n == nil || n.Nlink == 0 {
-		c.damaged(ino.Page())
+		c.damaged(c.m.cachedPageOf(ino))
 	}
 	return n
 }

@@ -81,8 +81,16 @@ func (o *overtaking) set(id fsformat.PageID, key, value string) {
 	o.rows[id][key] = value
 }
 
+// pageOf returns the page that holds the committed rows of an inode. The open batch may have moved the inode since.
+func (o *overtaking) pageOf(ino Ino) fsformat.PageID {
+	if own := o.m.pages[ino.OwnPage()]; own != nil && own.held() && own.Born <= o.m.committed {
+		return own.ID
+	}
+	return ino.Page()
+}
+
 func (o *overtaking) inodeRow(ino Ino) string {
-	return o.get(ino.Page(), ino.RowKey(fsformat.InodeRow))
+	return o.get(o.pageOf(ino), ino.RowKey(fsformat.InodeRow))
 }
 
 // unlink adds the removal of a name, unless the file's remaining names are all uncommitted.
@@ -98,7 +106,7 @@ func (o *overtaking) unlink(u unlink) bool {
 	file.Ctime, dir.Ctime, dir.Size = u.after.Ctime, u.after.Ctime, max(dir.Size-1, 0)
 	o.m.countChange(&dir)
 	o.set(u.leaf, u.key, "")
-	o.set(u.Ino.Page(), u.Ino.RowKey(fsformat.InodeRow), file.Encode())
+	o.set(o.pageOf(u.Ino), u.Ino.RowKey(fsformat.InodeRow), file.Encode())
 	o.set(u.Dir.Page(), u.Dir.RowKey(fsformat.InodeRow), dir.Encode())
 	return true
 }
@@ -108,7 +116,7 @@ func (o *overtaking) reap(ino Ino) {
 	if row := o.inodeRow(ino); row == "" || fsformat.DecodeInode(row).Nlink > 0 {
 		return
 	}
-	id, prefix, due := ino.Page(), ino.RowPrefix(), &o.slot.Due
+	id, prefix, due := o.pageOf(ino), ino.RowPrefix(), &o.slot.Due
 	for _, key := range slices.Sorted(maps.Keys(o.m.pages[id].undoOpen)) {
 		row := fsformat.Row{Key: key, Value: o.get(id, key)}
 		switch {

@@ -41,7 +41,7 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 	c.useHandle(h)
 	c.require(off >= 0, EINVAL)
 	if c.holeCheck.rounds >= maxHoleChecks && !c.m.cfg.ReadOnly {
-		c.lease(h.ino.Page())
+		c.pageOf(h.ino, c.lease)
 	}
 	n := c.readNode(h.ino)
 	c.requireRegular(n)
@@ -114,7 +114,7 @@ func (c *Call) Locate(h *Handle, off, length int64) (pieces []Piece) {
 	if !m.ready || !m.working() || off < 0 {
 		return nil
 	}
-	n := nodeIn(m.page(h.ino.Page()), h.ino)
+	n := nodeIn(m.page(m.cachedPageOf(h.ino)), h.ino)
 	if n == nil {
 		return nil
 	}

@@ -82,6 +82,7 @@ func (m *Machine) matchRecalls() {
 		p.promised = p.promised || r.Write
 		if !p.recalled {
 			m.stats.RecallsReceived++
+			p.contendedUntil = m.now + m.cfg.IdleRelease
 			m.giveUp(p)
 		}
 	}

@@ -35,6 +35,9 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 	if from.Ino == to.Ino {
 		return from.Ino, to.Ino, nil
 	}
+	if from.Ino.IsDir() || to.Ino.IsDir() {
+		c.awaitTreeLeases()
+	}
 	if fromIno != toIno {
 		c.require(!c.contains(from.Ino, toIno), EINVAL)
 		if c.contains(to.Ino, fromIno) {

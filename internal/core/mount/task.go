@@ -38,6 +38,9 @@ type task struct {
 
 	writing  bool      // writing reports that the task's pending request is a write.
 	response *Response // response is the result of that request, once it has arrived.
+	// unanswered reports that the store has been silent or unavailable since askedAt.
+	unanswered bool
+	askedAt    time.Duration
 }
 
 // stopped is the panic value that unwinds a stopped task.
@@ -148,8 +151,12 @@ func (t *task) send(r Request) Response {
 	m.pending[r.ID] = t
 	m.out.Requests = append(m.out.Requests, r)
 	t.writing, t.response = r.Kind == Put || r.Kind == Swap, nil
+	if !t.unanswered && r.Kind != Await && (!t.writing || r.Priority == Essential) {
+		t.unanswered, t.askedAt = true, m.now
+	}
 	t.until(func() bool { return t.response != nil })
 	response := *t.response
+	t.unanswered = t.unanswered && response.Status == Unavailable
 	t.response = nil
 	return response
 }

@@ -227,9 +227,10 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	if m.files[ino] != nil {
 		return false, errStillOpen
 	}
+	c.lease(ino.Page()) // A file that has moved also has a row in this page.
 	n := c.tryLeaseNode(ino)
 	if n == nil && m.stalled == 0 {
-		m.discardIfEmpty(m.page(ino.Page())) // A mount may have removed the rows during a stall, and then crashed.
+		m.discardPagesOf(ino) // A mount may have removed the rows during a stall, and then crashed.
 	}
 	if n == nil || n.Nlink > 0 || ino.IsDir() {
 		return false, nil
@@ -245,7 +246,7 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	}
 	n.changed = false
 	m.batch.reaped = append(m.batch.reaped, ino)
-	m.discardIfEmpty(n.page)
+	m.discardPagesOf(ino)
 	return true, nil
 }
 

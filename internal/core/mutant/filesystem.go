@@ -24,6 +24,12 @@ const (
 	MoveWithoutRenameLease Name = "move-without-rename-lease"
 	// RemoveDuringNameLease lets a new session remove names that another mount still trusts.
 	RemoveDuringNameLease Name = "remove-during-name-lease"
+	// RemoveDuringTreeLease removes or renames a directory before the tree leases of other mounts have expired.
+	RemoveDuringTreeLease Name = "remove-during-tree-lease"
+	// TreeLeaseCoversOldPages trusts the pages from before the last change of the tree object.
+	TreeLeaseCoversOldPages Name = "tree-lease-covers-old-pages"
+	// MovedRowWithoutJournal leaves the reference to a file's own page out of the slot that moves the file.
+	MovedRowWithoutJournal Name = "moved-row-without-journal"
 	// ReleaseBeforeFlush releases a lease while the page has uncommitted changes.
 	ReleaseBeforeFlush Name = "release-before-flush"
 	// UnknownSlotFailed treats a slot write with an unknown outcome as not applied.

@@ -26,7 +26,15 @@ func (c *checker) addFiles(p *fsformat.Page) {
 		rows := p.WithPrefix(ino.RowPrefix())
 		rest = rest[len(rows):]
 		c.pages[p.ID] = claimed
-		if rows[0].Kind() != fsformat.InodeRow {
+		if p.HasMoved(ino) && len(rows) == 1 {
+			continue
+		}
+		if p.ID.IsOwnPage() {
+			if shared := c.page(ino.Page()); shared == nil || !shared.HasMoved(ino) {
+				c.problem(StrayRow, ino, p.ID.Key(), "the file has its own page, but %s does not refer to that page", ino.Page().Key())
+			}
+		}
+		if rows[0].Kind() != fsformat.InodeRow || p.HasMoved(ino) {
 			c.problem(StrayRow, ino, p.ID.Key(), "the page has rows of an inode that does not exist")
 			continue
 		}

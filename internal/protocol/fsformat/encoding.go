@@ -27,6 +27,7 @@ const (
 	typeRecalls objectType = 'R'
 	typeTrash   objectType = 'T'
 	typeCatalog objectType = 'G'
+	typeTree    objectType = 'D'
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

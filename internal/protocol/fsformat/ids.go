@@ -30,12 +30,22 @@ const (
 // IsDir reports whether the inode is a directory.
 func (i Ino) IsDir() bool { return i&1 == 1 }
 
-// Page returns the page that stores the inode.
+// Page returns the page that stores the inode, or its [MovedRow].
 func (i Ino) Page() PageID {
 	if i.IsDir() {
 		return PageID{Kind: DirectoryPage, Num: uint64(i) >> inoPageShift}
 	}
 	return PageID{Kind: InodePage, Num: uint64(i) >> inoPageShift}
+}
+
+// OwnPage returns the page that stores a file after the file has left its shared page. It exists only in format 2.
+func (i Ino) OwnPage() PageID {
+	return PageID{Kind: InodePage, Num: uint64(i) >> inoPageShift, Depth: 1, Prefix: uint64(i) >> 1 % MaxPageInodes}
+}
+
+// IsOwnPage reports whether the page is a result of [Ino.OwnPage].
+func (p PageID) IsOwnPage() bool {
+	return p.Kind == InodePage && p.Depth == 1 && p.Prefix < MaxPageInodes
 }
 
 // PageKind is the type of a page. Mounts take leases in the order of these constants.
@@ -62,7 +72,8 @@ const (
 type PageID struct {
 	Kind  PageKind
 	Depth uint8 // Depth counts the splits between a directory's first page and this page.
-	// Num is unique in the file system, except that all pages of a directory share one number.
+	// Num is unique in the file system, except that all pages of a directory share one number, and that an
+	// [Ino.OwnPage] has the number of the file's first page.
 	Num    uint64
 	Prefix uint64 // Prefix holds the leading 3*Depth bits of the name hashes in a directory page.
 }
@@ -101,7 +112,7 @@ func (p PageID) Compare(o PageID) int {
 
 func (p PageID) valid() bool {
 	return p.Kind < numPageKinds && p.Num>>32 <= uint64(MaxSession) && p.Depth <= MaxDepth &&
-		p.Prefix>>(splitBits*p.Depth) == 0 && (p.Depth == 0 || p.Kind == DirectoryPage)
+		(p.IsOwnPage() || p.Prefix>>(splitBits*p.Depth) == 0 && (p.Depth == 0 || p.Kind == DirectoryPage))
 }
 
 // BlockID identifies a block. Each session numbers its blocks from 0.
@@ -116,6 +127,7 @@ const (
 	CounterKey = "counter"
 	FreezeKey  = "freeze"
 	CatalogKey = "catalog"
+	TreeKey    = "tree"
 )
 
 // The key prefixes of the other objects.

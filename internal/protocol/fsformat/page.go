@@ -99,3 +99,6 @@ func (p *Page) WithPrefix(prefix string) []Row {
 
 // IsSplit reports whether the entries of a directory page have moved to its children. A split is permanent.
 func (p *Page) IsSplit() bool { return p.Get(SplitKey) != "" }
+
+// HasMoved reports whether a file has moved from this page to [Ino.OwnPage]. The file never moves back.
+func (p *Page) HasMoved(ino Ino) bool { return !ino.IsDir() && p.Get(ino.RowKey(MovedRow)) != "" }

@@ -19,6 +19,7 @@ const (
 	InlineRow RowKind = 'd' // the content of a small file, or the target of a symbolic link
 	LocksRow  RowKind = 'l' // a list of [Lock]
 	MapRow    RowKind = 'm' // a [MapRef]; the suffix is the map's index in the file
+	MovedRow  RowKind = 'o' // replaces all rows of a file that has moved to [Ino.OwnPage]
 	StripeRow RowKind = 's' // a list of [Extent]; the suffix is the stripe's index in the file
 	XattrRow  RowKind = 'x' // an extended attribute; the suffix is its name
 )
@@ -32,6 +33,8 @@ const (
 const (
 	// SplitKey is the key of the [SplitRow], and SplitValue is its value.
 	SplitKey, SplitValue = "\xfe", "1"
+	// MovedValue is the value of a [MovedRow].
+	MovedValue = "1"
 	// EntryPrefix starts the key of every [EntryRow].
 	EntryPrefix = "\xff"
 )
@@ -128,14 +131,16 @@ func (r Row) validKey(page PageID) bool {
 		}
 		first, last := page.HashRange()
 		return max(first, MinHash) <= r.EntryHash() && r.EntryHash() <= last && ValidName(r.EntryName())
-	case len(r.Key) < 2 || r.Key[0] > 0x7f || page.Depth > 0 || dir && r.Key[0] != 1 || !dir && r.Key[0]&1 == 1:
+	case len(r.Key) < 2 || r.Key[0] > 0x7f || dir && page.Depth > 0 || dir && r.Key[0] != 1 || !dir && r.Key[0]&1 == 1:
 		return false
-	case page.Kind == MapPage && r.Kind() != StripeRow:
+	case page.Kind == MapPage && r.Kind() != StripeRow, page.IsOwnPage() && r.Ino(page).OwnPage() != page:
 		return false
 	}
 	switch r.Kind() {
 	case InodeRow, LocksRow:
 		return len(r.Key) == 2
+	case MovedRow:
+		return len(r.Key) == 2 && !dir && page.Depth == 0
 	case InlineRow:
 		return len(r.Key) == 2 && !dir
 	case MapRow, StripeRow:

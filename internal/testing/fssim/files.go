@@ -101,9 +101,11 @@ func (w *worker) openLink(l link, byPath bool) (h *handle) {
 		if c.sawAttr(err, l.Ino, attr) != nil {
 			return err
 		}
+		c.fresh = w.host.unnoticed == 0 // The leases on names depend on the host's clock.
 		for _, step := range path {
 			c.sawLink(step, true)
 		}
+		c.fresh = true
 		h = c.opened(mh, l.Ino)
 		c.revalidated(attr)
 		return nil

@@ -165,7 +165,7 @@ func (w *worker) crossMoves() {
 	}
 	at := w.Now + 100*maxLatency
 	for i, h := range []*host{w.host, pick(w.sim, w.hosts)} {
-		if h.stopped {
+		if h.stopped || h.Snapshot != 0 {
 			continue
 		}
 		h.spawn(func(w *worker) {

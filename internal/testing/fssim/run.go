@@ -41,6 +41,7 @@ type sim struct {
 	sent      uint64 // sent counts requests.
 	owners    uint64 // owners counts lock owners.
 	crossed   bool   // crossed reports that the run has had its crossing moves.
+	watched   bool   // watched reports that the run has had its renameWatched.
 
 	stormy        bool          // stormy reports that faults may still start.
 	faultsUntil   time.Duration // faultsUntil is the time from which no known fault delays a call.
@@ -210,7 +211,7 @@ type Counts struct {
 	UnknownApplied, AppliedLate, Confirmations, Refused, Stalls, OvertakingUnlinks    int
 	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges              int
 	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups int
-	CarriedBlocks, CarriedAppends, ReplayedBlocks, UploadedBlocks, Patches            int
+	CarriedBlocks, CarriedAppends, ReplayedBlocks, UploadedBlocks, Patches, OwnPages  int
 	Snapshots, SnapshotsRead, SavedPages, HeldLists                                   int
 }
 
@@ -228,6 +229,8 @@ func (c *Counts) observe(key string, o *object) {
 	case strings.HasPrefix(key, fsformat.PagePrefix) && !o.exists:
 		if p, _ := fsformat.ParsePageKey(key); p.Kind == fsformat.MapPage {
 			c.MapPages++
+		} else if p.IsOwnPage() {
+			c.OwnPages++
 		} else if p.Depth > 0 {
 			c.SplitPages++
 		}

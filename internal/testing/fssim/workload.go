@@ -23,7 +23,7 @@ var operationGroups = []struct {
 	{0, []operation{(*worker).mknod, (*worker).link, (*worker).unlink, (*worker).unlink}},
 	{0, []operation{(*worker).rename, (*worker).rename, (*worker).rename}},
 	{0, []operation{(*worker).moveDirectory, (*worker).moveDirectory, (*worker).mkdir}},
-	{0, []operation{(*worker).getAttr, (*worker).list, (*worker).readlink}},
+	{0, []operation{(*worker).getAttr, (*worker).list, (*worker).readlink, (*worker).renameWatched}},
 	{0, []operation{(*worker).setAttr, (*worker).changeXattr, (*worker).getXattrs}},
 	{1, []operation{(*worker).write, (*worker).read}},
 	{0, []operation{(*worker).write, (*worker).write, (*worker).write, (*worker).open, (*worker).close}},
