@@ -24,6 +24,7 @@ type mutation struct {
 	target      foci.Version // target is the version that a void deletes.
 	condition   paxos.Condition
 	edit        paxos.Edit
+	guess       int64     // guess is the timestamp for [quorum.NewGuess], or 0.
 	earlier     *attempts // earlier holds the records of an earlier call for the same write, or is nil.
 	isStep      bool      // isStep reports that the mutation is a step of [mutation.writeInSteps].
 	ctx         context.Context
@@ -270,6 +271,9 @@ func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool)
 	switch {
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
+	case m.guess != 0:
+		cfg.Level = paxos.Level(cfg.Level) // The guess may stand in for a compare-and-set.
+		return quorum.NewGuess(cfg, *rec, m.guess)
 	case proposes:
 		return paxos.New(cfg, m.proposal(rec))
 	case !m.rec.Version.IsZero(): // This repeats a transaction whose outcome is unknown.
@@ -281,7 +285,7 @@ func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool)
 // Ended is called when the state machine has finished, and completes the mutation with its result.
 func (m *mutation) Ended() {
 	w := m.active
-	if plain, ok := w.(*quorum.Write); ok {
+	if plain, ok := w.(*quorum.Write); ok && m.guess == 0 {
 		if m.sentMark = plain.Encryption(); plain.Outbid() && m.resolveOutbid(plain.Version()) {
 			return
 		}
@@ -313,7 +317,7 @@ func (m *mutation) finish(r Result, err error) {
 	if err != nil && cause != nil && foci.KindOf(err) == foci.NoQuorum && !errors.Is(cause, context.DeadlineExceeded) {
 		err = canceled(cause) // Nothing was written, so report the cancellation.
 	}
-	if foci.KindOf(err) == foci.Outbid { // Only Session.Void can fail with Outbid here.
+	if foci.KindOf(err) == foci.Outbid { // Only Session.Void returns this error to its caller.
 		err = &foci.Error{Kind: foci.Busy, Msg: "a concurrent compare-and-set took precedence", Err: err, Fix: "try again; if the object has fencing tokens, its current version cannot be voided, so remove the object instead"}
 	}
 	m.complete(r, err)

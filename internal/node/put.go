@@ -128,6 +128,10 @@ func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 		err = rs.adaptEntries(in, bucket, reply.Entries) // the first entry is the base
 	}
 	ballotRecord := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
+	if m.Anchor != "" && rs.layout.Load().Buckets[bucket].FileSystem {
+		// Ask the anchor's owners in all groups, because another backend may own the anchor in this group.
+		ballotRecord.Record.ID, ballotRecord.Group = foci.ObjectID(foci.Name{Bucket: bucket, Key: m.Anchor}), 0
+	}
 	switch {
 	case rs.evidence.needsEvidence(&ballotRecord, err):
 		rs.evidence.enqueue(in.From.Who(), &ballotRecord, func(held int64, err error) {

@@ -5,7 +5,7 @@
 //  1. Call [Admit] to validate the record's timestamp. If the timestamp is ahead of the clock,
 //     an [Inquiry] can look for evidence on the other owners.
 //  2. If the log already has the version, call [SameContent] and store nothing.
-//  3. Call [Apply], and store the record together with the new state.
+//  3. Call [AdmitGuess] and [Apply], and store the record together with the new state.
 //
 // [History] and [AsOf] interpret the merged log of a quorum. Add its transactions oldest first,
 // then call [History.Plan] or [AsOf.Result].

@@ -21,6 +21,8 @@ type Edit struct {
 	Erase foci.Version
 	// Above is a version that the change's ballot must exceed.
 	Above foci.Version
+	// Anchor is the key of the object that has the version Above, if that is another object; see [wire.Prepare.Anchor].
+	Anchor string
 }
 
 // EditKind is the kind of an [Edit]. Every kind except Write and Convert needs a condition that

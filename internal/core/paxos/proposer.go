@@ -18,7 +18,7 @@ type Change struct {
 	// reads. ID and Name must always be set.
 	Record record.Record
 	If     Condition
-	// Edit applies only to a versioned object.
+	// Edit applies only to a versioned object, except for Edit.Above and Edit.Anchor.
 	Edit Edit
 	// Tried is the version under which this change was already sent as a plain write and
 	// refused as outbid, or zero.
@@ -155,7 +155,11 @@ func (p *Proposer) propose(now time.Duration) quorum.Out {
 
 // prepare requests promises for the current ballot. It may be called again for the same ballot.
 func (p *Proposer) prepare(now time.Duration) quorum.Out {
-	m := quorum.NewPrepare(p.cfg, wire.Prepare{ID: p.change.Record.ID, Ballot: p.ballot, Limit: p.limit})
+	request := wire.Prepare{ID: p.change.Record.ID, Ballot: p.ballot, Limit: p.limit}
+	if edit := &p.change.Edit; version.Explains(edit.Above.Time, p.ballot.Time) {
+		request.Anchor = edit.Anchor
+	}
+	m := quorum.NewPrepare(p.cfg, request)
 	return p.Begin(now, m, func(now time.Duration) quorum.Out {
 		promises, outbid, err := m.Result()
 		switch {

@@ -35,9 +35,15 @@ type replica struct {
 	promises *promise.Table
 }
 
+// machine is a Proposer, or a write under a guessed version.
+type machine interface {
+	quorum.Machine
+	Result() (foci.Version, error)
+}
+
 // proposer is one caller, and what it has asked.
 type proposer struct {
-	*Proposer
+	machine
 	open []quorum.Ask
 	wake time.Duration
 }
@@ -55,6 +61,8 @@ func begin(s *story.Story) func([]string) []string {
 //	anna swap x if absent        begins a put of x; "if b" wants the version b
 //	anna put|remove|append x tried 5   goes on with a plain change that was refused
 //	anna put|remove x token 5    with the fencing token 5 of the only lock
+//	anna put|remove x guessing 5       in one round trip, under the timestamp 5
+//	anna swap x above 5          if absent, with a ballot above 5
 //	anna read
 //	anna 1 answers               group 1 takes the oldest question that anna has for it
 //	anna 1 hears                 it takes it, and the answer is lost
@@ -79,7 +87,7 @@ func (p *teller) event(words []string) []string {
 	}
 	var last Last
 	if args[0] == "again" {
-		last, args = a.Last(), args[1:]
+		last, args = a.machine.(*Proposer).Last(), args[1:]
 	}
 	asked, waited := strings.CutPrefix(args[0], "since=")
 	if waited {
@@ -89,11 +97,15 @@ func (p *teller) event(words []string) []string {
 	if change.Last = last; waited {
 		change.Asked, _ = time.ParseDuration(asked)
 	}
-	a = &proposer{Proposer: New(quorum.Config{
+	cfg := quorum.Config{
 		Plan: quorum.Plan{Epoch: 1, Groups: []foci.Group{1, 2, 3}}, Hedge: 10 * time.Millisecond, Deadline: now + time.Second,
 		Clock: func() int64 { return 1000 + int64(p.Now/time.Millisecond) },
 		Nonce: func() uint64 { p.nonce++; return p.nonce },
-	}, change)}
+	}
+	a = &proposer{machine: New(cfg, change)}
+	if n := len(args) - 2; n > 0 && args[n] == "guessing" {
+		a.machine = quorum.NewGuess(cfg, change.Record, int64(p.Number(args[n+1])))
+	}
 	p.proposers[who] = a
 	return p.take(a, a.Start(now))
 }
@@ -110,6 +122,8 @@ func (p *teller) change(args []string) (c Change) {
 		c.Record = rec(c.Record.Op, 0, args[1])
 	}
 	switch i := len(args) - 2; {
+	case i > 0 && args[i] == "above":
+		c.If.Absent, c.Edit.Above = true, at(int64(p.Number(args[i+1])))
 	case i > 0 && args[i] == "tried":
 		c.Tried = at(int64(p.Number(args[i+1])))
 	case i > 0 && args[i] == "if" && args[i+1] == "absent":
@@ -137,7 +151,7 @@ func (p *teller) take(a *proposer, out quorum.Out) (lines []string) {
 	if out.Done {
 		v, err := a.Result()
 		if err != nil {
-			return append(lines, "done: "+err.Error())
+			return append(lines, strings.Split("done: "+err.Error(), "\n")...)
 		}
 		return append(lines, "done: "+show(v))
 	}
@@ -227,7 +241,13 @@ func (r *replica) serve(m any) quorum.Answer {
 		}
 		return quorum.Answer{Msg: rep, Body: body}
 	case *wire.Store:
+		if _, dup := r.log.Get(m.Record.Version); dup && m.Guessed {
+			return quorum.Answer{Msg: &wire.StoreReply{Epoch: 1, Dup: true}}
+		}
 		_, err := r.promises.Store(m, clock)
+		if err == nil {
+			err = object.AdmitGuess(m, &replicaState, clock)
+		}
 		if err == nil {
 			err = promise.Fenced(m, &replicaState)
 		}

@@ -29,6 +29,7 @@ type Write struct {
 	chosen  bool
 	repair  bool          // the record is sent as a repair; see [wire.Store]
 	follows bool          // the record is a ballot stored without a prepare phase; see [NewFollow]
+	guessed bool          // the version was chosen without a query; see [NewGuess]
 	sent    int32         // number of store phases; a layout change adds one
 	seen    int64         // the newest timestamp from the version query
 	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the other groups; otherwise 0
@@ -137,6 +138,8 @@ func (w *Write) Wake(now time.Duration) Out {
 func (w *Write) Replan(now time.Duration, p Plan) Out {
 	if w.replan(p) {
 		switch {
+		case w.guessed: // The bucket may have become encrypted, and the record would then need a salt.
+			w.unknown()
 		case w.chosen:
 			w.beginStore()
 		default:
@@ -241,7 +244,7 @@ func (w *Write) beginStore() {
 		s := &stores[i]
 		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair, w.repair, w.rec
 		s.Shared, s.Access = w.cfg.Shared, w.cfg.Access
-		s.LockOptions = w.cfg.LockOptions
+		s.LockOptions, s.Guessed = w.cfg.LockOptions, w.guessed
 		w.ask(g, s)
 	}
 }
@@ -249,6 +252,9 @@ func (w *Write) beginStore() {
 func (w *Write) answerStore(now time.Duration, g foci.Group, a *Answer) {
 	s := &w.store
 	s.answered++
+	if w.guessed {
+		distrustDuplicate(a)
+	}
 	reply, ok := a.Msg.(*wire.StoreReply)
 	switch {
 	case a.Err != nil:
@@ -301,10 +307,10 @@ func (w *Write) outbidWait() time.Duration {
 	return max(repairTimeoutHedges*w.cfg.Hedge, minOutbidWait)
 }
 
-// outbids reports whether a refusal means that a newer version has precedence. For a ballot
+// outbids reports whether a refusal means that a newer version has precedence. For a ballot or a guess,
 // this includes BelowWatermark, which means that a newer record existed and was destroyed.
 func (w *Write) outbids(k foci.Kind) bool {
-	return k == foci.Outbid || k == foci.BelowWatermark && w.rec.Op.IsBallot()
+	return k == foci.Outbid || k == foci.BelowWatermark && (w.rec.Op.IsBallot() || w.guessed)
 }
 
 // checkAcks decides whether the result can be returned to the caller.

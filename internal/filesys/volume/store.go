@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -67,6 +68,7 @@ func (s *store) name(key string) foci.Name { return foci.Name{Bucket: s.bucket, 
 func (s *store) perform(ctx context.Context, r *mount.Request) mount.Response {
 	var response mount.Response
 	var err error
+	ctx = peer.WithOrder(ctx, r.Order)
 	switch r.Kind {
 	case mount.Get:
 		response, err = s.get(ctx, r)

@@ -18,6 +18,9 @@ type Prepare struct {
 	Ballot foci.Version
 	Limit  uint32 // entries in the reply; at most MaxFetchEntries
 	Scope
+	// Anchor is the key of another object in the bucket of a file system. If it is set, a replica asks that object's
+	// owners for evidence of a ballot that is ahead of its clock. Anchor is omitted from the encoding when empty.
+	Anchor string
 
 	// Evidence is the replica's own evidence for the ballot's time. It is not
 	// encoded.
@@ -27,7 +30,11 @@ type Prepare struct {
 // Append appends the binary encoding to b.
 func (p *Prepare) Append(b []byte) []byte {
 	b = codec.AppendVersion(append(p.append(b), p.ID[:]...), p.Ballot)
-	return p.appendScope(codec.AppendU32(b, p.Limit))
+	b = p.appendScope(codec.AppendU32(b, p.Limit))
+	if p.Anchor != "" {
+		b = codec.AppendString(append(b, 1), p.Anchor)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -37,6 +44,9 @@ func (p *Prepare) Decode(r *codec.Reader) {
 	p.Ballot = r.Version()
 	p.Limit = min(r.U32(), MaxFetchEntries)
 	p.decodeScope(r)
+	if p.Anchor = ""; r.More() && r.U8() == 1 {
+		p.Anchor = r.String(foci.MaxKeyLen)
+	}
 }
 
 // PrepareReply is a promise. It carries the replica's state and its log from

@@ -35,6 +35,9 @@ type Store struct {
 	Access Access
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
+	// Guessed marks a put or remove whose version was chosen without a version query. The replica refuses the record
+	// unless it becomes the object's newest record. The field needs feature level 3, and is omitted when false.
+	Guessed bool
 
 	// Evidence is the replica's own evidence for the record's time. It is not
 	// encoded.
@@ -55,12 +58,15 @@ func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
-	locks := s.LockOptions != LockOptions{}
+	locks := s.LockOptions != LockOptions{} || s.Guessed
 	if s.Access != AccessObject || locks {
 		b = append(b, byte(s.Access))
 	}
 	if locks {
 		b = codec.AppendBool(s.Lock.Append(append(b, 1)), s.Bypass)
+	}
+	if s.Guessed {
+		b = codec.AppendBool(b, true)
 	}
 	return b
 }
@@ -80,9 +86,10 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
-	if s.LockOptions = (LockOptions{}); r.More() && r.U8() == 1 {
+	if s.LockOptions, s.Guessed = (LockOptions{}), false; r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
+		s.Guessed = r.More() && r.U8() == 1
 	}
 	s.Checked, s.Inherited = false, false
 }

@@ -69,6 +69,9 @@ func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) e
 	if exempt, err := c.admitVersions(s, replicaState); exempt || err != nil {
 		return err
 	}
+	if err := object.AdmitGuess(s, replicaState, c.opts.Now()); err != nil {
+		return err
+	}
 	c.promises.addEvidence(s)
 	err := object.Admit(s, replicaState.Newest, c.watermarks.Of(s.Record.ID.Prefix()), c.opts.Now())
 	if err == nil { // replay skips this check: compaction can move a base record after its appends in the log

@@ -1,0 +1,36 @@
+package client
+
+import (
+	"context"
+
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// maxGuessedSize is the largest content that is sent under a guessed version. For larger content, a round trip costs
+// little compared with the transfer, which a failed guess would repeat.
+const maxGuessedSize = 1 << 20
+
+// writeForFileSystem writes one record for a file system, in the order that [peer.WithOrder] has set.
+func (s *Session) writeForFileSystem(ctx context.Context, rec *record.Record, condition paxos.Condition, from source) (Result, error) {
+	run := func(m *mutation) (Result, error) {
+		m.s, m.rec, m.source, m.verb, m.trace = s, *rec, from, rec.Op.String(), traceOf(ctx)
+		m.begin(ctx, int64(len(rec.Payload)))
+		return m.await(ctx)
+	}
+	order := peer.OrderOf(ctx)
+	if order.Guess != 0 && from.memory == nil && s.mayGuess(rec) { // A mutation frees from.memory when it ends.
+		if result, err := run(&mutation{guess: order.Guess}); err == nil || ctx.Err() != nil {
+			return result, err
+		}
+	}
+	return run(&mutation{condition: condition, edit: paxos.Edit{Above: order.Above, Anchor: order.Anchor}})
+}
+
+// mayGuess reports whether a record may be sent under a guessed version. Nodes of 0.4.0 would not check the guess.
+func (s *Session) mayGuess(rec *record.Record) bool {
+	l := s.client.layout.Load()
+	return rec.Size <= maxGuessedSize && l.Allows(feature.Recovery) && l.Buckets[rec.Name.Bucket].FileSystem
+}

@@ -1,0 +1,9 @@
+package mutant
+
+// These mutants break rules of writes with a guessed version; see quorum.NewGuess.
+const (
+	// GuessBelowNewest lets a replica acknowledge a guessed version although it has a newer record.
+	GuessBelowNewest Name = "guess-below-newest"
+	// GuessDuplicateCounts counts the acknowledgement of a replica that already had the guessed version.
+	GuessDuplicateCounts Name = "guess-duplicate-counts"
+)

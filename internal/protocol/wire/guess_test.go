@@ -1,0 +1,29 @@
+package wire
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// TestGuessFieldsAreAppended checks that Store.Guessed and Prepare.Anchor only extend the encoding of 0.4.0, and that
+// a reused message does not keep them.
+func TestGuessFieldsAreAppended(t *testing.T) {
+	rec := record.Record{Entry: record.Entry{Op: record.OpPut}}
+	for _, c := range []struct{ with, without, decoded codec.Message }{
+		{&Store{Record: rec, Access: AccessData, Guessed: true}, &Store{Record: rec, Access: AccessData}, &Store{}},
+		{&Prepare{Anchor: "s/1"}, &Prepare{}, &Prepare{}},
+	} {
+		with, without := c.with.Append(nil), c.without.Append(nil)
+		if rest, ok := bytes.CutPrefix(with, without); !ok || len(rest) == 0 {
+			t.Errorf("%T: %x does not extend %x", c.with, with, without)
+		}
+		for _, b := range [][]byte{with, without} {
+			if err := codec.Unmarshal(b, c.decoded); err != nil || !bytes.Equal(c.decoded.Append(nil), b) {
+				t.Errorf("%x decodes as %+v, %v", b, c.decoded, err)
+			}
+		}
+	}
+}
