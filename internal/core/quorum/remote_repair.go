@@ -16,6 +16,10 @@ type remoteRepair struct {
 	outbid bool
 }
 
+// skipHolderEvery is the number of restarts after which a read tries a quorum without the holder. A holder whose
+// promise is far ahead of the clocks takes no part in the confirmation, so its unfinished write is never resolved.
+const skipHolderEvery = 4
+
 // startRemoteRepair delegates read repair to a replica when the caller cannot write back itself.
 // Either the caller lacks the right to write, or the content must be confirmed by a
 // compare-and-set, which the replica runs.
@@ -40,6 +44,8 @@ func (r *Read) answerRemoteRepair(now time.Duration, g foci.Group, a *Answer) {
 		r.restart(now, []foci.Group{g})
 	case mutant.On(mutant.BroughtUnasked):
 		r.resolve()
+	case r.remoteRepair.outbid && (r.restarts+1)%skipHolderEvery == 0:
+		r.restart(now, []foci.Group{g})
 	case r.remoteRepair.outbid: // the other groups may agree by now, but this group may still refuse records this old
 		r.restart(now, []foci.Group{r.remoteRepair.missed})
 	default:
