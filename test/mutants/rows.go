@@ -29,6 +29,7 @@ var rows = []row{
 	{mutant.SeenBelieved, "internal/core/object", "TestSeenIsNoEvidence"},
 	{mutant.RepairUnchecked, "internal/core/object", "TestRepairIsNoEvidence"},
 	{mutant.ChunkTimeUnchecked, "internal/core/object", "TestChunkTimesAreChecked"},
+	{mutant.GuessDuplicateCounts, "internal/core/paxos", "TestStories"},
 	{mutant.SilenceIsNo, "internal/core/object", "TestSilenceIsNotNo"},
 	{mutant.NamelessReplicas, "internal/core/quorum", "TestErrorsNameEachReplica"},
 	{mutant.YoungHistory, "internal/core/compaction", "TestStories"},

@@ -23,6 +23,7 @@ type workload struct {
 	fenced    bool                      // some changes carry fencing tokens
 	versioned bool                      // the bucket's versioning is enabled during the run
 	shares    bool                      // objects share uploads
+	journal   bool                      // clients write and seal the slots of a journal
 	strict    bool                      // after its first compare-and-set, an object accepts no plain changes
 }
 
@@ -39,6 +40,8 @@ const Voids = 3 * Swaps
 func workloadOf(seed uint64) *workload {
 	w := plain
 	switch {
+	case seed >= Slots:
+		return &slots
 	case seed >= Copies:
 		return &copies
 	case seed >= Versions:
@@ -162,7 +165,7 @@ func (c *client) adopt(e foci.Epoch) {
 
 // next runs one random operation or a burst of appends, and schedules itself again after a pause.
 func (c *client) next() {
-	if c.faultsEnded {
+	if c.faultsEnded || c.journal {
 		return
 	}
 	if c.shares {

@@ -138,7 +138,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),
-		Direct:  c.versioned,
+		Direct:  c.versioned || c.journal,
 		Linked:  c.Rand.IntN(5) == 0,
 		Eager:   c.Rand.IntN(2) == 0,
 		Alike:   drawAlike(seed),

@@ -33,6 +33,9 @@
 // collectors free them (core/claims). These runs have no links or relays, which makes them
 // several times faster.
 //
+// From seed [Slots] on, a run is one short race between the owner of a file system's journal, who writes under
+// guessed versions, and two clients that seal the journal.
+//
 // # Forwarding
 //
 // Adding [Forwards] to a seed runs the same workload with forwarding. Three of the four clients

@@ -26,14 +26,19 @@ func (n *node) needsEvidence(e version.Evidence, err error) bool {
 func (n *node) inquire(m wire.Aimed, timestamp int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
 	incarnation, epoch, ended := n.incarnation, n.epoch, false
-	q := object.NewInquiry(timestamp, n.groups-1)
+	id, own, owners := m.About(), m.Aim().Group, n.groups-1
+	if p, ok := m.(*wire.Prepare); ok && p.Anchor != "" {
+		id, own, owners = objectID(p.Anchor), 0, n.groups
+		n.Anchored++
+	}
+	q := object.NewInquiry(timestamp, owners)
 	requester := n.hints.client
 	requester.adopt(epoch)
 	for g := foci.Group(1); g <= foci.Group(n.groups); g++ {
-		if g == m.Aim().Group {
+		if g == own {
 			continue
 		}
-		query := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: m.About()}
+		query := &wire.Query{Target: wire.Target{Epoch: epoch, Group: g}, ID: id}
 		request := quorum.NewSingle(g, query)
 		requester.runAmong(request, n.Now+inquiryTimeout, nil, func() {
 			a := request.Result()

@@ -223,6 +223,8 @@ var inCore = map[Mutant][]mutant.Name{
 	UnversionedAccepted: {mutant.UnversionedAccepted},
 	VersionsUndelivered: {mutant.VersionsUndelivered},
 
+	GuessBelowNewest: {mutant.GuessBelowNewest},
+
 	HeadUnadmitted:  {mutant.HeadUnadmitted},
 	FlightUnnoticed: {mutant.FlightUnnoticed},
 	QuorumAsked:     {mutant.QuorumAsked},

@@ -116,6 +116,10 @@ var caughtBy = map[Mutant]uint64{
 	ClosingAdmits:         Copies + 291,
 	HeldByKey:             Copies + 70,
 	BasesUncompared:       Copies + 2471,
+	GuessByClock:          Slots + 10,
+	GuessBelowNewest:      Slots + 3,
+	SealByClock:           Slots + 235,
+	SealWithoutAnchor:     Slots + 5,
 	ForwarderAcks:         Forwards + 2,
 	CopyLossIsRefusal:     Forwards + 17,
 	LostUploadUnsent:      Forwards + 112,
@@ -136,7 +140,7 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -163,7 +167,7 @@ func TestMutantsSearch(t *testing.T) {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
 	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -179,6 +183,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Versions
 			case slices.Contains(CopyMutants, v):
 				first = Copies
+			case slices.Contains(SlotMutants, v):
+				first = Slots
 			case slices.Contains(ForwardMutants, v):
 				first = Forwards
 			}

@@ -60,6 +60,8 @@ type Counts struct {
 	Copied, Released     int // copies that share an upload; claims removed
 	Freed                int // uploads freed
 	Undecided            int // records that are not versions, and that a replica cannot drop in the end
+	Guessed, Misguessed  int // writes that succeeded under a guessed version; guesses that fell back
+	Anchored             int // inquiries that asked the owners of an anchor
 	Steps                int
 	Links                simmesh.Counts
 }
@@ -95,6 +97,10 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	}
 	defer violated(&err)
 	c := newCluster(seed, v)
+	if c.journal {
+		err = c.runSlots()
+		return c.report(), err
+	}
 	for _, cl := range c.clients {
 		c.After(c.Between(0, 5*time.Millisecond), cl.proc.During(cl.next))
 	}
@@ -168,7 +174,7 @@ func (c *cluster) heal() {
 	c.mesh.Heal()
 	for _, n := range c.nodes {
 		n.clock, n.ahead, n.readyAt = 0, 0, 0
-		if c.fenced || c.strict || c.versioned { // plain puts need Paxos promises here, which time out sooner than writes
+		if c.fenced || c.strict || c.versioned || c.journal { // plain puts need Paxos promises here, which time out sooner than writes
 			n.slowSyncRate = 0
 		}
 		if !n.up {
@@ -241,14 +247,22 @@ func (c *cluster) must(actions ...check.Action) error {
 	}
 	for _, key := range c.keys {
 		for _, a := range actions {
-			c.clients[0].act(a, key, foci.All, func() {})
-			if err := c.drain(); err != nil {
+			if err := c.mustAct(c.clients[0], a, key, foci.All); err != nil {
 				return err
 			}
-			if last := &c.history[len(c.history)-1]; last.Outcome != check.Acknowledged {
-				return &check.Broken{Promise: "P1", Key: key, What: fmt.Sprintf("an operation on the key failed after all faults were healed: %v", last)}
-			}
 		}
+	}
+	return nil
+}
+
+// mustAct runs one operation to its end and requires success.
+func (c *cluster) mustAct(cl *client, a check.Action, key string, level foci.Level) error {
+	cl.act(a, key, level, func() {})
+	if err := c.drain(); err != nil {
+		return err
+	}
+	if last := &c.history[len(c.history)-1]; last.Outcome != check.Acknowledged {
+		return &check.Broken{Promise: "P1", Key: key, What: fmt.Sprintf("an operation on the key failed after all faults were healed: %v", last)}
 	}
 	return nil
 }

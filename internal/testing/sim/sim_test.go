@@ -131,7 +131,7 @@ func TestFaultsHappen(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum.Add(&forwards)
-	for _, first := range []uint64{Versions, Copies} {
+	for _, first := range []uint64{Versions, Copies, Slots} {
 		more, err := runSeeds(first, 100, Correct)
 		if err != nil {
 			t.Fatal(err)

@@ -88,6 +88,12 @@ func (s *store) withUnsynced(id foci.ID) record.ReplicaState {
 // error. The evidence argument is used to validate the record's timestamp.
 func (s *store) put(m *wire.Store, evidence version.Evidence, bucket record.Versioning, now int64, done func(dup bool, err error)) {
 	exempt, refusal := versionset.Admit(m, s.base(m.Record.ID), bucket)
+	if m.Guessed && !s.has(&m.Record) {
+		if err := object.AdmitGuess(m, s.base(m.Record.ID), now); err != nil {
+			done(false, err)
+			return
+		}
+	}
 	if err := s.admit(m, evidence, exempt, now); err != nil {
 		done(false, err)
 		return

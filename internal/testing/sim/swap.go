@@ -194,7 +194,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	}
 	note, outbid, err := n.disk.promises.Prepare(m, share.Who{Member: true}, newest, n.wall())
 	switch {
-	case n.needsEvidence(m.Evidence, err) && n.groups > 1: // a single group has no other owner to ask
+	case n.needsEvidence(m.Evidence, err) && (n.groups > 1 || m.Anchor != ""): // a single group has no other owner to ask
 		n.inquire(m, m.Ballot.Time, reply, func(e version.Evidence) {
 			with := *m
 			with.Evidence = e

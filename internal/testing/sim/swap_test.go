@@ -17,6 +17,17 @@ func TestVersions(t *testing.T) { runWorkload(t, Versions, (budget()+1)/2) }
 // TestCopies checks that collectors free exactly the uploads that no object needs.
 func TestCopies(t *testing.T) { runWorkload(t, Copies, (budget()+1)/2) }
 
+// TestSlots checks that a write under a guessed version is never hidden, and never replaces a seal.
+func TestSlots(t *testing.T) { runWorkload(t, Slots, budget()) }
+
+// TestReadSkipsStuckHolder replays a run in which the only holder of an unfinished write has promised a ballot an hour
+// ahead. A read must succeed without that replica.
+func TestReadSkipsStuckHolder(t *testing.T) {
+	if _, err := runSeeds(Slots+1125, 1, Correct); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // runWorkload runs n seeds of a workload. -seed counts from its first one, unless it is one of them.
 func runWorkload(t *testing.T, least uint64, n int) {
 	first := *from
