@@ -1,6 +1,7 @@
 package mount
 
 import (
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/version"
 )
@@ -25,7 +26,7 @@ func (m *Machine) slotOrder() version.Order {
 
 // sealOrder returns the order for a seal. dead is a revision of the session object from after its last heartbeat.
 func sealOrder(id fsformat.SessionID, s *fsformat.Session, dead revision) version.Order {
-	if !s.Format2 {
+	if !s.Format2 || mutant.On(mutant.SealBelowGuess) {
 		return version.Order{}
 	}
 	return version.Order{Above: dead.version, Anchor: id.Key()}

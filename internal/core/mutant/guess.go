@@ -6,4 +6,6 @@ const (
 	GuessBelowNewest Name = "guess-below-newest"
 	// GuessDuplicateCounts counts the acknowledgement of a replica that already had the guessed version.
 	GuessDuplicateCounts Name = "guess-duplicate-counts"
+	// SealBelowGuess lets a recovering mount seal a journal under any ballot.
+	SealBelowGuess Name = "seal-below-guess"
 )

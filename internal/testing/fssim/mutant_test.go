@@ -31,6 +31,7 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.ReplayWithoutLease:      {33, wrongResult},
 	mutant.ReplayWithoutApplied:    {266, wrongResult},
 	mutant.TakeoverWithoutSeal:     {193, lostAfterSync},
+	mutant.SealBelowGuess:          {35, `may replace a seal`},
 	mutant.SealFromStart:           {10, wrongResult},
 	mutant.SweepCheckpointedBlocks: {16, missingData},
 	mutant.RmdirWithoutLease:       {880, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},

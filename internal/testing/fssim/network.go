@@ -102,6 +102,7 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 	if s.tracing() && r.writes() {
 		s.trace("%v: %s %s %s", r.from, r.Kind, r.Key, describeObject(r.Key, r.Data))
 	}
+	s.checkOrder(&r.Request)
 	creates := len(r.Data) > 0 && !s.store.object(r.Key).exists
 	resp := s.store.perform(&r.Request)
 	if s.tracing() && (!r.writes() || resp.Status != mount.OK) {

@@ -206,13 +206,13 @@ func (s *sim) trace(format string, args ...any) {
 
 // Counts says how often things happened, so that a test can tell that the runs are not trivial.
 type Counts struct {
-	Calls, Changes, Interrupted, Syncs, Locks, Requests                               int
-	Crashes, Pauses, Suspensions, Partitions, QuorumLosses                            int
-	UnknownApplied, AppliedLate, Confirmations, Refused, Stalls, OvertakingUnlinks    int
-	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges              int
-	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups int
-	CarriedBlocks, CarriedAppends, ReplayedBlocks, UploadedBlocks, Patches, OwnPages  int
-	Snapshots, SnapshotsRead, SavedPages, HeldLists                                   int
+	Calls, Changes, Interrupted, Syncs, Locks, Requests                                          int
+	Crashes, Pauses, Suspensions, Partitions, QuorumLosses                                       int
+	UnknownApplied, AppliedLate, Confirmations, GuessedSlots, Refused, Stalls, OvertakingUnlinks int
+	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges                         int
+	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups            int
+	CarriedBlocks, CarriedAppends, ReplayedBlocks, UploadedBlocks, Patches, OwnPages             int
+	Snapshots, SnapshotsRead, SavedPages, HeldLists                                              int
 }
 
 // observe counts a change of the store.

@@ -14,7 +14,8 @@ type object struct {
 	data    []byte
 	exists  bool
 	version foci.Version
-	decided uint64   // decided is the serial number of the latest CAS that got a definite result.
+	decided uint64 // decided is the serial number of the latest CAS that got a definite result.
+	order   slotOrder
 	waiters []func() // waiters run at the next change of the version.
 }
 
