@@ -27,6 +27,8 @@ type FileSystemReport struct {
 	Frozen  time.Time `json:"frozen"` // Frozen is the time of the state that the backup holds.
 	Objects uint64    `json:"objects"`
 	Size    int64     `json:"size"` // total size of its files, in bytes
+	// OmittedSnapshots counts the snapshots of the file system, which are not part of the backup.
+	OmittedSnapshots int `json:"omitted_snapshots,omitempty"`
 }
 
 // blocksPerFile is how many blocks are read at a time for each unit of Options.Parallel.
@@ -140,9 +142,11 @@ func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 	}()
 	s.source = archive.Source{Bucket: bucket, ID: s.snap.Super.ID}
 	s.saved.Frozen, s.saved.Superblock = s.snap.Time.UTC(), s.snap.Super.Encode()
-	blocks, damaged, err := s.snap.Blocks(ctx)
+	s.saved.Format2, s.saved.OmittedSnapshots = s.snap.Super.Format2, len(s.snap.Catalog.Visible())
+	var blocks []fsformat.BlockID
+	tree, err := s.snap.Tree(ctx)
 	if err == nil {
-		blocks, err = s.keepFiles(ctx, blocks)
+		blocks, err = s.keepFiles(ctx, tree.Blocks)
 	}
 	if err == nil {
 		err = s.saveBlocks(ctx, blocks)
@@ -151,10 +155,10 @@ func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 		err = s.snap.Release(ctx)
 	}
 	if err == nil {
-		err = s.saveMetadata(ctx)
+		err = s.saveMetadata(ctx, tree)
 	}
-	if damaged > 0 || s.missing > 0 {
-		s.warn("file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d): run foci fs check %s", bucket, damaged, s.missing, bucket)
+	if tree.Damaged > 0 || s.missing > 0 {
+		s.warn("file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d): run foci fs check %s", bucket, tree.Damaged, s.missing, bucket)
 	}
 	return err
 }
@@ -235,7 +239,7 @@ func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.Bloc
 			if foci.KindOf(err) != foci.NotFound {
 				return err
 			}
-			s.missing++ // If the freeze has expired, Release fails the backup.
+			s.missing++ // If the freeze or the snapshot has expired, Release fails the backup.
 			return nil
 		})
 	}
@@ -245,8 +249,8 @@ func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.Bloc
 	return s.finishFile()
 }
 
-func (s *fileSystemSaver) saveMetadata(ctx context.Context) error {
-	err := s.snap.Export(ctx, func(o fscopy.Object) error { return s.add(ctx, o) })
+func (s *fileSystemSaver) saveMetadata(ctx context.Context, tree fscopy.Tree) error {
+	err := s.snap.Export(ctx, tree, func(o fscopy.Object) error { return s.add(ctx, o) })
 	if err != nil {
 		return err
 	}

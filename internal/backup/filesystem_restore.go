@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -25,7 +26,10 @@ func (r *restoring) createFileSystems(ctx context.Context) error {
 		err := r.retry(ctx, func() string { return "bucket " + name }, func(int) error {
 			ctx, cancel := context.WithTimeout(ctx, r.patience)
 			defer cancel()
-			return createFileSystem(ctx, r.client, name)
+			if err := createFileSystem(ctx, r.client, name); err != nil || !r.m.FileSystems[i].Format2 {
+				return err
+			}
+			return volume.Fence(ctx, r.client, name, "foci restore")
 		})
 		if err != nil {
 			return err

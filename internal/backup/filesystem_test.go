@@ -47,8 +47,13 @@ func must(t *testing.T, err error) {
 // startHome starts a cluster with a file system whose trash is due at once, and mounts it.
 func startHome(t *testing.T, nodes int) (*testcluster.Cluster, *client.Client, *focifs.FS) {
 	t.Helper()
+	return startHomeOf(t, nodes, fsformat.Format2)
+}
+
+func startHomeOf(t *testing.T, nodes, format int) (*testcluster.Cluster, *client.Client, *focifs.FS) {
+	t.Helper()
 	cluster, c := start(t, nodes, nodes)
-	must(t, volume.Create(t.Context(), c, home, volume.CreateOptions{TTL: 2 * time.Second, Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
+	must(t, volume.Create(t.Context(), c, home, volume.CreateOptions{Format: format, TTL: 2 * time.Second, Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
 	return cluster, c, mountHome(t, c)
 }
 
@@ -194,7 +199,7 @@ func TestFileSystemIsSavedAsOfOneMoment(t *testing.T) {
 
 // While the destination is stalled, a mount deletes all files. The backup must still get their blocks.
 func TestSlowBackupPausesOnlyDeletion(t *testing.T) {
-	_, from, m := startHome(t, 1)
+	_, from, m := startHomeOf(t, 1, fsformat.Format1)
 	writeBlocks(t, m)
 	janitor, err := volume.Open(t.Context(), from, home, volume.Options{})
 	must(t, err)
@@ -253,7 +258,7 @@ func TestDeadFreezeUnblocksMounts(t *testing.T) {
 }
 
 func TestBackupFailsIfItsFreezeExpires(t *testing.T) {
-	_, from, m := startHome(t, 1)
+	_, from, m := startHomeOf(t, 1, fsformat.Format1)
 	writeBlocks(t, m)
 	s := from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	// Another mount marks the backup's session as dead, as it does when the heartbeats stop.

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
@@ -119,6 +120,9 @@ type restoring struct {
 
 // begin loads the progress of an earlier run. If there is none, the cluster must be empty.
 func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
+	if err := volume.CheckFormat2(r.client); err != nil && r.m.HasFormat2() {
+		return fmt.Errorf("the backup cannot be restored: %w", err)
+	}
 	if r.done, err = readProgress(ctx, s); err != nil {
 		return err
 	}

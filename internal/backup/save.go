@@ -313,7 +313,7 @@ func report(m *archive.Manifest) Report {
 		Objects: m.Total.Objects, Live: m.Total.Live, Records: m.Total.Records, Chunks: m.Total.Chunks,
 	}
 	for i := range m.FileSystems {
-		s := FileSystemReport{Name: m.FileSystems[i].Bucket, Frozen: m.FileSystems[i].Frozen}
+		s := FileSystemReport{Name: m.FileSystems[i].Bucket, Frozen: m.FileSystems[i].Frozen, OmittedSnapshots: m.FileSystems[i].OmittedSnapshots}
 		for _, f := range m.FileSystems[i].Files {
 			s.Objects, s.Size = s.Objects+f.Objects, s.Size+f.Size
 		}

@@ -2,9 +2,12 @@ package node_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -70,4 +73,43 @@ func TestOldBackupIsRefusedWithFileSystems(t *testing.T) {
 			t.Errorf("protocol %d: %v", protocol, err)
 		}
 	}
+}
+
+func TestFormat2RefusesOlderClients(t *testing.T) {
+	g := withFileSystem(t)
+	store := func() *wire.Store {
+		s := g.store("home", "page")
+		s.Access = wire.AccessData
+		return s
+	}
+	g.become(t, "*=rw,admin", 6)
+	g.allowed(t, store())
+	delayed := store()
+	next, err := g.layout.SetBucket(&layout.BucketChange{Name: "home", FileSystemFormat: 2})
+	if err == nil {
+		err = g.node.Adopt(next)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.layout = next
+	if _, err := call(t, g.link, delayed); !errors.Is(err, foci.StaleLayout) {
+		t.Errorf("a write from before the change: %v", err)
+	}
+	q := g.query("home", "page")
+	pull := &wire.Pull{Target: q.Target, IDs: []foci.ID{q.ID}, Part: wire.PullAll}
+	pull.Backend = next.Backends[0].ID
+	for _, m := range []codec.Message{
+		store(), q, g.query("home", "missing"), pull,
+		&wire.Fetch{Target: q.Target, ID: q.ID, Scope: q.Scope},
+		&wire.Prepare{Target: q.Target, ID: q.ID, Scope: q.Scope, Ballot: delayed.Record.Version},
+	} {
+		if _, err := call(t, g.link, m); !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "format 2") {
+			t.Errorf("%T: %v", m, err)
+		}
+	}
+	g.allowed(t, g.store("photos", "other"))
+	g.become(t, "*=rw,admin", 7)
+	g.allowed(t, store())
+	g.allowed(t, q)
 }

@@ -19,7 +19,7 @@ import (
 func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.quorumBackend(in, &m.Target, &m.ID)
-	if b == nil {
+	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
@@ -72,7 +72,7 @@ func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (sta
 func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.backend(in, &m.Target, &m.ID)
-	if b == nil {
+	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
 		return
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)

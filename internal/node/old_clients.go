@@ -41,8 +41,47 @@ func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 		return errOldFileSystemBackup
 	case l != nil && l.Allows(feature.Protection) && wire.PredatesProtection(in.From.Protocol):
 		return errOldProtectedBackup
+	case l != nil && predatesFormat2(in):
+		for bucket := range l.Buckets {
+			if err := checkFileSystemFormat(in, l, bucket); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
+}
+
+// predatesFormat2 reports whether the requester's release knows only file systems of format 1.
+func predatesFormat2(in *mesh.Incoming) bool {
+	return feature.OfPeer(in.From.Protocol) < feature.Recovery
+}
+
+// checkFileSystemFormat fails if the bucket holds a file system whose format the requester does not know. A running
+// mount of 0.4.0 does not notice a new format, and would delete the data of snapshots. The error has the kind Denied,
+// because such a mount retries other errors forever.
+//
+// Load the layout after the request's epoch has been validated.
+func checkFileSystemFormat(in *mesh.Incoming, l *layout.Snapshot, bucket string) error {
+	if !predatesFormat2(in) || l.Buckets[bucket].FileSystemFormat == 0 {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Denied, Msg: "file system " + bucket + " has format 2, which this client's release cannot use",
+		Fix: "upgrade the client to " + feature.Recovery.Info().Release + " or later",
+	}
+}
+
+// refusesOldMount applies checkFileSystemFormat to a request for one object, and reports whether it has failed the request.
+func (e *env) refusesOldMount(in *mesh.Incoming, s *wire.Scope, id foci.ID) bool {
+	if !predatesFormat2(in) {
+		return false
+	}
+	bucket, _ := s.Within(id) // Every release with mounts sends the object's name.
+	err := checkFileSystemFormat(in, e.layout.Load(), bucket)
+	if err != nil {
+		in.Fail(err)
+	}
+	return err != nil
 }
 
 // isNewOp reports whether release 0.3.0 does not know the operation.

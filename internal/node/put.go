@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -29,7 +30,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 	if b == nil {
 		return
 	}
-	if err := rs.checkPlacement(m); err != nil {
+	if err := cmp.Or(rs.checkPlacement(m), checkFileSystemFormat(in, rs.layout.Load(), m.Record.Name.Bucket)); err != nil {
 		in.Fail(err)
 		return
 	}
@@ -114,7 +115,7 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func
 func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.quorumBackend(in, &m.Target, &m.ID)
-	if b == nil {
+	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
 		return
 	}
 	bucket, named := m.Within(m.ID)

@@ -22,6 +22,10 @@ type FileSystem struct {
 	// Superblock is not in a file, because a restore must store it after all files.
 	Superblock []byte           `json:"superblock"`
 	Files      []FileSystemFile `json:"files"`
+	// Format2 reports that the file system has format 2.
+	Format2 bool `json:"format_2,omitempty"`
+	// OmittedSnapshots counts the snapshots that the file system had. A backup does not contain them.
+	OmittedSnapshots int `json:"omitted_snapshots,omitempty"`
 }
 
 // FileSystemFile describes a finished file with objects of a file system.
@@ -93,6 +97,11 @@ func ListFileSystemFiles(fs vfs.FS, dir string) ([]string, error) {
 	names = slices.DeleteFunc(names, func(name string) bool { return !isFileSystemFile(name) })
 	slices.Sort(names)
 	return names, diskError(err)
+}
+
+// HasFormat2 reports whether a file system in the backup has format 2.
+func (m *Manifest) HasFormat2() bool {
+	return slices.ContainsFunc(m.FileSystems, func(s FileSystem) bool { return s.Format2 })
 }
 
 // FileSystemFiles returns the files of all file systems, in the order of the manifest.

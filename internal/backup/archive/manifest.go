@@ -90,6 +90,9 @@ const fileSystemFormat = 3
 // protectionFormat is the format of a manifest that has Protection set. Earlier releases refuse it.
 const protectionFormat = 4
 
+// catalogFormat is the format of a manifest that lists a file system of format 2. Earlier releases refuse it.
+const catalogFormat = 5
+
 // Bytes is the size of all files.
 func (m *Manifest) Bytes() (n int64) {
 	for i := range m.Files {
@@ -129,6 +132,9 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	}
 	if m.Protection {
 		m.Format = protectionFormat
+	}
+	if m.HasFormat2() {
+		m.Format = catalogFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
@@ -203,7 +209,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > protectionFormat {
+	if m.Format > catalogFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()

@@ -39,8 +39,8 @@ necessary. The cluster stays in service, and the backup contains every write tha
 before the command started. A minority of the groups may be down, because the command reads from
 enough groups to see every such write.
 
-Each file system is saved as of one moment. Its mounts cannot make changes while the command copies
-its metadata to memory and to a file in $TMPDIR.
+Each file system is saved as of one moment, without its snapshots. The command copies the metadata to
+memory and to a file in $TMPDIR. In format 1, the mounts cannot make changes during that copy.
 
 Encrypted objects stay encrypted in the backup. Keep a copy of the nodes' master key file, because a
 restore needs it.
@@ -145,7 +145,11 @@ func runBackup(a *command.App, c *cobra.Command, f *backupFlags, verb string, do
 	}
 	printErr := a.Print(r, func() error {
 		for _, s := range r.FileSystems {
-			if err := a.Line("%s file system %s as of %s: %v", verb, s.Name, command.FormatTime(s.Frozen), settings.Size(s.Size)); err != nil {
+			omitted := ""
+			if s.OmittedSnapshots > 0 {
+				omitted = ", without its " + command.Plural(s.OmittedSnapshots, "snapshot")
+			}
+			if err := a.Line("%s file system %s as of %s: %v%s", verb, s.Name, command.FormatTime(s.Frozen), settings.Size(s.Size), omitted); err != nil {
 				return err
 			}
 		}

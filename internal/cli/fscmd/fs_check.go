@@ -21,11 +21,12 @@ damage. It does not repair damage. A crash never causes damage, so you need no c
 The command also counts leaked blocks, pages and inodes, which belong neither to a file nor to the
 trash. Leaks only waste space. With --reclaim, the command deletes them and empties the trash at once,
 so a deleted file becomes unreadable on other hosts that still have it open. Nothing is reclaimed from
-a damaged file system.
+a damaged file system, and snapshots keep their data.
 
-The file system may be in use. Its mounts cannot make changes while the command copies the metadata to
-memory and to a file in $TMPDIR. The command needs the rights to read and to write the bucket. It does
-not read the content of files, which foci scrub verifies.
+The file system may be in use. The command copies the metadata to memory and to a file in $TMPDIR. In
+format 1, the mounts cannot make changes during that copy. In format 2, they pause only briefly, and the
+command also verifies that the snapshots are complete. It needs the rights to read and to write the
+bucket. It does not read the content of files, which foci scrub verifies.
 
   # Verify the file system home
   foci fs check home
@@ -55,6 +56,9 @@ func fsCheck(a *command.App) *cobra.Command {
 			e := &foci.Error{
 				Kind: foci.Corrupt, Where: "file system " + name, Msg: "the check found " + command.Plural(int(report.Damage), "problem"),
 				Fix: "copy the intact files to a new file system, and restore the others from a backup",
+			}
+			if report.Problems[0].Kind == fscheck.IncompleteSnapshot { // Snapshots are checked only if the tree is intact.
+				e.Fix = "the current files are intact; remove the listed snapshots with foci fs snapshot rm"
 			}
 			if o.Reclaim {
 				e.Msg += ", so nothing was reclaimed"
@@ -99,6 +103,7 @@ func printCheck(a *command.App, r *fscheck.Report) error {
 		{"file system", r.Name},
 		{"directories", strconv.FormatInt(r.Directories, 10)},
 		{"files", fmt.Sprintf("%d (%v in %s)", r.Files, settings.Size(r.Bytes), command.Plural(int(r.Blocks), "block"))},
+		{"snapshots", fmt.Sprintf("%d (%v in %s)", r.Snapshots, settings.Size(r.SnapshotBytes), command.Plural(int(r.SnapshotBlocks), "block"))},
 		{"trash", fmt.Sprintf("%s (%v)%s", command.Plural(int(r.TrashBlocks), "block"), settings.Size(r.TrashBytes), suffix)},
 		{"leaked", fmt.Sprintf("%s (%v), %s, %s%s", command.Plural(int(r.LeakedBlocks), "block"), settings.Size(r.LeakedBytes),
 			command.Plural(int(r.LeakedPages), "page"), command.Plural(int(r.LeakedInodes), "inode"), suffix)},

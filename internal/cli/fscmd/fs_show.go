@@ -108,6 +108,10 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	rows := [][]string{{"file system", s.Name}, {"groups", layout.GroupList(s.Groups)}, {"state", fileSystemState(s)}}
 	switch s.State {
 	case fsadmin.Ready:
+		if s.Upgrading {
+			a.Message("the upgrade to format 2 is unfinished: run foci fs upgrade %s", s.Name)
+		}
+		rows = append(rows, []string{"format", strconv.Itoa(s.Format)})
 		rows = append(rows, []string{"created", command.FormatTime(s.Created)}, []string{"lease TTL", s.TTL.String()}, []string{"trash grace", s.Grace.String()})
 	case fsadmin.Unfinished:
 		a.Message("the file system has no superblock: repeat the interrupted foci fs create, foci fs rm or foci restore")
@@ -129,6 +133,9 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 		state := "expired"
 		if m.Active {
 			state = "active"
+		}
+		if m.Format1Only {
+			state += ", old release"
 		}
 		rows = append(rows, []string{
 			strconv.Itoa(int(m.Session)), command.Printable(m.Host), command.Printable(m.Path), strconv.Itoa(int(m.PID)), state,

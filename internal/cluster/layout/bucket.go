@@ -51,6 +51,9 @@ type Bucket struct {
 	// FileSystem marks a bucket whose objects only a file system may change. Releases before protocol 4
 	// reject the field, and print its JSON name as the cause.
 	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
+	// FileSystemFormat is 2 if the file system may have format 2, and 0 otherwise. With format 2, the replicas refuse
+	// the clients that do not support [feature.Recovery].
+	FileSystemFormat uint8 `json:"file_system_format,omitempty"`
 
 	// ObjectLock stays enabled until the bucket is removed.
 	ObjectLock record.BucketLock `json:"object_lock,omitzero"`

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -37,10 +38,16 @@ type BucketChange struct {
 
 	// ObjectLock enables object lock and replaces the default retention. No change disables object lock.
 	ObjectLock *record.BucketLock `json:"object_lock,omitempty"`
+
+	// FileSystemFormat raises [Bucket.FileSystemFormat].
+	FileSystemFormat uint8 `json:"file_system_format,omitempty"`
 }
 
 // Level returns the feature level that the change needs.
 func (c *BucketChange) Level() feature.Level {
+	if c.FileSystemFormat != 0 {
+		return feature.Recovery
+	}
 	if c.ObjectLock != nil || c.Encryption != nil && *c.Encryption != "" {
 		return feature.Protection
 	}
@@ -51,7 +58,7 @@ func (c *BucketChange) Level() feature.Level {
 // list is added, on the groups that it already uses. SetBucket also raises the level to c.Level, so the
 // caller must have checked that all nodes support that level. A zero change only raises the level.
 //
-// If the versioning state, Migrating or the default encryption changes, every request with an older epoch becomes stale.
+// If a setting other than the quota changes, every request with an older epoch becomes stale.
 func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 	if *c == (BucketChange{}) {
 		return l.Raise(c.Level())
@@ -74,7 +81,8 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 		old.Groups = append(old.Groups, next.DefaultGroups...)
 	}
 	b := c.apply(old)
-	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption {
+	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
+		b.FileSystemFormat != old.FileSystemFormat {
 		next.recordSwitch([]TokenRange{{}}) // the whole ring
 	}
 	next.raise(c.Level())
@@ -84,6 +92,7 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 
 func (c *BucketChange) apply(b Bucket) Bucket {
 	b.Removed = false
+	b.FileSystemFormat = max(b.FileSystemFormat, c.FileSystemFormat)
 	if first := b.Versioning == record.VersioningOff; c.Versioning != record.VersioningOff && (first || !c.IfOff) {
 		b.Versioning = c.Versioning
 		b.Migrating = b.Migrating || first && c.Legacy
@@ -115,7 +124,7 @@ func (b *Bucket) hasSettings() bool {
 
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
-	b.ObjectLock = record.BucketLock{}
+	b.FileSystemFormat = 0
 	b.clearProtection()
 }
 
@@ -127,6 +136,8 @@ func (l *Layout) checkSettings(name string, b *Bucket) error {
 		problem = "a new file system needs the support of all nodes, and cannot have its own retention"
 	case b.FileSystem && (b.Versioning != record.VersioningOff || b.Retention != nil):
 		problem = "a file system cannot have versioning or its own retention"
+	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem || !l.Allows(feature.Recovery)):
+		problem = "the file system format must be 2, and needs a file system and feature level 3"
 	case !b.hasSettings():
 		return nil
 	case b.Versioning > record.VersioningSuspended:

@@ -20,6 +20,8 @@ type fileBucket struct {
 	FileSystem bool `json:"needs_release_with_file_systems"`
 
 	ObjectLock record.BucketLock `json:"object_lock"`
+
+	FileSystemFormat uint8 `json:"file_system_format"`
 }
 
 type fileCreating struct {
@@ -34,6 +36,7 @@ func (f *fileBucket) bucket() Bucket {
 	b := Bucket{Groups: f.Groups, Retention: f.Retention, Since: f.Since, Removed: f.Removed, Versioning: f.Versioning, Migrating: f.Migrating, Quota: f.Quota}
 	b.FileSystem = f.FileSystem
 	b.ObjectLock = f.ObjectLock
+	b.FileSystemFormat = f.FileSystemFormat
 	b.Encryption = f.Encryption
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem}

@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -68,4 +69,13 @@ func ErrFileSystemVersioning(name string) error {
 		Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Err: foci.Cause(foci.ErrFileSystem),
 		Msg: "the bucket holds a file system, whose objects cannot have versions", Fix: "use foci backup to keep earlier states, and foci mount to reach the files",
 	}
+}
+
+// DefaultFileSystemFormat returns the format of a new file system in a bucket. A cluster that an older release has
+// created may still have hosts that can mount only format 1.
+func (l *Layout) DefaultFileSystemFormat(bucket string) int {
+	if l.Initial >= feature.Recovery || l.Buckets[bucket].FileSystemFormat != 0 {
+		return fsformat.Format2
+	}
+	return fsformat.Format1
 }

@@ -14,6 +14,8 @@ type StoredLevel struct {
 	Flag1  bool          `json:"needs_release_with_object_model,omitempty"`
 	Flag2  bool          `json:"needs_release_with_encryption_and_object_lock,omitempty"`
 	Number feature.Level `json:"needs_release_with_feature_level,omitempty"` // Number is 0 if the flags suffice.
+	// Initial is the level at which the cluster was created, or 0 if that level was below [feature.Recovery].
+	Initial feature.Level `json:"initial_feature_level,omitempty"`
 }
 
 // StoreLevel encodes a level so that every release that supports the level can read it.
@@ -23,6 +25,13 @@ func StoreLevel(level feature.Level) StoredLevel {
 		s.Number = level
 	}
 	return s
+}
+
+// at returns the encoding of another level for the same cluster.
+func (s *StoredLevel) at(level feature.Level) StoredLevel {
+	next := StoreLevel(level)
+	next.Initial = min(s.Initial, next.Number)
+	return next
 }
 
 // Level returns the cluster's feature level.
@@ -49,7 +58,7 @@ func (l *Layout) Raise(level feature.Level) (*Layout, error) {
 	return next.validated()
 }
 
-func (l *Layout) raise(level feature.Level) { l.StoredLevel = StoreLevel(max(l.Level(), level)) }
+func (l *Layout) raise(level feature.Level) { l.StoredLevel = l.at(max(l.Level(), level)) }
 
 // checkLevel validates the feature level.
 func (l *Layout) checkLevel() error {
@@ -58,7 +67,7 @@ func (l *Layout) checkLevel() error {
 	switch limit := MaxBuckets - int(level) - 1; {
 	case level > feature.Newest:
 		return errNewerLevel(level)
-	case l.StoredLevel != StoreLevel(level):
+	case l.StoredLevel != l.at(level):
 		return foci.Errorf(foci.Invalid, "the fields that record the feature level contradict each other")
 	case level >= feature.Protection && len(l.Buckets) > limit:
 		return foci.Errorf(foci.TooLarge, "%d buckets including removed ones, want at most %d", len(l.Buckets), limit)

@@ -75,3 +75,23 @@ func TestRemovingLostNodesNeedsTheFinalizedUpgrade(t *testing.T) {
 		t.Errorf("got %v, want an error that names the command", err)
 	}
 }
+
+func TestFileSystemFormat(t *testing.T) {
+	finalized := must(t)(atLevel(t, feature.Protection).Raise(feature.Newest))
+	created := must(t)(Parse([]byte(encoded(t, must(t)(made(t, plan(3, 3)).CreateFileSystem("home", nil))))))
+	if a, b := finalized.DefaultFileSystemFormat("home"), created.DefaultFileSystemFormat("home"); a != 1 || b != 2 {
+		t.Errorf("the default format is %d in an upgraded cluster and %d in a new cluster", a, b)
+	}
+	for _, c := range []BucketChange{{Name: "plain", FileSystemFormat: 2}, {Name: "home", FileSystemFormat: 3}} {
+		if _, err := created.SetBucket(&c); err == nil {
+			t.Errorf("%+v was accepted", c)
+		}
+	}
+	l := must(t)(created.SetBucket(&BucketChange{Name: "home", FileSystemFormat: 2}))
+	if text := encoded(t, l.ForProtocol(6)); strings.Contains(text, "file_system_format") || strings.Contains(text, "feature_level") {
+		t.Errorf("a client of 0.4.0 gets unknown fields:\n%s", text)
+	}
+	if b := must(t)(l.SetBucket(&BucketChange{Name: "home", QuotaBytes: new(int64(1))})).Buckets["home"]; b.FileSystemFormat != 2 {
+		t.Errorf("after a change of the quota: %+v", b)
+	}
+}

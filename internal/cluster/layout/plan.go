@@ -77,6 +77,7 @@ func ParsePlan(b []byte) (*Plan, error) {
 // IDs from the random argument (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
 	l := &Layout{Cluster: p.Cluster, Epoch: 1, DefaultGroups: slices.Clone(p.DefaultGroups), StoredLevel: StoreLevel(feature.Newest)}
+	l.Initial = feature.Newest
 	groups := make(map[foci.Group]bool)
 	for i := range p.Nodes {
 		pn := &p.Nodes[i]

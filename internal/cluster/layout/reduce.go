@@ -28,6 +28,7 @@ var reductions = [feature.Newest + 1]struct {
 		for i := range l.Moves {
 			l.Moves[i].AwaitAll = false
 		}
+		l.editBuckets(func(b *Bucket) { b.FileSystemFormat = 0 })
 	}},
 }
 
@@ -62,7 +63,7 @@ func (l *Layout) reducedTo(level feature.Level) *Layout {
 		reductions[hidden].hide(r)
 		r.addMark(reductions[hidden].mark)
 	}
-	r.StoredLevel = StoreLevel(level)
+	r.StoredLevel = l.at(level)
 	return r
 }
 

@@ -3,6 +3,7 @@ package pathfinder
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -14,13 +15,23 @@ import (
 //
 // The request is sent unwrapped, and so runs with the relay's rights, in three cases: the
 // requester is a member, peers are not authenticated, or the target speaks protocol 1, which
-// has no rights.
+// has no rights. The first two cases do not apply if the target needs the requester's protocol version.
 func relayed(in *mesh.Incoming, protocol uint16, f *wire.Forward) (wire.Method, []byte) {
 	requester := &in.From
-	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) {
+	if protocol < 2 || requester.Rights.Everything() && (requester.Principal == "" || requester.Principal.IsNode()) && !needsProtocol(requester, protocol, f.Method) {
 		return f.Method, f.Head
 	}
 	return wrapped(requester, wire.Relayed{Method: f.Method, Head: f.Head})
+}
+
+// needsProtocol reports whether a request comes from a client that is older than the target, and reads or writes
+// objects. The target refuses such a request if the client does not know the format of the data.
+func needsProtocol(requester *mesh.Identity, target uint16, m wire.Method) bool {
+	switch m {
+	case wire.MethodQuery, wire.MethodFetch, wire.MethodPrepare, wire.MethodStore, wire.MethodPull:
+		return requester.Role != foci.RoleData && feature.OfPeer(requester.Protocol) < feature.OfPeer(target)
+	}
+	return false
 }
 
 // wrapped adds the requester's identity to the request m, and encodes the result.

@@ -25,6 +25,8 @@ func TestWhatARelaySends(t *testing.T) {
 		"member":              {mesh.Identity{Principal: rights.Node(foci.NodeID{1}), Rights: rights.Full()}, 2, wire.MethodQuery},
 		"nothing is proved":   {mesh.Identity{Rights: rights.Full()}, 2, wire.MethodQuery},
 		"to an older node":    {mesh.Identity{Principal: rights.Client("web"), Rights: rights.Data()}, 1, wire.MethodQuery},
+		"older client":        {mesh.Identity{Role: foci.RoleTransport, Protocol: 6, Rights: rights.Full()}, 7, wire.MethodRelayed},
+		"older storage node":  {mesh.Identity{Role: foci.RoleData, Protocol: 6, Rights: rights.Full()}, 7, wire.MethodQuery},
 		"without a principal": {mesh.Identity{Rights: rights.Data()}, 2, wire.MethodRelayed},
 	} {
 		method, head := relayed(&mesh.Incoming{From: c.who}, c.protocol, f)
@@ -38,7 +40,7 @@ func TestWhatARelaySends(t *testing.T) {
 			continue
 		}
 		var m wire.Relayed
-		if err := codec.Unmarshal(head, &m); err != nil || m.Requester != c.who.Principal || m.Rights.String() != c.who.Rights.String() || string(m.Head) != string(f.Head) {
+		if err := codec.Unmarshal(head, &m); err != nil || m.Protocol != c.who.Protocol || m.Requester != c.who.Principal || m.Rights.String() != c.who.Rights.String() || string(m.Head) != string(f.Head) {
 			t.Errorf("%s: %+v, %v", name, m, err)
 		}
 	}

@@ -60,7 +60,7 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 		m.recoverOwn(t, previous)
 	}
 	id := m.takeSessionID(t)
-	m.record = fsformat.Session{First: 1, Started: m.wall, PID: m.cfg.PID, Host: m.cfg.Host, Path: m.cfg.Path}
+	m.record = fsformat.Session{Beat: fsformat.FirstBeat, First: 1, Started: m.wall, PID: m.cfg.PID, Host: m.cfg.Host, Path: m.cfg.Path}
 	m.id = id
 	m.writeSession(t)
 	m.spawn(m.heartbeat)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,7 +13,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
-	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // RemoveOptions are the settings of [Remove].
@@ -42,10 +40,10 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 	if err != nil {
 		return s, err
 	}
-	if err := requireAdmin(ctx, c); err != nil {
+	if err := requireAdmin(ctx, c, "remove"); err != nil {
 		return s, err
 	}
-	if err := requireSilence(ctx, c, &s); err != nil {
+	if err := anyMount.requireSilence(ctx, c, &s); err != nil {
 		return s, err
 	}
 	if o.Confirm != nil {
@@ -70,55 +68,10 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 	return s, nil
 }
 
-// requireAdmin fails unless the client could remove the bucket after it has deleted the objects. It tests
-// the right by listing a reserved bucket, which only an administrator may do.
-func requireAdmin(ctx context.Context, c *client.Client) error {
-	_, err := c.Session(client.SessionOptions{}).ListPage(ctx, reserved.Bucket, client.ListOptions{Limit: 1})
-	if err != nil && foci.KindOf(err) == foci.Denied {
-		return &foci.Error{Kind: foci.Denied, Msg: "only an administrator can remove a file system", Fix: "pass an administrator's credential with --credential"}
-	}
-	return err
-}
-
-// requireSilence waits for one TTL, and fails as soon as a mount renews its lease. It does not compare
-// the clocks of different hosts.
-func requireSilence(ctx context.Context, c *client.Client, s *Summary) error {
-	if !slices.ContainsFunc(s.Mounts, func(m Mount) bool { return m.live }) {
-		return nil
-	}
-	interval := min(s.ttl()/10, time.Second)
-	for began := time.Now(); ; {
-		expired := time.Since(began) > s.ttl()
-		if err := requireNoRenewal(ctx, c, s); err != nil || expired {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", context.Cause(ctx))
-		case <-time.After(interval):
-		}
-	}
-}
-
-// requireNoRenewal fails if a mount has started or renewed its lease since s was read.
-func requireNoRenewal(ctx context.Context, c *client.Client, s *Summary) error {
-	now, err := mounts(ctx, c, s.Name, s.ttl())
-	for _, m := range now {
-		if m.live && !slices.ContainsFunc(s.Mounts, func(old Mount) bool { return old.version == m.version }) {
-			return &foci.Error{
-				Kind: foci.Busy, Where: "file system " + s.Name,
-				Msg: fmt.Sprintf("is in use at %q on host %q, by process %d", foci.Clip(m.Path), foci.Clip(m.Host), m.PID),
-				Fix: "unmount it on every host; foci fs stat " + s.Name + " lists the mounts",
-			}
-		}
-	}
-	return err
-}
-
 // removeSuperblock prevents new mounts. If a mount has started meanwhile, it puts the superblock back.
 func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	n := foci.Name{Bucket: s.Name, Key: fsformat.SuperKey}
-	if err := requireNoRenewal(ctx, c, s); err != nil {
+	if err := anyMount.requireNoRenewal(ctx, c, s); err != nil {
 		return err
 	}
 	data, _, err := fscopy.Get(ctx, session(c), n)
@@ -128,7 +81,7 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	if _, err := session(c).Remove(ctx, n); err != nil {
 		return err
 	}
-	refusal := requireNoRenewal(ctx, c, s)
+	refusal := anyMount.requireNoRenewal(ctx, c, s)
 	if refusal == nil || s.State != Ready {
 		return refusal
 	}

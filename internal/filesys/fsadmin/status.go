@@ -32,9 +32,12 @@ type Summary struct {
 	Quota  *client.Quota `json:"quota,omitempty"`
 
 	// These settings are zero unless the state is Ready.
+	Format  int           `json:"format,omitempty"`
 	Created time.Time     `json:"created,omitzero"`
 	TTL     time.Duration `json:"lease_ttl_ns"`
 	Grace   time.Duration `json:"trash_grace_ns"`
+	// Upgrading reports that an upgrade to format 2 is running or was interrupted.
+	Upgrading bool `json:"upgrading,omitempty"`
 
 	// Objects and Bytes describe one replica of the bucket, with the metadata and the trash.
 	Objects   int64 `json:"objects"`
@@ -56,6 +59,8 @@ type Mount struct {
 	Renewed time.Time `json:"renewed"`
 	// Active reports that the mount has renewed its lease within the TTL, by the local clock.
 	Active bool `json:"active"`
+	// Format1Only reports that the mount runs a release before 0.5.0, which prevents an upgrade.
+	Format1Only bool `json:"format_1_only,omitempty"`
 
 	version foci.Version
 	live    bool // live reports that no other mount has begun to recover the session.
@@ -108,6 +113,7 @@ func Summarize(ctx context.Context, c *client.Client, bucket string) (Summary, e
 	switch super, err := volume.Superblock(ctx, c, bucket); {
 	case err == nil:
 		s.State, s.Created, s.TTL, s.Grace = Ready, time.Unix(0, super.Created), super.TTL, super.Grace
+		s.Format, s.Upgrading = super.Format(), !super.Format2 && volume.IsFenced(c, bucket)
 	case foci.KindOf(err) == foci.Corrupt:
 		s.State = Damaged
 	case !errors.Is(err, volume.ErrNotFormatted):
@@ -135,7 +141,7 @@ func mounts(ctx context.Context, c *client.Client, bucket string, ttl time.Durat
 			renewed, live := time.Unix(0, o.Version.Time), s.State == fsformat.Live
 			all = append(all, Mount{
 				Session: uint32(id), Host: s.Host, Path: s.Path, PID: s.PID, Started: time.Unix(0, s.Started),
-				Renewed: renewed, Active: live && time.Since(renewed) < ttl, version: o.Version, live: live,
+				Renewed: renewed, Active: live && time.Since(renewed) < ttl, Format1Only: !s.KnowsFormat2(), version: o.Version, live: live,
 			})
 		}
 		return nil

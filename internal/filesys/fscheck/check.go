@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci/client"
@@ -18,7 +19,7 @@ import (
 // Options are the settings of [Check].
 type Options struct {
 	// Reclaim deletes the leaks and empties the trash, without regard to the grace period. It has no
-	// effect if the check finds damage.
+	// effect if the check finds damage, and never deletes an object that a snapshot may need.
 	Reclaim bool
 	// Patience is as in [fscopy.Options].
 	Patience time.Duration
@@ -27,25 +28,25 @@ type Options struct {
 // Check verifies the file system in a bucket. Damage is part of the report, and is not an error. The
 // client needs the rights to read and to write the bucket.
 func Check(ctx context.Context, cl *client.Client, bucket string, o Options) (*Report, error) {
-	if _, err := volume.Superblock(ctx, cl, bucket); err != nil {
+	super, err := volume.Superblock(ctx, cl, bucket)
+	if err != nil {
 		return nil, err
 	}
 	c := &checker{
 		Report: Report{Name: bucket, Problems: []Problem{}}, ctx: ctx,
 		session: cl.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
 		files:   map[fsformat.Ino]file{}, dirs: map[fsformat.Ino]*directory{}, pages: map[fsformat.PageID]pageState{},
-		trashInodes: map[fsformat.Ino]bool{}, trashPages: map[fsformat.PageID]bool{},
+		trashInodes: map[fsformat.Ino]bool{}, trashPages: map[fsformat.PageID]bool{}, heldPages: map[fsformat.PageID]bool{},
 	}
-	err := c.findWriters()
-	if err != nil {
+	if err := c.findWriters(); err != nil {
 		return nil, err
 	}
-	if c.snap, err = fscopy.Take(ctx, cl, bucket, fscopy.Options{Purpose: "(foci fs check)", Patience: o.Patience}); err != nil {
-		return c.explain(err)
+	if c.snap, err = fscopy.Take(ctx, cl, bucket, fscopy.Options{Purpose: "(foci fs check)", Patience: o.Patience, Everything: true}); err != nil {
+		return c.explain(super, err)
 	}
 	defer c.snap.Close()
 	c.Paused = c.snap.Paused
-	for _, step := range []func(){c.readTrash, c.readInodes, c.walkTree, c.checkLinks, c.findLeakedPages, c.checkBlocks, c.checkCounter, c.addPaths} {
+	for _, step := range []func(){c.readTrash, c.readInodes, c.walkTree, c.checkLinks, c.findLeakedPages, c.checkBlocks, c.checkCounter, c.checkSnapshots, c.addPaths} {
 		if step(); c.failed() {
 			return nil, c.err
 		}
@@ -85,6 +86,9 @@ type checker struct {
 	trashPages  map[fsformat.PageID]bool
 	trashBlocks []fsformat.BlockID // trashBlocks are listed in the trash, directly or through a page.
 	doomed      []fsformat.BlockID // doomed are the blocks of removed files.
+	// heldPages and heldBlocks are the part of the trash that waits for the removal of a snapshot.
+	heldPages  map[fsformat.PageID]bool
+	heldBlocks []fsformat.BlockID
 
 	leakedBlocks []fsformat.BlockID
 	leakedPages  []fsformat.PageID
@@ -146,7 +150,7 @@ func (c *checker) readTrash() {
 		}
 		c.damagedObject(key, c.snap.Damaged[key])
 	}
-	for _, key := range c.snap.Keys(fsformat.TrashPrefix) {
+	for _, key := range slices.Concat(c.snap.Keys(fsformat.TrashPrefix), c.snap.Keys(fsformat.HeldPrefix)) {
 		var g fsformat.Trash
 		data, err := c.snap.Read(key)
 		if err == nil {
@@ -156,9 +160,16 @@ func (c *checker) readTrash() {
 			c.damagedObject(key, err)
 			continue
 		}
+		if g.Generation > c.snap.Generation {
+			continue // The items were still in use when the check began.
+		}
+		held := strings.HasPrefix(key, fsformat.HeldPrefix)
+		if held {
+			c.heldBlocks = append(c.heldBlocks, g.Blocks...)
+		}
 		c.trashBlocks = append(c.trashBlocks, g.Blocks...)
 		for _, id := range g.Pages {
-			c.trashPages[id] = true
+			c.trashPages[id], c.heldPages[id] = true, held
 		}
 		for _, ino := range g.Inodes {
 			c.trashInodes[ino] = true

@@ -29,6 +29,8 @@ var damageCases = []struct {
 	{"damaged trash", DamagedObject, "", func(f *fixture) { f.set(fsformat.TrashID{Due: 1 << 46}.Key(), garbage) }},
 	{"damaged counter", DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, garbage) }},
 	{"missing counter", DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, nil) }},
+	{"damaged catalog", DamagedObject, "", func(f *fixture) { f.set(fsformat.CatalogKey, garbage) }},
+	{"missing catalog", DamagedObject, "", func(f *fixture) { f.set(fsformat.CatalogKey, nil) }},
 	{"damaged session", DamagedObject, "", func(f *fixture) { f.set(fsformat.SessionID(9000).Key(), garbage) }},
 	{"missing part of a directory", MissingPage, "/wide", func(f *fixture) { f.set(f.inos["wide"].Page().Child(3).Key(), nil) }},
 	{"missing inode", MissingInode, "/a/small", func(f *fixture) {
@@ -167,7 +169,13 @@ func churn(ctx context.Context, m *focifs.FS, name string) error {
 
 // Reclaiming while mounts write must not mistake their new blocks for leaks.
 func TestCheckWhileMountsAreBusy(t *testing.T) {
-	f := newFixture(t, time.Millisecond)
+	for _, format := range []int{fsformat.Format1, fsformat.Format2} {
+		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { checkWhileBusy(t, format) })
+	}
+}
+
+func checkWhileBusy(t *testing.T, format int) {
+	f := newFixtureOf(t, format, time.Millisecond)
 	first, second := f.mount(), f.mount()
 	f.must(first.Mkdir("x", 0o755))
 	f.must(first.Mkdir("y", 0o755))
@@ -181,7 +189,9 @@ func TestCheckWhileMountsAreBusy(t *testing.T) {
 			t.Errorf("report %+v", r)
 		}
 		if r.Blocks > 0 {
-			checked++
+			if checked++; format == fsformat.Format2 {
+				f.snapshot(fmt.Sprint("s", checked))
+			}
 		}
 	}
 	stop()

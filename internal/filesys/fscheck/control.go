@@ -15,6 +15,7 @@ var controlObjects = []struct {
 	decode func([]byte) error
 }{
 	{fsformat.CounterKey, decoder(fsformat.DecodeCounter)},
+	{fsformat.CatalogKey, decoder(fsformat.DecodeCatalog)},
 	{fsformat.FreezeKey, decoder(fsformat.DecodeFreeze)},
 	{fsformat.SessionPrefix, decoder(fsformat.DecodeSession)},
 	{fsformat.JournalPrefix, decoder(fsformat.DecodeSlot)},
@@ -28,9 +29,9 @@ func decoder[T any](decode func([]byte) (T, error)) func([]byte) error {
 	}
 }
 
-// explain looks for the damaged objects that have prevented the snapshot. It returns a report of them,
-// or the snapshot's error if it finds none.
-func (c *checker) explain(failure error) (*Report, error) {
+// explain looks for the damaged objects that have prevented the copy. It returns a report of them,
+// or the copy's error if it finds none.
+func (c *checker) explain(super fsformat.Superblock, failure error) (*Report, error) {
 	if kind := foci.KindOf(failure); kind != foci.Corrupt && kind != foci.Busy {
 		return nil, failure
 	}
@@ -45,8 +46,14 @@ func (c *checker) explain(failure error) (*Report, error) {
 			return nil, failure
 		}
 	}
-	if _, err := c.session.Stat(c.ctx, foci.Name{Bucket: c.Name, Key: fsformat.CounterKey}); err != nil && foci.KindOf(err) == foci.NotFound {
-		c.damagedObject(fsformat.CounterKey, fscopy.ErrMissing)
+	required := []string{fsformat.CounterKey}
+	if super.Format2 {
+		required = append(required, fsformat.CatalogKey)
+	}
+	for _, key := range required {
+		if _, err := c.session.Stat(c.ctx, foci.Name{Bucket: c.Name, Key: key}); err != nil && foci.KindOf(err) == foci.NotFound {
+			c.damagedObject(key, fscopy.ErrMissing)
+		}
 	}
 	if c.Damage == 0 {
 		return nil, failure

@@ -1,6 +1,6 @@
 // Package fscheck verifies a file system from its stored objects, and deletes leaked objects.
 //
-// [Check] takes a snapshot (see package snapshot), so the file system may be in use. It shares no code
+// [Check] copies the metadata (see package fscopy), so the file system may be in use. It shares no code
 // with the mounts except the decoders, so that a bug in a mount cannot hide its own damage. The check
 // has these steps:
 //
@@ -9,7 +9,9 @@
 //  3. Walk the directories from the root, and then the directories that the root does not reach.
 //  4. Compare each inode's link count with the entries that name it.
 //  5. Compare the blocks that the extents name with the blocks in the bucket.
-//  6. Count the objects that neither the tree nor the trash accounts for. These objects are leaked.
+//  6. Count the objects that neither the tree nor the trash accounts for. These objects are leaked,
+//     unless they are older than a snapshot.
+//  7. Verify that the pages and blocks of the named snapshots exist.
 //
 // Damage is a state that no sequence of crashes can produce. A leak only wastes space.
 //

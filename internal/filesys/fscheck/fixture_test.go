@@ -48,6 +48,10 @@ func (f *fixture) must(err error) {
 }
 
 func newFixture(t *testing.T, grace time.Duration) *fixture {
+	return newFixtureOf(t, fsformat.Format2, grace)
+}
+
+func newFixtureOf(t *testing.T, format int, grace time.Duration) *fixture {
 	f := &fixture{T: t, inos: map[string]fsformat.Ino{}}
 	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
 	f.must(err)
@@ -56,7 +60,7 @@ func newFixture(t *testing.T, grace time.Duration) *fixture {
 	f.must(err)
 	t.Cleanup(func() { _ = f.client.Close() })
 	f.session = f.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
-	f.must(volume.Create(t.Context(), f.client, bucket, volume.CreateOptions{TTL: testTTL, Grace: grace, Mode: 0o777}))
+	f.must(volume.Create(t.Context(), f.client, bucket, volume.CreateOptions{TTL: testTTL, Grace: grace, Mode: 0o777, Format: format}))
 	f.super, err = volume.Superblock(t.Context(), f.client, bucket)
 	f.must(err)
 	return f

@@ -59,8 +59,14 @@ func (c *checker) findLeakedPages() {
 			if p == nil {
 				continue
 			}
+			if c.heldPages[id] {
+				c.heldBlocks = appendBlocks(c.heldBlocks, p.Rows)
+			}
 			if c.isTrash(id) {
 				c.trashBlocks = appendBlocks(c.trashBlocks, p.Rows)
+				continue
+			}
+			if c.pageMayBeInSnapshot(id) {
 				continue
 			}
 			// A mount may add files to an empty inode page that it has created or leased.
@@ -81,6 +87,7 @@ func (c *checker) isTrash(id fsformat.PageID) bool {
 // checkBlocks merges the sorted uses of blocks with the listing of the bucket's blocks.
 func (c *checker) checkBlocks() {
 	slices.SortFunc(c.trashBlocks, fscopy.CompareBlocks)
+	slices.SortFunc(c.heldBlocks, fscopy.CompareBlocks)
 	slices.SortFunc(c.doomed, fscopy.CompareBlocks)
 	slices.SortFunc(c.uses, func(a, b blockUse) int {
 		return cmp.Or(fscopy.CompareBlocks(a.block, b.block), cmp.Compare(a.ino, b.ino), cmp.Compare(a.stripe, b.stripe))
@@ -93,6 +100,8 @@ func (c *checker) checkBlocks() {
 		switch {
 		case len(rest) > 0 && rest[0].block == id:
 			rest = c.checkBlock(rest, size)
+		case c.isHeld(id):
+			c.SnapshotBlocks, c.SnapshotBytes = c.SnapshotBlocks+1, c.SnapshotBytes+size
 		case c.willBeDeleted(id):
 			c.TrashBlocks, c.TrashBytes = c.TrashBlocks+1, c.TrashBytes+size
 		case c.isSettled(id):
@@ -165,7 +174,7 @@ func (c *checker) reclaim() error {
 	// Removing an inode needs the lease of its page, so leaked inodes go through the trash.
 	for inodes := range slices.Chunk(c.leakedInodes, 4096) {
 		id := fsformat.TrashID{Due: time.Now().UnixMilli(), Slot: rand.Uint64() >> 1}
-		data := (&fsformat.Trash{Garbage: fsformat.Garbage{Inodes: inodes}}).Encode()
+		data := (&fsformat.Trash{Garbage: fsformat.Garbage{Inodes: inodes}, Generation: c.snap.Generation}).Encode()
 		if _, err := c.session.Put(c.ctx, foci.Name{Bucket: c.Name, Key: id.Key()}, bytes.NewReader(data), int64(len(data)), client.PutOptions{}); err != nil {
 			return err
 		}

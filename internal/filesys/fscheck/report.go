@@ -23,6 +23,8 @@ const (
 	UsedTwice     Kind = "used_twice"     // a block or a map page has two owners
 	UsedInTrash   Kind = "used_in_trash"  // the trash lists something that is in use
 	WrongCounter  Kind = "wrong_counter"  // the session counter would hand out an ID that is in use
+
+	IncompleteSnapshot Kind = "incomplete_snapshot" // a page or a block of a named snapshot is missing or damaged
 )
 
 // Problem is one instance of damage.
@@ -51,6 +53,12 @@ type Report struct {
 	// TrashBlocks and TrashBytes describe the stored blocks that wait for their deletion.
 	TrashBlocks int64 `json:"trash_blocks"`
 	TrashBytes  int64 `json:"trash_bytes"`
+
+	// Snapshots counts the named snapshots. SnapshotBlocks and SnapshotBytes describe the blocks that are kept only
+	// for snapshots.
+	Snapshots      int   `json:"snapshots"`
+	SnapshotBlocks int64 `json:"snapshot_blocks"`
+	SnapshotBytes  int64 `json:"snapshot_bytes"`
 
 	// The leak counts describe what neither the tree nor the trash accounts for. In a damaged file
 	// system, they may include parts of the damaged files.

@@ -3,7 +3,6 @@ package fscopy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
-	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -23,32 +21,31 @@ type Options struct {
 	// Patience is how long to wait for the mounts or the cluster, in addition to the time that it takes to
 	// detect a dead mount. Zero means 2 minutes.
 	Patience time.Duration
+	// Everything also copies the trash, the held lists and the pages of named snapshots. In format 1, the trash is
+	// always copied.
+	Everything bool
 }
 
-const (
-	defaultPatience = 2 * time.Minute
-	// closeTimeout limits the attempt to end the session. If the attempt fails, the session expires.
-	closeTimeout = 5 * time.Second
-)
-
-// Copy is a copy of a file system's metadata: its session counter, its pages and its trash.
+// Copy holds a file system's metadata as of one moment.
 type Copy struct {
-	Super fsformat.Superblock
-	Time  time.Time // Time is when the file system was frozen.
+	*freezer
+	Time time.Time // Time is when the file system was frozen.
 	// Paused is how long the mounts could not make changes.
 	Paused time.Duration
 	// Sessions holds the sessions that had an intact object during the freeze.
 	Sessions map[fsformat.SessionID]fsformat.Session
 	// Damaged holds the error of each object that could not be read, and of each malformed session.
 	Damaged map[string]error
+	// Generation identifies the temporary snapshot that the copy shows, and Catalog is the first catalog with that
+	// snapshot. Both are zero in format 1.
+	Generation fsformat.Generation
+	Catalog    fsformat.Catalog
 
-	bucket   string
-	session  *client.Session
-	volume   *volume.Volume
-	patience time.Duration
-	frozen   bool // frozen reports that the freeze may be in effect.
-	spool    spool
-	objects  map[string]stored
+	session *client.Session
+	spool   spool
+	objects map[string]stored
+	// headers holds the stored pages without their rows. It is empty in format 1.
+	headers map[fsformat.PageID]*fsformat.Page
 }
 
 type stored struct {
@@ -57,63 +54,32 @@ type stored struct {
 	sealedWith string
 }
 
-// Take takes a copy of the file system in a bucket. The client needs the rights to read and to
+// Take copies the metadata of the file system in a bucket. The client needs the rights to read and to
 // write the bucket. The caller must close the copy.
 func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Copy, error) {
+	f, err := openFreezer(ctx, c, bucket, o)
+	if err != nil {
+		return nil, err
+	}
 	s := &Copy{
-		Sessions: map[fsformat.SessionID]fsformat.Session{}, Damaged: map[string]error{},
-		bucket: bucket, session: c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
-		spool: spool{limit: spoolMemory}, objects: map[string]stored{},
+		freezer: f, Sessions: map[fsformat.SessionID]fsformat.Session{}, Damaged: map[string]error{},
+		session: c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
+		spool:   spool{limit: spoolMemory}, objects: map[string]stored{}, headers: map[fsformat.PageID]*fsformat.Page{},
 	}
-	var err error
-	if s.Super, err = volume.Superblock(ctx, c, bucket); err != nil {
-		return nil, err
+	began := time.Now()
+	err = s.copyFrozen(ctx, c, o)
+	if s.Paused = time.Since(began); err == nil && s.Generation != 0 {
+		err = s.copySnapshot(ctx, o)
 	}
-	s.patience = cmp.Or(o.Patience, defaultPatience) + 3*s.Super.TTL
-	opening, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	if s.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose}); err != nil {
-		if foci.KindOf(err) == foci.Denied {
-			err = &foci.Error{
-				Kind: foci.Denied, Where: "file system " + bucket, Msg: "pausing the mounts needs the right to write to the bucket",
-				Fix: "pass a credential with that right, with --credential",
-			}
-		}
-		return nil, err
-	}
-	if err := s.copyFrozen(ctx, c); err != nil {
+	if err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// ErrMountStalled reports that a running mount did not acknowledge the freeze, although the cluster responds.
-var ErrMountStalled = errors.New("a mount has not stored its changes")
-
-func (s *Copy) freeze(ctx context.Context, c *client.Client) error {
-	owned := false
-	err := s.call(ctx, "pause the mounts", func(call *mount.Call) error {
-		owned = owned || call.OwnsFreeze()
-		return call.Freeze()
-	})
-	if err == nil || foci.KindOf(err) != foci.Busy || !owned {
-		return err
-	}
-	probing, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	if _, outage := volume.Superblock(probing, c, s.bucket); outage != nil {
-		return err
-	}
-	return &foci.Error{
-		Kind: foci.Busy, Msg: "cannot pause the mounts within " + s.patience.String(), Err: ErrMountStalled,
-		Fix: "run foci fs stat " + s.bucket + " to list the mounts; if a mount logs that it has no space, delete files through that mount or add space",
-	}
-}
-
-func (s *Copy) copyFrozen(ctx context.Context, c *client.Client) error {
-	began := time.Now()
-	s.frozen = true
+// copyFrozen pauses the mounts, copies the objects that no snapshot preserves, and lets the mounts continue.
+func (s *Copy) copyFrozen(ctx context.Context, c *client.Client, o Options) error {
 	if err := s.freeze(ctx, c); err != nil {
 		return err
 	}
@@ -123,14 +89,28 @@ func (s *Copy) copyFrozen(ctx context.Context, c *client.Client) error {
 	if err := Fetch(ctx, s.session, s.bucket, fsformat.SessionPrefix, s.addSession); err != nil {
 		return err
 	}
-	for _, prefix := range []string{fsformat.CounterKey, fsformat.TrashPrefix, fsformat.PagePrefix} {
+	if !s.Super.Format2 {
+		if err := s.addAll(ctx, fsformat.CounterKey, fsformat.TrashPrefix, fsformat.PagePrefix); err != nil {
+			return err
+		}
+		return s.call(ctx, "resume the mounts", (*mount.Call).Thaw)
+	}
+	if o.Everything {
+		if err := s.addAll(ctx, fsformat.TrashPrefix); err != nil {
+			return err
+		}
+	}
+	return s.takeSnapshot(ctx)
+}
+
+// addAll copies the objects that have one of the prefixes.
+func (s *Copy) addAll(ctx context.Context, prefixes ...string) error {
+	for _, prefix := range prefixes {
 		if err := Fetch(ctx, s.session, s.bucket, prefix, s.add); err != nil {
 			return err
 		}
 	}
-	err := s.call(ctx, "resume the mounts", (*mount.Call).Thaw)
-	s.Paused = time.Since(began)
-	return err
+	return nil
 }
 
 func (s *Copy) addSession(o Object) error {
@@ -157,48 +137,18 @@ func (s *Copy) add(o Object) error {
 	return err
 }
 
-// call runs one step of the freeze, and explains its failure.
-func (s *Copy) call(ctx context.Context, step string, f func(*mount.Call) error) error {
-	limited, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	err := s.volume.Do(limited, f)
-	e := &foci.Error{Kind: foci.KindOf(err), Msg: "cannot " + step, Err: err}
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
-	case limited.Err() != nil:
-		e.Kind, e.Msg, e.Err = foci.Busy, e.Msg+" within "+s.patience.String(), nil
-		e.Fix = "run foci fs stat " + s.bucket + " to look for another backup or check, and foci nodes to see which nodes are down"
-	case errors.Is(err, mount.ESTALE):
-		e.Kind, e.Msg, e.Err = foci.Busy, "the freeze expired, because this process could not renew its lease for "+s.Super.TTL.String(), nil
-		e.Fix = "run the command again"
-	case errors.Is(err, mount.EIO):
-		e.Kind, e.Fix = foci.Corrupt, "a session or its journal may be damaged: run foci scrub, or restore a backup"
-	}
-	return e
-}
-
-// Release lets the mounts delete blocks again. It fails if the freeze has expired, in which case
-// blocks of the copy may have been deleted. The metadata stays readable.
+// Release lets the mounts delete the copy's blocks. It fails if the freeze or the snapshot has expired, in which
+// case the copy may be incomplete. The metadata stays readable.
 func (s *Copy) Release(ctx context.Context) error {
-	err := s.call(ctx, "end the freeze", (*mount.Call).EndFreeze)
-	s.frozen = s.frozen && err != nil
-	return err
+	if s.Generation == 0 {
+		return s.endFreeze(ctx)
+	}
+	return s.releaseSnapshot(ctx)
 }
 
-// Volume returns the volume that holds the freeze. It is valid until the copy is closed.
-func (s *Copy) Volume() *volume.Volume { return s.volume }
-
-// Close ends the freeze and the session, and discards the copy.
+// Close ends the freeze, the snapshot and the session, and discards the copy.
 func (s *Copy) Close() {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
-	defer cancel()
-	if s.frozen {
-		_ = s.Release(ctx) // The freeze also ends with its session.
-	}
-	_ = s.volume.Close(ctx) // Another mount recovers a session that was not closed.
+	s.close()
 	s.spool.close()
 }
 
@@ -231,8 +181,11 @@ var ErrDisowned error = &foci.Error{Kind: foci.NotFound, Msg: "the page is a lef
 
 // Page returns a decoded page. It fails like [Copy.Read], with Corrupt if the page is malformed,
 // and with [ErrDisowned].
-func (s *Copy) Page(id fsformat.PageID) (*fsformat.Page, error) {
-	data, err := s.Read(id.Key())
+func (s *Copy) Page(id fsformat.PageID) (*fsformat.Page, error) { return s.PageIn(id, id.Key()) }
+
+// PageIn is like [Copy.Page] for a result of [Copy.KeyAt].
+func (s *Copy) PageIn(id fsformat.PageID, key string) (*fsformat.Page, error) {
+	data, err := s.Read(key)
 	if err != nil {
 		return nil, err
 	}

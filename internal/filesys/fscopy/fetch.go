@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"iter"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -64,16 +65,27 @@ func get(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
 // Fetch reads the objects whose keys have a prefix, and calls each for one object at a time, in no
 // particular order. It skips objects that are removed while it runs.
 func Fetch(ctx context.Context, s *client.Session, bucket, prefix string, each func(Object) error) error {
+	return fetchKeys(ctx, s, bucket, func(yield func(string, error) bool) {
+		for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: prefix}) {
+			if !yield(item.Key, err) {
+				return
+			}
+		}
+	}, each)
+}
+
+// fetchKeys is like [Fetch] for a sequence of keys.
+func fetchKeys(ctx context.Context, s *client.Session, bucket string, keys iter.Seq2[string, error], each func(Object) error) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(parallelReads)
 	var mu sync.Mutex
 	var listed error
-	for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: prefix}) {
+	for key, err := range keys {
 		if listed = cmp.Or(err, context.Cause(ctx)); listed != nil {
 			break
 		}
 		eg.Go(func() error {
-			o, err := getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: item.Key})
+			o, err := getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: key})
 			if err != nil && foci.KindOf(err) == foci.NotFound {
 				return nil
 			}

@@ -38,14 +38,19 @@ type CreateOptions struct {
 	Grace time.Duration
 	// Mode has the permission bits of the root directory, and UID and GID are its owner.
 	Mode, UID, GID uint32
+	// Format is 1 or 2. The default is 2, unless a release before 0.5.0 created the cluster.
+	Format int
 }
 
 // Create makes a bucket and formats it as an empty file system. It requires administrator rights. An
 // interrupted call can be repeated. If the file system is complete, Create fails with [ErrExists].
-func Create(ctx context.Context, c *client.Client, bucket string, o CreateOptions) error {
+func Create(ctx context.Context, c *client.Client, bucket string, o CreateOptions) (err error) {
+	if o.Format, err = chooseFormat(c, bucket, o.Format); err != nil {
+		return err
+	}
 	super := fsformat.Superblock{
 		Created: time.Now().UnixNano(), TTL: cmp.Or(o.TTL, DefaultTTL), Grace: cmp.Or(o.Grace, DefaultGrace),
-		Geometry: fsformat.DefaultGeometry, Format2: true,
+		Geometry: fsformat.DefaultGeometry, Format2: o.Format == fsformat.Format2,
 	}
 	_, _ = rand.Read(super.ID[:]) // never fails
 	if err := cmp.Or(foci.ValidateBucket(bucket), o.validate()); err != nil {
@@ -66,7 +71,7 @@ func Create(ctx context.Context, c *client.Client, bucket string, o CreateOption
 	}
 }
 
-// format sets the quota and the encryption, and then stores the objects of a new file system.
+// format applies the settings of the bucket, and then stores the objects of a new file system.
 func format(ctx context.Context, c *client.Client, bucket string, objects []mount.Object, o *CreateOptions) error {
 	s := session(c)
 	versions, err := leftovers(ctx, s, bucket, objects)
@@ -79,6 +84,11 @@ func format(ctx context.Context, c *client.Client, bucket string, objects []moun
 	}
 	if settings.Quota != nil || settings.Encryption != nil {
 		if err := c.SetBucket(ctx, bucket, settings); err != nil {
+			return err
+		}
+	}
+	if o.Format == fsformat.Format2 {
+		if err := Fence(ctx, c, bucket, settings.Why); err != nil {
 			return err
 		}
 	}

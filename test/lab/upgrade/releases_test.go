@@ -63,6 +63,10 @@ func TestReleases(t *testing.T) {
 			run("downgrade", func(t *testing.T) { opensUnfinalizedData(t, old, tree) })
 			run("rolling", func(t *testing.T) { rollsBackAndFinalizes(t, old, current) })
 		}
+		if old.has == protection {
+			run("format 2", func(t *testing.T) { upgradesFileSystems(t, old, current) })
+			run("format 2 with mounts", func(t *testing.T) { fencesMounts(t, old, current) })
+		}
 		run("killed", func(t *testing.T) { opensData(t, old, current, (*cluster).Kill) })
 		if old.has < protocol2 {
 			run("history", func(t *testing.T) { keepsHistory(t, old, current, built) })

@@ -1,0 +1,104 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+func openHome(t *testing.T, c *client.Client) *volume.Volume {
+	v, err := volume.Open(t.Context(), c, home, volume.Options{})
+	must(t, err)
+	t.Cleanup(func() { _ = v.Close(t.Context()) }) // The context has ended, so Close does not wait.
+	return v
+}
+
+func countKeys(t *testing.T, c *client.Client, prefix string) int {
+	page, err := c.Session(client.SessionOptions{}).ListPage(t.Context(), home, client.ListOptions{Prefix: prefix})
+	if err != nil {
+		t.Error(err)
+	}
+	return len(page.Items)
+}
+
+func TestSlowBackupOfFormat2BlocksNothing(t *testing.T) {
+	_, from, m := startHome(t, 1)
+	writeBlocks(t, m)
+	ctx, admin, dir := t.Context(), openHome(t, from), t.TempDir()
+	stalled := onFile(1, func() {
+		err := errors.Join(m.WriteFile("later", make([]byte, 1<<20), 0o644), m.Sync(), m.Remove("later"))
+		for i := range numBlocks {
+			err = errors.Join(err, m.Remove(fmt.Sprint("file", i)))
+		}
+		err = errors.Join(err, m.Close(), admin.Do(ctx, func(c *mount.Call) error { return c.Reclaim(true) }))
+		if _, failure := admin.CreateSnapshot(ctx, "during"); err != nil || failure != nil {
+			t.Errorf("during the backup: %v, %v", err, failure)
+		}
+		if n := countKeys(t, from, fsformat.BlockPrefix); n != numBlocks {
+			t.Errorf("%d blocks exist, want only the %d blocks of the backup", n, numBlocks)
+		}
+	})
+	if r, err := Save(ctx, from, dir, Options{fs: stalled, Parallel: 1}); err != nil || len(r.Warnings) > 0 {
+		t.Fatalf("report %+v, %v", r, err)
+	}
+	if n := countKeys(t, from, fsformat.BlockPrefix); n != 0 {
+		t.Errorf("%d blocks remain after the backup", n)
+	}
+	_, restored := restoreHome(t, dir)
+	checkBlocks(t, restored, 0)
+}
+
+func TestBackupFailsIfItsSnapshotExpires(t *testing.T) {
+	_, from, m := startHome(t, 1)
+	writeBlocks(t, m)
+	admin := openHome(t, from)
+	var removal error
+	_, err := Save(t.Context(), from, t.TempDir(), Options{fs: onFile(1, func() {
+		removal = admin.Do(t.Context(), func(c *mount.Call) error { return c.RemoveSnapshot(1) })
+	})})
+	if must(t, removal); err == nil || !strings.Contains(err.Error(), "snapshot expired") {
+		t.Errorf("error %v", err)
+	}
+}
+
+func TestRestoreOfFormat2(t *testing.T) {
+	_, from, m := startHome(t, 1)
+	writeBlocks(t, m)
+	ctx, dir := t.Context(), t.TempDir()
+	must(t, m.MkdirAll("removed/directory", 0o755))
+	_, err := openHome(t, from).CreateSnapshot(ctx, "before")
+	must(t, err)
+	_, err = m.Open("file0") // The open file keeps its inode.
+	must(t, errors.Join(err, m.Remove("file0"), m.RemoveAll("removed")))
+	if r, err := Save(ctx, from, dir, Options{}); err != nil || r.FileSystems[0].OmittedSnapshots != 1 {
+		t.Fatalf("report %+v, %v", r, err)
+	}
+
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Protection)})
+	must(t, err)
+	t.Cleanup(func() { must(t, nodes.Close()) })
+	to, err := client.Dial(ctx, client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
+	must(t, err)
+	t.Cleanup(func() { must(t, to.Close()) })
+	if _, err := Restore(ctx, to, dir, Options{}); err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") || to.HasBucket(home) {
+		t.Fatalf("a restore at level 2: %v", err)
+	}
+	must(t, to.Admin().FinalizeUpgrade(ctx, client.FinalizeOptions{}))
+	_, err = Restore(ctx, to, dir, Options{})
+	must(t, err)
+	v := openHome(t, to)
+	catalog, err := v.Catalog(ctx)
+	if err != nil || catalog.Generation < 3 || len(catalog.Snapshots) != 0 || !v.Superblock().Format2 || !volume.IsFenced(to, home) {
+		t.Errorf("catalog %+v, %v; superblock %+v; fenced: %t", catalog, err, v.Superblock(), volume.IsFenced(to, home))
+	}
+	requireClean(t, to)
+	checkBlocks(t, mountHome(t, to), 1)
+}

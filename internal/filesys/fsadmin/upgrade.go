@@ -1,0 +1,74 @@
+package fsadmin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// UpgradeOptions are the settings of [Upgrade].
+type UpgradeOptions struct {
+	// Why is recorded in the layout history.
+	Why string
+	// Patience is as in [fscopy.Options].
+	Patience time.Duration
+}
+
+// Upgrade gives a file system format 2, and reports whether it had format 1. It requires administrator rights, and
+// fails with Busy while an older release has a writable mount. An interrupted call can be repeated.
+//
+// The steps are:
+//
+//  1. Fence the bucket. An older mount that is paused or has just started is then treated like a crashed mount.
+//  2. Freeze the file system, which recovers those mounts, and store the catalog. The other mounts read the catalog
+//     before they resume.
+//  3. Record the format in the superblock.
+func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOptions) (upgraded bool, err error) {
+	super, err := volume.Superblock(ctx, c, bucket)
+	if err != nil {
+		return false, err
+	}
+	if err := cmp.Or(requireAdmin(ctx, c, "upgrade"), volume.CheckFormat2(c)); err != nil {
+		return false, err
+	}
+	if super.Format2 && volume.IsFenced(c, bucket) {
+		return false, nil
+	}
+	s := Summary{Name: bucket, TTL: super.TTL}
+	if s.Mounts, err = mounts(ctx, c, bucket, s.TTL); err != nil {
+		return false, err
+	}
+	if err := oldMount.requireSilence(ctx, c, &s); err != nil {
+		return false, err
+	}
+	err = volume.Fence(ctx, c, bucket, o.Why)
+	if err == nil {
+		err = fscopy.WhileFrozen(ctx, c, bucket, fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience}, "store the catalog", (*mount.Call).Upgrade)
+	}
+	if err == nil {
+		err = upgradeSuperblock(ctx, c, bucket, super)
+	}
+	if err != nil {
+		return false, fmt.Errorf("the upgrade is unfinished, so run foci fs upgrade %s again: %w", bucket, err)
+	}
+	return !super.Format2, nil
+}
+
+func upgradeSuperblock(ctx context.Context, c *client.Client, bucket string, super fsformat.Superblock) error {
+	super.Format2 = true
+	_, err := session(c).Update(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+		if stored, err := fsformat.DecodeSuperblock(old); err != nil || stored.ID != super.ID {
+			return nil, foci.Errorf(foci.NotFound, "file system %s was removed or replaced", bucket)
+		}
+		return super.Encode(), nil
+	})
+	return err
+}

@@ -1,0 +1,99 @@
+package fscheck
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+func (f *fixture) withVolume(use func(*volume.Volume) error) {
+	v, err := volume.Open(f.Context(), f.client, bucket, volume.Options{})
+	f.must(err)
+	f.must(errors.Join(use(v), v.Close(f.Context())))
+}
+
+func (f *fixture) snapshot(name string) (s fsformat.Snapshot) {
+	f.withVolume(func(v *volume.Volume) (err error) {
+		s, err = v.CreateSnapshot(f.Context(), name)
+		return err
+	})
+	return s
+}
+
+func (f *fixture) keys(prefix string) (keys []string) {
+	for item, err := range f.session.List(f.Context(), bucket, client.ListOptions{Prefix: prefix}) {
+		f.must(err)
+		keys = append(keys, item.Key)
+	}
+	return keys
+}
+
+func (f *fixture) removeEverything() {
+	m := f.mount()
+	f.must(errors.Join(m.RemoveAll("a"), m.RemoveAll("wide"), m.Close()))
+}
+
+func TestReclaimKeepsSnapshots(t *testing.T) {
+	f := newFixture(t, time.Hour)
+	f.populate()
+	s := f.snapshot("before")
+	needed := append(f.keys(fsformat.BlockPrefix), f.keys(fsformat.PagePrefix)...)
+	f.removeEverything()
+	// Without the trash, the files look leaked. Without the held lists, their blocks and pages look leaked too.
+	for _, lost := range []string{fsformat.TrashPrefix, fsformat.HeldPrefix} {
+		for _, key := range f.keys(lost) {
+			f.store(key, nil)
+		}
+		if r := f.check(Options{Reclaim: true}); !r.Reclaimed {
+			t.Fatalf("without %s: report %+v", lost, r)
+		}
+		for _, key := range needed {
+			if f.get(key) == nil {
+				t.Fatalf("without %s: %s was deleted", lost, key)
+			}
+		}
+		if r := f.clean(); r.Snapshots != 1 || r.SnapshotBlocks != 4 || r.TrashBlocks != 0 {
+			t.Errorf("without %s: report %+v, want four blocks in one snapshot", lost, r)
+		}
+	}
+	f.withVolume(func(v *volume.Volume) error {
+		return v.Do(t.Context(), func(c *mount.Call) error { return c.RemoveSnapshot(s.Generation) })
+	})
+	f.check(Options{Reclaim: true})
+	if left := slices.Concat(f.keys(fsformat.BlockPrefix), f.keys(fsformat.SavedPrefix), f.keys(fsformat.PagePrefix)); len(left) != 2 {
+		t.Errorf("%q remain, want only the root and the rename page", left)
+	}
+}
+
+func TestCheckFindsIncompleteSnapshots(t *testing.T) {
+	base := newFixture(t, time.Hour)
+	base.populate()
+	s := base.snapshot("before")
+	needed := map[string]string{
+		"block": base.extent("a/one").Block.Key(), "map page": base.mapPage("a/sparse").Key(),
+		"directory": base.inos["a/b"].Page().Key(), "part of a directory": base.inos["wide"].Page().Child(3).Key(),
+	}
+	base.removeEverything()
+	base.snapshot("after")
+	base.check(Options{Reclaim: true})
+	base.clean()
+	needed["saved page"], _ = base.page(fsformat.Root.Page()).KeyAt(s.Generation)
+	for name, key := range needed {
+		t.Run(name, func(t *testing.T) {
+			f := *base
+			f.T = t
+			f.set(key, nil)
+			p := f.check(Options{}).Problems
+			if len(p) != 1 || p[0].Kind != IncompleteSnapshot || p[0].Key != key || !strings.Contains(p[0].Detail, "before") {
+				t.Errorf("problems %+v, want one for %s", p, key)
+			}
+		})
+	}
+}

@@ -1,0 +1,146 @@
+package fscopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+const (
+	defaultPatience = 2 * time.Minute
+	// closeTimeout limits the attempt to end the session. If the attempt fails, the session expires.
+	closeTimeout = 5 * time.Second
+)
+
+// freezer is a session that freezes a file system.
+type freezer struct {
+	// Super is the superblock. After a freeze, its format includes an upgrade that is recent or unfinished.
+	Super fsformat.Superblock
+
+	bucket   string
+	volume   *volume.Volume
+	patience time.Duration
+	frozen   bool                // frozen reports that the freeze may be in effect.
+	snapshot fsformat.Generation // snapshot is the temporary snapshot that has yet to be removed, or 0.
+}
+
+// WhileFrozen makes one call while all mounts are paused. An error message names the call as "cannot " + step.
+func WhileFrozen(ctx context.Context, c *client.Client, bucket string, o Options, step string, attempt func(*mount.Call) error) error {
+	f, err := openFreezer(ctx, c, bucket, o)
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	if err := f.freeze(ctx, c); err != nil {
+		return err
+	}
+	if err := f.call(ctx, step, attempt); err != nil {
+		return err
+	}
+	return f.endFreeze(ctx)
+}
+
+func openFreezer(ctx context.Context, c *client.Client, bucket string, o Options) (*freezer, error) {
+	f := &freezer{bucket: bucket}
+	var err error
+	if f.Super, err = volume.Superblock(ctx, c, bucket); err != nil {
+		return nil, err
+	}
+	f.patience = cmp.Or(o.Patience, defaultPatience) + 3*f.Super.TTL
+	opening, cancel := context.WithTimeout(ctx, f.patience)
+	defer cancel()
+	if f.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose}); err != nil {
+		if foci.KindOf(err) == foci.Denied {
+			err = &foci.Error{
+				Kind: foci.Denied, Where: "file system " + bucket, Msg: "pausing the mounts needs the right to write to the bucket",
+				Fix: "pass a credential with that right, with --credential",
+			}
+		}
+		return nil, err
+	}
+	return f, nil
+}
+
+// ErrMountStalled reports that a running mount did not acknowledge the freeze, although the cluster responds.
+var ErrMountStalled = errors.New("a mount has not stored its changes")
+
+func (f *freezer) freeze(ctx context.Context, c *client.Client) error {
+	f.frozen = true
+	owned := false
+	err := f.call(ctx, "pause the mounts", func(call *mount.Call) error {
+		owned = owned || call.OwnsFreeze()
+		f.Super.Format2 = call.Format2()
+		return call.Freeze()
+	})
+	if err == nil || foci.KindOf(err) != foci.Busy || !owned {
+		return err
+	}
+	probing, cancel := context.WithTimeout(ctx, f.patience)
+	defer cancel()
+	if _, outage := volume.Superblock(probing, c, f.bucket); outage != nil {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.Busy, Msg: "cannot pause the mounts within " + f.patience.String(), Err: ErrMountStalled,
+		Fix: "run foci fs stat " + f.bucket + " to list the mounts; if a mount logs that it has no space, delete files through that mount or add space",
+	}
+}
+
+// call runs one step of the freeze, and explains its failure.
+func (f *freezer) call(ctx context.Context, step string, attempt func(*mount.Call) error) error {
+	limited, cancel := context.WithTimeout(ctx, f.patience)
+	defer cancel()
+	err := f.volume.Do(limited, attempt)
+	e := &foci.Error{Kind: foci.KindOf(err), Msg: "cannot " + step, Err: err}
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
+	case limited.Err() != nil:
+		e.Kind, e.Msg, e.Err = foci.Busy, e.Msg+" within "+f.patience.String(), nil
+		e.Fix = "run foci fs stat " + f.bucket + " to look for another backup or check, and foci nodes to see which nodes are down"
+	case errors.Is(err, mount.ESTALE):
+		e.Kind, e.Msg, e.Err = foci.Busy, "the freeze expired, because this process could not renew its lease for "+f.Super.TTL.String(), nil
+		e.Fix = "run the command again"
+	case errors.Is(err, mount.EIO):
+		e.Kind, e.Fix = foci.Corrupt, "a session or its journal may be damaged: run foci scrub, or restore a backup"
+	}
+	return e
+}
+
+func (f *freezer) endFreeze(ctx context.Context) error {
+	err := f.call(ctx, "end the freeze", (*mount.Call).EndFreeze)
+	f.frozen = f.frozen && err != nil
+	return err
+}
+
+func (f *freezer) removeSnapshot(ctx context.Context) error {
+	err := f.call(ctx, "remove the temporary snapshot", func(c *mount.Call) error { return c.RemoveSnapshot(f.snapshot) })
+	if err == nil {
+		f.snapshot = 0
+	}
+	return err
+}
+
+// Volume returns the volume of the session.
+func (f *freezer) Volume() *volume.Volume { return f.volume }
+
+func (f *freezer) close() {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	if f.frozen {
+		_ = f.endFreeze(ctx) // The freeze also ends with its session.
+	}
+	if f.snapshot != 0 {
+		_ = f.removeSnapshot(ctx) // The snapshot also ends with its session.
+	}
+	_ = f.volume.Close(ctx) // Another mount recovers a session that was not closed.
+}

@@ -1,0 +1,162 @@
+package fscopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// CompareBlocks orders blocks as their keys are ordered.
+func CompareBlocks(a, b fsformat.BlockID) int {
+	return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
+}
+
+// Content is the part of a page that belongs to files and directories with names.
+type Content struct {
+	Rows   []fsformat.Row
+	Blocks []fsformat.BlockID
+	Pages  []fsformat.PageID // Pages are the children of a directory page, or the map pages of files.
+}
+
+// IsTop reports whether a page is never in the [Content] of another page.
+func IsTop(id fsformat.PageID) bool {
+	return id.Kind != fsformat.MapPage && (id.Kind != fsformat.DirectoryPage || id.Depth == 0)
+}
+
+// ContentOf returns the content of a top page, or of a page in the content of another page.
+func ContentOf(p *fsformat.Page) (c Content) {
+	if p.ID.Kind == fsformat.DirectoryPage {
+		if inode := p.Get(p.ID.Ino(0).RowKey(fsformat.InodeRow)); inode != "" && fsformat.DecodeInode(inode).Nlink == 0 {
+			return c
+		}
+		for i := 0; i < fsformat.Fanout && p.IsSplit(); i++ {
+			c.Pages = append(c.Pages, p.ID.Child(i))
+		}
+		c.Rows = p.Rows
+		return c
+	}
+	var unlinked fsformat.Ino
+	for _, row := range p.Rows {
+		if row.Kind() == fsformat.InodeRow && fsformat.DecodeInode(row.Value).Nlink == 0 {
+			unlinked = row.Ino(p.ID)
+		}
+		if row.Ino(p.ID) == unlinked {
+			continue
+		}
+		switch c.Rows = append(c.Rows, row); row.Kind() {
+		case fsformat.StripeRow:
+			for _, e := range fsformat.DecodeExtents(row.Value) {
+				c.Blocks = append(c.Blocks, e.Block)
+			}
+		case fsformat.MapRow:
+			c.Pages = append(c.Pages, fsformat.DecodeMapRef(row.Value).Page())
+		}
+	}
+	return c
+}
+
+// Tree lists the objects of the files and directories that have names.
+type Tree struct {
+	Blocks []fsformat.BlockID // Blocks are sorted.
+	// Damaged counts the pages that are missing or malformed. If it is not zero, the tree includes all blocks and
+	// pages of the bucket, because the damaged pages may refer to any of them.
+	Damaged int
+
+	pages map[fsformat.PageID]bool
+}
+
+// Tree finds the objects that a backup needs.
+func (s *Copy) Tree(ctx context.Context) (t Tree, err error) {
+	t.pages = map[fsformat.PageID]bool{}
+	for _, key := range s.Keys(fsformat.PagePrefix) {
+		if id, ok := fsformat.ParsePageKey(key); ok && IsTop(id) && err == nil {
+			err = cmp.Or(s.addToTree(&t, id), context.Cause(ctx))
+		}
+	}
+	if t.Damaged > 0 && err == nil {
+		err = s.ListBlocks(ctx, func(id fsformat.BlockID, _ int64) { t.Blocks = append(t.Blocks, id) })
+	}
+	slices.SortFunc(t.Blocks, CompareBlocks)
+	t.Blocks = slices.Compact(t.Blocks)
+	return t, err
+}
+
+func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
+	p, err := s.Page(id)
+	switch {
+	case errors.Is(err, ErrDisowned) && IsTop(id):
+		return nil
+	case IsDamage(err):
+		t.Damaged++
+		return nil
+	case err != nil:
+		return err
+	}
+	c := ContentOf(p)
+	t.pages[id] = len(c.Rows) > 0 || !IsTop(id) || id.Kind == fsformat.RenamePage
+	t.Blocks = append(t.Blocks, c.Blocks...)
+	for _, next := range c.Pages {
+		err = cmp.Or(err, s.addToTree(t, next))
+	}
+	return err
+}
+
+// ListBlocks calls each, in order, for the blocks that the bucket has now. Before [Copy.Release],
+// they include all blocks of the files that have names in the copy.
+func (s *Copy) ListBlocks(ctx context.Context, each func(id fsformat.BlockID, size int64)) error {
+	for item, err := range s.session.List(ctx, s.bucket, client.ListOptions{Prefix: fsformat.BlockPrefix}) {
+		if err != nil {
+			return err
+		}
+		if id, ok := fsformat.ParseBlockKey(item.Key); ok {
+			each(id, item.Size)
+		}
+	}
+	return nil
+}
+
+// Export calls each for every object that a restore needs besides the superblock and the blocks. The restored
+// file system has no sessions and no snapshots.
+func (s *Copy) Export(ctx context.Context, t Tree, each func(Object) error) error {
+	for key, err := range s.Damaged {
+		if _, isSession := fsformat.ParseSessionKey(key); !isSession {
+			return err
+		}
+	}
+	for _, key := range s.Keys("") {
+		data, needed, err := s.exported(t, key)
+		if needed && err == nil {
+			err = each(Object{Key: key, Data: data, SealedWith: s.objects[key].sealedWith})
+		}
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+	}
+	if s.Generation == 0 {
+		return nil
+	}
+	catalog := s.Catalog
+	catalog.Snapshots = nil
+	return each(Object{Key: fsformat.CatalogKey, Data: catalog.Encode()})
+}
+
+// exported returns the content that a copied object has in a backup. A snapshot does not preserve the trash, so
+// the backup of a snapshot leaves out the garbage, which nothing would ever delete.
+func (s *Copy) exported(t Tree, key string) (data []byte, needed bool, err error) {
+	if id, ok := fsformat.ParsePageKey(key); ok {
+		switch p, err := s.Page(id); {
+		case errors.Is(err, ErrDisowned): // The backup lacks the session that disowns the page.
+			return nil, false, nil
+		case err == nil && s.Generation != 0 && t.Damaged == 0:
+			p.Rows, p.Saved = ContentOf(p).Rows, nil
+			return p.Encode(), t.pages[id], nil
+		}
+	}
+	data, err = s.Read(key)
+	return data, !strings.HasPrefix(key, fsformat.SavedPrefix), err
+}

@@ -1,0 +1,16 @@
+package fsformat
+
+// FirstBeat is the value from which a mount that knows format 2 counts its heartbeats. A mount of 0.4.0 counts from
+// 0, and would reject a session with an additional field.
+const FirstBeat = 1 << 40
+
+// KnowsFormat2 reports whether the session's mount can continue after an upgrade to format 2.
+func (s *Session) KnowsFormat2() bool { return s.Beat >= FirstBeat }
+
+// Format returns the format of the file system.
+func (s *Superblock) Format() int {
+	if s.Format2 {
+		return Format2
+	}
+	return Format1
+}
