@@ -16,7 +16,7 @@ func (f *FS) CreateSnapshot(name string) (string, error) {
 }
 
 // RemoveSnapshot removes a snapshot and frees the space that only this snapshot holds. The error matches
-// [io/fs.ErrNotExist] if there is no such snapshot.
+// [ErrNoSnapshot] and [io/fs.ErrNotExist] if there is no such snapshot.
 func (f *FS) RemoveSnapshot(name string) error {
 	if err := f.ctx.Err(); err != nil {
 		return err

@@ -43,7 +43,7 @@ func (m *Machine) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
 }
 
 // maxOverdraft limits the saved pages that a mount adds to full disks. They use the nodes' reserve, which must keep
-// enough room for removing a snapshot.
+// enough room for removing a snapshot. Only deletions may use more than a quarter of the limit.
 const maxOverdraft = 4 << 20
 
 // reserveCopy accounts for the saved copy that a change of a leased page would cause.
@@ -56,7 +56,7 @@ func (c *Call) reserveCopy(p *page) {
 	size := int64(fsformat.RowsSize(p.Rows)) + metadataCost
 	if size > s.available && s.errno == ENOSPC && !c.unlocking {
 		m.noteShortage()
-		if s.overdraft >= maxOverdraft {
+		if s.overdraft >= maxOverdraft || s.overdraft >= maxOverdraft/4 && !c.deleting {
 			c.awaitCatalog() // The user may just have removed the snapshot.
 			c.fail(ENOSPC)
 		}

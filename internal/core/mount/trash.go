@@ -303,11 +303,7 @@ func (c *Call) Reclaim(all bool) (err error) {
 	c.enterWritable()
 	m := c.m
 	c.runJob(func(t *task) {
-		m.cleanSessions(t, func(t *task, p *peer) {
-			m.inspect(t, p)
-			beat := p.record.Beat
-			m.watchPeer(t, p, func() bool { return p.record.Beat != beat })
-		})
+		m.cleanSessions(t, m.awaitHeartbeat)
 		m.asJanitor(t, func() {
 			for range reclaimRounds {
 				if m.checkpointAll(t); !m.emptyTrash(t, all, true) {

@@ -26,11 +26,15 @@ func readCatalog(ctx context.Context, c *client.Client, bucket string) (fsformat
 
 // requireCatalog is like readCatalog, but explains why a bucket has no catalog.
 func requireCatalog(ctx context.Context, c *client.Client, bucket string) (fsformat.Catalog, error) {
-	if _, err := volume.Superblock(ctx, c, bucket); err != nil {
+	super, err := volume.Superblock(ctx, c, bucket)
+	if err != nil {
 		return fsformat.Catalog{}, err
 	}
 	catalog, _, err := readCatalog(ctx, c, bucket)
-	if foci.KindOf(err) == foci.NotFound {
+	switch missing := foci.KindOf(err) == foci.NotFound; {
+	case missing && super.Format2:
+		err = &foci.Error{Kind: foci.Corrupt, Where: "file system " + bucket, Msg: "the list of snapshots is missing", Fix: "run foci fs check " + bucket}
+	case missing:
 		err = volume.FormatError(bucket)
 	}
 	return catalog, err

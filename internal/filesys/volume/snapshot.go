@@ -88,6 +88,7 @@ func (v *Volume) snapshotError(name string, err error) error {
 	case mount.EEXIST:
 		e.Msg, e.Fix = fmt.Sprintf("snapshot %q already exists", name), "use another name, or remove the snapshot with foci fs snapshot rm"
 	case mount.ENOENT:
+		cause = errors.Join(cause, ErrNoSnapshot)
 		e.Kind, e.Msg, e.Fix = foci.NotFound, fmt.Sprintf("has no snapshot %q", name), "list the snapshots with foci fs snapshot ls "+bucket
 	case mount.EMLINK:
 		e.Kind, e.Msg, e.Fix = foci.TooLarge, fmt.Sprintf("has reached the limit of %d snapshots", fsformat.MaxSnapshots), "remove some with foci fs snapshot rm"
