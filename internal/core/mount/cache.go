@@ -15,6 +15,10 @@ type cache struct {
 
 	leased      []*page // leased holds the pages whose leases are held or closing.
 	leasedBytes int64
+
+	shedding
+	neighborhoods
+	bulkRemoval
 }
 
 type pageState uint8
@@ -36,6 +40,7 @@ type fetched struct {
 	validAt time.Duration
 	// replayed holds the blocks that the rows refer to, and that may exist only in the holder's journal.
 	replayed map[fsformat.BlockID][]byte
+	shed     []string // shed holds the keys of the inline rows that Rows lacks; see [shedding].
 }
 
 type leaseState uint8
@@ -51,6 +56,7 @@ const (
 // committed yet, and Applied and revision describe the stored object.
 type page struct {
 	fetched
+	pageContent
 	arrivedAt time.Duration // arrivedAt is when the mount last received different content.
 	size      int64
 	element   *list.Element // element is the page's place in cache.evictable.
@@ -69,6 +75,7 @@ type page struct {
 	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
 	yieldUntil         time.Duration // yieldUntil is how long that mount has to take the released lease.
 	contendedUntil     time.Duration // contendedUntil is how long the last recall counts as recent.
+	emptying           bool          // emptying reports that the lease is part of a [bulkRemoval].
 
 	changedIn   uint64              // changedIn is the slot of the last change.
 	committedIn uint64              // committedIn is the slot of the last committed change.
@@ -80,10 +87,11 @@ type page struct {
 	carried []*block
 }
 
-// Estimates of the memory that a page and a row take besides their content.
+// Estimates of the memory that a page, a row and a shed row take besides their content.
 const (
 	pageOverhead = 512
 	rowOverhead  = 48
+	shedOverhead = 20
 )
 
 // held reports whether the page's rows are the current ones because the mount has the lease.
@@ -100,6 +108,9 @@ func (m *Machine) page(id fsformat.PageID) *page {
 		m.resize(p, pageOverhead)
 	case p.element != nil:
 		m.evictable.MoveToBack(p.element)
+	}
+	if p.touchedAt = m.now; p.shedElement != nil {
+		m.sheddable.MoveToBack(p.shedElement)
 	}
 	return p
 }
@@ -119,13 +130,19 @@ func (m *Machine) install(p *page, s fetched) {
 	}
 	s.validAt = max(s.validAt, p.validAt)
 	p.fetched = s
-	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)+p.replayedBytes()))
+	m.measure(p)
+	m.markSheddable(p)
+}
+
+func (m *Machine) measure(p *page) {
+	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)+shedOverhead*len(p.shed)+p.replayedBytes()))
 }
 
 // beginLease records that the mount has taken the lease of a page.
 func (m *Machine) beginLease(p *page) {
 	m.evictable.Remove(p.element)
-	p.element = nil
+	m.unmarkSheddable(p)
+	p.element, p.emptying = nil, false
 	p.lease, p.heldSince, p.usedAt, p.wantLease = leaseHeld, m.now, m.now, false
 	p.changedIn, p.committedIn = 0, 0
 	m.leased = append(m.leased, p)
@@ -141,15 +158,20 @@ func (m *Machine) endLease(p *page) {
 	p.lease, p.recalled, p.promised = noLease, false, false
 	p.element = m.evictable.PushBack(p)
 	m.leasedBytes -= p.size
+	m.markSheddable(p)
 }
 
-// evict drops the least recently used pages until the cache fits its limit. Leased pages cannot be dropped,
-// so they count for at most half of the limit.
+// evict drops the least recently used content and pages until the cache fits its limit. Leased pages cannot be
+// dropped, so they count for at most half of the limit.
 func (m *Machine) evict() {
 	limit := m.cfg.CacheBytes + max(m.leasedBytes-m.cfg.CacheBytes/2, 0)
 	for e := m.evictable.Front(); e != nil && m.cacheBytes > limit; {
 		p, next := e.Value.(*page), e.Next()
+		if p.touchedAt > m.now-coldAfter && m.shedOldest() {
+			continue
+		}
 		if p.users == 0 && !p.loading {
+			m.unmarkSheddable(p)
 			m.evictable.Remove(e)
 			delete(m.pages, p.ID)
 			m.cacheBytes -= p.size

@@ -27,6 +27,8 @@ type Call struct {
 	user         User // user is nil if the call ignores the sticky bit.
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
+	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
+	ignoresContent bool
 
 	// These fields describe the current attempt.
 	seen, leases []*page
@@ -103,6 +105,7 @@ func (c *Call) finish(err *error) {
 		c.pin(nil)
 	}
 	c.seen, c.leases, c.nodes = c.seen[:0], c.leases[:0], c.nodes[:0]
+	c.ignoresContent = false
 }
 
 func (c *Call) fail(errno Errno) { panic(abort{errno}) }
@@ -191,7 +194,7 @@ func (c *Call) enterToChange() {
 		return
 	}
 	u := &m.untrimmed
-	if c.batchIsFull() || u.bytes > 2*maxJournalBytes || u.delayed.Len()+u.due.Len() > 2*maxGarbageItems {
+	if c.batchIsFull() || u.bytes > 2*maxJournalBytes || u.garbageItems() > 2*maxGarbageItems {
 		c.waitForStore()
 	}
 	if m.leasedBytes > m.cfg.CacheBytes {
@@ -264,6 +267,7 @@ func (c *Call) lease(id fsformat.PageID) *page {
 		if !m.leasesValid() {
 			c.wait()
 		}
+		c.useContent(p)
 		c.reserveCopy(p)
 		p.usedAt = m.now
 		c.leases = append(c.leases, p)

@@ -62,7 +62,7 @@ func (m *Machine) noteCommit(slot *fsformat.Slot, size int) {
 // trimAt returns when the next checkpoint of all pages is due.
 func (m *Machine) trimAt() time.Duration {
 	u := &m.untrimmed
-	garbage := u.delayed.Len() + u.due.Len()
+	garbage := u.garbageItems()
 	switch {
 	case u.slots == 0:
 		return never
@@ -72,7 +72,7 @@ func (m *Machine) trimAt() time.Duration {
 	case garbage > 0 && m.shortOfSpace():
 		return u.since + min(m.cfg.FlushInterval, m.cfg.CheckpointInterval)
 	}
-	return u.since + m.cfg.CheckpointInterval
+	return min(max(u.since, m.removedAt)+m.cfg.CheckpointInterval, u.since+removalCheckpoints*m.cfg.CheckpointInterval)
 }
 
 // reviewLeasesAt makes the checkpoint task look for leases to release, at the given time or earlier.
@@ -148,7 +148,7 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 	slices.SortStableFunc(optional, func(a, b *page) int { return cmp.Compare(a.usedAt, b.usedAt) })
 	var excess int64
 	if m.leasedBytes > m.cfg.CacheBytes {
-		excess = m.leasedBytes - m.cfg.CacheBytes*7/8
+		excess = m.shedLeased(optional, m.leasedBytes-m.cfg.CacheBytes*7/8)
 	}
 	for _, p := range optional {
 		if idleAt := p.usedAt + m.cfg.IdleRelease; idleAt > m.now && excess <= 0 {
@@ -171,6 +171,9 @@ func (m *Machine) closeLeases() (unpinned []*page) {
 // changes. In a large directory, each single page changes rarely. If its lease were released, the next change
 // would have to take the lease again. Changes would then become slower, and even more pages would look idle.
 func (m *Machine) lastUse(p *page) time.Duration {
+	if p.emptying {
+		return max(p.usedAt, min(m.removedAt, p.heldSince+removalIdleTimes*m.cfg.IdleRelease))
+	}
 	if p.ID.Kind == fsformat.DirectoryPage && p.ID.Depth > 0 {
 		if first := m.pages[p.ID.Ino(0).Page()]; first != nil && first.held() {
 			return max(p.usedAt, first.usedAt)
@@ -210,6 +213,7 @@ type image struct {
 	page    *page
 	header  fsformat.Page // header holds the fields other than the rows.
 	encoded []byte
+	shed    []string // shed holds the keys of the rows that encoded lacks.
 	// mustSave reports that snapshots need the stored rows, which must first be saved under the span save.
 	mustSave bool
 	save     fsformat.Span
@@ -230,7 +234,7 @@ func (m *Machine) committedImage(p *page) image {
 			}
 		}
 	}
-	im := image{page: p}
+	im := image{page: p, shed: p.shed}
 	if p.committedIn > p.Applied {
 		im.save, im.mustSave = m.advance(&content.History, m.lastGeneration)
 	}
@@ -264,6 +268,7 @@ func (m *Machine) writeImage(t *task, im image) {
 	if im.mustSave && !mutant.On(mutant.CheckpointWithoutSaving) {
 		m.saveStored(t, p.ID, im.save)
 	}
+	im.encoded = m.completeImage(t, im)
 	rev, ok := t.swap(p.ID.Key(), p.revision, im.encoded)
 	m.stats.PagesWritten++
 	if !ok && p.lease != leaseReleasing {

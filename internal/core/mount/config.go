@@ -79,8 +79,8 @@ func Format(s fsformat.Superblock, mode, uid, gid uint32) []Object {
 	counter := fsformat.Counter{Last: fsformat.SessionID(binary.LittleEndian.Uint32(s.ID[:])) & (fsformat.MaxSession / 4)}
 	objects := []Object{{fsformat.CounterKey, counter.Encode()}, {rename.ID.Key(), rename.Encode()}, {root.ID.Key(), root.Encode()}}
 	if s.Format2 {
-		catalog := fsformat.Catalog{Generation: 1}
-		objects = append(objects, Object{fsformat.CatalogKey, catalog.Encode()})
+		catalog, tally := fsformat.Catalog{Generation: 1}, fsformat.Tally{Counted: true, Initial: 1}
+		objects = append(objects, Object{fsformat.CatalogKey, catalog.Encode()}, Object{fsformat.TallyKey, tally.Encode()})
 	}
 	return append(objects, Object{fsformat.SuperKey, s.Encode()})
 }

@@ -155,6 +155,9 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 		case n.Nlink == 0 && !fresh:
 			c.Fresh()
 		default:
+			if f := c.m.files[dir]; f != nil {
+				f.lookups++
+			}
 			return c.namedAttr(n, at.page), nil
 		}
 	}
@@ -166,6 +169,9 @@ func (c *Call) ReadDir(dir Ino, after uint64, limit int) (entries []DirEntry, er
 	defer c.finish(&err)
 	c.enter()
 	c.require(limit > 0, EINVAL)
+	if c.isEmptied(dir) {
+		return nil, nil
+	}
 	_, lastHash := dir.Page().HashRange()
 	for after = max(after, c.listed); after < lastHash; c.listed = after {
 		p := c.leaf(dir, after+1, c.readListing)
@@ -180,6 +186,25 @@ func (c *Call) ReadDir(dir Ino, after uint64, limit int) (entries []DirEntry, er
 		}
 	}
 	return entries, nil
+}
+
+// isEmptied reports whether a split directory is known to have no entries. Its other pages then need not be read.
+func (c *Call) isEmptied(dir Ino) bool {
+	empty := func(p *page) bool {
+		n := nodeIn(p, dir)
+		return p.IsSplit() && n != nil && n.Size == 0
+	}
+	return empty(c.m.page(dir.Page())) && empty(c.readListing(dir.Page()))
+}
+
+// minLookups is the number of lookups in an open directory which suggests that a program examines every entry.
+const minLookups = 16
+
+// ExpectsLookups reports whether a listing of an open directory should load the entries' inodes. In a split directory,
+// that is worthwhile only after lookups have begun, because the inodes can be far larger than the names.
+func (c *Call) ExpectsLookups(dir Ino) bool {
+	f := c.m.files[dir]
+	return !c.m.page(dir.Page()).IsSplit() || f != nil && f.lookups >= minLookups
 }
 
 // listingSince returns the oldest validAt that a listing of a directory accepts. A listing sees all changes

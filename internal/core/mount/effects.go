@@ -103,7 +103,8 @@ type Response struct {
 	Data      []byte
 	Version   foci.Version
 	Unchanged bool
-	Keys      []string // Keys are sorted. Fewer than Request.Limit keys mean that the listing is complete.
+	Keys      []string       // Keys are sorted. Fewer than Request.Limit keys mean that the listing is complete.
+	Versions  []foci.Version // Versions has the version of each of the Keys.
 }
 
 // EventKind is the type of an [Event].

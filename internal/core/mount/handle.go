@@ -29,6 +29,7 @@ type openFile struct {
 	handles   int
 	openedAt  time.Duration // openedAt is when the last Open began.
 	changedIn uint64        // changedIn is the slot of the last change.
+	lookups   int           // lookups counts the names that were found in the directory since the last Open.
 	locks     []fsformat.Lock
 	origins   lockOrigins
 	changing  bool  // changing reports that a call has needed the file's lease.
@@ -118,7 +119,7 @@ func (c *Call) newHandle(ino Ino) *Handle {
 		m.files[ino] = f
 	}
 	f.handles++
-	f.openedAt = max(f.openedAt, c.start)
+	f.openedAt, f.lookups = max(f.openedAt, c.start), 0
 	return &Handle{ino: ino, file: f, losses: m.loss.count}
 }
 

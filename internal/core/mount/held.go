@@ -33,8 +33,9 @@ const (
 
 // dispose deletes the blocks and pages of some trash. The items that snapshots need move to a held list of the newest
 // such snapshot, so that the janitor does not read them again before that snapshot is removed. dispose returns the
-// pages that it has to try again. The catalog must have reached the trash's generation.
-func (m *Machine) dispose(t *task, g fsformat.Trash) (left []fsformat.PageID) {
+// pages that it has to try again, and the files that it could not delete together with their pages. The catalog
+// must have reached the trash's generation.
+func (m *Machine) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
 	h := holders(m.catalog.Before(g.Generation))
 	held := fsformat.Trash{Generation: g.Generation}
 	held.Blocks = m.deleteBlocks(t, g.Blocks, h)
@@ -43,7 +44,7 @@ func (m *Machine) dispose(t *task, g fsformat.Trash) (left []fsformat.PageID) {
 		case heldBySnapshot:
 			held.Pages = append(held.Pages, id)
 		case postponed:
-			left = append(left, id)
+			left.Pages = append(left.Pages, id)
 		}
 	})
 	if held.Len() > 0 {
@@ -51,6 +52,7 @@ func (m *Machine) dispose(t *task, g fsformat.Trash) (left []fsformat.PageID) {
 		data := held.Encode()
 		t.do(Request{Kind: Put, Key: fsformat.HeldKey(h[len(h)-1].Generation, data), Data: data, Priority: Essential})
 	}
+	left.Inodes = m.deleteWithPages(t, g.Inodes)
 	return left
 }
 

@@ -175,6 +175,7 @@ func (m *Machine) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
 		m.firstGeneration = slot.Generation
 	}
 	m.written, m.lastGeneration = n, slot.Generation
+	m.record.Inodes = slot.Inodes
 	m.stats.SlotsWritten++
 	m.commitCarried(slot)
 	m.noteCommit(slot, len(data))
@@ -188,7 +189,7 @@ func (m *Machine) cut() fsformat.Slot {
 	for _, block := range b.blocks {
 		m.sealBlock(block)
 	}
-	slot := fsformat.Slot{NextBlock: m.nextBlock, Delayed: b.delayed, Due: b.due}
+	slot := fsformat.Slot{NextBlock: m.nextBlock, Delayed: b.delayed, Due: b.due, Inodes: m.balance}
 	slices.SortFunc(b.pages, func(a, b *page) int { return a.ID.Compare(b.ID) })
 	for _, p := range b.pages {
 		change := fsformat.PageChange{Page: p.ID, Created: p.Born == b.slot, Rows: make([]fsformat.Row, 0, len(p.undoOpen))}

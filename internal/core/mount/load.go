@@ -15,6 +15,7 @@ func (m *Machine) request(p *page, since time.Duration, lease bool) {
 	}
 	p.loading = true
 	m.spawn(func(t *task) {
+		m.revalidateInBulk(t, p)
 		for p.wanted() {
 			switch {
 			case m.cfg.Snapshot != 0:
@@ -32,13 +33,14 @@ func (m *Machine) request(p *page, since time.Duration, lease bool) {
 // wanted reports whether calls are waiting for a read or a lease that can start now.
 func (p *page) wanted() bool {
 	p.wantLease = p.wantLease && p.pins > 0
-	return p.lease == noLease && (p.wantLease || p.state == pageUnknown || p.validAt < p.wantSince)
+	return p.lease == noLease && (p.wantLease || p.wantContent || p.state == pageUnknown || p.validAt < p.wantSince)
 }
 
-// fetchPage reads a page's object. If known is not nil and still current, its content is reused.
+// fetchPage reads a page's object. If known is not nil and still current, its rows are reused,
+// unless calls are waiting for rows that it has shed.
 func (m *Machine) fetchPage(t *task, id fsformat.PageID, known *fetched) fetched {
 	var s fetched
-	if known != nil && known.state == pageLoaded {
+	if known != nil && known.state == pageLoaded && (known.shed == nil || !m.pages[id].wantLease && !m.pages[id].wantContent) {
 		s = *known
 	}
 	obj := t.getChanged(id.Key(), s.revision)
@@ -100,7 +102,7 @@ func (m *Machine) load(t *task, p *page) {
 		if holder == nil {
 			if m.install(p, s); s.state != pageLoaded {
 				p.wantLease = false
-			} else if p.wanted() && p.wantLease {
+			} else if p.wanted() && p.wantLease && p.shed == nil {
 				m.acquire(t, p)
 			}
 			continue

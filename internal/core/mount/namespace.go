@@ -65,6 +65,7 @@ func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
 	}
 	n := c.newNode(inode)
 	c.inherit(n, dir, spec.Umask)
+	c.m.addInodes(1)
 	if fileType == fsformat.ModeSymlink {
 		c.setInline(n, spec.Target)
 		n.Size = int64(len(spec.Target))
@@ -103,7 +104,7 @@ func (c *Call) Rmdir(dir Ino, name string) error { return c.remove(dir, name, tr
 
 func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 	defer c.finish(&err)
-	c.deleting = true
+	c.deleting, c.ignoresContent = true, true
 	c.enterToChange()
 	c.checkName(name)
 	c.awaitNameLeases()
@@ -119,6 +120,7 @@ func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 		n := c.leaseRemovable(at.Ino, wantDir)
 		c.dropName(n)
 		c.noteUnlink(Link{dirIno, name, n.ino}, at, n)
+		c.m.noteRemoval(at.page, n)
 	}
 	c.setEntry(dir, at, fsformat.Entry{})
 	return nil
@@ -143,6 +145,7 @@ func (c *Call) dropName(n *node) {
 	c.touch(n)
 	if n.ino.IsDir() {
 		n.Nlink = 0
+		m.addInodes(-1)
 		g := m.garbage(false)
 		g.Pages = append(g.Pages, n.page.ID)
 		return
@@ -150,6 +153,7 @@ func (c *Call) dropName(n *node) {
 	if n.Nlink--; n.Nlink > 0 {
 		return
 	}
+	m.addInodes(-1)
 	if f := m.files[n.ino]; f != nil {
 		n.Keeper, f.kept = m.id, true
 	}

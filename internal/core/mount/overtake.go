@@ -58,6 +58,9 @@ func (m *Machine) overtake(t *task, n uint64, unlinks []unlink, reaped []Ino) {
 		}
 		o.slot.Changes = append(o.slot.Changes, change)
 	}
+	if m.format2() {
+		o.slot.Inodes = m.record.Inodes - int64(len(o.slot.Delayed.Inodes))
+	}
 	m.storeSlot(t, n, &o.slot)
 	o.shrinkBatch()
 }

@@ -43,8 +43,7 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 	if c.holeCheck.rounds >= maxHoleChecks && !c.m.cfg.ReadOnly {
 		c.pageOf(h.ino, c.lease)
 	}
-	n := c.readNode(h.ino)
-	c.requireRegular(n)
+	n := c.readFile(h.ino)
 	buf = buf[:min(int64(len(buf)), max(n.Size-off, 0))]
 	done := 0 // buf[:done] is filled, or is covered by pieces
 	if inline := n.inline(); off < int64(len(inline)) {
@@ -139,8 +138,7 @@ func (c *Call) Seek(h *Handle, off int64, hole bool) (found int64, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.useHandle(h)
-	n := c.readNode(h.ino)
-	c.requireRegular(n)
+	n := c.readFile(h.ino)
 	c.require(off >= 0 && off < n.Size, ENXIO)
 	found = n.Size
 	if hole {

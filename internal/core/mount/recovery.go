@@ -138,7 +138,8 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 	for _, s := range journal.slots {
 		delayed.Add(s.Delayed)
 		due.Add(s.Due)
-		record.NextBlock = s.NextBlock
+		record.NextBlock, record.Inodes = s.NextBlock, s.Inodes
+		record.Format2 = record.Format2 || s.Inodes != 0 // The mount may have died right after an upgrade.
 	}
 	m.writeTrash(t, p.id, journal.end()-1, journal.generation(), delayed, due)
 	record.State, record.Seal = fsformat.Recovered, journal.end()

@@ -54,6 +54,9 @@ func (c *Call) reserveCopy(p *page) {
 		return
 	}
 	size := int64(fsformat.RowsSize(p.Rows)) + metadataCost
+	if p.shed != nil {
+		size += p.inlineBytes
+	}
 	if size > s.available && s.errno == ENOSPC && !c.unlocking {
 		m.noteShortage()
 		if s.overdraft >= maxOverdraft || s.overdraft >= maxOverdraft/4 && !c.deleting {
@@ -66,21 +69,28 @@ func (c *Call) reserveCopy(p *page) {
 }
 
 // loadFromSnapshot reads a page for a mount of a snapshot. Such a mount ignores leases and journals, and never has
-// to read a cached page again.
+// to revalidate a cached page.
 func (m *Machine) loadFromSnapshot(t *task, p *page) {
-	s := m.fetchPage(t, p.ID, nil)
-	switch key, existed := s.KeyAt(m.cfg.Snapshot); {
-	case !existed:
-		s = unusable(p.ID, pageMissing, s.validAt)
-	case key != p.ID.Key() && !mutant.On(mutant.SnapshotReadsLivePage):
-		s = m.decodePage(p.ID, key, t.get(key))
-	}
+	s := m.fetchAt(t, p.ID, m.cfg.Snapshot)
 	if s.state == pageLoaded {
 		s.validAt = never
 	} else {
 		m.confirmSnapshot(t)
+		p.validAt = longAgo // A page that has shed its content was valid forever, but this failure is not.
 	}
 	m.install(p, s)
+}
+
+// fetchAt reads the rows that a page has in a snapshot.
+func (m *Machine) fetchAt(t *task, id fsformat.PageID, snapshot fsformat.Generation) fetched {
+	s := m.fetchPage(t, id, nil)
+	switch key, existed := s.KeyAt(snapshot); {
+	case !existed:
+		return unusable(id, pageMissing, s.validAt)
+	case key != id.Key() && !mutant.On(mutant.SnapshotReadsLivePage):
+		return m.decodePage(id, key, t.get(key))
+	}
+	return s
 }
 
 // confirmSnapshot stops a mount of a snapshot that has been removed.

@@ -35,6 +35,7 @@ type session struct {
 	janitor
 	freezing
 	nameLease
+	tally
 	recalls map[fsformat.SessionID]*recallQueue
 	tails   map[fsformat.SessionID]*tail
 	unlocks uint64 // unlocks counts the changes of locks, to wake the calls that wait for a lock.
@@ -134,6 +135,7 @@ func (m *Machine) endSession(t *task) {
 	m.freezeWanted = notFrozen
 	m.checkpointAll(t)
 	t.until(func() bool { return m.trimming == 0 && !m.freezerRunning })
+	m.depositBalance(t)
 	m.ending = true
 }
 

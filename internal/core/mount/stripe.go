@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -59,7 +60,10 @@ func (m *Machine) maxFileSize() int64 {
 	return min(fsformat.MaxFileSize, int64(m.cfg.Super.StripeSize)<<32)
 }
 
-func (n *node) inline() string { return n.page.Get(n.ino.RowKey(fsformat.InlineRow)) }
+func (n *node) inline() string {
+	invariant.Check(!n.lacksContent(), "a call uses content that its page has shed")
+	return n.page.Get(n.ino.RowKey(fsformat.InlineRow))
+}
 
 func (c *Call) setInline(n *node, content string) {
 	n.Used = max(n.Used+int64(len(content)-len(n.inline())), 0)

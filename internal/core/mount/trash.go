@@ -103,9 +103,10 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 		return false // The mount does not know all snapshots that may need this trash. The next pass reads the catalog.
 	}
 	left := fsformat.Trash{Generation: g.Generation} // left holds the files that are open, and whatever could not be deleted.
-	left.Pages = m.dispose(t, g)
-	left.Inodes, deleted = m.reapAll(t, g)
-	deleted = deleted || len(g.Blocks)+len(g.Pages) > len(left.Pages)
+	left.Garbage = m.dispose(t, g)
+	shrunk := left.Len() < g.Len()
+	left.Inodes, deleted = m.reapAll(t, left)
+	deleted = deleted || shrunk
 	// Open files stay in this object. A new object for them would be duplicated whenever two mounts work on the
 	// trash at once, and would keep the janitor busy while the store is full.
 	switch {

@@ -90,7 +90,11 @@ func (w *world) serve(r timedRequest) (Response, bool) {
 		return Response{Version: o.version}, r.Version.Less(o.version) || w.now >= r.sent+r.Wait
 	case r.Kind == List:
 		keys := slices.DeleteFunc(w.keys(r.Key), func(key string) bool { return key <= r.After })
-		return Response{Keys: keys[:min(len(keys), r.Limit)]}, true
+		listing := Response{Keys: keys[:min(len(keys), r.Limit)]}
+		for _, key := range listing.Keys {
+			listing.Versions = append(listing.Versions, w.objects[key].version)
+		}
+		return listing, true
 	case r.Kind == Get && o.data == nil:
 		return Response{Status: NotFound}, true
 	case r.Kind == Get:

@@ -36,6 +36,8 @@ const (
 	UnknownSlotFailed Name = "unknown-slot-failed"
 	// FreeBeforeCommit deletes blocks before the slot that frees them is committed.
 	FreeBeforeCommit Name = "free-before-commit"
+	// CheckpointWithoutContent stores a page without the rows that it has shed from memory.
+	CheckpointWithoutContent Name = "checkpoint-without-content"
 
 	// PageBeforeCarriedBlocks checkpoints a page without waiting for the blocks whose data is only in slots.
 	PageBeforeCarriedBlocks Name = "page-before-carried-blocks"

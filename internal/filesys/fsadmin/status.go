@@ -82,6 +82,8 @@ type Status struct {
 	// Free estimates the bytes that can still be written, within the quota.
 	Free  int64 `json:"free"`
 	Trash Trash `json:"trash"`
+	// Inodes counts the files and directories. It is 0 if the count is unknown, as in format 1.
+	Inodes int64 `json:"inodes,omitempty"`
 	// Snapshots is nil for a file system of format 1.
 	Snapshots *SnapshotStatus `json:"snapshots,omitempty"`
 	// FrozenBy is the session of the backup or check that holds a freeze, or 0.
@@ -158,6 +160,11 @@ func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err e
 	if s.Snapshots, err = snapshotStatus(ctx, c, bucket); err != nil {
 		return s, err
 	}
+	if s.State == Ready {
+		if s.Inodes, err = inodes(ctx, c, bucket); err != nil {
+			return s, err
+		}
+	}
 	space, err := session(c).FreeSpace(ctx, bucket)
 	if err != nil {
 		return s, err
@@ -176,6 +183,18 @@ func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err e
 		return nil
 	})
 	return s, err
+}
+
+// inodesPatience is how long Stat waits for the inode count before it reports the count as unknown.
+const inodesPatience = 30 * time.Second
+
+func inodes(ctx context.Context, c *client.Client, bucket string) (int64, error) {
+	v, err := volume.Open(ctx, c, bucket, volume.Options{ReadOnly: true})
+	if err != nil {
+		return 0, err
+	}
+	count, err := v.Inodes(ctx, inodesPatience)
+	return count, cmp.Or(err, v.Close(ctx))
 }
 
 // add counts a trash object. It skips a damaged object, which a check reports.

@@ -13,9 +13,6 @@ const (
 	entryPlusSize = 160
 	// prefetchEntries is how many entries ahead of a listing the inodes are loaded.
 	prefetchEntries = 512
-	// maxPlusEntries is how many entries of a listing come with attributes. The entries of a larger directory
-	// are spread over more pages than the cache holds, and the attributes would expire before they are used.
-	maxPlusEntries = 1 << 15
 )
 
 func (fs *fileSystem) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
@@ -33,10 +30,6 @@ func (fs *fileSystem) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse
 
 func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	r := fs.begin("readdirplus", cancel, &in.InHeader)
-	h := fs.handles.get(in.Fh)
-	if in.Offset == 0 {
-		h.listed.Store(0)
-	}
 	prefetched := false
 	return r.end(r.do(func(c *mount.Call) error {
 		c.Alone() // A long listing must extend the name lease, or the kernel could not cache the entries.
@@ -45,7 +38,7 @@ func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *
 			return err
 		}
 		var attrs []mount.Attr
-		if h.listed.Load() < maxPlusEntries {
+		if c.ExpectsLookups(r.ino) {
 			if attrs, err = lookupAll(c, r.ino, entries); err != nil {
 				if !prefetched {
 					prefetched = true
@@ -60,7 +53,6 @@ func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *
 			if entry == nil {
 				break
 			}
-			h.listed.Add(1)
 			if attrs != nil && attrs[i].Ino == e.Ino {
 				fs.entry(link{r.ino, e.Name}, &attrs[i], entry)
 			}

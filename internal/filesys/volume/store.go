@@ -77,7 +77,7 @@ func (s *store) perform(ctx context.Context, r *mount.Request) mount.Response {
 	case mount.Remove:
 		response.Version, err = s.metadata.RemoveIf(ctx, s.name(r.Key), client.Condition{IfVersion: r.Version})
 	case mount.List:
-		response.Keys, err = s.list(ctx, r)
+		response, err = s.list(ctx, r)
 	case mount.Await:
 		response.Version, err = s.await(ctx, r)
 	default:
@@ -142,14 +142,14 @@ func (s *store) put(ctx context.Context, r *mount.Request) (foci.Version, error)
 	return result.Version, err
 }
 
-func (s *store) list(ctx context.Context, r *mount.Request) (keys []string, err error) {
+func (s *store) list(ctx context.Context, r *mount.Request) (listing mount.Response, err error) {
 	for item, err := range s.metadata.List(ctx, s.bucket, client.ListOptions{Prefix: r.Key, After: r.After, Limit: r.Limit}) {
 		if err != nil {
-			return nil, err
+			return listing, err
 		}
-		keys = append(keys, item.Key)
+		listing.Keys, listing.Versions = append(listing.Keys, item.Key), append(listing.Versions, item.Version)
 	}
-	return keys, nil
+	return listing, nil
 }
 
 // await waits for a change.

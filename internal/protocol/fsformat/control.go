@@ -115,6 +115,7 @@ type Session struct {
 	Seal      uint64 // Seal is the slot that holds the seal. It is set in the states Recovered and Swept.
 	// Frozen is the [Freeze.ID] of the freeze for which the mount has checkpointed and stopped its changes.
 	Frozen uint64
+	Inodes int64 // Inodes is the [Slot.Inodes] of the last slot that was committed when the object was written.
 
 	Started    int64 // Started is in Unix nanoseconds.
 	PID        uint32
@@ -143,6 +144,7 @@ func (s *Session) Encode() []byte {
 	w.string(s.Path)
 	if s.Format2 {
 		w.beginFormat2()
+		w.int(s.Inodes)
 	}
 	return w.finish()
 }
@@ -153,6 +155,9 @@ func DecodeSession(b []byte) (s Session, err error) {
 		s = Session{
 			State: SessionState(r.upTo(uint64(Swept))), Beat: r.uint64(), First: r.uint64(), NextBlock: r.uint64(), Seal: r.uint64(),
 			Frozen: r.uint64(), Started: r.int(), PID: r.uint32(), Host: r.string(), Path: r.string(), Format2: r.format2,
+		}
+		if s.Format2 {
+			s.Inodes = r.int()
 		}
 		r.require(s.First >= 1)
 	})

@@ -28,6 +28,7 @@ const (
 	typeTrash   objectType = 'T'
 	typeCatalog objectType = 'G'
 	typeTree    objectType = 'D'
+	typeTally   objectType = 'N'
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -149,6 +149,11 @@ func (p PageID) Key() string {
 	return fmt.Sprintf("%s%c/%x/%x/%x", PagePrefix, pageLetters[p.Kind], p.Num, p.Depth, p.Prefix)
 }
 
+// NeighborPrefix returns a prefix of the page's key that the pages with up to 256 consecutive numbers share.
+func (p PageID) NeighborPrefix() string {
+	return fmt.Sprintf("%s%c/%x", PagePrefix, pageLetters[p.Kind], p.Num>>8)
+}
+
 // Key returns the block's object key. The keys of a session's blocks sort by number.
 func (b BlockID) Key() string { return fmt.Sprintf("%s%012x", b.Session.BlockPrefix(), b.Seq) }
 

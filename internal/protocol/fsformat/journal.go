@@ -12,6 +12,9 @@ type Slot struct {
 	Delayed, Due Garbage
 	// Generation is the generation in which the slot was written.
 	Generation Generation
+	// Inodes is the number of inodes that the session has created in format 2, up to this slot, less the number
+	// of inodes whose last name it has removed.
+	Inodes int64
 }
 
 // PageChange holds the new values of the rows that a slot changes in one page.
@@ -88,6 +91,7 @@ func (s *Slot) Encode() []byte {
 	w.garbage(&s.Due)
 	if w.generation(s.Generation) {
 		w.smallWrites(s.Changes)
+		w.int(s.Inodes)
 	}
 	return w.finish()
 }
@@ -103,6 +107,7 @@ func DecodeSlot(b []byte) (s Slot, err error) {
 		s.Delayed, s.Due = r.garbage(), r.garbage()
 		if s.Generation = r.generation(); s.Generation != 0 {
 			r.smallWrites(s.Changes)
+			s.Inodes = r.int()
 		}
 	})
 	return s, err

@@ -45,10 +45,11 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.UnknownSlotFailed:       {396, missingData},
 	mutant.FreeBeforeCommit:        {591, missingData},
 
-	mutant.PageBeforeCarriedBlocks: {1, missingData},
-	mutant.DropCarriedBeforeCommit: {1, missingData},
-	mutant.ReplayWithoutBlocks:     {1, missingData},
-	mutant.ReplayPartialBlock:      {1, wrongResult},
+	mutant.PageBeforeCarriedBlocks:  {1, missingData},
+	mutant.DropCarriedBeforeCommit:  {1, missingData},
+	mutant.ReplayWithoutBlocks:      {1, missingData},
+	mutant.ReplayPartialBlock:       {1, wrongResult},
+	mutant.CheckpointWithoutContent: {1, wrongResult},
 
 	mutant.SnapshotWithoutHeartbeat: {1, changedSnapshot},
 	mutant.ResumeWithoutCatalog:     {1, changedSnapshot},

@@ -83,6 +83,7 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 		w.audit()
 		w.removeAll(fsformat.Root)
 		w.reclaim(true)
+		w.checkInodes()
 		w.checkSnapshots()
 	})
 	s.checkEmpty()

@@ -49,6 +49,8 @@ func (w *worker) takeSnapshot() {
 	if !w.super.Format2 {
 		w.freezeStep("upgrade", (*mount.Call).Upgrade, nil)
 	}
+	var census mount.Census
+	counting := w.Chance(0.3) && w.freezeStep("begin a census", func(c *mount.Call) error { return c.BeginCensus(&census) }, nil) == nil
 	err := w.freezeStep("take a snapshot", func(c *mount.Call) error {
 		taken, err := c.TakeSnapshot()
 		s.generation = taken.Generation
@@ -56,6 +58,9 @@ func (w *worker) takeSnapshot() {
 	}, nil)
 	if w.freezeStep("end the freeze", (*mount.Call).EndFreeze, nil); err != nil {
 		return
+	}
+	if counting {
+		w.freezeStep("count the inodes", func(c *mount.Call) error { return c.CountInodes(&census, s.generation) }, nil)
 	}
 	name := fmt.Sprint("s", s.generation)
 	if w.freezeStep("name "+name, func(c *mount.Call) error { return c.NameSnapshot(s.generation, name) }, nil) == nil {

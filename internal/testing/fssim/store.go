@@ -75,7 +75,11 @@ func conditional(r *mount.Request) bool {
 func (st *store) perform(r *mount.Request) mount.Response {
 	if r.Kind == mount.List {
 		keys := slices.DeleteFunc(st.keys(r.Key), func(key string) bool { return key <= r.After })
-		return mount.Response{Status: mount.OK, Keys: keys[:min(len(keys), r.Limit)]}
+		listing := mount.Response{Status: mount.OK, Keys: keys[:min(len(keys), r.Limit)]}
+		for _, key := range listing.Keys {
+			listing.Versions = append(listing.Versions, st.objects[key].version)
+		}
+		return listing
 	}
 	o := st.object(r.Key)
 	var current foci.Version

@@ -1,0 +1,67 @@
+package mount
+
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// neighborhoods revalidates inode pages in bulk.
+//
+// A long listing returns to each inode page after its attribute timeout has passed, and would then send one request
+// for nearly every file. When several pages with similar numbers expire, the mount lists their versions instead.
+// A listing of the store reflects every completed write, so an unchanged version proves as much as a read does.
+type neighborhoods struct {
+	expiries      map[string]*neighborhood // expiries is indexed by [fsformat.PageID.NeighborPrefix].
+	expiriesUntil time.Duration            // expiriesUntil is when the counts start again.
+}
+
+type neighborhood struct {
+	expired int // expired counts the expired pages that calls have asked for.
+	listing *task
+}
+
+// minExpired is the number of expired pages within one attribute timeout that is worth a listing.
+const minExpired = 4
+
+// revalidateInBulk runs before the mount reads a page, and may make that read unnecessary.
+func (m *Machine) revalidateInBulk(t *task, p *page) {
+	timeout := m.cfg.AttrTimeout
+	if p.ID.Kind != fsformat.InodePage || !p.revision.exists() || p.wantLease || p.wantContent || timeout == 0 || p.validAt >= m.now-timeout {
+		return
+	}
+	if m.now >= m.expiriesUntil {
+		m.expiries, m.expiriesUntil = map[string]*neighborhood{}, m.now+timeout
+	}
+	prefix := p.ID.NeighborPrefix()
+	n := m.expiries[prefix]
+	if n == nil {
+		n = &neighborhood{}
+		m.expiries[prefix] = n
+	}
+	if n.expired++; n.expired == minExpired {
+		n.listing = m.spawn(func(t *task) { m.listVersions(t, prefix) })
+	}
+	if n.listing != nil {
+		// A listing needs more nodes than a read, so the read may succeed while the listing hangs.
+		t.wait(func() bool { return n.listing.done }, m.now+min(timeout/4, m.cfg.pollInterval()))
+	}
+}
+
+// listVersions tries once to revalidate the cached pages whose keys have a prefix.
+func (m *Machine) listVersions(t *task, prefix string) {
+	asked := m.now
+	r := t.send(Request{Kind: List, Key: prefix, Limit: listLimit})
+	for i, version := range r.Versions {
+		id, ok := fsformat.ParsePageKey(r.Keys[i])
+		if p := m.pages[id]; ok && p != nil && p.revision.version == version && m.isSettled(p) {
+			p.validAt = max(p.validAt, asked)
+		}
+	}
+}
+
+// isSettled reports whether a cached page cannot change without a new version of its object.
+func (m *Machine) isSettled(p *page) bool {
+	s := p.fetched
+	return p.lease == noLease && m.settle(&s) == nil && s.state == pageLoaded && s.revision.exists()
+}

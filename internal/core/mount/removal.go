@@ -1,0 +1,107 @@
+package mount
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// bulkRemoval limits how often the removal of many small files writes their inode pages. An unlink changes a few
+// bytes, but each write of the page carries the content of all its files. The mount aims for two writes, which take
+// and release the lease:
+//
+//  1. While files are being removed from a split directory, their pages are not idle and checkpoints are rarer.
+//  2. A page is released when its last name is removed, so that a checkpoint does not write it first.
+//  3. The janitor deletes such a page without a lease.
+type bulkRemoval struct {
+	removedAt time.Duration // removedAt is when a file in a bulky page was last removed from a split directory.
+}
+
+const (
+	// removalCheckpoints and removalIdleTimes limit step 1, in units of Config.CheckpointInterval and Config.IdleRelease.
+	removalCheckpoints, removalIdleTimes = 8, 24
+	// inodesPerItem is the number of removed files that count as one item towards maxGarbageItems. A block costs the
+	// janitor one request, but files share their pages.
+	inodesPerItem = 8
+)
+
+// garbageItems returns the amount of garbage, for comparison with maxGarbageItems.
+func (u *untrimmed) garbageItems() int {
+	inodes := len(u.delayed.Inodes)
+	return u.delayed.Len() + u.due.Len() - inodes + (inodes+inodesPerItem-1)/inodesPerItem
+}
+
+// noteRemoval performs steps 1 and 2 after a name of a file was removed from a directory page.
+func (m *Machine) noteRemoval(from *page, n *node) {
+	p, g := n.page, &m.cfg.Super.Geometry
+	if bulky := p.inlineBytes > int64(g.PageInodes)*int64(g.InlineSize)/8; !bulky {
+		return
+	}
+	if from.ID.Depth > 0 {
+		p.emptying, m.removedAt = true, m.now
+	}
+	inUse := func(i fsformat.Inode) bool { return i.Nlink > 0 || i.Keeper != 0 }
+	for _, row := range slices.Backward(p.Rows) {
+		if row.Kind() == fsformat.InodeRow && row.Ino(p.ID) != n.ino && inUse(fsformat.DecodeInode(row.Value)) {
+			return
+		}
+	}
+	if !inUse(n.Inode) {
+		m.giveUp(p)
+	}
+}
+
+// deleteWithPages deletes the inode pages that hold only some of the given files, and returns the remaining files.
+func (m *Machine) deleteWithPages(t *task, files []Ino) (left []Ino) {
+	byPage := map[fsformat.PageID][]Ino{}
+	for _, ino := range files {
+		byPage[ino.Page()] = append(byPage[ino.Page()], ino)
+	}
+	inParallel(t, slices.SortedFunc(maps.Keys(byPage), fsformat.PageID.Compare), func(t *task, id fsformat.PageID) {
+		if id.Kind != fsformat.InodePage || !m.deleteWithPage(t, id, byPage[id]) {
+			left = append(left, byPage[id]...)
+		}
+	})
+	return left
+}
+
+// deleteWithPage performs step 3, and reports whether it has deleted the page. The deletion is conditional, because a
+// mount that still has one of the files open may take the lease.
+func (m *Machine) deleteWithPage(t *task, id fsformat.PageID, files []Ino) bool {
+	var p *page
+	err := m.janitorCall(t, id, func(c *Call) (err error) {
+		defer c.finish(&err)
+		c.enter()
+		p = c.read(id, c.start)
+		return nil
+	})
+	// With no freeze and no newer generation in the page, the catalog has all snapshots in which the files have names.
+	if err != nil || m.freeze.Owner != 0 || p.Generation > m.catalog.Generation || holders(m.catalog.Snapshots).needPage(p) {
+		return false
+	}
+	if !m.isSettled(p) || !m.holdsOnly(p, files) {
+		return false
+	}
+	m.deleting++
+	r, _ := t.do(Request{Kind: Remove, Key: id.Key(), Version: p.revision.version, Priority: Essential})
+	m.deleting--
+	return r.Status == OK
+}
+
+// holdsOnly reports whether the inodes of a page are exactly the given files, are unused, and refer to no other objects.
+func (m *Machine) holdsOnly(p *page, files []Ino) bool {
+	for _, row := range p.Rows {
+		switch ino := row.Ino(p.ID); row.Kind() {
+		case fsformat.InlineRow, fsformat.XattrRow:
+		case fsformat.InodeRow:
+			if n := fsformat.DecodeInode(row.Value); n.Nlink > 0 || n.Keeper != 0 || m.files[ino] != nil || !slices.Contains(files, ino) {
+				return false
+			}
+		default:
+			return false
+		}
+	}
+	return !slices.ContainsFunc(files, func(ino Ino) bool { return nodeIn(p, ino) == nil })
+}

@@ -1,0 +1,181 @@
+package mount
+
+import (
+	"container/list"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// shedding lets the cache hold the inodes of many more small files than it can hold with their content.
+//
+// A listing visits inode pages in a random order, so nearly every file costs a read unless all those pages stay cached.
+// When memory is short, a cached page therefore sheds the inline content of its regular files. The mount reads the
+// stored page again when a call or a checkpoint needs the content. These invariants hold:
+//
+//  1. A mount takes a lease only on a complete page.
+//  2. A leased page sheds its content only if no call that may change content has used the lease. The stored page
+//     therefore has the current values of the shed rows.
+//  3. A checkpoint copies the shed rows from the stored page that it replaces.
+type shedding struct {
+	sheddable      list.List // sheddable holds the pages with content and without a lease, least recently used first.
+	sheddableBytes int64
+}
+
+// pageContent is a page's part of [shedding].
+type pageContent struct {
+	inlineBytes int64         // inlineBytes is the size of the inline rows when the page was last complete and not leased.
+	shedElement *list.Element // shedElement is the page's place in shedding.sheddable.
+	touchedAt   time.Duration // touchedAt is when the mount last looked the page up in the cache.
+	wantContent bool          // wantContent reports that a call is waiting for a complete read of the page.
+	contentUsed bool          // contentUsed reports that a call has needed the content during the current lease.
+	restoring   bool          // restoring reports that a task is reading the content of the leased page.
+}
+
+// coldAfter is how long a page must be unused before the cache drops it in favor of other pages' content.
+const coldAfter = time.Minute
+
+// markSheddable records the content of a page without a lease.
+func (m *Machine) markSheddable(p *page) {
+	if m.unmarkSheddable(p); p.ID.Kind != fsformat.InodePage || p.shed != nil {
+		return
+	}
+	p.inlineBytes, p.wantContent, p.contentUsed = 0, false, false
+	for _, row := range p.Rows {
+		if row.Kind() == fsformat.InlineRow {
+			p.inlineBytes += int64(len(row.Value) + rowOverhead)
+		}
+	}
+	if p.inlineBytes > 0 {
+		p.shedElement = m.sheddable.PushBack(p)
+		m.sheddableBytes += p.inlineBytes
+	}
+}
+
+func (m *Machine) unmarkSheddable(p *page) {
+	if p.shedElement != nil {
+		m.sheddable.Remove(p.shedElement)
+		m.sheddableBytes -= p.inlineBytes
+		p.shedElement = nil
+	}
+}
+
+// shedOldest sheds the least recently used content, and reports whether it found any. An eighth of the cache stays
+// available for content, so that reading the files of a page one after another reads the page only once.
+func (m *Machine) shedOldest() bool {
+	for e := m.sheddable.Front(); e != nil && m.sheddableBytes > m.cfg.CacheBytes/8; e = e.Next() {
+		if p := e.Value.(*page); p.users == 0 && !p.loading {
+			m.unmarkSheddable(p)
+			m.shedContent(p)
+			return true
+		}
+	}
+	return false
+}
+
+// shedLeased sheds the content of leased pages, in order, to free some bytes. It returns the bytes that it could not free.
+func (m *Machine) shedLeased(pages []*page, excess int64) int64 {
+	for _, p := range pages {
+		if excess > 0 && p.inlineBytes > 0 && p.shed == nil && !p.contentUsed {
+			before := p.size
+			m.shedContent(p)
+			excess -= before - p.size
+		}
+	}
+	return excess
+}
+
+// shedContent keeps the targets of symbolic links, because a long listing shows them.
+func (m *Machine) shedContent(p *page) {
+	var kept []fsformat.Row
+	regular := false
+	for _, row := range p.Rows {
+		if row.Kind() == fsformat.InodeRow {
+			regular = fsformat.DecodeInode(row.Value).Mode&fsformat.ModeType == fsformat.ModeRegular
+		}
+		// All decoded rows share one string, which any row that is not copied would keep in memory.
+		if key := strings.Clone(row.Key); row.Kind() == fsformat.InlineRow && regular {
+			p.shed = append(p.shed, key)
+		} else {
+			kept = append(kept, fsformat.Row{Key: key, Value: strings.Clone(row.Value)})
+		}
+	}
+	p.Rows = kept
+	m.measure(p)
+}
+
+// lacksContent reports whether the inode's page has shed the inode's content.
+func (n *node) lacksContent() bool {
+	return n.page.shed != nil && slices.Contains(n.page.shed, n.ino.RowKey(fsformat.InlineRow))
+}
+
+// readFile returns a regular file whose inline content is in memory.
+func (c *Call) readFile(ino Ino) *node {
+	n := c.readNode(ino)
+	c.requireRegular(n)
+	if p := n.page; n.lacksContent() {
+		if p.held() {
+			c.m.restoreContent(p)
+		} else {
+			p.wantContent = true
+			c.m.request(p, c.since, false)
+		}
+		c.waitFor(p, slices.Contains(c.leases, p))
+	}
+	return n
+}
+
+// useContent ends the attempt until a leased page is complete, unless the call ignores content.
+func (c *Call) useContent(p *page) {
+	if c.ignoresContent {
+		return
+	}
+	if p.contentUsed = true; p.shed != nil {
+		c.m.restoreContent(p)
+		c.waitFor(p, true)
+	}
+}
+
+// restoreContent starts to read the rows that a leased page has shed.
+func (m *Machine) restoreContent(p *page) {
+	if p.contentUsed = true; p.restoring {
+		return
+	}
+	p.restoring = true
+	m.spawn(func(t *task) {
+		tenure, held := p.Tenure, p.held()
+		stored := m.fetchPage(t, p.ID, nil)
+		if p.restoring = false; held && p.held() && p.Tenure == tenure {
+			m.copyShed(t, &p.Page, &stored, p.shed)
+			p.shed = nil
+			m.measure(p)
+		}
+	})
+}
+
+// completeImage returns the encoding of an image, including the rows that its page had shed.
+func (m *Machine) completeImage(t *task, im image) []byte {
+	if im.shed == nil || mutant.On(mutant.CheckpointWithoutContent) {
+		return im.encoded
+	}
+	content, err := fsformat.DecodePage(im.page.ID, im.encoded)
+	if err != nil {
+		m.abandon(t, EIO)
+	}
+	stored := m.fetchPage(t, content.ID, nil)
+	m.copyShed(t, &content, &stored, im.shed)
+	return content.Encode()
+}
+
+// copyShed copies rows from a stored page. The session is lost if that page is unreadable or has another lease.
+func (m *Machine) copyShed(t *task, to *fsformat.Page, stored *fetched, keys []string) {
+	if stored.state != pageLoaded || stored.Holder != m.id || stored.Tenure != to.Tenure {
+		m.abandon(t, EIO)
+	}
+	for _, key := range keys {
+		to.Set(key, stored.Get(key))
+	}
+}

@@ -1,0 +1,190 @@
+package mount
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// tally counts the inodes that have names, in a file system of format 2.
+//
+// Each session keeps a balance: the inodes that it has created, less those whose last name it has removed.
+//
+//  1. Each slot holds the balance. Heartbeats and recovery copy it from the last slot into the session object.
+//  2. The object of a crashed session stays forever. A session that ends cleanly first adds its balance to the
+//     [fsformat.Tally], which names the session for as long as the object may exist.
+//  3. The count is the sum of all balances and a constant. [Call.CountInodes] finds that constant for a file system
+//     that was upgraded or restored.
+type tally struct {
+	balance int64 // balance includes the changes that are not committed.
+
+	otherInodes  int64 // otherInodes is the count without this session's balance, if inodesKnown is set.
+	inodesKnown  bool
+	inodesExpire time.Duration
+	inodesReader *task
+}
+
+// inodesTimeout is how long the mount uses the balances of other sessions.
+const inodesTimeout = time.Second
+
+func (m *Machine) addInodes(n int64) {
+	if m.format2() {
+		m.balance += n
+	}
+}
+
+// readTally returns the zero value for a missing tally, and false for a damaged one.
+func (m *Machine) readTally(t *task) (fsformat.Tally, revision, bool) {
+	obj := t.get(fsformat.TallyKey)
+	stored, err := fsformat.DecodeTally(obj.data)
+	return stored, obj.revision, err == nil || obj.missing()
+}
+
+// depositBalance performs step 2, after the session's last slot.
+func (m *Machine) depositBalance(t *task) {
+	for m.record.Inodes != 0 {
+		stored, rev, intact := m.readTally(t)
+		if !intact || slices.Contains(stored.Included, m.id) {
+			return
+		}
+		included := []fsformat.SessionID{m.id}
+		for _, p := range m.otherSessions(t) {
+			if slices.Contains(stored.Included, p.id) {
+				included = append(included, p.id)
+			}
+		}
+		stored.Ended, stored.Included = stored.Ended+m.record.Inodes, included
+		if _, ok := t.swap(fsformat.TallyKey, rev, stored.Encode()); ok {
+			return
+		}
+	}
+}
+
+// sumBalances returns the sum of the balances of all other sessions. It returns false if an object is damaged.
+func (m *Machine) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact bool) {
+	for {
+		var rev revision
+		if stored, rev, intact = m.readTally(t); !intact {
+			return 0, stored, false
+		}
+		sum = stored.Ended
+		inParallel(t, m.otherSessions(t), func(t *task, p *peer) {
+			record := p.record
+			if record.State < fsformat.Recovered {
+				record, _ = fsformat.DecodeSession(m.readPeer(t, p).data) // A missing session has no balance.
+				intact = intact && !p.damaged
+			}
+			if !slices.Contains(stored.Included, p.id) {
+				sum += record.Inodes
+			}
+		})
+		// A session that has ended in the meantime has moved its balance into the tally.
+		if again := t.getChanged(fsformat.TallyKey, rev); again.sameContent(rev) {
+			return sum, stored, intact
+		}
+	}
+}
+
+// Inodes returns the number of files and directories that have names, including the root, or 0 if that number is
+// unknown. The changes of another mount count from its next heartbeat. If the store does not respond within the
+// given time, Inodes uses the last known balances.
+func (c *Call) Inodes(patience time.Duration) (count int64, err error) {
+	defer c.finish(&err)
+	m := c.m
+	if !m.ready {
+		return 0, nil
+	}
+	c.enter()
+	if m.inodesExpire <= c.start && m.inodesReader == nil {
+		m.inodesReader = m.spawn(func(t *task) {
+			sum, stored, intact := m.sumBalances(t)
+			m.otherInodes, m.inodesKnown = stored.Initial+sum, intact && stored.Counted
+			m.inodesExpire, m.inodesReader = m.now+inodesTimeout, nil
+		})
+	}
+	if m.inodesExpire <= c.start && m.now < c.start+patience {
+		m.wakeCallsAt(c.start + patience)
+		c.wait()
+	}
+	if !m.inodesKnown {
+		return 0, nil
+	}
+	return max(m.otherInodes+m.balance, 1), nil // A removal can be reported before the creation.
+}
+
+// Census holds the state of a count of all inodes. To count them:
+//
+//  1. During a freeze, call [Call.BeginCensus] and then [Call.TakeSnapshot].
+//  2. After the freeze, call [Call.CountInodes], and remove the snapshot.
+type Census struct{ balances int64 }
+
+// BeginCensus reads the balances of all sessions. It removes a damaged tally.
+func (c *Call) BeginCensus(census *Census) (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	c.runJob(func(t *task) {
+		if _, _, intact := m.readTally(t); !intact {
+			t.remove(fsformat.TallyKey)
+		}
+		sum, _, intact := m.sumBalances(t)
+		if census.balances = sum + m.balance; !intact {
+			c.jobErrno = EIO
+		}
+	})
+	return c.jobErrno.asError()
+}
+
+// CountInodes reads all directories of a snapshot, and corrects the tally. It fails with ESTALE if the snapshot has
+// been removed, and with EIO if an object is damaged.
+func (c *Call) CountInodes(census *Census, snapshot fsformat.Generation) (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	m := c.m
+	c.runJob(func(t *task) {
+		count, intact := m.countNamed(t, snapshot)
+		for done := false; intact && !done; {
+			stored, rev, ok := m.readTally(t)
+			if intact = ok; intact {
+				stored.Counted, stored.Initial = true, count-census.balances
+				_, done = t.swap(fsformat.TallyKey, rev, stored.Encode())
+			}
+		}
+		switch m.inodesExpire = longAgo; {
+		case intact:
+		case m.readCatalog(t) && m.catalog.Find(snapshot) == nil:
+			c.jobErrno = ESTALE
+		default:
+			c.jobErrno = EIO
+		}
+	})
+	return c.jobErrno.asError()
+}
+
+// countNamed counts the inodes in the tree of a snapshot. It returns false if a directory cannot be read.
+func (m *Machine) countNamed(t *task, snapshot fsformat.Generation) (count int64, intact bool) {
+	seen := map[Ino]uint64{} // seen is a sparse bitmap, because a file may have several names.
+	count, intact = 1, true
+	for next := []fsformat.PageID{fsformat.Root.Page()}; len(next) > 0 && intact; {
+		level := next
+		next = nil
+		inParallel(t, level, func(t *task, id fsformat.PageID) {
+			p := m.fetchAt(t, id, snapshot)
+			intact = intact && p.state == pageLoaded
+			for i := 0; i < fsformat.Fanout && p.IsSplit(); i++ {
+				next = append(next, id.Child(i))
+			}
+			for _, row := range p.WithPrefix(fsformat.EntryPrefix) {
+				ino := fsformat.DecodeEntry(row.Value).Ino
+				if bit := uint64(1) << (ino % 64); seen[ino/64]&bit == 0 {
+					seen[ino/64] |= bit
+					if count++; ino.IsDir() {
+						next = append(next, ino.Page())
+					}
+				}
+			}
+		})
+	}
+	return count, intact
+}
