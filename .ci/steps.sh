@@ -218,7 +218,7 @@ release_tools() { need_conda goreleaser=goreleaser=2.11.2 syft=syft=1.44.0 helm=
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
-    stress-ng=stress-ng rsync=rsync sqlite3=sqlite3 npm=npm || return 1
+    stress-ng=stress-ng rsync=rsync setfacl=acl sqlite3=sqlite3 npm=npm || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
   need_nginx && need_postgres && release_tools || return 1
   # TestDifferential needs exactly this release of MinIO.

@@ -66,7 +66,7 @@ func testErrors(t *testing.T, fsys *focifs.FS) {
 		"a negative size":          {fsys.Truncate("errors/file", -1), syscall.EINVAL},
 		"a negative owner":         {fsys.Chown("errors/file", -2, 0), syscall.EINVAL},
 		"a missing xattr":          {errorOf(fsys.GetXattr("errors/file", "user.none")), syscall.ENODATA},
-		"an access control list":   {fsys.SetXattr("errors/file", "system.posix_acl_access", nil), syscall.EOPNOTSUPP},
+		"a system xattr":           {fsys.SetXattr("errors/file", "system.nfs4_acl", nil), syscall.EOPNOTSUPP},
 		"an xattr of no namespace": {fsys.SetXattr("errors/file", "origin", nil), syscall.EOPNOTSUPP},
 		"an ended context":         {fsys.WithContext(ended).Mkdir("errors/late", 0o755), context.Canceled},
 	} {

@@ -266,7 +266,7 @@ func (f *FS) ListXattr(name string) (attrs []string, err error) {
 }
 
 // SetXattr creates or replaces an extended attribute. A file's attributes may have 16 KiB in all.
-// It fails with EOPNOTSUPP unless attr begins with "user.", "trusted." or "security.".
+// It fails with EOPNOTSUPP unless attr begins with "user.", "trusted." or "security.", or names an ACL.
 func (f *FS) SetXattr(name, attr string, value []byte) error {
 	if err := volume.CheckXattr(attr); err != nil {
 		return pathError("setxattr", name, err)
@@ -275,7 +275,8 @@ func (f *FS) SetXattr(name, attr string, value []byte) error {
 	return pathError("setxattr", name, f.resolve(fresh, func(c *mount.Call) error { return c.SetXattr(w.attr.Ino, attr, value, 0) }, &w))
 }
 
-// RemoveXattr removes an extended attribute. It fails with ENODATA if the file has no such attribute.
+// RemoveXattr removes an extended attribute. It fails with ENODATA if the file has no such attribute,
+// unless attr names an ACL.
 func (f *FS) RemoveXattr(name, attr string) error {
 	w := walk{path: name}
 	return pathError("removexattr", name, f.resolve(fresh, func(c *mount.Call) error { return c.RemoveXattr(w.attr.Ino, attr) }, &w))

@@ -38,6 +38,12 @@ func newCluster(t *testing.T, settings string) *cluster {
 // start starts the nodes and passes the flags to foci fs create.
 func (c *cluster) start(flags ...string) *cluster {
 	c.t.Helper()
+	c.startNodes().foci(append([]string{"fs", "create", "home"}, flags...)...)
+	return c
+}
+
+func (c *cluster) startNodes() *cluster {
+	c.t.Helper()
 	c.t.Cleanup(func() {
 		if c.Kill(); c.t.Failed() {
 			c.t.Logf("output of the nodes:\n%s", tail(c.Said(), 8<<10))
@@ -46,7 +52,6 @@ func (c *cluster) start(flags ...string) *cluster {
 	for _, n := range c.Nodes {
 		must(c.t, n.Start(binary, patience))
 	}
-	c.foci(append([]string{"fs", "create", "home"}, flags...)...)
 	return c
 }
 

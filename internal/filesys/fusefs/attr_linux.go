@@ -20,9 +20,9 @@ const (
 	maxName     = 255
 )
 
-func fillAttr(out *fuse.Attr, a *mount.Attr) {
+func (fs *fileSystem) fillAttr(out *fuse.Attr, a *mount.Attr) {
 	*out = fuse.Attr{
-		Ino: uint64(a.Ino), Mode: a.Mode, Nlink: a.Nlink, Owner: fuse.Owner{Uid: a.UID, Gid: a.GID}, Rdev: uint32(a.Rdev),
+		Ino: uint64(a.Ino), Mode: fs.kernelMode(a), Nlink: a.Nlink, Owner: fuse.Owner{Uid: a.UID, Gid: a.GID}, Rdev: uint32(a.Rdev),
 		Size: uint64(a.Size), Blocks: uint64(a.Used+511) / 512, Blksize: preferredIO,
 		Atime: uint64(a.Atime.Sec), Atimensec: a.Atime.Nsec,
 		Mtime: uint64(a.Mtime.Sec), Mtimensec: a.Mtime.Nsec,
@@ -31,13 +31,16 @@ func fillAttr(out *fuse.Attr, a *mount.Attr) {
 }
 
 func (fs *fileSystem) sendAttr(a *mount.Attr, out *fuse.AttrOut) {
+	fs.rootDescribed.Store(true)
 	out.SetTimeout(fs.nodes.sending(a))
-	fillAttr(&out.Attr, a)
+	fs.fillAttr(&out.Attr, a)
 }
 
 func (r *request) getAttr() (a mount.Attr, err error) {
 	err = r.do(func(c *mount.Call) (err error) {
-		a, err = c.GetAttr(r.ino)
+		if a, err = c.GetAttr(r.ino); err == nil {
+			r.fs.nodes.noteACL(&a)
+		}
 		return err
 	})
 	return a, err
@@ -45,6 +48,7 @@ func (r *request) getAttr() (a mount.Attr, err error) {
 
 func (fs *fileSystem) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	r := fs.begin("getattr", cancel, &in.InHeader)
+	fs.nodes.droppedACL(r.ino)
 	a, err := r.getAttr()
 	if err == nil {
 		r.revealChange(&a)
@@ -89,7 +93,9 @@ func (r *request) setAttr(in *fuse.SetAttrIn) (a mount.Attr, err error) {
 		h = r.fs.handles.get(id).Handle
 	}
 	cleared, err := r.modify(lose, func(c *mount.Call) (err error) {
-		a, err = c.SetAttr(r.ino, h, change)
+		if a, err = c.SetAttr(r.ino, h, change); err == nil {
+			r.fs.nodes.noteACL(&a)
+		}
 		return err
 	})
 	a.Mode &^= cleared

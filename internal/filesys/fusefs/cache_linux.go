@@ -112,7 +112,7 @@ func (t *nodeTable) pagesOutdated(a *mount.Attr) bool {
 }
 
 // sending records that the kernel is about to receive attributes, and returns how long it may cache them. While
-// a file's pages are outdated, every stat must reach GetAttr, which drops them.
+// a file's pages are outdated, every stat must reach GetAttr, which drops them. The same holds for an ACL.
 func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 	valid := a.Valid
 	t.update(a.Ino, func(n *node) {
@@ -120,7 +120,7 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 			f.ends.add(n.size)
 			f.ends.add(a.Size)
 		}
-		if n.size, n.access = a.Size, accessOf(a); t.pagesOutdated(a) {
+		if n.size, n.access = a.Size, accessOf(a); t.pagesOutdated(a) || t.acls[a.Ino].changed {
 			valid = 0
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -51,6 +52,11 @@ type fileSystem struct {
 	handles handleTable
 	retries retryTable
 	probes  probeTable
+
+	capabilities uint64 // capabilities holds the FUSE capabilities that the kernel offers.
+	// rootDescribed reports that the kernel has received attributes. The first attributes are those of the root.
+	rootDescribed atomic.Bool
+	upgradeHinted atomic.Bool // upgradeHinted reports that the mount has logged how to enable ACLs.
 }
 
 // Mount mounts v at dir with the type fuse.foci, and returns when the mount serves requests. To end the
@@ -98,9 +104,11 @@ func mountOptions(o Options) *fuse.MountOptions {
 		Logger:   slog.NewLogLogger(o.Logger.Handler(), level),
 		MaxWrite: maxRequest, MaxBackground: maxBackground, DisableSplice: true,
 		EnableLocks: !o.ReadOnly, EnableSymlinkCaching: true,
+		EnableAcl:         true, // A file system of format 1 can get ACLs while it is mounted.
 		DirectMountStrict: os.Geteuid() == 0, DirectMountFlags: unix.MS_NOSUID | unix.MS_NODEV,
-		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write.
-		ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP,
+		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write. With DONT_MASK,
+		// the kernel leaves the umask to the mount, which ignores it below a default ACL.
+		ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_DONT_MASK | fuse.CAP_SETXATTR_EXT,
 		// AUTO_INVAL_DATA would drop a file's pages after each of this mount's own writes. The kernel still
 		// drops them when another mount changes the size, so a growing file never shows zeros at its old end.
 		DisabledCapabilities: fuse.CAP_AUTO_INVAL_DATA | fuse.CAP_PASSTHROUGH,
@@ -133,4 +141,9 @@ func raiseReadAhead(dir string) error {
 
 func (fs *fileSystem) String() string { return "foci" }
 
-func (fs *fileSystem) Init(server *fuse.Server) { fs.server = server }
+func (fs *fileSystem) Init(server *fuse.Server) {
+	fs.server, fs.capabilities = server, server.KernelSettings().Flags64()
+	if !fs.kernelOffers(fuse.CAP_POSIX_ACL) {
+		fs.logger.Warn("the kernel cannot enforce ACLs, so only the owner and root can use a file that has an ACL")
+	}
+}

@@ -16,7 +16,7 @@ func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
 	out.NodeId = uint64(a.Ino)
 	out.SetEntryTimeout(a.NameValid)
 	out.SetAttrTimeout(fs.nodes.sending(a))
-	fillAttr(&out.Attr, a)
+	fs.fillAttr(&out.Attr, a)
 }
 
 func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
@@ -75,12 +75,12 @@ func (fs *fileSystem) Forget(ino, count uint64) { fs.nodes.forget(mount.Ino(ino)
 
 func (fs *fileSystem) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("mknod", cancel, &in.InHeader)
-	return r.end(r.create(name, mount.NewNode{Mode: in.Mode, Rdev: uint64(in.Rdev)}, out))
+	return r.end(r.create(name, mount.NewNode{Mode: in.Mode, Umask: in.Umask, Rdev: uint64(in.Rdev)}, out))
 }
 
 func (fs *fileSystem) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("mkdir", cancel, &in.InHeader)
-	return r.end(r.create(name, mount.NewNode{Mode: fsformat.ModeDir | in.Mode&fsformat.ModePerm}, out))
+	return r.end(r.create(name, mount.NewNode{Mode: fsformat.ModeDir | in.Mode&fsformat.ModePerm, Umask: in.Umask}, out))
 }
 
 func (fs *fileSystem) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {

@@ -61,13 +61,14 @@ type nodeTable struct {
 	aliases map[mount.Ino][]alias
 	sweepAt int // sweepAt is the size of aliases at which expired entries are removed.
 	files   map[mount.Ino]*openFile
+	acls    map[mount.Ino]sentACL // acls omits the inodes that have never had an ACL.
 	// cachedUntil is when the last name in the kernel's cache expires, measured from start.
 	cachedUntil time.Duration
 }
 
 func newNodeTable() *nodeTable {
 	return &nodeTable{
-		start: time.Now(),
+		start: time.Now(), acls: map[mount.Ino]sentACL{},
 		nodes: map[mount.Ino]*node{}, aliases: map[mount.Ino][]alias{}, files: map[mount.Ino]*openFile{},
 	}
 }
@@ -79,6 +80,7 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.nodes[a.Ino]
+	t.replaceACL(a, n != nil)
 	if n == nil {
 		n = &node{pages: unknownPages, attrs: fingerprint(a), sized: fold(a.Stamp)}
 		t.nodes[a.Ino] = n
@@ -106,6 +108,7 @@ func (t *nodeTable) forget(ino mount.Ino, count uint64) {
 	if n := t.nodes[ino]; n != nil {
 		if n.lookups -= uint32(count); n.lookups == 0 {
 			delete(t.nodes, ino)
+			delete(t.acls, ino)
 			delete(t.aliases, ino)
 		}
 	}

@@ -103,15 +103,11 @@ func TestSharedMapping(t *testing.T) {
 	wantContent(t, b.path("f"), "MAPPED tail")
 }
 
-func TestAccessControlListsAreRefused(t *testing.T) {
+func TestUnknownXattrNamespacesAreRefused(t *testing.T) {
 	m := newCluster(t).mount()
-	write(t, m.path("f"), "")
-	// Version 2, followed by entries for the owner, user 7, the group, the mask and others.
-	acl := []byte("\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x06\x00\x07\x00\x00\x00" +
-		"\x04\x00\x04\x00\xff\xff\xff\xff" + "\x10\x00\x06\x00\xff\xff\xff\xff" + "\x20\x00\x04\x00\xff\xff\xff\xff")
-	wantErrno(t, "access list", unix.Setxattr(m.path("f"), "system.posix_acl_access", acl, 0), unix.EOPNOTSUPP)
-	wantErrno(t, "default list", unix.Setxattr(m.dir, "system.posix_acl_default", acl, 0), unix.EOPNOTSUPP)
-	wantErrno(t, "unknown namespace", unix.Setxattr(m.path("f"), "other.name", acl, 0), unix.EOPNOTSUPP)
+	for _, name := range []string{"other.name", "system.nfs4_acl"} {
+		wantErrno(t, name, unix.Setxattr(m.dir, name, []byte("x"), 0), unix.EOPNOTSUPP)
+	}
 }
 
 func TestChangesRemoveCapabilities(t *testing.T) {

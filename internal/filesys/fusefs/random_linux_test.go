@@ -24,7 +24,8 @@ var (
 )
 
 // TestRandomOperations makes the same system calls on a mount and in a local directory, as several users,
-// and compares all results and errors. A second mount must show the same tree at the end.
+// and compares all results and errors. At the end, a second mount must show the same tree, with the same ACLs and
+// the same rights for each user.
 func TestRandomOperations(t *testing.T) {
 	c := newCluster(t)
 	var local unix.Statfs_t
@@ -104,12 +105,13 @@ func (a *actor) xattr() string { return pick(a, "user.a", "user.b", "trusted.a",
 // step makes one call, and returns a description of the call and its result.
 func (a *actor) step() string {
 	a.log.Reset()
-	user := pick(a, 0, 0, 0, 1000, 1000, 1001)
+	user := pick(a, 0, 0, 0, 1000, 1000, 1001, 1002)
+	defer unix.Umask(unix.Umask(pick(a, 0, 0, 0, 0o022, 0o077)))
 	op := operations[a.IntN(len(operations))]
 	a.log.WriteString(" " + op.name)
 	var result any
 	var err error
-	asUser(user, func() { result, err = op.run(a) })
+	asMember(user, func() { result, err = op.run(a) })
 	var errno unix.Errno
 	if errors.As(err, &errno) {
 		result = unix.ErrnoName(errno)
@@ -209,6 +211,14 @@ var operations = []struct {
 	{"getxattr", func(a *actor) (any, error) {
 		return unix.Lgetxattr(a.path(), a.xattr(), make([]byte, pick(a, 0, 2, 10)))
 	}},
+	{"setacl", (*actor).setACL},
+	{"setacl", (*actor).setACL},
+	{"fsetacl", func(a *actor) (any, error) { return nil, unix.Fsetxattr(*a.slot(), a.aclName(), a.acl(), 0) }},
+	{"removeacl", func(a *actor) (any, error) { return nil, unix.Lremovexattr(a.path(), a.aclName()) }},
+	{"rights", func(a *actor) (any, error) {
+		path := a.path()
+		return describeRights(path) + describeACLs(path), nil
+	}},
 	{"removexattr", func(a *actor) (any, error) { return nil, unix.Lremovexattr(a.path(), a.xattr()) }},
 }
 
@@ -238,7 +248,7 @@ func describe(path string) (string, error) {
 	}
 	xattrs := slices.DeleteFunc(strings.Split(string(buf[:n]), "\x00"), func(name string) bool {
 		// A security module may label local files. asUser keeps the capability for which ext4 lists "trusted.".
-		return !strings.HasPrefix(name, "user.")
+		return !strings.HasPrefix(name, "user.") && !strings.HasPrefix(name, "system.")
 	})
 	slices.Sort(xattrs)
 	var content any
@@ -252,7 +262,7 @@ func describe(path string) (string, error) {
 	case unix.S_IFDIR:
 		content, err = os.ReadDir(path)
 	}
-	return fmt.Sprint(describeStat(&st), " ", xattrs, " ", content), err
+	return fmt.Sprint(describeStat(&st), " ", xattrs, describeACLs(path), " ", content), err
 }
 
 func describeTree(t *testing.T, root string) string {
@@ -262,7 +272,7 @@ func describeTree(t *testing.T, root string) string {
 			return err
 		}
 		text, err := describe(path)
-		fmt.Fprintf(&tree, ".%s: %s\n", strings.TrimPrefix(path, root), text)
+		fmt.Fprintf(&tree, ".%s: %s\n", strings.TrimPrefix(path, root), text+describeRights(path))
 		return err
 	}))
 	return tree.String()

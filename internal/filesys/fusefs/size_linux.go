@@ -148,7 +148,7 @@ func (r *request) probe(ino mount.Ino, out *fuse.EntryOut) error {
 	if err == nil {
 		r.fs.nodes.update(ino, func(n *node) { n.lookups++; out.NodeId = uint64(ino) })
 		out.SetAttrTimeout(r.fs.nodes.sending(&a))
-		fillAttr(&out.Attr, &a)
+		r.fs.fillAttr(&out.Attr, &a)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // doXattr is like do for a request that names an extended attribute.
@@ -28,6 +29,10 @@ func copyValue(dest, value []byte) (uint32, error) {
 
 func (fs *fileSystem) GetXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (size uint32, _ fuse.Status) {
 	r := fs.begin("getxattr", cancel, in)
+	if name == fsformat.AccessACL {
+		size, err := r.getAccessACL(dest)
+		return size, r.end(err)
+	}
 	err := r.doXattr(name, func(c *mount.Call) error {
 		value, err := c.GetXattr(r.ino, name)
 		if err == nil {
@@ -59,10 +64,16 @@ func (fs *fileSystem) ListXAttr(cancel <-chan struct{}, in *fuse.InHeader, dest 
 
 func (fs *fileSystem) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
 	r := fs.begin("setxattr", cancel, &in.InHeader)
+	if fsformat.IsACL(name) {
+		return r.end(r.setACL(name, value, in.SetXAttrFlags))
+	}
 	return r.end(r.doXattr(name, func(c *mount.Call) error { return c.SetXattr(r.ino, name, value, in.Flags) }))
 }
 
 func (fs *fileSystem) RemoveXAttr(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	r := fs.begin("removexattr", cancel, in)
+	if fsformat.IsACL(name) {
+		return r.end(r.setACL(name, nil, 0))
+	}
 	return r.end(r.doXattr(name, func(c *mount.Call) error { return c.RemoveXattr(r.ino, name) }))
 }

@@ -1,0 +1,53 @@
+package fs
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// aclTree is a script that creates files with access ACLs, default ACLs and inherited ACLs.
+const aclTree = `
+mkdir -p tree/team && cd tree
+echo plain > team/plain
+setfacl -m g:2000:rwx,o::- -m d:g:2000:rwx,d:u:1000:r,d:o::- team
+chmod g+s team
+(umask 077 && mkdir team/sub && echo inherited > team/sub/file && mkfifo team/fifo && ln -s sub team/link)
+echo masked > masked && setfacl -m u:1000:rwx,u:1001:- masked && chmod 4644 masked
+echo removed > removed && setfacl -m u:1000:rw removed && setfacl -b removed
+`
+
+// TestACLTools builds a tree with setfacl, and copies a local tree with cp, rsync and tar. After a backup and a restore,
+// getfacl must show the same for each tree as for the local tree.
+func TestACLTools(t *testing.T) {
+	need(t, "setfacl", "getfacl", "rsync", "tar")
+	local := t.TempDir()
+	run(t, local, "sh", "-ec", aclTree)
+	describe := func(dir string) string {
+		return run(t, dir, "sh", "-ec", "find tree ! -type l | sort | xargs getfacl --numeric")
+	}
+	scripts := map[string]string{
+		"setfacl": aclTree,
+		"cp":      `cp -a "$0/tree" first && cp -a first tree`,
+		"rsync":   `rsync -aA "$0/tree/" first && rsync -aA first/ tree`,
+		"tar":     `mkdir first && tar --acls -C "$0" -c tree | tar --acls -C first -x && tar --acls -C first -c tree | tar --acls -x`,
+	}
+	m := startCluster(t).mount()
+	for name, script := range scripts {
+		must(t, os.Mkdir(m.path(name), 0o755))
+		run(t, m.path(name), "sh", "-ec", script, local)
+	}
+	backup := filepath.Join(t.TempDir(), "backup")
+	m.c.foci("backup", backup)
+	m.finish()
+
+	c := newCluster(t, "").startNodes()
+	c.foci("restore", backup)
+	restored := c.mount()
+	for name := range scripts {
+		if got, want := describe(restored.path(name)), describe(local); got != want {
+			t.Errorf("%s made the tree\n%s\nwant\n%s", name, got, want)
+		}
+	}
+	restored.finish()
+}
