@@ -48,3 +48,20 @@ func (w *worker) transact() {
 		}
 	}
 }
+
+// checkCarriedStored fails if a page is stored before a carried block that it refers to. A crash at that moment would
+// lose the block, because a recovery skips the slots that the page includes.
+func (s *sim) checkCarriedStored(key string, data []byte) {
+	id, _ := fsformat.ParsePageKey(key)
+	p, _ := fsformat.DecodePage(id, data)
+	for _, row := range p.Rows {
+		if row.Kind() != fsformat.StripeRow {
+			continue
+		}
+		for _, e := range fsformat.DecodeExtents(row.Value) {
+			if s.carried[e.Block] && s.store.object(e.Block.Key()).version.IsZero() {
+				s.fail("the stored page %s needs block %s, which has never been stored", key, e.Block.Key())
+			}
+		}
+	}
+}

@@ -111,6 +111,8 @@ func (h *history) stored(key string, o *object) {
 			}
 			h.commit(id, n)
 		}
+	} else if o.exists && strings.HasPrefix(key, fsformat.PagePrefix) {
+		h.sim.checkCarriedStored(key, o.data)
 	}
 	h.sim.counts.observe(key, o)
 }
