@@ -23,7 +23,7 @@ type Geometry struct {
 	MapStripes    uint32 // MapStripes is the number of stripes that one map page covers.
 	PageInodes    uint32 // PageInodes is the number of inodes in an inode page.
 	PageEntries   uint32 // PageEntries is the number of entries at which a directory page splits.
-	MaxExtents    uint32 // MaxExtents is the number of extents above which a stripe is defragmented.
+	MaxExtents    uint32 // MaxExtents is the number of blocks above which a stripe is defragmented, and scales its limit on extents.
 }
 
 // DefaultGeometry is the geometry of new file systems.

@@ -1,13 +1,17 @@
 package fssim
 
-import "github.com/foci-store/foci/internal/protocol/fsformat"
+import (
+	"strings"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
 
 // noteCarried follows the data in a slot that has just been committed.
 func (s *sim) noteCarried(slot *fsformat.Slot) {
 	for _, change := range slot.Changes {
 		s.counts.Patches += len(change.Patches)
 		for _, part := range change.Parts {
-			if s.carried[part.Block] = true; part.Off == 0 {
+			if s.carried[part.Block] += part.Data; part.Off == 0 {
 				s.counts.CarriedBlocks++
 			} else {
 				s.counts.CarriedAppends++
@@ -16,12 +20,16 @@ func (s *sim) noteCarried(slot *fsformat.Slot) {
 	}
 }
 
-// noteBlock counts a stored block by the way in which it has reached the store.
+// noteBlock counts a stored block by the way in which it has reached the store. Each copy of a carried block
+// must hold all committed bytes.
 func (s *sim) noteBlock(r *request, created bool) {
 	id, _ := fsformat.ParseBlockKey(r.Key)
-	if !s.carried[id] {
+	if s.carried[id] == "" {
 		s.counts.UploadedBlocks++
 		return
+	}
+	if !strings.HasPrefix(string(r.Data), s.carried[id]) {
+		s.fail("the journal needs block %s to begin with %q, but %v stored %q", r.Key, s.carried[id], r.from, r.Data)
 	}
 	if r.session != id.Session {
 		s.counts.ReplayedBlocks++
@@ -59,7 +67,7 @@ func (s *sim) checkCarriedStored(key string, data []byte) {
 			continue
 		}
 		for _, e := range fsformat.DecodeExtents(row.Value) {
-			if s.carried[e.Block] && s.store.object(e.Block.Key()).version.IsZero() {
+			if s.carried[e.Block] != "" && s.store.object(e.Block.Key()).version.IsZero() {
 				s.fail("the stored page %s needs block %s, which has never been stored", key, e.Block.Key())
 			}
 		}

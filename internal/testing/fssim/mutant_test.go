@@ -48,7 +48,7 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.PageBeforeCarriedBlocks:  {1, missingData},
 	mutant.DropCarriedBeforeCommit:  {1, missingData},
 	mutant.ReplayWithoutBlocks:      {1, missingData},
-	mutant.ReplayPartialBlock:       {1, wrongResult},
+	mutant.ReplayPartialBlock:       {1, missingData},
 	mutant.CheckpointWithoutContent: {1, wrongResult},
 
 	mutant.SnapshotWithoutHeartbeat: {1, changedSnapshot},

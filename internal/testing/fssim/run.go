@@ -53,8 +53,8 @@ type sim struct {
 	// strays holds the blocks and pages that were stored after their session was recovered, with the host
 	// that wrote each. The host is nil for a block that landed after its writer had given up.
 	strays map[string]*host
-	// carried holds the blocks whose data has been in committed slots.
-	carried map[fsformat.BlockID]bool
+	// carried holds the content that committed slots have given to each block.
+	carried map[fsformat.BlockID]string
 }
 
 // Run simulates one seed, and returns the first violation that it finds. If trace is not nil, it
@@ -97,7 +97,7 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 func (s *sim) reset(objects []mount.Object, model *fsmodel.FS) {
 	s.history = &history{sim: s, states: []state{{at: s.Now, fs: model}}, sessions: map[fsformat.SessionID]*session{}}
 	s.store, s.strays = &store{objects: map[string]*object{}, changed: s.history.stored}, map[string]*host{}
-	s.carried = map[fsformat.BlockID]bool{}
+	s.carried = map[fsformat.BlockID]string{}
 	for _, o := range objects {
 		s.store.write(o.Key, o.Data, true)
 	}
