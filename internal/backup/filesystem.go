@@ -86,7 +86,7 @@ func (b *saving) saveFileSystems(ctx context.Context, m *archive.Manifest) error
 		switch err := s.run(ctx); {
 		case errors.Is(err, volume.ErrNotFormatted):
 			b.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", bucket)
-		case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, fscopy.ErrMountStalled):
+		case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, volume.ErrMountStalled):
 			b.failures.add(fmt.Errorf("file system %s is not in the backup: %w", bucket, err))
 		case err != nil:
 			return &foci.Error{Kind: foci.KindOf(err), Op: "back up", Where: "file system " + bucket, Msg: err.Error(), Err: foci.Cause(err)}

@@ -3,11 +3,17 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -30,7 +36,10 @@ func countKeys(t *testing.T, c *client.Client, prefix string) int {
 }
 
 func TestSlowBackupOfFormat2BlocksNothing(t *testing.T) {
-	_, from, m := startHome(t, 1)
+	_, from := start(t, 1, 1)
+	// With this grace period, only the test's own call empties the trash.
+	must(t, volume.Create(t.Context(), from, home, volume.CreateOptions{TTL: 5 * time.Second, Grace: time.Hour}))
+	m := mountHome(t, from)
 	writeBlocks(t, m)
 	ctx, admin, dir := t.Context(), openHome(t, from), t.TempDir()
 	stalled := onFile(1, func() {
@@ -76,6 +85,8 @@ func TestRestoreOfFormat2(t *testing.T) {
 	must(t, m.MkdirAll("removed/directory", 0o755))
 	_, err := openHome(t, from).CreateSnapshot(ctx, "before")
 	must(t, err)
+	_, err = fsadmin.SetSchedule(ctx, from, home, fsformat.Schedule{Daily: 7})
+	must(t, err)
 	_, err = m.Open("file0") // The open file keeps its inode.
 	must(t, errors.Join(err, m.Remove("file0"), m.RemoveAll("removed")))
 	if r, err := Save(ctx, from, dir, Options{}); err != nil || r.FileSystems[0].OmittedSnapshots != 1 {
@@ -96,9 +107,48 @@ func TestRestoreOfFormat2(t *testing.T) {
 	must(t, err)
 	v := openHome(t, to)
 	catalog, err := v.Catalog(ctx)
-	if err != nil || catalog.Generation < 3 || len(catalog.Snapshots) != 0 || !v.Superblock().Format2 || !volume.IsFenced(to, home) {
+	if err != nil || catalog.Generation < 3 || catalog.Schedule.Daily != 7 || len(catalog.Snapshots) != 0 || !v.Superblock().Format2 || !volume.IsFenced(to, home) {
 		t.Errorf("catalog %+v, %v; superblock %+v; fenced: %t", catalog, err, v.Superblock(), volume.IsFenced(to, home))
 	}
 	requireClean(t, to)
 	checkBlocks(t, mountHome(t, to), 1)
+}
+
+func TestBackupOfFilesWithOwnPages(t *testing.T) {
+	_, from, m := startHome(t, 1)
+	writeBlocks(t, m)
+	var inos []fsformat.Ino
+	for _, name := range []string{"file0", "file1"} {
+		info, err := m.Stat(name)
+		must(t, err)
+		inos = append(inos, fsformat.Ino(info.Sys().(*focifs.Stat).Ino))
+	}
+	must(t, m.Close())
+	s := from.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
+	for _, ino := range inos {
+		name := foci.Name{Bucket: home, Key: ino.Page().Key()}
+		data, _, err := fscopy.Get(t.Context(), s, name)
+		must(t, err)
+		shared, err := fsformat.DecodePage(ino.Page(), data)
+		must(t, err)
+		own := fsformat.Page{ID: ino.OwnPage(), Rows: slices.Clone(shared.WithPrefix(ino.RowPrefix())), History: shared.History}
+		for _, row := range own.Rows {
+			shared.Set(row.Key, "")
+		}
+		shared.Set(ino.RowKey(fsformat.MovedRow), fsformat.MovedValue)
+		put(t, s, foci.Name{Bucket: home, Key: own.ID.Key()}, own.Encode())
+		put(t, s, name, shared.Encode())
+	}
+	m, dir := mountHome(t, from), t.TempDir()
+	_, err := m.Open("file0")
+	must(t, errors.Join(err, m.Remove("file0")))
+	_, err = Save(t.Context(), from, dir, Options{})
+	must(t, err)
+	to, restored := restoreHome(t, dir)
+	checkBlocks(t, restored, 1)
+	data, _, err := fscopy.Get(t.Context(), to.Session(client.SessionOptions{}), foci.Name{Bucket: home, Key: inos[0].Page().Key()})
+	must(t, err)
+	if shared, err := fsformat.DecodePage(inos[0].Page(), data); err != nil || shared.HasMoved(inos[0]) {
+		t.Errorf("the restored page refers to the removed file, or is invalid: %v", err)
+	}
 }

@@ -61,11 +61,7 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Cop
 	if err != nil {
 		return nil, err
 	}
-	s := &Copy{
-		freezer: f, Sessions: map[fsformat.SessionID]fsformat.Session{}, Damaged: map[string]error{},
-		session: c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
-		spool:   spool{limit: spoolMemory}, objects: map[string]stored{}, headers: map[fsformat.PageID]*fsformat.Page{},
-	}
+	s := newCopy(c, f)
 	began := time.Now()
 	err = s.copyFrozen(ctx, c, o)
 	if s.Paused = time.Since(began); err == nil && s.Generation != 0 {
@@ -76,6 +72,14 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Cop
 		return nil, err
 	}
 	return s, nil
+}
+
+func newCopy(c *client.Client, f *freezer) *Copy {
+	return &Copy{
+		freezer: f, Sessions: map[fsformat.SessionID]fsformat.Session{}, Damaged: map[string]error{},
+		session: c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}),
+		spool:   spool{limit: spoolMemory}, objects: map[string]stored{}, headers: map[fsformat.PageID]*fsformat.Page{},
+	}
 }
 
 // copyFrozen pauses the mounts, copies the objects that no snapshot preserves, and lets the mounts continue.

@@ -68,9 +68,8 @@ func openFreezer(ctx context.Context, c *client.Client, bucket string, o Options
 	return f, nil
 }
 
-// ErrMountStalled reports that a running mount did not acknowledge the freeze, although the cluster responds.
-var ErrMountStalled = errors.New("a mount has not stored its changes")
-
+// freeze pauses the mounts. If a running mount does not acknowledge the freeze although the cluster responds, the
+// error wraps [volume.ErrMountStalled].
 func (f *freezer) freeze(ctx context.Context, c *client.Client) error {
 	f.frozen = true
 	owned := false
@@ -88,7 +87,7 @@ func (f *freezer) freeze(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return &foci.Error{
-		Kind: foci.Busy, Msg: "cannot pause the mounts within " + f.patience.String(), Err: ErrMountStalled,
+		Kind: foci.Busy, Msg: "cannot pause the mounts within " + f.patience.String(), Err: volume.ErrMountStalled,
 		Fix: "run foci fs stat " + f.bucket + " to list the mounts; if a mount logs that it has no space, delete files through that mount or add space",
 	}
 }

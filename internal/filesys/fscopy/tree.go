@@ -20,12 +20,12 @@ func CompareBlocks(a, b fsformat.BlockID) int {
 type Content struct {
 	Rows   []fsformat.Row
 	Blocks []fsformat.BlockID
-	Pages  []fsformat.PageID // Pages are the children of a directory page, or the map pages of files.
+	Pages  []fsformat.PageID // Pages are the children of a directory page, or the map pages and own pages of files.
 }
 
 // IsTop reports whether a page is never in the [Content] of another page.
 func IsTop(id fsformat.PageID) bool {
-	return id.Kind != fsformat.MapPage && (id.Kind != fsformat.DirectoryPage || id.Depth == 0)
+	return id.Kind != fsformat.MapPage && id.Depth == 0
 }
 
 // ContentOf returns the content of a top page, or of a page in the content of another page.
@@ -53,6 +53,8 @@ func ContentOf(p *fsformat.Page) (c Content) {
 			for _, e := range fsformat.DecodeExtents(row.Value) {
 				c.Blocks = append(c.Blocks, e.Block)
 			}
+		case fsformat.MovedRow:
+			c.Pages = append(c.Pages, row.Ino(p.ID).OwnPage())
 		case fsformat.MapRow:
 			c.Pages = append(c.Pages, fsformat.DecodeMapRef(row.Value).Page())
 		}
@@ -98,12 +100,18 @@ func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
 		return err
 	}
 	c := ContentOf(p)
-	t.pages[id] = len(c.Rows) > 0 || !IsTop(id) || id.Kind == fsformat.RenamePage
 	t.Blocks = append(t.Blocks, c.Blocks...)
 	for _, next := range c.Pages {
 		err = cmp.Or(err, s.addToTree(t, next))
 	}
+	holdsInodes := id.Kind == fsformat.InodePage || id.Kind == fsformat.DirectoryPage && id.Depth == 0
+	t.pages[id] = !holdsInodes || len(t.rows(id, c)) > 0
 	return err
+}
+
+// rows returns the rows of a page's content, without the references to the own pages of files that have no names.
+func (t *Tree) rows(id fsformat.PageID, c Content) []fsformat.Row {
+	return slices.DeleteFunc(c.Rows, func(r fsformat.Row) bool { return r.Kind() == fsformat.MovedRow && !t.pages[r.Ino(id).OwnPage()] })
 }
 
 // ListBlocks calls each, in order, for the blocks that the bucket has now. Before [Copy.Release],
@@ -141,7 +149,7 @@ func (s *Copy) Export(ctx context.Context, t Tree, each func(Object) error) erro
 		return nil
 	}
 	catalog := s.Catalog
-	catalog.Snapshots = nil
+	catalog.Snapshots, catalog.Attempts = nil, fsformat.Attempts{Since: s.Time.UnixNano()}
 	return each(Object{Key: fsformat.CatalogKey, Data: catalog.Encode()})
 }
 
@@ -153,7 +161,7 @@ func (s *Copy) exported(t Tree, key string) (data []byte, needed bool, err error
 		case errors.Is(err, ErrDisowned): // The backup lacks the session that disowns the page.
 			return nil, false, nil
 		case err == nil && s.Generation != 0 && t.Damaged == 0:
-			p.Rows, p.Saved = ContentOf(p).Rows, nil
+			p.Rows, p.Saved = t.rows(id, ContentOf(p)), nil
 			return p.Encode(), t.pages[id], nil
 		}
 	}
