@@ -69,6 +69,11 @@ type cluster struct {
 
 func newCluster(t testing.TB) *cluster {
 	t.Helper()
+	return newClusterWithFormat(t, 2)
+}
+
+func newClusterWithFormat(t testing.TB, format int) *cluster {
+	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("mounting for several users needs root")
 	}
@@ -83,7 +88,7 @@ func newCluster(t testing.TB) *cluster {
 	c, err := client.Dial(ctx, client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
-	must(t, volume.Create(ctx, c, bucket, volume.CreateOptions{Mode: 0o777, TTL: time.Minute}))
+	must(t, volume.Create(ctx, c, bucket, volume.CreateOptions{Format: format, Mode: 0o777, TTL: time.Minute}))
 	return &cluster{nodes, t, c}
 }
 
@@ -99,7 +104,7 @@ type mounted struct {
 // mount mounts the file system. Attributes are cached for so long that no test can pass by their expiry.
 func (c *cluster) mount() *mounted { return c.mountWith(volume.Options{AttrTimeout: time.Hour}) }
 
-func (c *cluster) mountWith(o volume.Options) *mounted {
+func (c *cluster) mountWith(o volume.Options, kernelOptions ...string) *mounted {
 	t := c.t
 	t.Helper()
 	o.Logger = testcluster.Logger()
@@ -112,7 +117,7 @@ func (c *cluster) mountWith(o volume.Options) *mounted {
 	})
 	m := &mounted{dir: publicDir(t), volume: v, requests: map[string]int{}}
 	server, err := fusefs.Mount(v, m.dir, fusefs.Options{
-		Name: bucket, AllowOther: true, Logger: o.Logger, Debug: o.Logger != nil,
+		Name: bucket, AllowOther: true, Extra: kernelOptions, Logger: o.Logger, Debug: o.Logger != nil,
 		Observe: func(op string, _ time.Duration, _ syscall.Errno) {
 			m.mu.Lock()
 			defer m.mu.Unlock()

@@ -25,6 +25,11 @@
 // Files that are opened write-only or for appending bypass the page cache. The kernel would otherwise
 // split an append at a page boundary, and cache it at the size that it last saw.
 //
+// # Snapshots
+//
+// The directory .snapshots and the nodes below it have node IDs with the highest bit set. A router passes their
+// requests to snapshotFS, which reads through [volume.Volume.View].
+//
 // # Goroutines and locks
 //
 // go-fuse runs each request on a goroutine of its own. A request that has been interrupted starts a

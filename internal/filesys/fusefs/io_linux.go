@@ -105,17 +105,19 @@ func (fs *fileSystem) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fu
 func (fs *fileSystem) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	r := fs.begin("lseek", cancel, &in.InHeader)
 	h := fs.handles.get(in.Fh)
+	return r.end(r.do(func(c *mount.Call) error { return seek(c, h.Handle, in, out) }))
+}
+
+func seek(c *mount.Call, h *mount.Handle, in *fuse.LseekIn, out *fuse.LseekOut) error {
 	switch {
 	case in.Whence != unix.SEEK_DATA && in.Whence != unix.SEEK_HOLE:
-		return r.end(mount.EINVAL)
+		return mount.EINVAL
 	case int64(in.Offset) < 0:
-		return r.end(mount.ENXIO)
+		return mount.ENXIO
 	}
-	return r.end(r.do(func(c *mount.Call) error {
-		off, err := c.Seek(h.Handle, int64(in.Offset), in.Whence == unix.SEEK_HOLE)
-		out.Offset = uint64(off)
-		return err
-	}))
+	off, err := c.Seek(h, int64(in.Offset), in.Whence == unix.SEEK_HOLE)
+	out.Offset = uint64(off)
+	return err
 }
 
 func (fs *fileSystem) Ioctl(<-chan struct{}, *fuse.IoctlIn, []byte, *fuse.IoctlOut, []byte) fuse.Status {

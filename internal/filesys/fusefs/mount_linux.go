@@ -74,7 +74,7 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	if fs.dir, err = filepath.Abs(dir); err != nil {
 		return nil, fmt.Errorf("mount %s: %w", dir, err)
 	}
-	server, err := fuse.NewServer(fs, dir, mountOptions(o))
+	server, err := fuse.NewServer(&router{fs, newSnapshotFS(fs, o.Extra)}, dir, mountOptions(o))
 	if err != nil {
 		return nil, fmt.Errorf("mount %s: %w", dir, err)
 	}

@@ -47,6 +47,9 @@ func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name str
 		}
 		return err
 	})
+	if fs.reserves(link{r.ino, name}) && errors.Is(err, mount.ENOENT) {
+		err = r.lookupSnapshotsDir(out)
+	}
 	if retrying {
 		fs.retries.resume(in.Pid, state, mount.Ino(out.NodeId))
 	}
@@ -132,6 +135,9 @@ func (fs *fileSystem) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name stri
 }
 
 func (r *request) remove(name string, remove func(c *mount.Call, dir mount.Ino, name string) error) error {
+	if err := r.protectSnapshotsDir(link{r.ino, name}); err != nil {
+		return err
+	}
 	var ino mount.Ino
 	first := true
 	return r.do(func(c *mount.Call) error {
@@ -156,6 +162,9 @@ func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName,
 		return r.end(mount.EINVAL)
 	}
 	from, to, flags := link{r.ino, oldName}, link{fs.inoOf(in.Newdir), newName}, mount.RenameFlags(in.Flags)
+	if err := r.protectSnapshotsDir(from, to); err != nil {
+		return r.end(err)
+	}
 	return r.end(r.do(func(c *mount.Call) error {
 		c.ActAs(r.caller)
 		moved, other, err := c.Rename(from.dir, from.name, to.dir, to.name, flags)

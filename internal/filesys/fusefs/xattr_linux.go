@@ -45,21 +45,26 @@ func (fs *fileSystem) GetXAttr(cancel <-chan struct{}, in *fuse.InHeader, name s
 
 func (fs *fileSystem) ListXAttr(cancel <-chan struct{}, in *fuse.InHeader, dest []byte) (size uint32, _ fuse.Status) {
 	r := fs.begin("listxattr", cancel, in)
-	err := r.do(func(c *mount.Call) error {
-		names, err := c.ListXattr(r.ino)
-		if err != nil {
-			return err
-		}
-		var list []byte
-		for _, name := range names {
-			if volume.CheckXattr(name) == nil && (in.Uid == 0 || !strings.HasPrefix(name, "trusted.")) {
-				list = append(append(list, name...), 0)
-			}
-		}
-		size, err = copyValue(dest, list)
+	err := r.do(func(c *mount.Call) (err error) {
+		size, err = r.listXattr(c, r.ino, dest)
 		return err
 	})
 	return size, r.end(err)
+}
+
+// listXattr copies the names that the caller may see into the caller's buffer.
+func (r *request) listXattr(c *mount.Call, ino mount.Ino, dest []byte) (uint32, error) {
+	names, err := c.ListXattr(ino)
+	if err != nil {
+		return 0, err
+	}
+	var list []byte
+	for _, name := range names {
+		if volume.CheckXattr(name) == nil && (r.caller.Uid == 0 || !strings.HasPrefix(name, "trusted.")) {
+			list = append(append(list, name...), 0)
+		}
+	}
+	return copyValue(dest, list)
 }
 
 func (fs *fileSystem) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
