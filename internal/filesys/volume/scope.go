@@ -91,7 +91,7 @@ func findSnapshot(ctx context.Context, c *client.Client, bucket, name string) (f
 		return s.Generation, nil
 	}
 	return 0, &foci.Error{
-		Kind: foci.NotFound, Op: "open", Where: "file system " + bucket, Err: foci.Cause(ErrNoSnapshot),
+		Kind: foci.NotFound, Op: "open", Where: "file system " + bucket, Err: foci.Cause(errors.Join(ErrNoSnapshot, fs.ErrNotExist)),
 		Msg: fmt.Sprintf("there is no snapshot %.80q", name), Fix: "list the snapshots with foci fs snapshot ls " + bucket,
 	}
 }

@@ -58,6 +58,8 @@ func (p *viewPool) acquire(v *Volume, snapshot fsformat.Generation) (w *view, er
 	if i := slices.IndexFunc(p.open, func(w *view) bool { return w.snapshot == snapshot }); i >= 0 {
 		w = p.open[i]
 		p.open = slices.Delete(p.open, i, i+1)
+	} else if v.removed() {
+		return nil, mount.ESTALE // A new view would read the pages of the bucket's next file system.
 	} else {
 		w = &view{Volume: launch(v.store, v.blocks, mount.Config{
 			Super: v.super, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(),
@@ -68,6 +70,15 @@ func (p *viewPool) acquire(v *Volume, snapshot fsformat.Generation) (w *view, er
 	w.users++
 	p.open = append(p.open, w)
 	return w, nil
+}
+
+// removed reports whether the volume has noticed the removal of its file system or snapshot.
+func (v *Volume) removed() (removed bool) {
+	_ = v.DoCancel(nil, func(c *mount.Call) error { // The call does not wait, and fails only after Close.
+		removed = c.Ready() == mount.ESTALE
+		return nil
+	})
+	return removed
 }
 
 func (p *viewPool) release(w *view) {
