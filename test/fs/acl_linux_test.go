@@ -2,7 +2,9 @@ package fs
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -50,4 +52,31 @@ func TestACLTools(t *testing.T) {
 		}
 	}
 	restored.finish()
+}
+
+// Mounts that started with format 1 enforce the ACLs that are set after an upgrade.
+func TestACLsAfterUpgrade(t *testing.T) {
+	need(t, "setfacl", "setpriv")
+	c := newCluster(t, "").start("--format", "1")
+	a, b := c.mount("--allow-other"), c.mount("--allow-other", "--read-only")
+	run(t, a.Dir, "sh", "-ec", "echo text > plain && chmod 644 plain && cp -a plain f")
+	if _, err := output(exec.Command("setfacl", "-m", "u:1000:-", a.path("f"))); err == nil {
+		t.Error("setfacl succeeded in format 1")
+	}
+	if log, err := os.ReadFile(a.log.Name()); !strings.Contains(string(log), "foci fs upgrade") {
+		t.Errorf("the log does not suggest the upgrade: %q, %v", log, err)
+	}
+	c.foci("fs", "upgrade", "home")
+	run(t, a.Dir, "setfacl", "-m", "u:1000:-", "f")
+	must(t, syncPath(a.Dir))
+	for _, m := range []*mount{a, b} {
+		for user, allowed := range map[string]bool{"1000": false, "1001": true} {
+			cat := exec.Command("setpriv", "--reuid", user, "cat", "f")
+			cat.Dir = m.Dir
+			if _, err := output(cat); (err == nil) != allowed {
+				t.Errorf("user %s reads from the mount with %v: got %v, want success: %v", user, m.flags, err, allowed)
+			}
+		}
+	}
+	a.finish()
 }

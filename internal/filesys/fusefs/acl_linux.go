@@ -30,7 +30,17 @@ type sentACL struct {
 func (t *nodeTable) noteACL(a *mount.Attr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.replaceACL(a, true)
+	if t.knowsACL(a.Ino) {
+		t.replaceACL(a, true)
+	} else {
+		t.acls[a.Ino] = sentACL{encoded: unique.Make(a.ACL)}
+	}
+}
+
+// knowsACL is false only for the root, which the kernel can use before it has received any attributes. The caller
+// must hold the mutex.
+func (t *nodeTable) knowsACL(ino mount.Ino) bool {
+	return t.nodes[ino] != nil || t.acls[ino] != sentACL{}
 }
 
 // replaceACL is like noteACL, but the caller must hold the mutex. If known is false, the inode is new to the kernel.
@@ -56,10 +66,10 @@ func (t *nodeTable) droppedACL(ino mount.Ino) {
 	}
 }
 
-func (t *nodeTable) aclOf(ino mount.Ino) string {
+func (t *nodeTable) aclOf(ino mount.Ino) (acl string, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.acls[ino].value()
+	return t.acls[ino].value(), t.knowsACL(ino)
 }
 
 // kernelOffers reports whether the kernel has one of the capabilities that mountOptions asks for.
@@ -76,13 +86,14 @@ func (fs *fileSystem) kernelMode(a *mount.Attr) uint32 {
 
 // getAccessACL copies the inode's sentACL into the caller's buffer.
 func (r *request) getAccessACL(dest []byte) (size uint32, err error) {
-	// The root is the only inode that the kernel knows before it has received any attributes.
-	if !r.fs.rootDescribed.Load() {
-		if _, err := r.getAttr(); err != nil {
+	acl, known := r.fs.nodes.aclOf(r.ino)
+	if !known {
+		a, err := r.getAttr()
+		if err != nil {
 			return 0, err
 		}
+		acl = a.ACL
 	}
-	acl := r.fs.nodes.aclOf(r.ino)
 	if acl == "" {
 		return 0, mount.ENODATA
 	}

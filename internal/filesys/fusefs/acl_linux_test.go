@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -102,6 +103,36 @@ func TestOldModeIsNotCombinedWithNewACL(t *testing.T) {
 	must(t, unix.Removexattr(a.path("f"), fsformat.AccessACL))
 	wantContent(t, b.path("same page"), "")
 	wantReadable(t, bob, path, false)
+}
+
+func TestACLsInSnapshotsAndSubdirectories(t *testing.T) {
+	c := newCluster(t)
+	m := c.mount()
+	must(t, os.Mkdir(m.path("d"), 0o700))
+	write(t, m.path("f"), "")
+	for name, user := range map[string]uint32{"alice": alice, "bob": bob} {
+		shareWith(t, m.path("d"), user)
+		shareWith(t, m.path("f"), user)
+		_, err := m.volume.CreateSnapshot(t.Context(), name)
+		must(t, err)
+	}
+	shareWith(t, m.path("d"), bob)
+	for path, user := range map[string]int{
+		m.path(".snapshots/alice/f"):                             alice,
+		m.path(".snapshots/alice/d"):                             alice,
+		m.path(".snapshots/bob/f"):                               bob,
+		c.mountWith(volume.Options{Snapshot: "alice"}).path("f"): alice,
+		c.mountWith(volume.Options{Subdir: "d"}).dir:             bob,
+	} {
+		wantReadable(t, alice, path, user == alice)
+		wantReadable(t, bob, path, user == bob)
+	}
+	old := m.path(".snapshots/alice/f")
+	wantErrno(t, "setting an ACL", unix.Setxattr(old, fsformat.AccessACL, aclFor(bob), 0), unix.EROFS)
+	wantErrno(t, "removing an ACL", unix.Removexattr(old, fsformat.AccessACL), unix.EROFS)
+	run(t, exec.Command("cp", "-a", old, m.path("restored")))
+	wantReadable(t, alice, m.path("restored"), true)
+	wantReadable(t, bob, m.path("restored"), false)
 }
 
 func TestLargestACL(t *testing.T) {

@@ -69,11 +69,16 @@ func describeACLs(path string) (text string) {
 
 // describeRights lists the combinations of read, write and execute that each user is allowed.
 func describeRights(path string) (text string) {
+	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return " " + err.Error()
+	}
+	defer unix.Close(fd)
 	for user := 1000; user <= 1003; user++ {
 		text += fmt.Sprintf(" %d:", user)
 		asMember(user, func() {
 			for _, want := range []uint32{unix.R_OK, unix.W_OK, unix.X_OK, unix.R_OK | unix.W_OK} {
-				if unix.Faccessat2(unix.AT_FDCWD, path, want, unix.AT_EACCESS) == nil {
+				if unix.Faccessat2(fd, "", want, unix.AT_EACCESS|unix.AT_EMPTY_PATH) == nil {
 					text += fmt.Sprint(want)
 				}
 			}

@@ -30,8 +30,9 @@ func TestChangedACLSuspendsCaching(t *testing.T) {
 		t.Helper()
 		a := &mount.Attr{Ino: 2, ACL: acl, Valid: time.Second}
 		table.found(link{1, "f"}, a)
-		if got := table.sending(a); got != want || table.aclOf(2) != acl {
-			t.Errorf("got the timeout %v and the ACL %q, want %v and %q", got, table.aclOf(2), want, acl)
+		sent, _ := table.aclOf(2)
+		if got := table.sending(a); got != want || sent != acl {
+			t.Errorf("got the timeout %v and the ACL %q, want %v and %q", got, sent, want, acl)
 		}
 	}
 	lookup("first", time.Second)
