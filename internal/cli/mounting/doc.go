@@ -17,5 +17,6 @@
 // avoid such a wait, so a guard process aborts the connection when the mount process dies.
 //
 // Goroutines: one waits for the FUSE server to end, one waits for the guard, one accepts status
-// connections, and one watches each of those connections. statusServer.mu is never held with another lock.
+// connections, and one watches each of those connections. The trace socket has one goroutine that accepts
+// and two for each reader, and one goroutine logs slow calls. statusServer.mu is never held with another lock.
 package mounting

@@ -7,9 +7,11 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/calltrace"
 )
 
 var errUnsupported = &foci.Error{
@@ -37,6 +39,11 @@ func (*Mount) Run(context.Context, <-chan os.Signal) error { return errUnsupport
 
 // Unmount fails on this system.
 func Unmount(context.Context, string, UnmountOptions) (string, error) { return "", errUnsupported }
+
+// Trace fails on this system.
+func Trace(context.Context, string, time.Duration, func(), func(*calltrace.Record) error) error {
+	return errUnsupported
+}
 
 // RunGuard fails on this system.
 func RunGuard() error { return errUnsupported }

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/filesys/bucketfs"
+	"github.com/foci-store/foci/internal/filesys/calltrace"
 	"github.com/foci-store/foci/internal/filesys/fusefs"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node/metrics"
@@ -37,6 +38,7 @@ type Mount struct {
 	device  string                           // device identifies this mount in the mount table.
 	ended   chan struct{}                    // ended is closed when the kernel has closed the connection.
 	status  *statusServer
+	calls   calltrace.Tracker
 	metrics *metrics.Server // metrics is nil if no metrics are served.
 
 	fileSystem *fusefs.Mounted // fileSystem is nil for an ordinary bucket.
@@ -136,6 +138,8 @@ func (m *Mount) serve() (err error) {
 	m.device = table.at(cfg.Dir).device
 	signal.Notify(m.forced, forceSignal)
 	m.status = serveStatus(m.device, cfg.Logger)
+	go m.calls.LogSlowCalls(cfg.Logger, m.ended)
+	m.serveTraces()
 	if e := table.at(cfg.Dir); e.fsType == fsType && e.source == cfg.Source() { // The mount may already be gone.
 		if m.guard, err = startGuard(e); err != nil {
 			cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
@@ -147,8 +151,10 @@ func (m *Mount) serve() (err error) {
 func (m *Mount) mount() (*fuse.Server, error) {
 	cfg := &m.cfg
 	if m.volume != nil {
+		m.calls.Outage = m.volume.Outage
 		f, err := fusefs.Mount(m.volume, cfg.Dir, fusefs.Options{
 			Name: cfg.Source(), ReadOnly: cfg.ReadOnly, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
+			Calls: &m.calls,
 		})
 		if err != nil {
 			return nil, err
@@ -158,6 +164,7 @@ func (m *Mount) mount() (*fuse.Server, error) {
 	}
 	b, err := bucketfs.Mount(m.client.Session(client.SessionOptions{}), cfg.Bucket, cfg.Dir, bucketfs.Options{
 		AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
+		Calls: &m.calls,
 	})
 	if err != nil {
 		return nil, err

@@ -47,40 +47,56 @@ type statusServer struct {
 // serveStatus starts the status socket. The mount works without the socket, so a failure is only logged.
 func serveStatus(device string, log *slog.Logger) *statusServer {
 	s := &statusServer{watchers: map[*net.UnixConn]bool{}}
+	var err error
+	s.listener, err = listen(statusAddress(device), func(c *net.UnixConn) {
+		if s.add(c) {
+			s.removeWhenClosed(c)
+		}
+	})
+	if err != nil {
+		log.Warn("the status socket is not available, so foci umount cannot wait for this process", "err", err)
+	}
+	return s
+}
+
+// listen runs serve on a new goroutine for each connection of root or of this process's user.
+func listen(address *net.UnixAddr, serve func(*net.UnixConn)) (*net.UnixListener, error) {
 	// The kernel reuses a device number at once, perhaps before the previous mount has noticed its end.
 	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		var err error
-		if s.listener, err = net.ListenUnix("unix", statusAddress(device)); err == nil {
-			go s.accept()
-			return s
+		l, err := net.ListenUnix("unix", address)
+		if err == nil {
+			go accept(l, serve)
 		}
 		if !errors.Is(err, unix.EADDRINUSE) || time.Since(start) > time.Second {
-			log.Warn("the status socket is not available, so foci umount cannot wait for this process", "err", err)
-			return s
+			return l, err
 		}
 	}
 }
 
-func (s *statusServer) accept() {
+func accept(l *net.UnixListener, serve func(*net.UnixConn)) {
 	for {
-		switch c, err := s.listener.AcceptUnix(); {
+		switch c, err := l.AcceptUnix(); {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case err != nil:
 			time.Sleep(100 * time.Millisecond) // The process is short of file descriptors.
-		case s.add(c):
-			go s.removeWhenClosed(c)
 		default:
-			_ = c.Close()
+			if _, trusted := peerOf(c, os.Geteuid()); !trusted {
+				_ = c.Close()
+				continue
+			}
+			go func() {
+				defer c.Close()
+				serve(c)
+			}()
 		}
 	}
 }
 
 func (s *statusServer) add(c *net.UnixConn) bool {
-	_, trusted := peerOf(c, os.Geteuid())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !trusted || s.stopping || len(s.watchers) == maxWatchers {
+	if s.stopping || len(s.watchers) == maxWatchers {
 		return false
 	}
 	s.watchers[c] = true
@@ -93,7 +109,6 @@ func (s *statusServer) removeWhenClosed(c *net.UnixConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.watchers, c)
-	_ = c.Close()
 }
 
 // announceStop frees the address, and reports that the mount has begun to stop.

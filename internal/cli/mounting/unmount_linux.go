@@ -18,14 +18,9 @@ const stopDelay = 5 * time.Second
 // Unmount stores the changes of the mount at dir, unmounts it, and waits until its process has ended
 // the session. The note is not empty if the mount was removed but its process did not confirm that.
 func Unmount(ctx context.Context, dir string, o UnmountOptions) (note string, err error) {
-	table, err := readMountTable()
+	table, e, err := findMount("unmount", dir)
 	if err != nil {
 		return "", err
-	}
-	resolved, err := table.resolve(dir)
-	e := table.at(resolved)
-	if err != nil || e.fsType != fsType {
-		return "", &foci.Error{Kind: foci.Invalid, Op: "unmount", Where: dir, Msg: "Foci is not mounted here", Err: err, Fix: "list the mounts with findmnt -t " + fsType}
 	}
 	if o.Lazy {
 		return "", removeMount(e.dir, true)
@@ -38,6 +33,20 @@ func Unmount(ctx context.Context, dir string, o UnmountOptions) (note string, er
 		defer u.process.conn.Close()
 	}
 	return u.finish(ctx, u.flushAndProbe(), table.elsewhere(e))
+}
+
+// findMount returns the mount table and its entry for Foci's mount at dir. op names the operation in an error.
+func findMount(op, dir string) (mountTable, mountEntry, error) {
+	table, err := readMountTable()
+	if err != nil {
+		return nil, mountEntry{}, err
+	}
+	resolved, err := table.resolve(dir)
+	e := table.at(resolved)
+	if err != nil || e.fsType != fsType {
+		return nil, e, &foci.Error{Kind: foci.Invalid, Op: op, Where: dir, Msg: "Foci is not mounted here", Err: err, Fix: "list the mounts with findmnt -t " + fsType}
+	}
+	return table, e, nil
 }
 
 // unmounting is the state of one call to Unmount.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/calltrace"
 )
 
 // Options configure a mount. The zero value selects the defaults.
@@ -30,6 +31,8 @@ type Options struct {
 	AllowOther bool         // AllowOther lets other users access the mount.
 	Extra      []string     // Extra lists further mount options for the kernel, such as noexec.
 	Logger     *slog.Logger // Logger may be nil.
+	// Calls, if not nil, tracks the operations in progress.
+	Calls *calltrace.Tracker
 	// Observe, if not nil, is called after each operation.
 	Observe func(op string, d time.Duration, errno syscall.Errno)
 }

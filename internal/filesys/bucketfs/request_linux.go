@@ -9,6 +9,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/calltrace"
 	"github.com/foci-store/foci/internal/filesys/fusecall"
 )
 
@@ -20,11 +22,12 @@ const (
 
 // serve runs one operation with a context that ends when the calling thread abandons the operation.
 func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, thread uint32, do func(context.Context) error) fuse.Status {
-	start := time.Now()
+	start, call := time.Now(), fs.opts.Calls.Begin(calltrace.Request{Op: op, PID: thread})
 	ctx, cancel := context.WithCancel(fs.ctx)
 	defer cancel()
 	// The delay saves fast operations a goroutine.
 	defer time.AfterFunc(fusecall.SignalPoll, func() {
+		call.WaitsFor(mount.Wait{Kind: mount.WaitCluster})
 		select {
 		case <-interrupt:
 			if fusecall.AwaitAbandoned(fs.server, thread, ctx.Done()) {
@@ -41,6 +44,7 @@ func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, thread uint32,
 	case errno == syscall.EIO:
 		fs.opts.Logger.Error("an operation failed with EIO", "op", op, "err", err)
 	}
+	call.End(errno)
 	if fs.opts.Observe != nil {
 		fs.opts.Observe(op, time.Since(start), errno)
 	}

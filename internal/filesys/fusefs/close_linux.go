@@ -61,7 +61,7 @@ func (fs *fileSystem) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Statu
 		if err := await(previous, cancel); err != nil {
 			return err
 		}
-		return fs.volume.DoCancel(cancel, flush)
+		return r.attempt(cancel, flush)
 	})
 	if interrupted(err) {
 		fs.finish(previous, flush, func() { close(done) })

@@ -18,7 +18,7 @@ func (fs *fileSystem) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) 
 	fs.nodes.used(h)
 	n := 0
 	err := r.wait(func(cancel <-chan struct{}) (err error) {
-		n, err = h.reader.ReadAt(&fuse.Context{Cancel: cancel}, buf[:in.Size], int64(in.Offset))
+		n, err = h.reader.ReadAt(&readContext{fuse.Context{Cancel: cancel}, r.trace}, buf[:in.Size], int64(in.Offset))
 		return err
 	})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/filesys/calltrace"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
@@ -32,7 +33,8 @@ type Options struct {
 	Debug      bool   // Debug logs every request and response.
 	// Extra lists further mount options, such as "noexec". The defaults are "nosuid" and "nodev".
 	Extra  []string
-	Logger *slog.Logger // Logger may be nil.
+	Logger *slog.Logger       // Logger may be nil.
+	Calls  *calltrace.Tracker // Calls tracks the requests in progress. It may be nil.
 	// Observe is called after each request, from many goroutines. It may be nil.
 	Observe func(op string, d time.Duration, errno syscall.Errno)
 }
@@ -46,6 +48,7 @@ type fileSystem struct {
 	dir      string // dir is the absolute path of the mount point.
 	readOnly bool
 	logger   *slog.Logger
+	calls    *calltrace.Tracker
 	observe  func(op string, d time.Duration, errno syscall.Errno)
 
 	nodes   *nodeTable
@@ -68,7 +71,7 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	o.ReadOnly = o.ReadOnly || v.ReadOnly()
 	fs := &fileSystem{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
-		volume:        v, readOnly: o.ReadOnly, logger: o.Logger, observe: o.Observe, nodes: newNodeTable(),
+		volume:        v, readOnly: o.ReadOnly, logger: o.Logger, calls: o.Calls, observe: o.Observe, nodes: newNodeTable(),
 	}
 	var err error
 	if fs.dir, err = filepath.Abs(dir); err != nil {

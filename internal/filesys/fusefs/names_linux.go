@@ -21,6 +21,7 @@ func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
 
 func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("lookup", cancel, in)
+	r.trace.SetName(name)
 	if ino, ok := fs.probes.find(name); ok {
 		return r.end(r.probe(ino, out))
 	}
@@ -78,16 +79,19 @@ func (fs *fileSystem) Forget(ino, count uint64) { fs.nodes.forget(mount.Ino(ino)
 
 func (fs *fileSystem) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("mknod", cancel, &in.InHeader)
+	r.trace.SetName(name)
 	return r.end(r.create(name, mount.NewNode{Mode: in.Mode, Umask: in.Umask, Rdev: uint64(in.Rdev)}, out))
 }
 
 func (fs *fileSystem) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("mkdir", cancel, &in.InHeader)
+	r.trace.SetName(name)
 	return r.end(r.create(name, mount.NewNode{Mode: fsformat.ModeDir | in.Mode&fsformat.ModePerm, Umask: in.Umask}, out))
 }
 
 func (fs *fileSystem) Symlink(cancel <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("symlink", cancel, in)
+	r.trace.SetName(name)
 	return r.end(r.create(name, mount.NewNode{Mode: fsformat.ModeSymlink | 0o777, Target: target}, out))
 }
 
@@ -115,6 +119,7 @@ func (fs *fileSystem) Readlink(cancel <-chan struct{}, in *fuse.InHeader) ([]byt
 
 func (fs *fileSystem) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("link", cancel, &in.InHeader)
+	r.trace.SetName(name)
 	return r.end(r.do(func(c *mount.Call) error {
 		a, err := c.Link(mount.Ino(in.Oldnodeid), r.ino, name)
 		if err == nil {
@@ -126,11 +131,13 @@ func (fs *fileSystem) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string,
 
 func (fs *fileSystem) Unlink(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	r := fs.begin("unlink", cancel, in)
+	r.trace.SetName(name)
 	return r.end(r.remove(name, (*mount.Call).Unlink))
 }
 
 func (fs *fileSystem) Rmdir(cancel <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	r := fs.begin("rmdir", cancel, in)
+	r.trace.SetName(name)
 	return r.end(r.remove(name, (*mount.Call).Rmdir))
 }
 
@@ -158,6 +165,7 @@ func (r *request) remove(name string, remove func(c *mount.Call, dir mount.Ino, 
 
 func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
 	r := fs.begin("rename", cancel, &in.InHeader)
+	r.trace.SetName(oldName)
 	if in.Flags&^uint32(mount.NoReplace|mount.Exchange) != 0 {
 		return r.end(mount.EINVAL)
 	}

@@ -144,6 +144,7 @@ func (r *request) openInode(ino mount.Ino, path []mount.Link) (h *mount.Handle, 
 
 func (fs *fileSystem) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
 	r := fs.begin(opCreate, cancel, &in.InHeader)
+	r.trace.SetName(name)
 	fs.retries.take(in.Pid)
 	n := mount.NewNode{Mode: fsformat.ModeRegular | in.Mode&fsformat.ModePerm, Umask: in.Umask, UID: in.Uid, GID: in.Gid}
 	for {

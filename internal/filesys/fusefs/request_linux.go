@@ -8,6 +8,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/calltrace"
 	"github.com/foci-store/foci/internal/filesys/fusecall"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
@@ -20,12 +21,14 @@ type request struct {
 	caller caller
 	ino    mount.Ino // ino is the inode or directory that the request addresses.
 	start  time.Time
+	trace  *calltrace.Call
 	// interruptible reports that any signal ends the request, and not only a signal that ends the process.
 	interruptible bool
 }
 
 func (fs *fileSystem) begin(op string, cancel <-chan struct{}, h *fuse.InHeader) request {
 	r := request{fs: fs, op: op, cancel: cancel, caller: caller(h.Caller), ino: fs.inoOf(h.NodeId)}
+	r.trace = fs.calls.Begin(calltrace.Request{Op: op, PID: h.Pid, Ino: uint64(r.ino), Paths: fs})
 	if fs.observe != nil {
 		r.start = time.Now()
 	}
@@ -38,6 +41,7 @@ func (r *request) end(err error) fuse.Status {
 	if errno == syscall.ESTALE {
 		r.fs.retries.expect(r.caller.Pid, r.ino, r.op == opOpen || r.op == opOpenDir || r.op == opCreate)
 	}
+	r.trace.End(errno)
 	if r.fs.observe != nil {
 		r.fs.observe(r.op, time.Since(r.start), errno)
 	}
@@ -46,7 +50,7 @@ func (r *request) end(err error) fuse.Status {
 
 // do attempts f until it no longer has to wait, or until the request is interrupted.
 func (r *request) do(f func(c *mount.Call) error) error {
-	return r.wait(func(cancel <-chan struct{}) error { return r.fs.volume.DoCancel(cancel, f) })
+	return r.wait(func(cancel <-chan struct{}) error { return r.attempt(cancel, f) })
 }
 
 // wait calls run, which must be repeatable. The kernel reports every signal as an interrupt, so wait calls

@@ -63,6 +63,7 @@ func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
 		case failed.status == mount.Denied:
 			return 0, mount.EACCES
 		case failed.status == mount.Unavailable:
+			observeWait(ctx, mount.Wait{Kind: mount.WaitQuorum})
 			if err := r.v.sleep(ctx, backoff); err != nil {
 				return 0, err
 			}
@@ -90,6 +91,9 @@ func (r *Reader) plan(ctx context.Context, p []byte, off int64, first bool, miss
 			c.Fresh()
 		}
 		if plan.n, plan.pieces, err = c.Read(r.handle, off, p); err != nil {
+			if err == mount.ErrWait {
+				observeWait(ctx, c.Waiting())
+			}
 			return err
 		}
 		for i := range plan.pieces {
@@ -198,6 +202,7 @@ func await(ctx context.Context, done <-chan struct{}) error {
 	case <-done:
 		return nil
 	default:
+		observeWait(ctx, mount.Wait{Kind: mount.WaitBlock})
 	}
 	select {
 	case <-done:

@@ -68,6 +68,7 @@ var layers = []layer{
 	{"client", 16},
 
 	{"internal/filesys/volume", 17},
+	{"internal/filesys/calltrace", 17},
 	{"internal/filesys/fusecall", 17},
 	{"internal/filesys", 18},
 
