@@ -20,8 +20,9 @@ type snapshotHandle struct {
 	snapshots atomic.Pointer[[]fsformat.Snapshot] // snapshots is the list that is being read.
 }
 
-// viewFile is a file that is open in a view.
+// viewFile is a file or directory that is open in a view.
 type viewFile struct {
+	snapshotNode
 	view   *volume.Volume
 	handle *mount.Handle
 	reader *volume.Reader
@@ -80,7 +81,7 @@ func (s *snapshotFS) withFile(r *request, handle uint64, use func(cancel <-chan 
 	h := s.handle(handle)
 	return s.live.volume.View(n.snapshot, func(view *volume.Volume) error {
 		if old := h.file.Load(); old == nil || old.view != view {
-			f := &viewFile{view: view}
+			f := &viewFile{snapshotNode: n, view: view}
 			if err := r.doIn(n.snapshot, func(c *mount.Call) (err error) {
 				f.handle, _, err = c.Open(n.ino, nil)
 				return err
@@ -103,10 +104,15 @@ func (s *snapshotFS) read(r *request, in *fuse.ReadIn, buf []byte) (n int, err e
 	return n, err
 }
 
-func (s *snapshotFS) seek(r *request, in *fuse.LseekIn, out *fuse.LseekOut) error {
-	return s.withFile(r, in.Fh, func(cancel <-chan struct{}, f *viewFile) error {
-		return f.view.DoCancel(cancel, func(c *mount.Call) error { return seek(c, f.handle, in, out) })
+// doOpen is like do for a request that addresses a handle.
+func (s *snapshotFS) doOpen(r *request, handle uint64, op func(c *mount.Call, f *viewFile) error) error {
+	return s.withFile(r, handle, func(cancel <-chan struct{}, f *viewFile) error {
+		return f.view.DoCancel(cancel, func(c *mount.Call) error { return op(c, f) })
 	})
+}
+
+func (s *snapshotFS) seek(r *request, in *fuse.LseekIn, out *fuse.LseekOut) error {
+	return s.doOpen(r, in.Fh, func(c *mount.Call, f *viewFile) error { return seek(c, f.handle, in, out) })
 }
 
 // lockInSnapshot returns the result of a lock request. Programs such as SQLite need shared locks to read a file. Those

@@ -154,7 +154,7 @@ func (s *snapshotFS) readDir(r *request, in *fuse.ReadIn, out listing) error {
 	if r.atSnapshotsDir() {
 		return s.listSnapshots(r, in, out)
 	}
-	return s.do(r, func(c *mount.Call, dir snapshotNode) error {
+	return s.doOpen(r, in.Fh, func(c *mount.Call, dir *viewFile) error {
 		entries, err := list(c, dir.ino, in.Offset, int(in.Size/entrySize))
 		var attrs []mount.Attr
 		if err == nil && out.plus && c.ExpectsLookups(dir.ino) {

@@ -14,8 +14,9 @@ import (
 const (
 	// maxViews is how many views stay open. There are more only while more are in use.
 	maxViews = 8
-	// viewPageBytes limits the cached pages of one view.
-	viewPageBytes = 32 << 20
+	// maxViewBytes limits their cached pages in the same way. Two views with full caches must fit, because
+	// comparing two snapshots uses both in turn.
+	maxViewBytes = 200 << 20
 	// viewIdle is how long an unused view stays open.
 	viewIdle = time.Minute
 )
@@ -25,6 +26,7 @@ type view struct {
 	*Volume
 	users  int
 	usedAt time.Time
+	bytes  int64 // bytes is the size of the cached pages at usedAt.
 }
 
 // viewPool holds the open views of a volume. The zero value is empty.
@@ -62,8 +64,7 @@ func (p *viewPool) acquire(v *Volume, snapshot fsformat.Generation) (w *view, er
 		return nil, mount.ESTALE // A new view would read the pages of the bucket's next file system.
 	} else {
 		w = &view{Volume: launch(v.store, v.blocks, mount.Config{
-			Super: v.super, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(),
-			AttrTimeout: DefaultAttrTimeout, CacheBytes: viewPageBytes,
+			Super: v.super, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(), AttrTimeout: DefaultAttrTimeout,
 		})}
 		w.root = v.root
 	}
@@ -82,21 +83,25 @@ func (v *Volume) removed() (removed bool) {
 }
 
 func (p *viewPool) release(w *view) {
+	bytes := w.Stats().Mount.CacheBytes
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	w.users--
-	w.usedAt = time.Now()
+	w.usedAt, w.bytes = time.Now(), bytes
 	p.trim(w.usedAt)
 }
 
-// trim closes the views that are idle or exceed the limit. p.mu must be held.
+// trim closes the views that are idle or exceed the limits. p.mu must be held.
 func (p *viewPool) trim(now time.Time) {
-	excess := len(p.open) - maxViews
+	count, bytes := len(p.open), int64(0)
+	for _, w := range p.open {
+		bytes += w.bytes
+	}
 	p.open = slices.DeleteFunc(p.open, func(w *view) bool {
-		if w.users > 0 || excess <= 0 && now.Sub(w.usedAt) < viewIdle {
+		if w.users > 0 || count <= maxViews && bytes <= maxViewBytes && now.Sub(w.usedAt) < viewIdle {
 			return false
 		}
-		excess--
+		count, bytes = count-1, bytes-w.bytes
 		w.stop(ErrClosed)
 		p.closing.Go(w.goroutines.Wait) // A fetch may have to wait for its turn before it can fail.
 		return true
