@@ -118,6 +118,9 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	case fsadmin.Damaged:
 		a.Message("the superblock is damaged: run foci scrub, or restore a backup")
 	}
+	if s.Inodes > 0 {
+		rows = append(rows, []string{"inodes", strconv.FormatInt(s.Inodes, 10)})
+	}
 	err := a.Columns(slices.Concat(rows, [][]string{
 		{"size", size(s.Bytes)},
 		{"quota", bucketcmd.QuotaText(s.Quota)},

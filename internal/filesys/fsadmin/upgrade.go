@@ -31,6 +31,7 @@ type UpgradeOptions struct {
 //  2. Freeze the file system, which recovers those mounts, and store the catalog. The other mounts read the catalog
 //     before they resume.
 //  3. Record the format in the superblock.
+//  4. Count the inodes, unless their number is known.
 func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOptions) (upgraded bool, err error) {
 	super, err := volume.Superblock(ctx, c, bucket)
 	if err != nil {
@@ -40,7 +41,7 @@ func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOpti
 		return false, err
 	}
 	if super.Format2 && volume.IsFenced(c, bucket) {
-		return false, nil
+		return false, countInodes(ctx, c, bucket, o)
 	}
 	s := Summary{Name: bucket, TTL: super.TTL}
 	if s.Mounts, err = mounts(ctx, c, bucket, s.TTL); err != nil {
@@ -59,7 +60,18 @@ func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOpti
 	if err != nil {
 		return false, fmt.Errorf("the upgrade is unfinished, so run foci fs upgrade %s again: %w", bucket, err)
 	}
-	return !super.Format2, nil
+	return !super.Format2, countInodes(ctx, c, bucket, o)
+}
+
+func countInodes(ctx context.Context, c *client.Client, bucket string, o UpgradeOptions) error {
+	known, err := inodes(ctx, c, bucket)
+	if err == nil && known == 0 {
+		err = fscopy.CountInodes(ctx, c, bucket, fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience})
+	}
+	if err != nil {
+		return fmt.Errorf("the file system has format 2, but df -i shows no count until you run foci fs upgrade %s again: %w", bucket, err)
+	}
+	return nil
 }
 
 func upgradeSuperblock(ctx context.Context, c *client.Client, bucket string, super fsformat.Superblock) error {

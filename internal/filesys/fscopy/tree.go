@@ -69,7 +69,8 @@ type Tree struct {
 	// pages of the bucket, because the damaged pages may refer to any of them.
 	Damaged int
 
-	pages map[fsformat.PageID]bool
+	pages  map[fsformat.PageID]bool
+	inodes int64
 }
 
 // Tree finds the objects that a backup needs.
@@ -101,6 +102,11 @@ func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
 	}
 	c := ContentOf(p)
 	t.Blocks = append(t.Blocks, c.Blocks...)
+	for _, row := range c.Rows {
+		if row.Kind() == fsformat.InodeRow {
+			t.inodes++
+		}
+	}
 	for _, next := range c.Pages {
 		err = cmp.Or(err, s.addToTree(t, next))
 	}
@@ -147,6 +153,10 @@ func (s *Copy) Export(ctx context.Context, t Tree, each func(Object) error) erro
 	}
 	if s.Generation == 0 {
 		return nil
+	}
+	tally := fsformat.Tally{Counted: t.Damaged == 0, Initial: t.inodes}
+	if err := each(Object{Key: fsformat.TallyKey, Data: tally.Encode()}); err != nil {
+		return err
 	}
 	catalog := s.Catalog
 	catalog.Snapshots, catalog.Attempts = nil, fsformat.Attempts{Since: s.Time.UnixNano()}

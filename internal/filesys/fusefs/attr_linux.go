@@ -209,14 +209,22 @@ func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fus
 		}
 	}
 	var space volume.Space
+	var inodes int64
 	err := r.wait(func(cancel <-chan struct{}) (err error) {
-		space, err = fs.volume.Space(&fuse.Context{Cancel: cancel})
+		ctx := &fuse.Context{Cancel: cancel}
+		if space, err = fs.volume.Space(ctx); err == nil {
+			inodes, _ = fs.volume.Inodes(ctx, time.Second) // The sizes are useful without the count.
+		}
 		return err
 	})
 	free := uint64(space.Free) / statfsBlock
 	*out = fuse.StatfsOut{
 		Blocks: uint64(space.Total) / statfsBlock, Bfree: free, Bavail: free,
 		Bsize: statfsBlock, Frsize: statfsBlock, NameLen: maxName,
+	}
+	if inodes > 0 {
+		// Only space limits the number of inodes, so each free block counts as a free inode.
+		out.Files, out.Ffree = uint64(inodes)+free, free
 	}
 	return r.end(err)
 }

@@ -33,8 +33,7 @@ type handle struct {
 	dropping atomic.Bool // dropping reports that the open has told the kernel to drop the file's pages.
 	stamp    uint64      // stamp is the file's Stamp at that open.
 
-	rest   atomic.Pointer[appendRest] // rest is set between the requests of one append.
-	listed atomic.Int64               // listed counts the directory entries that were returned.
+	rest atomic.Pointer[appendRest] // rest is set between the requests of one append.
 
 	// The node table's mutex protects the following fields.
 	owners   []uint64      // owners lists the lock owners that have taken byte-range locks and not closed the handle.

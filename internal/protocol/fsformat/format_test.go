@@ -63,6 +63,7 @@ func formats() []format {
 		{"superblock", sampleSuper.Encode(), recoder(DecodeSuperblock, (*Superblock).Encode), "460110010203000000000000000000000000000e80c8afa02580b09dc2df018080800280100480024080088002e3fa34b0"},
 		{"counter", Counter{2, 3}.Encode(), recoder(DecodeCounter, (*Counter).Encode), "430102037dccb710"},
 		{"tree", (&Tree{2, []SessionID{3}, true}).Encode(), recoder(DecodeTree, (*Tree).Encode), "440102010301dfe5600f"},
+		{"tally", (&Tally{true, 2, -3, []SessionID{4}}).Encode(), recoder(DecodeTally, (*Tally).Encode), "4e02010405010495cb5a8d"},
 		{"freeze", Freeze{2, 3, true}.Encode(), recoder(DecodeFreeze, (*Freeze).Encode), "5a01020301ae7ae21c"},
 		{"session", session.Encode(), recoder(DecodeSession, (*Session).Encode), "53010201020304050c070168022f6dee93e81f"},
 		{"recalls", EncodeRecalls([]Recall{{dir.ID, 3, true}}), recoder(DecodeRecalls, func(r *[]Recall) []byte { return EncodeRecalls(*r) }), "520101010000000301fc093efa"},

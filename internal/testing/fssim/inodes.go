@@ -27,3 +27,27 @@ func (w *worker) checkInodes() {
 		w.fail("the inode count is %d, but the model has %d inodes", got, want)
 	}
 }
+
+// thinSmallFiles unlinks one of several small files under a new lease, and then uses the others. In a small cache,
+// their page sheds its content in between.
+func (w *worker) thinSmallFiles() {
+	var files []*handle
+	for _, name := range []string{"x", "y", "z"} {
+		if i := w.create(item{fsformat.Root, name}, mount.NewNode{Mode: fsformat.ModeRegular}); i != 0 {
+			if h := w.openLink(link{Dir: fsformat.Root, Name: name, Ino: i}, false); h != nil {
+				w.writeAt(h, 0, []byte(name))
+				files = append(files, h)
+			}
+		}
+	}
+	w.sleep(min(2*w.config.IdleRelease, w.super.TTL/4))
+	w.unlinkName(item{fsformat.Root, "x"})
+	w.mkdir()
+	w.mkdir()
+	for _, h := range files {
+		w.rest()
+		w.readAt(h, 0, 2)
+		w.flush(h)
+		w.release(h)
+	}
+}

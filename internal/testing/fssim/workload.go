@@ -20,7 +20,7 @@ var operationGroups = []struct {
 	{2, []operation{(*worker).lookup, (*worker).lookup}},
 	{1, []operation{(*worker).createFile, (*worker).mkdir}},
 	{0, []operation{(*worker).mkdir, (*worker).mkdir, (*worker).rmdir, (*worker).rmdir}},
-	{0, []operation{(*worker).mknod, (*worker).link, (*worker).unlink, (*worker).unlink}},
+	{0, []operation{(*worker).mknod, (*worker).link, (*worker).unlink, (*worker).unlink, (*worker).thinSmallFiles}},
 	{0, []operation{(*worker).rename, (*worker).rename, (*worker).rename}},
 	{0, []operation{(*worker).moveDirectory, (*worker).moveDirectory, (*worker).mkdir}},
 	{0, []operation{(*worker).getAttr, (*worker).list, (*worker).readlink, (*worker).renameWatched}},

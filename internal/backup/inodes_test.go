@@ -1,0 +1,33 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
+)
+
+func TestInodeCountSurvivesUpgradeAndRestore(t *testing.T) {
+	expect := func(c *client.Client, when string, want int64) {
+		t.Helper()
+		if s, err := fsadmin.Stat(t.Context(), c, home); err != nil || s.Inodes != want {
+			t.Fatalf("%s: got %d inodes, %v; want %d", when, s.Inodes, err, want)
+		}
+	}
+	_, c, m := startHomeOf(t, 1, 1)
+	must(t, m.Mkdir("dir", 0o755))
+	must(t, m.WriteFile("dir/kept", nil, 0o644))
+	must(t, m.Link("dir/kept", "second name"))
+	must(t, m.WriteFile("removed", nil, 0o644))
+	expect(c, "in format 1", 0)
+	_, err := fsadmin.Upgrade(t.Context(), c, home, fsadmin.UpgradeOptions{})
+	must(t, err)
+	expect(c, "after the upgrade", 4)
+
+	must(t, m.Remove("removed"))
+	dir := t.TempDir()
+	_, err = Save(t.Context(), c, dir, Options{})
+	must(t, err)
+	restored, _ := restoreHome(t, dir)
+	expect(restored, "after the restore", 3)
+}
