@@ -213,3 +213,21 @@ func TestFailingScheduleIsReported(t *testing.T) {
 		t.Errorf("after a success, doctor prints %q", out)
 	}
 }
+
+func TestSnapshotSpaceOfAMovedFile(t *testing.T) {
+	h := openHome(t)
+	h.writeAt("file", 0, 2)
+	clitest.MustRun(t, "fs", "snapshot", "create", "home", "a")
+	h.must(h.Remove("file"), h.Close())
+	// Move the file to its own page, as competing mounts would have done.
+	list, err := h.objects.ListPage(t.Context(), "home", client.ListOptions{Prefix: fsformat.PagePrefix + "i/"})
+	h.must(err)
+	id, _ := fsformat.ParsePageKey(list.Items[0].Key)
+	shared, err := fsformat.DecodePage(id, h.get(id.Key()))
+	h.must(err)
+	own, ino := shared, shared.Rows[0].Ino(id)
+	own.ID, shared.Rows = ino.OwnPage(), []fsformat.Row{{Key: ino.RowKey(fsformat.MovedRow), Value: fsformat.MovedValue}}
+	h.put(own.ID.Key(), own.Encode())
+	h.put(id.Key(), shared.Encode())
+	h.wantHeld(map[string][2]int64{"a": {2, 0}})
+}

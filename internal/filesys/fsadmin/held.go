@@ -112,11 +112,22 @@ func (h *heldSpace) addContent(generation fsformat.Generation, rows []fsformat.R
 
 // expandFiles records the content of the deleted files.
 func (h *heldSpace) expandFiles(ctx context.Context) error {
-	return h.readPages(ctx, maps.Keys(h.files), func(p *fsformat.Page, _ int64) {
-		for ino, generation := range h.files[p.ID] {
-			h.addContent(generation, p.WithPrefix(ino.RowPrefix()))
+	for len(h.files) > 0 {
+		files := h.files
+		h.files = map[fsformat.PageID]garbage[fsformat.Ino]{}
+		err := h.readPages(ctx, maps.Keys(files), func(p *fsformat.Page, _ int64) {
+			for ino, generation := range files[p.ID] {
+				if p.HasMoved(ino) {
+					h.files[ino.OwnPage()] = garbage[fsformat.Ino]{ino: generation}
+				}
+				h.addContent(generation, p.WithPrefix(ino.RowPrefix()))
+			}
+		})
+		if err != nil {
+			return err
 		}
-	})
+	}
+	return nil
 }
 
 // countPages charges the unreachable pages and their children, and records the blocks of map pages.

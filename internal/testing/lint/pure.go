@@ -27,6 +27,7 @@ var clockReaders = map[string]bool{
 // composed maps a state machine to the other state machines that it may import.
 var composed = map[string][]string{
 	"internal/core/operation":     {"internal/core/quorum", "internal/core/txn"},
+	"internal/core/mount":         {"internal/core/schedule"},
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
 	"internal/core/versioning":    {"internal/core/paxos", "internal/core/quorum"},
 	"internal/core/casrecord":     {"internal/core/paxos", "internal/core/quorum"},
