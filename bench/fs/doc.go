@@ -11,10 +11,9 @@
 //	apt-get install fuse3 git iproute2 sqlite3 moosefs-master moosefs-chunkserver moosefs-client
 //	go run .
 //
-// The flags -systems and -rows select a part of the table. The row "memory" runs only on request,
-// because it creates one million files:
+// The flags -systems and -rows select a part of the table. Four slow rows run only on request:
 //
-//	go run . -systems foci -rows memory
+//	go run . -systems foci -rows list,snapshots,pause,memory
 //
 // The command is a separate module, like the other comparisons.
 package main

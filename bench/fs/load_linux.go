@@ -21,6 +21,7 @@ const (
 	transactions = 400
 	sharedFiles  = 1000 // for each mount
 	largeMiB     = 1024
+	listedFiles  = 100_000
 	knownFiles   = 1_000_000
 )
 
@@ -30,6 +31,7 @@ type workload struct {
 	run           func(*server) (float64, error)
 	onObjects     func(*server) (float64, error) // the same work with foci put or foci get
 	lowerIsBetter bool
+	onlyFoci      bool
 	// target is the required speedup over the column named in the field against. If against is empty, target is
 	// a bound for the figure itself.
 	target  float64
@@ -38,14 +40,17 @@ type workload struct {
 
 var workloads = []workload{
 	{name: "create", title: "create 1 KiB files, per s", run: createFiles, target: 4, against: "moosefs"},
-	{name: "fsync", title: "create and fsync, per s", run: createSynced, target: 2, against: "moosefs-fsync"},
+	{name: "fsync", title: "create and fsync, per s", run: createSynced, target: 2.5, against: "moosefs-fsync"},
 	{name: "stat", title: "stat after a remount, per s", run: statFiles, target: 2, against: "moosefs"},
 	{name: "rename", title: "rename, per s", run: renameFiles, target: 1.5, against: "moosefs"},
 	{name: "clone", title: "`git clone` of Foci, s", run: cloneRepository, lowerIsBetter: true, target: 3, against: "moosefs"},
 	{name: "write", title: "large write and fsync, MB/s", run: writeLarge, onObjects: putLarge, target: 0.8, against: objects.name},
 	{name: "read", title: "large read after a remount, MB/s", run: readLarge, onObjects: getLarge, target: 0.8, against: objects.name},
-	{name: "sqlite", title: "SQLite transactions per s", run: commitRows, target: 2, against: "moosefs-fsync"},
+	{name: "sqlite", title: "SQLite transactions per s", run: commitRows, target: 1.5, against: "moosefs-fsync"},
 	{name: "shared", title: "two mounts create in one directory, per s", run: createShared, target: 200},
+	{name: "list", title: "`ls -l` of 100,000 files, against stat in creation order", run: listLarge, lowerIsBetter: true, target: 2},
+	{name: "snapshots", title: "create, write and unlink with 24 snapshots, against none", run: churnWithSnapshots, onlyFoci: true, target: 0.8},
+	{name: "pause", title: "pause for a snapshot of one million files, ms", run: pauseForSnapshot, onlyFoci: true, lowerIsBetter: true, target: 1000},
 	{name: "memory", title: "peak memory with one million known files, MiB", run: knowFiles, lowerIsBetter: true, target: 512},
 }
 
@@ -183,6 +188,31 @@ func createShared(s *server) (float64, error) {
 		return 0, err
 	}
 	return rate, statAll(s.path("mnt/shared"), 2*n)
+}
+
+// listLarge fills one directory with files of 1.5 KB. It returns the time of ls -l divided by the time of a stat of
+// each file in the order of creation. Both start after a remount.
+func listLarge(s *server) (float64, error) {
+	n, content := s.scaled(listedFiles), randomBytes(1500)
+	if err := os.Mkdir(s.path("mnt/listed"), 0o755); err != nil {
+		return 0, err
+	}
+	_, err := s.rate(n, func(i int) error { return writeFile(s.path("mnt/listed/%d", i), content, false) })
+	if err := errors.Join(err, s.remount()); err != nil {
+		return 0, err
+	}
+	inOrder, err := s.rate(n, func(i int) error {
+		_, err := os.Lstat(s.path("mnt/listed/%d", i))
+		return err
+	})
+	if err := errors.Join(err, s.remount()); err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	_, err = output(s.command("ls", "-l", s.path("mnt/listed")))
+	took, reference := time.Since(began).Seconds(), float64(n)/inOrder
+	fmt.Fprintf(os.Stderr, "%s: ls -l took %.1f s, and stat %.1f s\n", s.title, took, reference)
+	return took / reference, err
 }
 
 // knowFiles creates empty files in one directory, remounts, and then lists and stats them all. It

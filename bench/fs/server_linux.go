@@ -64,6 +64,9 @@ func (y system) measure(ctx context.Context, o options, rows []workload, r resul
 		r[cell{w.name, column.name}] = append(r[cell{w.name, column.name}], figure)
 	}
 	for _, w := range rows {
+		if w.onlyFoci && !y.hasObjects {
+			continue
+		}
 		figure, err := s.once(w.name, w.run)
 		if err != nil {
 			return err
