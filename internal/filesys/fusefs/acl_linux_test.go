@@ -135,6 +135,20 @@ func TestACLsInSnapshotsAndSubdirectories(t *testing.T) {
 	wantReadable(t, bob, m.path("restored"), false)
 }
 
+func TestACLClearsSetgidOutsideTheGroup(t *testing.T) {
+	path := newCluster(t).mount().path("f")
+	write(t, path, "")
+	for user, want := range map[int]uint32{0: 0o2770, alice: 0o770, bob: 0o2770, 1002: 0o2770} {
+		must(t, os.Chown(path, user, bob))
+		must(t, unix.Chmod(path, 0o2755))
+		var err error
+		asMember(user, func() { err = unix.Setxattr(path, fsformat.AccessACL, aclFor(7), 0) })
+		if got := stat(t, path).Mode & 0o7777; err != nil || got != want {
+			t.Errorf("user %d: got mode %o, %v; want %o", user, got, err, want)
+		}
+	}
+}
+
 func TestLargestACL(t *testing.T) {
 	c := newCluster(t)
 	a := c.mount()

@@ -31,7 +31,6 @@ func (fs *fileSystem) fillAttr(out *fuse.Attr, a *mount.Attr) {
 }
 
 func (fs *fileSystem) sendAttr(a *mount.Attr, out *fuse.AttrOut) {
-	fs.rootDescribed.Store(true)
 	out.SetTimeout(fs.nodes.sending(a))
 	fs.fillAttr(&out.Attr, a)
 }

@@ -56,9 +56,7 @@ type fileSystem struct {
 	retries retryTable
 	probes  probeTable
 
-	capabilities uint64 // capabilities holds the FUSE capabilities that the kernel offers.
-	// rootDescribed reports that the kernel has received attributes. The first attributes are those of the root.
-	rootDescribed atomic.Bool
+	capabilities  uint64      // capabilities holds the FUSE capabilities that the kernel offers.
 	upgradeHinted atomic.Bool // upgradeHinted reports that the mount has logged how to enable ACLs.
 }
 

@@ -213,7 +213,7 @@ var operations = []struct {
 	}},
 	{"setacl", (*actor).setACL},
 	{"setacl", (*actor).setACL},
-	{"fsetacl", func(a *actor) (any, error) { return nil, unix.Fsetxattr(*a.slot(), a.aclName(), a.acl(), 0) }},
+	{"fsetacl", (*actor).fsetACL},
 	{"removeacl", func(a *actor) (any, error) { return nil, unix.Lremovexattr(a.path(), a.aclName()) }},
 	{"rights", func(a *actor) (any, error) {
 		path := a.path()

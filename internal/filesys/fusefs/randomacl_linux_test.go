@@ -57,6 +57,15 @@ func (a *actor) setACL() (any, error) {
 	return nil, unix.Lsetxattr(path, name, a.acl(), pick(a, 0, 0, unix.XATTR_CREATE, unix.XATTR_REPLACE))
 }
 
+func (a *actor) fsetACL() (any, error) {
+	fd, name, acl := *a.slot(), a.aclName(), a.acl()
+	var st unix.Stat_t
+	if unix.Fstat(fd, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR && st.Nlink == 0 {
+		return "removed directory", nil // Unlike ext4, a mount refuses every change of a removed directory.
+	}
+	return nil, unix.Fsetxattr(fd, name, acl, 0)
+}
+
 // describeACLs returns both ACLs of a file.
 func describeACLs(path string) (text string) {
 	buf := make([]byte, fsformat.MaxACL)
