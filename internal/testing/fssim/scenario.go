@@ -54,7 +54,7 @@ func (s *sim) chooseSettings() {
 		MaxExtents: oneOf[uint32](s, 1, 2, 3, 100),
 	}
 	s.config = mount.Config{
-		Super: s.super, AttrTimeout: oneOf(s, 0, 30*ms, ttl/2), FlushInterval: oneOf(s, 3*ms, 20*ms, 100*ms),
+		Super: s.super, AttrTimeout: oneOf(s, 0, 30*ms, ttl/2, 2*ttl), FlushInterval: oneOf(s, 3*ms, 20*ms, 100*ms),
 		CheckpointInterval: oneOf(s, 10*ms, 100*ms, ttl), MinHold: oneOf(s, ms, 10*ms), IdleRelease: oneOf(s, 20*ms, 200*ms, ttl),
 		JanitorInterval: oneOf(s, ttl/4, ttl, 10*ttl), MaxDirty: oneOf[int64](s, 64, 2<<10, 1<<20), CacheBytes: oneOf[int64](s, 1, 3<<10, 1<<20),
 	}

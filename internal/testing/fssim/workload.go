@@ -26,7 +26,7 @@ var operationGroups = []struct {
 	{0, []operation{(*worker).getAttr, (*worker).list, (*worker).readlink, (*worker).renameWatched}},
 	{0, []operation{(*worker).setAttr, (*worker).changeXattr, (*worker).getXattrs}},
 	{1, []operation{(*worker).write, (*worker).read}},
-	{0, []operation{(*worker).write, (*worker).write, (*worker).write, (*worker).open, (*worker).close}},
+	{0, []operation{(*worker).write, (*worker).write, (*worker).write, (*worker).open, (*worker).close, (*worker).writeNeighbors}},
 	{0, []operation{(*worker).truncate, (*worker).fallocate, (*worker).seek, (*worker).read}},
 	{0, []operation{(*worker).setLock, (*worker).setLock, (*worker).getLock, (*worker).close}},
 	{0, []operation{(*worker).sync, (*worker).sync}},
