@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
@@ -87,14 +88,15 @@ func (u *unmounting) finish(ctx context.Context, flushed flushResult, mountedEls
 }
 
 // flush stores all changes while the mount still exists. An fsync covers all earlier operations of a
-// mount. Root cannot open the private mount of another user. In that case flush does nothing, and the mount
-// process stores the changes when it stops.
+// mount. Root cannot open the private mount of another user, and nobody can open a mounted subdirectory that has
+// been removed. In those cases flush does nothing, and the mount process stores the changes when it stops.
 func (u *unmounting) flush() error {
 	if u.entry.readOnly {
 		return nil
 	}
 	root, err := os.Open(u.entry.dir)
-	if errors.Is(err, fs.ErrPermission) {
+	subdirRemoved := errors.Is(err, syscall.ESTALE) && strings.Contains(u.entry.source, "/")
+	if subdirRemoved || errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	if err == nil {

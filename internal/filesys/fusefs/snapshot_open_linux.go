@@ -98,7 +98,7 @@ func (s *snapshotFS) withFile(r *request, handle uint64, use func(cancel <-chan 
 
 func (s *snapshotFS) read(r *request, in *fuse.ReadIn, buf []byte) (n int, err error) {
 	err = s.withFile(r, in.Fh, func(cancel <-chan struct{}, f *viewFile) (err error) {
-		n, err = f.reader.ReadAt(&fuse.Context{Cancel: cancel}, buf[:in.Size], int64(in.Offset))
+		n, err = f.reader.ReadAt(&readContext{fuse.Context{Cancel: cancel}, r.trace}, buf[:in.Size], int64(in.Offset))
 		return err
 	})
 	return n, err
@@ -107,7 +107,7 @@ func (s *snapshotFS) read(r *request, in *fuse.ReadIn, buf []byte) (n int, err e
 // doOpen is like do for a request that addresses a handle.
 func (s *snapshotFS) doOpen(r *request, handle uint64, op func(c *mount.Call, f *viewFile) error) error {
 	return s.withFile(r, handle, func(cancel <-chan struct{}, f *viewFile) error {
-		return f.view.DoCancel(cancel, func(c *mount.Call) error { return op(c, f) })
+		return r.attemptIn(f.view, cancel, func(c *mount.Call) error { return op(c, f) })
 	})
 }
 

@@ -33,7 +33,7 @@ func newSnapshotFS(live *fileSystem, options []string) *snapshotFS {
 // doIn is like do, but runs f in a snapshot.
 func (r *request) doIn(snapshot fsformat.Generation, f func(c *mount.Call) error) error {
 	return r.fs.volume.View(snapshot, func(view *volume.Volume) error {
-		return r.wait(func(cancel <-chan struct{}) error { return view.DoCancel(cancel, f) })
+		return r.wait(func(cancel <-chan struct{}) error { return r.attemptIn(view, cancel, f) })
 	})
 }
 
@@ -69,6 +69,7 @@ func (s *snapshotFS) entry(snapshot fsformat.Generation, a *mount.Attr, out *fus
 }
 
 func (s *snapshotFS) lookup(r *request, name string, out *fuse.EntryOut) error {
+	r.trace.SetName(name)
 	if r.atSnapshotsDir() {
 		return s.lookupSnapshot(r, name, out)
 	}
