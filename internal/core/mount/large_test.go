@@ -96,13 +96,9 @@ func checkAtMost(t *testing.T, what string, got, limit int) {
 // keepSnapshot takes a snapshot that outlives its mount.
 func (w *world) keepSnapshot() fsformat.Generation {
 	h := w.mount()
-	h.must((*Call).Freeze)
-	s, err := result(h, (*Call).TakeSnapshot)
-	check(w.t, "snapshot", err, nil)
-	h.must((*Call).EndFreeze)
-	h.must(func(c *Call) error { return c.NameSnapshot(s.Generation, "kept") })
+	kept := h.takeSnapshot("kept")
 	h.must((*Call).Shutdown)
-	return s.Generation
+	return kept
 }
 
 func TestLongListingReadsEachPageOnce(t *testing.T) {

@@ -8,13 +8,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// A snapshot is taken in these steps:
+// [Call.CreateSnapshot] takes a snapshot in these steps:
 //
 //  1. [Call.Freeze] brings all changes into the stored pages.
 //  2. [Call.TakeSnapshot] adds a temporary snapshot to the catalog and raises the generation. A heartbeat then
 //     proves that the freeze has lasted.
-//  3. [Call.EndFreeze] lets the mounts continue. Each of them reads the catalog first.
-//  4. [Call.NameSnapshot] makes the snapshot permanent and visible.
+//  3. The end of the freeze lets the mounts continue. Each of them reads the catalog first.
+//  4. A name makes the snapshot permanent and visible.
 //
 // These invariants hold for a snapshot S that has passed step 2:
 //
@@ -62,27 +62,6 @@ func (c *Call) TakeSnapshot() (s fsformat.Snapshot, err error) {
 		c.wait()
 	}
 	return m.taken, m.freezeErr.asError()
-}
-
-// NameSnapshot makes a result of TakeSnapshot permanent. It fails with EEXIST if the name is in use, with EMLINK
-// if there are too many snapshots, and with ESTALE if the snapshot has ended with its session.
-func (c *Call) NameSnapshot(g fsformat.Generation, name string) error {
-	return c.editCatalog(func(catalog *fsformat.Catalog) Errno {
-		switch s := catalog.Find(g); {
-		case !fsformat.ValidName(name):
-			return EINVAL
-		case s == nil:
-			return ESTALE
-		case s.Name == name:
-		case catalog.Named(name) != nil:
-			return EEXIST
-		case len(catalog.Visible()) >= fsformat.MaxSnapshots:
-			return EMLINK
-		default:
-			s.Name = name
-		}
-		return 0
-	})
 }
 
 // RemoveSnapshot removes a snapshot if it exists. Call [Call.FreeSnapshots] afterwards to free its space at once.

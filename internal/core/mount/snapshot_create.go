@@ -46,8 +46,9 @@ type SnapshotResult struct {
 // CreateSnapshot performs all steps of a snapshot, and fills in result. The steps continue if the call ends early, so
 // they leave neither a freeze nor an unnamed snapshot behind.
 //
-// It fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, and with EEXIST
-// if a scheduled snapshot is not due. The other errors are those of [Call.TakeSnapshot] and [Call.NameSnapshot].
+// It fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, with EMLINK if
+// there are too many snapshots, and with EEXIST if the name is in use or a scheduled snapshot is not due. The other
+// errors are those of [Call.TakeSnapshot].
 func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()

@@ -12,14 +12,14 @@ import (
 // takeSnapshot upgrades the file system if necessary, and takes a snapshot.
 func (h *host) takeSnapshot(name string) fsformat.Generation {
 	h.w.t.Helper()
-	h.must((*Call).Freeze)
 	h.must((*Call).Upgrade)
-	s, err := result(h, (*Call).TakeSnapshot)
-	check(h.w.t, "taking a snapshot", err, nil)
-	h.must((*Call).EndFreeze)
-	if name != "" {
-		h.must(func(c *Call) error { return c.NameSnapshot(s.Generation, name) })
+	r := SnapshotRequest{Name: name}
+	if name == "" {
+		r.Kind = Temporary
 	}
+	var s SnapshotResult
+	h.must(func(c *Call) error { return c.CreateSnapshot(r, &s) })
+	h.w.run(10 * step) // The mounts see the end of the freeze.
 	return s.Generation
 }
 

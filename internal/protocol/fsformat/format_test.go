@@ -38,7 +38,7 @@ type format struct {
 	name    string
 	sample  []byte
 	recode  func([]byte) ([]byte, error)
-	encoded string // encoded is the sample in format 1, which must never change.
+	encoded string // encoded is the stored form of the sample, which must never change.
 }
 
 func recoder[T any](decode func([]byte) (T, error), encode func(*T) []byte) func([]byte) ([]byte, error) {
@@ -59,7 +59,7 @@ func formats() []format {
 	dir, inodes := sampleDirectory(), sampleInodes()
 	slot := Slot{NextBlock: 2, Delayed: sampleTrash, Changes: []PageChange{{Page: dir.ID, Rows: []Row{{dir.Rows[1].Key, ""}}}, {Page: inodes.ID, Created: true, Rows: inodes.Rows[:2]}}}
 	session := Session{State: Recovered, Beat: 1, First: 2, NextBlock: 3, Seal: 4, Frozen: 5, Started: 6, PID: 7, Host: "h", Path: "/m"}
-	return []format{
+	return append(formats2(), []format{
 		{"superblock", sampleSuper.Encode(), recoder(DecodeSuperblock, (*Superblock).Encode), "460110010203000000000000000000000000000e80c8afa02580b09dc2df018080800280100480024080088002e3fa34b0"},
 		{"counter", Counter{2, 3}.Encode(), recoder(DecodeCounter, (*Counter).Encode), "430102037dccb710"},
 		{"tree", (&Tree{2, []SessionID{3}, true}).Encode(), recoder(DecodeTree, (*Tree).Encode), "440102010301dfe5600f"},
@@ -71,6 +71,25 @@ func formats() []format {
 		{"slot", slot.Encode(), recoder(DecodeSlot, (*Slot).Encode), "4a010002020100000000010aff5538975141b327b961000281808080200000010202066114a483020506010063000000010800000002000100020664047465787401020901010001050186818080802000000090364e02"},
 		{"directory", dir.Encode(), pageRecoder(dir.ID), "500101000000020304000202016114ed830100000200010000000000000001000000000aff5538975141b327b9610786818080802008ccd156f0"},
 		{"inodes", inodes.Encode(), pageRecoder(inodes.ID), "50010281808080200000020000010602066114a483020506010063000000010800000002000100020664047465787402066c08010201030405010006066d000000020682808080200a060673000000010b0201020200030401020100080678757365722e61013d8a35204a"},
+	}...)
+}
+
+// formats2 returns samples of the objects that have additional fields in format 2.
+func formats2() []format {
+	super, dir := sampleSuper, sampleDirectory()
+	super.Format2, dir.History = true, History{5, []Span{{0, 2}, {3, 5}}}
+	session := Session{First: 1, Inodes: -2, Format2: true}
+	catalog := Catalog{
+		Generation: 2, Edits: 3, Snapshots: []Snapshot{{1, "s", 4, 5, 6, 7, []BlockID{{5, 8}}}},
+		Schedule: Schedule{time.Minute, 1, 2, 3, 4, 5}, Attempts: Attempts{6, 7, 8, "why"},
+	}
+	return []format{
+		{"superblock 2", super.Encode(), recoder(DecodeSuperblock, (*Superblock).Encode), "460210010203000000000000000000000000000e80c8afa02580b09dc2df018080800280100480024080088002a296c710"},
+		{"session 2", session.Encode(), recoder(DecodeSession, (*Session).Encode), "53020000010000000000000003d808eb67"},
+		{"trash 2", (&Trash{sampleTrash, 3}).Encode(), recoder(DecodeTrash, (*Trash).Encode), "5402010209010100010501868180808020033d602eaa"},
+		{"slot 2", sampleSmallWrite().Encode(), recoder(DecodeSlot, (*Slot).Encode), "4a0200020102818080802000000000000000000000010106067300000001060107040201050102010504646174610075123d0e"},
+		{"directory 2", dir.Encode(), pageRecoder(dir.ID), "500201000000020304000202016114ed830100000200010000000000000001000000000aff5538975141b327b96107868180808020080502000203059c786a1d"},
+		{"catalog", catalog.Encode(), recoder(DecodeCatalog, (*Catalog).Encode), "47020203010101730805060701050880b09dc2df0101020304050c0710037768799583f3e1"},
 	}
 }
 
@@ -132,8 +151,6 @@ func TestChildrenDivideTheHashRange(t *testing.T) {
 // FuzzObjects adds a valid checksum to its input, so that the input reaches the decoders.
 func FuzzObjects(f *testing.F) {
 	all := formats()
-	small := sampleSmallWrite().Encode()
-	f.Add(small[:len(small)-4])
 	for _, format := range all {
 		f.Add(format.sample[:len(format.sample)-4])
 	}
@@ -152,13 +169,16 @@ func FuzzObjects(f *testing.F) {
 
 func FuzzKeys(f *testing.F) {
 	keys := []string{sampleFiles.Key(), Root.Page().Child(7).Key(), PageID{}.Key(), BlockID{2, 3}.Key(), SessionID(2).Key(), SessionID(2).RecallKey(), TrashID{1, 2, 3}.Key()}
+	keys = append(keys, sampleFiles.SavedKey(Span{1, 3}), HeldKey(2, nil))
 	parsers := func(key string) (matches int) {
 		_, page := ParsePageKey(key)
 		_, block := ParseBlockKey(key)
 		_, session := ParseSessionKey(key)
 		_, recall := ParseRecallKey(key)
 		_, trash := ParseTrashKey(key)
-		for _, ok := range []bool{page, block, session, recall, trash} {
+		_, saved := ParseSpanKey(SavedPrefix, key)
+		_, held := ParseSpanKey(HeldPrefix, key)
+		for _, ok := range []bool{page, block, session, recall, trash, saved, held} {
 			if ok {
 				matches++
 			}

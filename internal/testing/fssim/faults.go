@@ -23,7 +23,7 @@ func (s *sim) ambush(h *host, r *mount.Request) {
 	if !s.stormy || h.stopped || h.Snapshot != 0 {
 		return
 	}
-	if s.recoveryFaults > 0 && h.recovers(r) && s.Chance(0.15) {
+	if s.recoveryFaults > 0 && (h.recovers(r) || r.Kind == mount.Swap && r.Key == fsformat.CatalogKey) && s.Chance(0.15) {
 		s.recoveryFaults--
 		oneOf[fault](s, (*sim).crash, (*sim).pause, (*sim).suspendHost)(s, h)
 		return

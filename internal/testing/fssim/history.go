@@ -51,6 +51,8 @@ type history struct {
 	states   []state
 	changes  []*change
 	sessions map[fsformat.SessionID]*session
+	// generationEnds holds, for each past generation, the index of its last state.
+	generationEnds []int
 }
 
 func (h *history) last() int { return len(h.states) - 1 }
@@ -94,7 +96,9 @@ func (h *history) add(c *change, after *fsmodel.FS) {
 
 // stored follows the journals and the sessions in the store.
 func (h *history) stored(key string, o *object) {
-	if id, ok := parseSession(key); ok {
+	if key == fsformat.CatalogKey {
+		h.noteCatalog(o.data)
+	} else if id, ok := parseSession(key); ok {
 		if s, _ := fsformat.DecodeSession(o.data); !o.exists || s.State >= fsformat.Recovered {
 			h.end(id)
 			h.makeVoid(id)

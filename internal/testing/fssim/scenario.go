@@ -27,7 +27,7 @@ type scenario struct {
 	faulty         bool
 	faults         []fault
 	faultsLeft     int
-	recoveryFaults int     // recoveryFaults is the number of further faults that hit a recovering host.
+	recoveryFaults int     // recoveryFaults is the number of further faults that hit a recovery or a change of the catalog.
 	faultRate      float64 // faultRate is the chance of a fault before each request.
 	ambushPrefix   string
 	lossRate       float64 // lossRate is the share of requests with an unknown outcome.

@@ -42,30 +42,49 @@ func (w *worker) manageSnapshots() {
 func (w *worker) takeSnapshot() {
 	w.ownFreeze()
 	defer func() { w.host.freezing = false }()
-	var s snapshot
-	if w.freezeStep("freeze", (*mount.Call).Freeze, &s.model) != nil {
+	if !w.store.object(fsformat.CatalogKey).exists || w.Chance(0.1) {
+		w.upgrade()
+	}
+	var result mount.SnapshotResult
+	c := w.call("create a snapshot")
+	err := c.do(func() error {
+		err := c.CreateSnapshot(mount.SnapshotRequest{}, &result)
+		if w.faulty && slices.Contains([]error{mount.ESTALE, mount.EAGAIN, mount.ENOSPC, mount.EOPNOTSUPP}, err) {
+			return err // EOPNOTSUPP means that the upgrade has failed.
+		}
+		return c.succeeds(err)
+	})
+	if err != nil {
 		return
 	}
-	if !w.super.Format2 {
-		w.freezeStep("upgrade", (*mount.Call).Upgrade, nil)
+	state := w.history.generationEnds[result.Generation]
+	if state < c.first {
+		w.fail("%v returned a snapshot from before the call", c)
 	}
+	w.counts.Snapshots++
+	w.snapshots = append(w.snapshots, &snapshot{generation: result.Generation, model: w.history.states[state].fs})
+}
+
+// upgrade gives the file system format 2, and sometimes counts its inodes in a temporary snapshot.
+func (w *worker) upgrade() {
+	if w.freezeStep("freeze", (*mount.Call).Freeze, nil) != nil {
+		return
+	}
+	w.freezeStep("upgrade", (*mount.Call).Upgrade, nil)
 	var census mount.Census
-	counting := w.Chance(0.3) && w.freezeStep("begin a census", func(c *mount.Call) error { return c.BeginCensus(&census) }, nil) == nil
-	err := w.freezeStep("take a snapshot", func(c *mount.Call) error {
-		taken, err := c.TakeSnapshot()
-		s.generation = taken.Generation
-		return err
-	}, nil)
-	if w.freezeStep("end the freeze", (*mount.Call).EndFreeze, nil); err != nil {
-		return
+	var taken fsformat.Snapshot
+	counting := w.Chance(0.7) && w.freezeStep("begin a census", func(c *mount.Call) error { return c.BeginCensus(&census) }, nil) == nil &&
+		w.freezeStep("take a snapshot", func(c *mount.Call) (err error) { taken, err = c.TakeSnapshot(); return err }, nil) == nil
+	if w.freezeStep("end the freeze", (*mount.Call).EndFreeze, nil); counting {
+		w.freezeStep("count the inodes", func(c *mount.Call) error { return c.CountInodes(&census, taken.Generation) }, nil)
 	}
-	if counting {
-		w.freezeStep("count the inodes", func(c *mount.Call) error { return c.CountInodes(&census, s.generation) }, nil)
-	}
-	name := fmt.Sprint("s", s.generation)
-	if w.freezeStep("name "+name, func(c *mount.Call) error { return c.NameSnapshot(s.generation, name) }, nil) == nil {
-		w.counts.Snapshots++
-		w.snapshots = append(w.snapshots, &s)
+}
+
+// noteCatalog records the state of the model at the moment when the stored generation rises.
+func (h *history) noteCatalog(data []byte) {
+	catalog, _ := fsformat.DecodeCatalog(data)
+	for len(h.generationEnds) < int(catalog.Generation) {
+		h.generationEnds = append(h.generationEnds, h.last())
 	}
 }
 
