@@ -51,6 +51,8 @@ func methodOf(m codec.Message) wire.Method {
 		return wire.MethodQuery
 	case *wire.Store:
 		return wire.MethodStore
+	case *wire.Prepare:
+		return wire.MethodPrepare
 	case *wire.Have:
 		return wire.MethodHave
 	case *wire.Fetch:
