@@ -73,7 +73,7 @@ type Tree struct {
 	inodes int64
 }
 
-// Tree finds the objects that a backup needs.
+// Tree finds the objects that a backup needs. Call it before [Copy.Release].
 func (s *Copy) Tree(ctx context.Context) (t Tree, err error) {
 	t.pages = map[fsformat.PageID]bool{}
 	for _, key := range s.Keys(fsformat.PagePrefix) {
@@ -83,6 +83,11 @@ func (s *Copy) Tree(ctx context.Context) (t Tree, err error) {
 	}
 	if t.Damaged > 0 && err == nil {
 		err = s.ListBlocks(ctx, func(id fsformat.BlockID, _ int64) { t.Blocks = append(t.Blocks, id) })
+	}
+	if err == nil {
+		// The pages and blocks may name sessions that have started during the copy. The counter is read again,
+		// so that a restored file system does not reuse the IDs of those sessions.
+		err = s.addAll(ctx, fsformat.CounterKey)
 	}
 	slices.SortFunc(t.Blocks, CompareBlocks)
 	t.Blocks = slices.Compact(t.Blocks)
