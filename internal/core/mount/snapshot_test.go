@@ -155,3 +155,20 @@ func TestSavedPagesLeaveRoomToRemoveASnapshot(t *testing.T) {
 	admin.dropSnapshot(g)
 	h.must(unlinking(fmt.Sprint(deleted)))
 }
+
+func TestUnlockNeedsNoSpaceForASavedPage(t *testing.T) {
+	h := newWorld(t).mount()
+	f := h.create("f", "")
+	setLock := func(l Lock) func(*Call) error {
+		return func(c *Call) error {
+			_, err := c.SetLock(f, l, false)
+			return err
+		}
+	}
+	h.must(setLock(Lock{Owner: 1, Type: WriteLock}))
+	h.takeSnapshot("s")
+	h.SetSpace(0, ENOSPC)
+	h.space.overdraft = maxOverdraft
+	h.must(setLock(Lock{Owner: 1, Type: Unlock}))
+	h.must(setLock(Lock{Owner: 2, Type: WriteLock}))
+}
