@@ -272,7 +272,7 @@ func (m *mutation) machine(cfg quorum.Config, rec *record.Record, proposes bool)
 	case !m.target.IsZero():
 		return quorum.NewVoid(cfg, m.rec.Name, m.target)
 	case m.guess != 0:
-		cfg.Level = paxos.Level(cfg.Level) // The guess may stand in for a compare-and-set.
+		cfg.Level = paxos.Level(cfg.Level) // The guess may replace a compare-and-set, so it needs the same level.
 		return quorum.NewGuess(cfg, *rec, m.guess)
 	case proposes:
 		return paxos.New(cfg, m.proposal(rec))

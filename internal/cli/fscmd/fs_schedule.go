@@ -25,7 +25,7 @@ schedule needs the rights to read and to write the bucket.
 
   # Keep 24 hourly and 7 daily snapshots
   foci fs snapshot schedule home --hourly 24 --daily 7
-  # Keep a snapshot of every quarter of the last two hours, and 12 monthly snapshots
+  # Keep two hours of snapshots at 15-minute intervals, and 12 monthly snapshots
   foci fs snapshot schedule home --every 15m --keep 8 --monthly 12
   # Show the schedule
   foci fs snapshot schedule home

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-const fsUpgradeHelp = `Give a file system format 2, which snapshots and ACLs need. The upgrade copies no data, and cannot be
+const fsUpgradeHelp = `Upgrade a file system to format 2, which snapshots and ACLs need. This copies no data, and cannot be
 undone. Afterwards, releases before 0.5.0 cannot mount or check the file system, or back up the cluster.
 
 Mounts of this release keep running, and pause their changes briefly. The command refuses while an

@@ -140,7 +140,7 @@ func sourceOf(field string) (string, error) {
 	return path.Join(bucket, subdir), err
 }
 
-// relativeSuffix returns the shortest end of an absolute path that leads to the same file from the current
+// relativeSuffix returns the shortest suffix of an absolute path that leads to the same file from the current
 // directory, or "" if there is none.
 func relativeSuffix(abs string) string {
 	for i := strings.LastIndexByte(abs, '/'); i >= 0; i = strings.LastIndexByte(abs[:i], '/') {

@@ -27,7 +27,7 @@ func StoreLevel(level feature.Level) StoredLevel {
 	return s
 }
 
-// at returns the encoding of another level for the same cluster.
+// at returns the stored form of another level for the same cluster.
 func (s *StoredLevel) at(level feature.Level) StoredLevel {
 	next := StoreLevel(level)
 	next.Initial = min(s.Initial, next.Number)

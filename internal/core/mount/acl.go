@@ -7,7 +7,7 @@ import (
 // The machine maintains POSIX ACLs by the rules of ext4, and leaves their enforcement to the kernel. An ACL is an
 // extended attribute in the inode's page, so it changes atomically with the mode. Two invariants hold:
 //
-//  1. An access ACL is stored only if it says more than the mode can.
+//  1. An access ACL is stored only if the mode alone cannot express it.
 //  2. The permission bits of the mode equal the Mode of the access ACL.
 
 // modeAccess masks the read, write and execute bits of a mode.
@@ -85,7 +85,7 @@ func (c *Call) chmod(n *node, perm uint32) {
 	}
 }
 
-// inheritanceCost returns the most space that the ACLs of a new inode in the directory take.
+// inheritanceCost returns the maximum size of the ACLs that a new inode inherits from the directory.
 func (n *node) inheritanceCost() int { return 2 * len(n.encodedACL(fsformat.DefaultACL)) }
 
 // inherit limits the permissions of a new inode by its directory's default ACL, or else by the umask.

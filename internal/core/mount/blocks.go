@@ -12,7 +12,7 @@ type uploads struct {
 	filling   map[stripeID]*block // filling holds the block to which writes to each stripe are appended.
 	// dirtyBytes is the memory of the unstored blocks, and dirtyLength is the size of their content.
 	dirtyBytes, dirtyLength int64
-	carriedBytes            int64 // carriedBytes is the share of the carried blocks in dirtyBytes.
+	carriedBytes            int64 // carriedBytes is the part of dirtyBytes that is in carried blocks.
 
 	uploadQueue    []*block
 	uploading      int

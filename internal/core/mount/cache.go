@@ -83,7 +83,7 @@ type page struct {
 	// undoOpen and undoFlushing map the keys that the open batch and the batch being flushed have changed to
 	// their previous values.
 	undoOpen, undoFlushing map[string]string
-	// carried holds the blocks that committed slots have begun since the last write of the page.
+	// carried holds the blocks whose first part was committed after the page was last written.
 	carried []*block
 }
 

@@ -26,15 +26,15 @@ type carriedPart struct {
 }
 
 const (
-	// maxSlotData limits the data in one slot. Carried data is written twice, which for more data would take longer
-	// than a second request.
+	// maxSlotData limits the data in one slot. Carried data is written twice, so above this limit a separate upload is
+	// faster.
 	maxSlotData = 128 << 10
 	// partOverhead estimates how many bytes of a slot a part takes besides its data.
 	partOverhead = 16
 	// maxCarried limits the memory of the carried blocks. They may have to fit into the nodes' reserve.
 	maxCarried = 8 << 20
-	// checkInterval is the number of a block's parts from one check for fragmentation to the next. A check of a
-	// long extent list would add noticeably to each fsync.
+	// checkInterval is how many parts a block gains between fragmentation checks. Checking a long extent list at every
+	// fsync would be too slow.
 	checkInterval = 16
 )
 
@@ -51,14 +51,14 @@ func (m *Machine) carriesTooMuch() bool {
 	return m.carriedBytes > m.carryLimit()/2 || m.carriedBytes > 0 && m.spaceIsLow()
 }
 
-// carry adds the bytes of a block from an offset on to the batch.
+// carry adds a block's bytes to the batch, starting at an offset.
 func (b *batch) carry(block *block, off int) {
 	part := fsformat.BlockPart{Block: block.id, Off: off, Data: string(block.data[off:])}
 	b.parts = append(b.parts, carriedPart{part, block.stripe.page})
 	b.partBytes += len(part.Data) + partOverhead
 }
 
-// carryNewBlocks moves the blocks of a closed batch into its slot, if the slot then has to wait for no upload.
+// carryNewBlocks moves the blocks of a closed batch into its slot, if that leaves no upload to wait for.
 func (m *Machine) carryNewBlocks(b *batch) {
 	b.blocks = slices.DeleteFunc(b.blocks, func(block *block) bool { return block.done })
 	size := 0
@@ -83,7 +83,7 @@ func (m *Machine) carryNewBlocks(b *batch) {
 // attachParts adds the data of a closed batch to the changes of its slot.
 func (m *Machine) attachParts(b *batch, slot *fsformat.Slot) {
 	for _, part := range b.parts {
-		// A page has left the batch if the deletion of the written file was committed during a stall.
+		// The slot may lack the page if the file's deletion was committed during a stall.
 		if change := findChange(slot, part.page); change != nil {
 			change.Parts = append(change.Parts, part.BlockPart)
 		}

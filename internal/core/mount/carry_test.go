@@ -158,11 +158,11 @@ func TestCarriedDataStaysWithinTheMemoryLimit(t *testing.T) {
 // smallWrites is a workload on a file of one stripe.
 type smallWrites struct {
 	initial, size, count, perSync int
-	// positions is the number of aligned offsets from which each write picks one. Zero makes the writes append.
+	// positions is the number of aligned offsets that a write may choose from. Zero makes the writes append.
 	positions int
 }
 
-// run returns the bytes of file data, and the bytes of all objects, that are stored for each written byte.
+// run returns the write amplification, first for file data alone and then for all objects.
 func (l smallWrites) run(t *testing.T, format2 bool) (data, total float64) {
 	a := fullSizeWorld(t, format2).mount()
 	source := rand.NewChaCha8([32]byte{})

@@ -161,8 +161,8 @@ func (m *Machine) rewrite(t *task, ref stripeRef) error {
 	return t.call(func(c *Call) error { return c.installRewrite(ref, plan, data, unreadable) })
 }
 
-// installRewrite moves to a new block the parts of the plan's extents that are still in use. data holds their
-// content, from the offset of the first extent on.
+// installRewrite moves the live parts of the plan's extents to a new block. data holds their content, starting at the
+// offset of the first extent.
 func (c *Call) installRewrite(ref stripeRef, plan rewritePlan, data []byte, unreadable []fsformat.BlockID) (err error) {
 	defer c.finish(&err)
 	m, old := c.m, plan.old

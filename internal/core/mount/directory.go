@@ -197,7 +197,7 @@ func (c *Call) isEmptied(dir Ino) bool {
 	return empty(c.m.page(dir.Page())) && empty(c.readListing(dir.Page()))
 }
 
-// minLookups is the number of lookups in an open directory which suggests that a program examines every entry.
+// minLookups is the number of lookups in an open directory after which the mount expects one for every entry.
 const minLookups = 16
 
 // ExpectsLookups reports whether a listing of an open directory should load the entries' inodes. In a split directory,

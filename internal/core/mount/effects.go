@@ -62,7 +62,7 @@ type Request struct {
 	After    string
 	Limit    int
 	Wait     time.Duration
-	// Order lets a write skip a round trip, or places a write above such writes. A store may ignore the field, if it
+	// Order lets a write guess its version, or makes it newer than such guesses. A store may ignore the field, if it
 	// does so for all requests of all mounts.
 	Order version.Order
 }

@@ -38,7 +38,7 @@ func crowdedWorld(t *testing.T, format2 bool) *world {
 	return w
 }
 
-// traffic counts the requests for the keys with a prefix, and those among them that carry an object.
+// traffic counts the requests for a key prefix, and how many of them transfer an object.
 type traffic struct{ requests, reads, writes int }
 
 func (h *host) watchTraffic(prefix string) *traffic {

@@ -21,7 +21,7 @@ type neighborhood struct {
 	listing *task
 }
 
-// minExpired is the number of expired pages within one attribute timeout that is worth a listing.
+// minExpired is how many pages must expire within one attribute timeout to trigger a listing.
 const minExpired = 4
 
 // revalidateInBulk runs before the mount reads a page, and may make that read unnecessary.

@@ -53,7 +53,7 @@ func (m *Machine) noteRemoval(from *page, n *node) {
 	}
 }
 
-// deleteWithPages deletes the inode pages that hold only some of the given files, and returns the remaining files.
+// deleteWithPages deletes each inode page whose files are all among the given files. It returns the remaining files.
 func (m *Machine) deleteWithPages(t *task, files []Ino) (left []Ino) {
 	byPage := map[fsformat.PageID][]Ino{}
 	for _, ino := range files {
@@ -77,7 +77,7 @@ func (m *Machine) deleteWithPage(t *task, id fsformat.PageID, files []Ino) bool 
 		p = c.read(id, c.start)
 		return nil
 	})
-	// With no freeze and no newer generation in the page, the catalog has all snapshots in which the files have names.
+	// The cached catalog lists every snapshot that needs the files, unless there is a freeze or the page is newer.
 	if err != nil || m.freeze.Owner != 0 || p.Generation > m.catalog.Generation || holders(m.catalog.Snapshots).needPage(p) {
 		return false
 	}

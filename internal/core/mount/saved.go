@@ -76,7 +76,7 @@ func (m *Machine) loadFromSnapshot(t *task, p *page) {
 		s.validAt = never
 	} else {
 		m.confirmSnapshot(t)
-		p.validAt = longAgo // A page that has shed its content was valid forever, but this failure is not.
+		p.validAt = longAgo // The failure must not inherit the unlimited validity of a page that has shed its content.
 	}
 	m.install(p, s)
 }

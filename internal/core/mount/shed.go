@@ -17,7 +17,7 @@ import (
 // stored page again when a call or a checkpoint needs the content. These invariants hold:
 //
 //  1. A mount takes a lease only on a complete page.
-//  2. A leased page sheds its content only if no call that may change content has used the lease. The stored page
+//  2. A leased page sheds its content only if no call under this lease could have changed that content. The stored page
 //     therefore has the current values of the shed rows.
 //  3. A checkpoint copies the shed rows from the stored page that it replaces.
 type shedding struct {
@@ -76,7 +76,7 @@ func (m *Machine) shedOldest() bool {
 	return false
 }
 
-// shedLeased sheds the content of leased pages, in order, to free some bytes. It returns the bytes that it could not free.
+// shedLeased frees memory by shedding the content of one leased page after another. It returns the shortfall in bytes.
 func (m *Machine) shedLeased(pages []*page, excess int64) int64 {
 	for _, p := range pages {
 		if excess > 0 && p.inlineBytes > 0 && p.shed == nil && !p.contentUsed {
@@ -96,7 +96,7 @@ func (m *Machine) shedContent(p *page) {
 		if row.Kind() == fsformat.InodeRow {
 			regular = fsformat.DecodeInode(row.Value).Mode&fsformat.ModeType == fsformat.ModeRegular
 		}
-		// All decoded rows share one string, which any row that is not copied would keep in memory.
+		// Copy the remaining rows, because they would otherwise keep the page's whole encoding in memory.
 		if key := strings.Clone(row.Key); row.Kind() == fsformat.InlineRow && regular {
 			p.shed = append(p.shed, key)
 		} else {

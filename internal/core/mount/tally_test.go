@@ -15,7 +15,7 @@ func (h *host) expectInodes(when string, want int64) {
 	check(h.w.t, "inodes "+when, got, want)
 }
 
-// takeCensus counts the inodes, and runs meanwhile between the snapshot and the count.
+// takeCensus counts the inodes. It calls the function meanwhile between the snapshot and the count.
 func (h *host) takeCensus(meanwhile func()) {
 	var census Census
 	h.must((*Call).Freeze)

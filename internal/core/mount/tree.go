@@ -28,7 +28,7 @@ type treeLease struct {
 	treeQuiet  bool
 	quietSince time.Duration
 
-	listedUntil time.Duration // listedUntil is how long the session wants to be listed.
+	listedUntil time.Duration // listedUntil is when the session may leave the tree object's list.
 	// listed reports that the object lists this session. The earlier leases have expired at changesFrom.
 	listed      bool
 	changesFrom time.Duration
@@ -145,7 +145,7 @@ func (c *Call) certainName(dir Ino, name string) Ino {
 	p := m.page(m.cachedLeaf(dir, hash))
 	value := p.Get(fsformat.EntryKey(hash, name))
 	if value == "" || p.lease != noLease || p.validAt >= c.start || p.validAt < c.start-m.cfg.AttrTimeout {
-		return 0 // An ordinary read of the page is either free or necessary.
+		return 0 // The leases would save no request here.
 	}
 	ino := fsformat.DecodeEntry(value).Ino
 	if c.Alone() && p.validAt >= m.aloneSince || ino.IsDir() && c.treeLeaseCovers(p) {

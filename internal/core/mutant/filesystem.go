@@ -26,7 +26,7 @@ const (
 	RemoveDuringNameLease Name = "remove-during-name-lease"
 	// RemoveDuringTreeLease removes or renames a directory before the tree leases of other mounts have expired.
 	RemoveDuringTreeLease Name = "remove-during-tree-lease"
-	// TreeLeaseCoversOldPages trusts the pages from before the last change of the tree object.
+	// TreeLeaseCoversOldPages trusts pages that were read before the tree object last changed.
 	TreeLeaseCoversOldPages Name = "tree-lease-covers-old-pages"
 	// MovedRowWithoutJournal leaves the reference to a file's own page out of the slot that moves the file.
 	MovedRowWithoutJournal Name = "moved-row-without-journal"

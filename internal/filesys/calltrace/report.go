@@ -16,7 +16,7 @@ import (
 const (
 	// slowAfter is the age at which a call is first logged. It is logged again whenever its age has doubled.
 	slowAfter = 10 * time.Second
-	// scanInterval is the time between searches for waiting calls, and the lowest age at which a trace shows one.
+	// scanInterval is the time between scans for waiting calls. A trace shows a waiting call once it is this old.
 	scanInterval = time.Second
 	// backlog is the number of records by which a reader may fall behind.
 	backlog = 4096
@@ -67,7 +67,7 @@ func (s *sample) record(event string) Record {
 	return r
 }
 
-// waiting returns the calls in progress that due selects, oldest first.
+// waiting returns the unfinished calls for which due returns true, oldest first.
 func (t *Tracker) waiting(due func(c *Call, age time.Duration) bool) (records []Record) {
 	var samples []sample
 	t.mu.Lock()
@@ -131,7 +131,7 @@ func (r *reader) offer(s *sample) {
 	r.dropped.Add(1)
 }
 
-// Trace passes the calls that take at least minimum to send, until ctx ends or send fails. It also reports the
+// Trace calls send with the calls whose latency is at least minimum, until ctx ends or send fails. It also reports the
 // calls that are still waiting, at the start and then once per second. The slice may be empty.
 func (t *Tracker) Trace(ctx context.Context, minimum time.Duration, send func([]Record) error) error {
 	r := &reader{minimum: minimum, records: make(chan Record, backlog)}

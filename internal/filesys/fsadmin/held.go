@@ -49,7 +49,7 @@ type heldSpace struct {
 	files  map[fsformat.PageID]garbage[fsformat.Ino] // files holds the deleted files that may still have rows.
 }
 
-// charge adds the size of an object to the snapshots below a generation that need the object.
+// charge adds an object's size to each snapshot that is older than the given generation and needs the object.
 func (h *heldSpace) charge(size int64, below fsformat.Generation, needs func(*fsformat.Snapshot) bool) {
 	var last *Snapshot
 	holders := 0

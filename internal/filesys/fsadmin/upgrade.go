@@ -22,7 +22,7 @@ type UpgradeOptions struct {
 	Patience time.Duration
 }
 
-// Upgrade gives a file system format 2, and reports whether it had format 1. It requires administrator rights, and
+// Upgrade converts a file system to format 2, and reports whether it had format 1. It requires administrator rights, and
 // fails with Busy while an older release has a writable mount. An interrupted call can be repeated.
 //
 // The steps are:

@@ -189,7 +189,7 @@ func checkWhileBusy(t *testing.T, format int) {
 			t.Errorf("report %+v", r)
 		}
 		if r.Blocks > 0 {
-			if checked++; format == fsformat.Format2 && checked > 2 { // A snapshot hides the leaks that are older.
+			if checked++; format == fsformat.Format2 && checked > 2 { // A snapshot hides earlier leaks, so the first checks have none.
 				f.snapshot(fmt.Sprint("s", checked))
 			}
 		}

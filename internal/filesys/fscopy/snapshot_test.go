@@ -68,7 +68,7 @@ func TestExportedCounterCoversSessionsThatStartDuringTheCopy(t *testing.T) {
 	if err := errors.Join(m.Remove("missing"), m.Close()); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)
 	}
-	// A slow copy reads the pages only at this point.
+	// Simulate a slow copy, which reads the pages after these changes.
 	must(t, Fetch(ctx, s.session, "home", fsformat.PagePrefix, s.addPage))
 
 	tree, err := s.Tree(ctx)

@@ -23,7 +23,7 @@ type Content struct {
 	Pages  []fsformat.PageID // Pages are the children of a directory page, or the map pages and own pages of files.
 }
 
-// IsTop reports whether a page is never in the [Content] of another page.
+// IsTop reports whether a page is a top page, which means that no other page lists it in its [Content].
 func IsTop(id fsformat.PageID) bool {
 	return id.Kind != fsformat.MapPage && id.Depth == 0
 }
@@ -120,7 +120,7 @@ func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
 	return err
 }
 
-// rows returns the rows of a page's content, without the references to the own pages of files that have no names.
+// rows returns the rows of a page's content. It omits the [fsformat.MovedRow] of each deleted file.
 func (t *Tree) rows(id fsformat.PageID, c Content) []fsformat.Row {
 	return slices.DeleteFunc(c.Rows, func(r fsformat.Row) bool { return r.Kind() == fsformat.MovedRow && !t.pages[r.Ino(id).OwnPage()] })
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// sentACL is the access ACL that belongs to the attributes that the kernel has last received.
+// sentACL is an inode's access ACL as of the last attributes that were sent to the kernel.
 //
 // The kernel fetches the mode and the ACL with separate requests. If it combined the mode and the ACL of different
 // times, it could grant access that neither state allows. For example, once an ACL is removed, the mask in the old

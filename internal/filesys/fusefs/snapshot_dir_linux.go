@@ -31,7 +31,7 @@ func (r *request) isSnapshotsDir(l link) (is bool, err error) {
 	return r.supportsSnapshots()
 }
 
-// reserves reports whether a name is the place of the directory of snapshots.
+// reserves reports whether a name is reserved for the .snapshots directory.
 func (fs *fileSystem) reserves(l link) bool {
 	return l.name == snapshotsName && l.dir == fs.volume.Root() && !fs.volume.IsSnapshot()
 }

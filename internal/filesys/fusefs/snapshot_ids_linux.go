@@ -9,7 +9,7 @@ import (
 )
 
 // The node ID of an inode in a snapshot is also its st_ino. It must differ from the IDs of the live inode and of the
-// inode in other snapshots, or programs such as cp and diff take those for one file. A generation and an inode number
+// inode in other snapshots, or programs such as cp and diff treat them as one file. A generation and an inode number
 // do not fit into 64 bits, so the mount numbers the snapshots and the ranges of inode numbers that it has seen:
 //
 //	1 | number of the snapshot | number of the range | position in the range

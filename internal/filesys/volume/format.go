@@ -26,7 +26,7 @@ func Fence(ctx context.Context, c *client.Client, bucket, why string) error {
 	return peer.Of(c).SetBucket(ctx, &layout.BucketChange{Name: bucket, FileSystemFormat: fsformat.Format2}, why)
 }
 
-// IsFenced reports whether the client's layout has the result of [Fence].
+// IsFenced reports whether [Fence] has marked the bucket, according to the client's layout.
 func IsFenced(c *client.Client, bucket string) bool {
 	return peer.Of(c).Layout().Buckets[bucket].FileSystemFormat != 0
 }

@@ -30,7 +30,7 @@ func newOrderFixture(t *testing.T, cfg testcluster.Config) *orderFixture {
 	cluster, err := testcluster.New(cfg)
 	f.must(err)
 	t.Cleanup(func() { f.must(cluster.Close()) })
-	// A resend would end a guess, so requests must not stall on a slow machine.
+	// A resend would make a guess fall back to an ordinary write, so requests must not stall on a slow machine.
 	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Stall: time.Minute})
 	f.must(err)
 	t.Cleanup(func() { f.must(c.Close()) })

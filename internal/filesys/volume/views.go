@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// maxViews is how many views stay open. There are more only while more are in use.
+	// maxViews is how many views stay open. Views that are in use may exceed the limit.
 	maxViews = 8
 	// maxViewBytes limits their cached pages in the same way. Two views with full caches must fit, because
 	// comparing two snapshots uses both in turn.
@@ -130,7 +130,7 @@ func (p *viewPool) close() {
 	p.closing.Wait()
 }
 
-// Snapshots returns the named snapshots from after the creation of the volume's root directory, oldest first.
+// Snapshots returns the named snapshots that are newer than the volume's root directory, oldest first.
 func (v *Volume) Snapshots(ctx context.Context) ([]fsformat.Snapshot, error) {
 	catalog, err := v.Catalog(ctx)
 	list := catalog.Visible()

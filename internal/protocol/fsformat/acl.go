@@ -103,7 +103,7 @@ func (a ACL) Encode() []byte {
 	return b
 }
 
-// Extended reports whether a valid ACL says more than a mode can.
+// Extended reports whether a valid ACL has entries that a mode cannot express.
 func (a ACL) Extended() bool { return len(a) > 3 }
 
 // modeEntries returns the entries that correspond to the three digits of a mode. The group's digit corresponds to the

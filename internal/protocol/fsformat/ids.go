@@ -149,7 +149,7 @@ func (p PageID) Key() string {
 	return fmt.Sprintf("%s%c/%x/%x/%x", PagePrefix, pageLetters[p.Kind], p.Num, p.Depth, p.Prefix)
 }
 
-// NeighborPrefix returns a prefix of the page's key that the pages with up to 256 consecutive numbers share.
+// NeighborPrefix returns a prefix of the page's key. Up to 256 consecutively numbered pages share that prefix.
 func (p PageID) NeighborPrefix() string {
 	return fmt.Sprintf("%s%c/%x", PagePrefix, pageLetters[p.Kind], p.Num>>8)
 }

@@ -20,7 +20,7 @@ func (s *sim) noteCarried(slot *fsformat.Slot) {
 	}
 }
 
-// noteBlock counts a stored block by the way in which it has reached the store. Each copy of a carried block
+// noteBlock counts a stored block according to how it reached the store. Each copy of a carried block
 // must hold all committed bytes.
 func (s *sim) noteBlock(r *request, created bool) {
 	id, _ := fsformat.ParseBlockKey(r.Key)

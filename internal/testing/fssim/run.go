@@ -41,8 +41,8 @@ type sim struct {
 	sent      uint64 // sent counts requests.
 	owners    uint64 // owners counts lock owners.
 	crossed   bool   // crossed reports that the run has had its crossing moves.
-	watched   bool   // watched reports that the run has had its renameWatched.
-	neighbors bool   // neighbors reports that the run has had its writeNeighbors.
+	watched   bool   // watched reports that renameWatched has run.
+	neighbors bool   // neighbors reports that writeNeighbors has run.
 
 	stormy        bool          // stormy reports that faults may still start.
 	faultsUntil   time.Duration // faultsUntil is the time from which no known fault delays a call.

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/fsmodel"
 )
 
-// renameWatched renames a directory while another host keeps looking it up. That host trusts the name only after
-// a time without such changes, which the other operations rarely leave.
+// renameWatched renames a directory while another host keeps looking it up. That host trusts the name only after a
+// period without directory changes, and such periods are rare in the random workload.
 func (w *worker) renameWatched() {
 	other := pick(w.sim, w.hosts)
 	if w.watched || w.host.ReadOnly || other == w.host || other.ReadOnly || other.Snapshot != 0 {

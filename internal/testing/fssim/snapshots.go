@@ -65,7 +65,7 @@ func (w *worker) takeSnapshot() {
 	w.snapshots = append(w.snapshots, &snapshot{generation: result.Generation, model: w.history.states[state].fs})
 }
 
-// upgrade gives the file system format 2, and sometimes counts its inodes in a temporary snapshot.
+// upgrade converts the file system to format 2, and sometimes counts its inodes in a temporary snapshot.
 func (w *worker) upgrade() {
 	if w.freezeStep("freeze", (*mount.Call).Freeze, nil) != nil {
 		return

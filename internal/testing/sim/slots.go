@@ -71,7 +71,7 @@ func (c *cluster) runSlots() error {
 	return cmp.Or(c.completionErr, c.quorumErr, check.Durable(c.history, c.logged), check.Register(c.history, 20*time.Second))
 }
 
-// leaveOldRecords stores the tombstones of an earlier file system and a slot to trim. It calls then if all succeed.
+// leaveOldRecords stores the tombstones of an earlier file system and a slot to trim. On success it runs the callback.
 func (c *client) leaveOldRecords(then func()) {
 	left := 0
 	write := func(a check.Action, key string) {
@@ -137,7 +137,7 @@ func (c *client) runChange(change paxos.Change, then func(foci.Version, error)) 
 	c.run(p, cfg.Deadline, func() { then(p.Result()) })
 }
 
-// writeSession writes the session object. If that succeeds, it passes the new version to then.
+// writeSession writes the session object. If that succeeds, it passes the new version to the callback.
 func (c *client) writeSession(then func(foci.Version)) {
 	i, rec := c.beginWrite(check.Put, sessionKey)
 	c.runChange(paxos.Change{Record: rec}, func(v foci.Version, err error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// fencesMounts upgrades a file system that a release has mounted twice: read-only, and with a process that is paused.
+// fencesMounts upgrades a file system that has two mounts of an old release: a read-only mount and a paused mount.
 func fencesMounts(t *testing.T, old release, current string) {
 	c := startRelease(t, release{has: old.has, binary: current})
 	c.run(old.binary, nil, "fs", "create", "home", "--lease-ttl", "4s")

@@ -9,7 +9,7 @@ import (
 // hasFormat2 is part of the error that a node returns to a release that knows only format 1.
 const hasFormat2 = "has format 2, which this client's release cannot use"
 
-// upgradesFileSystems upgrades file systems that hold the journals of crashed mounts of a release.
+// upgradesFileSystems upgrades file systems in which an old release's mounts have crashed and left journals.
 func upgradesFileSystems(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	trees := map[string]string{}
