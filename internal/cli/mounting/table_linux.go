@@ -52,8 +52,8 @@ func parseMountTable(text string) (table mountTable) {
 	return table
 }
 
-// unescape reverses the kernel's escaping of a path.
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
+// unescape reverses the kernel's escaping of a path or a source.
+var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`).Replace
 
 // at returns the topmost mount at dir. The zero value means that dir is not a mount point.
 func (t mountTable) at(dir string) mountEntry {
