@@ -55,9 +55,6 @@ This command needs an administrator credential. Every node must support file sys
   # Create a file system whose content and file names are encrypted at rest
   foci fs create records --encrypt`
 
-// maxLeaseTTL bounds --lease-ttl, because a dead mount blocks the other mounts for that long.
-const maxLeaseTTL = time.Hour
-
 func fsCreate(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{Use: "create NAME", Short: "Create a file system", Long: fsCreateHelp, Args: command.UsageArgs(cobra.ExactArgs(1))}
@@ -80,8 +77,8 @@ func fsCreate(a *command.App) *cobra.Command {
 		switch o.Groups, err = bucketcmd.ParseGroups(*groups); {
 		case err != nil:
 			return err
-		case o.TTL < volume.MinTTL || o.TTL > maxLeaseTTL:
-			return command.Usagef("--lease-ttl %v: want %v to %v", o.TTL, volume.MinTTL, maxLeaseTTL)
+		case o.TTL < volume.MinTTL || o.TTL > volume.MaxTTL:
+			return command.Usagef("--lease-ttl %v: want %v to %v", o.TTL, volume.MinTTL, volume.MaxTTL)
 		case o.Grace < time.Millisecond:
 			return command.Usagef("--trash-grace %v: want at least 1ms", o.Grace)
 		case f.Changed("format") && o.Format != fsformat.Format1 && o.Format != fsformat.Format2:

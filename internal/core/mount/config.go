@@ -23,6 +23,9 @@ type Config struct {
 	AttrTimeout time.Duration
 	// SyncClose makes the close of a changed file wait for the flush even if there is enough space.
 	SyncClose bool
+	// Limited bounds the memory and the CPU time of a short session that only maintains snapshots. If the stored
+	// objects exceed a limit, the machine panics, and only Stop and Stats may be called afterwards.
+	Limited bool
 
 	// For each of the following fields, zero selects the default that ends the field's comment.
 

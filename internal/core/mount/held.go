@@ -58,6 +58,9 @@ func (m *Machine) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
 
 // deleteBlocks deletes the blocks that no snapshot needs, and returns the others.
 func (m *Machine) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (held []fsformat.BlockID) {
+	for _, s := range h {
+		m.limits.spend(len(blocks), 1+len(s.NextBlocks))
+	}
 	var unused []fsformat.BlockID
 	for _, b := range blocks {
 		if h.needBlock(b) {

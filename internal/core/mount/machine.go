@@ -43,7 +43,8 @@ type Machine struct {
 	incomplete map[Ino]Errno
 	space      space
 	catalogView
-	stats Stats
+	stats  Stats
+	limits limits
 
 	closing bool  // closing reports that Shutdown has begun.
 	fatal   Errno // fatal is the error of every call once the mount has stopped working.
@@ -53,6 +54,7 @@ type Machine struct {
 func New(cfg Config) *Machine {
 	m := &Machine{
 		cfg:        cfg.withDefaults(),
+		limits:     limits{enabled: cfg.Limited},
 		now:        -1,
 		scheduler:  newScheduler(),
 		session:    newSession(),
@@ -80,6 +82,7 @@ func (m *Machine) NeedsRun() bool { return m.needsRun }
 // Run advances the background tasks. Afterwards, repeat all calls that are waiting. Call Run and Stop only
 // from goroutines that are not locked to an OS thread, as [iter.Pull] requires.
 func (m *Machine) Run() Output {
+	m.limits.renew(m.now)
 	for m.needsRun = true; m.needsRun; {
 		m.needsRun = false
 		m.runTasks()

@@ -24,6 +24,7 @@ type peer struct {
 func (m *Machine) peer(id fsformat.SessionID) *peer {
 	p := m.peers[id]
 	if p == nil {
+		m.limits.retain(stateCost)
 		p = &peer{id: id, checkedAt: longAgo}
 		m.peers[id] = p
 	}
@@ -45,6 +46,7 @@ func (m *Machine) readPeer(t *task, p *peer) object {
 		if record.Beat != p.record.Beat {
 			p.quietSince = m.now
 		}
+		m.limits.retain(len(record.Host) + len(record.Path) - len(p.record.Host) - len(p.record.Path))
 		p.record = record
 		if !p.ended && (obj.missing() || record.State >= fsformat.Recovered) {
 			p.ended, p.endedAt = true, m.now

@@ -69,7 +69,7 @@ func (m *Machine) loadWithJournal(t *task, p *page) {
 			s = unusable(p.ID, pageDamaged, s.validAt)
 		case holder.record.Disowns(&s.Page) && holder.endedAt <= s.validAt:
 			s = unusable(p.ID, pageMissing, s.validAt)
-		case tail.apply(&s):
+		case tail.apply(&s, &m.limits):
 			s.revision = revision{}
 		}
 	}

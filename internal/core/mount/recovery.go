@@ -48,7 +48,7 @@ func findChange(s *fsformat.Slot, id fsformat.PageID) *fsformat.PageChange {
 
 // apply makes the changes of the slots after p.Applied, and reports whether there were any. It copies the
 // rows before it changes them.
-func (r *slotRange) apply(p *fetched) (changed bool) {
+func (r *slotRange) apply(p *fetched, l *limits) (changed bool) {
 	var changes []*fsformat.PageChange
 	for i := range r.slots {
 		n := r.first + uint64(i)
@@ -60,7 +60,7 @@ func (r *slotRange) apply(p *fetched) (changed bool) {
 		p.Applied = max(p.Applied, n)
 	}
 	if len(changes) > 0 {
-		p.redo(changes)
+		p.redo(changes, l)
 	}
 	return len(changes) > 0
 }
@@ -124,6 +124,7 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 		return
 	}
 	ids := journal.pages()
+	m.limits.spend(len(ids), len(journal.slots))
 	pages := m.createMissing(t, &journal, ids)
 	// The pages must have been read before this check; see fsformat.Session.Disowns.
 	if m.readPeer(t, p); p.ended || p.damaged {
@@ -204,6 +205,7 @@ func (m *Machine) readSlots(t *task, r *slotRange) journalEnd {
 			case slot.Seal:
 				return atSeal
 			}
+			m.limits.retainSlot(&slot, len(read.obj.data))
 			r.slots = append(r.slots, slot)
 		}
 	}
@@ -218,14 +220,13 @@ func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.Page
 	}
 	inParallel(t, pages, func(t *task, s *fetched) {
 		id := s.ID
-		if *s = m.fetchPage(t, id, nil); s.state != pageMissing {
-			return
-		}
-		if born := journal.creation(id); born != 0 {
+		*s = m.fetchPage(t, id, nil)
+		if born := journal.creation(id); born != 0 && s.state == pageMissing {
 			empty := fsformat.Page{ID: id, Holder: journal.session, Born: born, History: fsformat.History{Generation: journal.generation()}}
 			t.swap(id.Key(), revision{}, empty.Encode())
 			*s = m.fetchPage(t, id, nil)
 		}
+		m.limits.retain(fsformat.RowsSize(s.Rows) + itemCost*(len(s.Rows)+len(s.Saved)))
 	})
 	return pages
 }
@@ -241,7 +242,7 @@ func (m *Machine) replay(t *task, p *peer, journal *slotRange, s fetched) {
 			s.Applied = 0
 		}
 		stored := s.Rows
-		if changed := journal.apply(&s); !changed && s.Born < journal.first {
+		if changed := journal.apply(&s, &m.limits); !changed && s.Born < journal.first {
 			return
 		}
 		if span, needed := m.advance(&s.History, journal.generation()); needed && !mutant.On(mutant.ReplayWithoutSaving) {

@@ -46,10 +46,11 @@ func applyPatch(extents, patch []fsformat.Extent) []fsformat.Extent {
 }
 
 // redo applies consecutive changes to a copy of the page's rows, and collects the blocks that they carry.
-func (s *fetched) redo(changes []*fsformat.PageChange) {
+func (s *fetched) redo(changes []*fsformat.PageChange, l *limits) {
 	s.Rows = slices.Clone(s.Rows)
 	patched := map[string][]fsformat.Extent{} // A row is encoded only once, however many patches it has.
 	for _, c := range changes {
+		l.spend(len(c.Rows), len(s.Rows)+len(c.Rows))
 		for _, row := range c.Rows {
 			s.Set(row.Key, row.Value)
 			delete(patched, row.Key)
@@ -58,9 +59,12 @@ func (s *fetched) redo(changes []*fsformat.PageChange) {
 			if patched[row.Key] == nil {
 				patched[row.Key] = fsformat.DecodeExtents(s.Get(row.Key))
 			}
-			patched[row.Key] = applyPatch(patched[row.Key], fsformat.DecodeExtents(row.Value))
+			patch := fsformat.DecodeExtents(row.Value)
+			l.spend(len(patch), len(patched[row.Key])+len(patch))
+			patched[row.Key] = applyPatch(patched[row.Key], patch)
 		}
 	}
+	l.spend(len(patched), len(s.Rows)+len(patched))
 	for key, extents := range patched {
 		s.Set(key, fsformat.EncodeExtents(extents))
 	}

@@ -35,6 +35,9 @@ func (m *Machine) recordSnapshot(t *task, s fsformat.Snapshot) (fsformat.Snapsho
 		case c.Generation == math.MaxUint32:
 			return EMLINK
 		case earlier == nil || earlier.Owner != s.Owner || earlier.Seq != s.Seq:
+			if len(c.Snapshots) >= fsformat.MaxCatalogEntries {
+				return EMLINK
+			}
 			s.Generation = c.Generation
 			c.Generation, c.Snapshots = c.Generation+1, append(c.Snapshots, s)
 		}

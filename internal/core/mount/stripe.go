@@ -121,6 +121,7 @@ func (c *Call) replaceExtents(n *node, s *stripe, from, to int, due bool, with .
 	before := extentBytes(s.extents)
 	var affected []fsformat.Extent
 	s.extents, affected = replaceRange(s.extents, from, to, with...)
+	m.limits.spend(len(affected), len(s.extents))
 	for _, id := range blocksOf(affected) {
 		if !slices.ContainsFunc(s.extents, func(e fsformat.Extent) bool { return e.Block == id }) {
 			m.freeBlock(id, due)

@@ -166,8 +166,10 @@ const maxParallel = 16
 
 // inParallel calls f for each item, in up to maxParallel new tasks, and waits for all of them.
 func inParallel[T any](t *task, items []T, f func(*task, T)) {
-	if len(items) == 1 {
-		f(t, items[0])
+	if len(items) == 1 || t.m.cfg.Limited && len(t.m.tasks) >= maxTasks {
+		for _, item := range items {
+			f(t, item)
+		}
 		return
 	}
 	running := min(len(items), maxParallel)

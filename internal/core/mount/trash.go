@@ -102,6 +102,7 @@ func (m *Machine) processTrash(t *task, key string) (deleted bool) {
 	if g.Generation > m.catalog.Generation {
 		return false // The mount does not know all snapshots that may need this trash. The next pass reads the catalog.
 	}
+	m.limits.requireRoom(2 * itemCost * g.Len())
 	left := fsformat.Trash{Generation: g.Generation} // left holds the files that are open, and whatever could not be deleted.
 	left.Garbage = m.dispose(t, g)
 	shrunk := left.Len() < g.Len()
@@ -126,6 +127,7 @@ func (m *Machine) reapAll(t *task, g fsformat.Trash) (left []Ino, deleted bool) 
 	inParallel(t, g.Inodes, func(t *task, ino Ino) {
 		err := m.janitorCall(t, ino.Page(), func(c *Call) error {
 			reaped, err := c.reap(ino, &content.Garbage)
+			m.limits.requireRoom(itemCost * content.Len())
 			deleted = deleted || reaped
 			return err
 		})
@@ -186,6 +188,7 @@ func (m *Machine) deletePage(t *task, id fsformat.PageID, h holders) (result dis
 			c.wait()
 		}
 		p := c.read(id, c.start)
+		m.limits.spend(len(h), len(p.Saved))
 		if h.needPage(p) {
 			result = heldBySnapshot
 		}
@@ -239,6 +242,7 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	if n.Keeper != 0 && n.Keeper != m.id && c.sessionAlive(n.Keeper) {
 		return false, errStillOpen
 	}
+	m.limits.spend(len(n.page.WithPrefix(ino.RowPrefix())), len(n.page.Rows))
 	before := m.batch.due
 	c.erase(n, 0, fsformat.MaxFileSize, true)
 	freed.Add(fsformat.Garbage{Blocks: m.batch.due.Blocks[len(before.Blocks):], Pages: m.batch.due.Pages[len(before.Pages):]})

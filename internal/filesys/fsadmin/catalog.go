@@ -9,14 +9,13 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/schedule"
-	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // readCatalog fails with NotFound if the bucket has no catalog, as in format 1.
 func readCatalog(ctx context.Context, c *client.Client, bucket string) (fsformat.Catalog, foci.Version, error) {
-	data, version, err := fscopy.Get(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.CatalogKey})
+	data, version, err := volume.ReadObject(ctx, c, bucket, fsformat.CatalogKey, volume.MaxLimitedObject)
 	if err != nil {
 		return fsformat.Catalog{}, version, err
 	}

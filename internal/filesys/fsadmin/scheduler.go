@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -104,20 +103,11 @@ func (s Scheduler) claim(ctx context.Context, bucket string) (bool, error) {
 	if err != nil || !schedule.Claim(&catalog, now) {
 		return false, err
 	}
-	if _, err := s.leaseTTL(ctx, bucket); err != nil {
+	if _, err := volume.Superblock(ctx, s.Client, bucket); err != nil { // A removal or a restore may be running.
 		return false, err
 	}
 	catalog, err = editSchedule(ctx, s.Client, bucket, func(c *fsformat.Catalog) { schedule.Claim(c, now) })
 	return err == nil && catalog.Attempts.Began == now, err
-}
-
-// leaseTTL fails unless a node may open a session. It fails with NotFound during a removal or a restore.
-func (s Scheduler) leaseTTL(ctx context.Context, bucket string) (time.Duration, error) {
-	super, err := volume.Superblock(ctx, s.Client, bucket)
-	if err == nil && super.TTL < volume.MinTTL { // The heartbeats would keep the node busy.
-		err = foci.Errorf(foci.Corrupt, "the superblock has a lease TTL of %v, but the minimum is %v", super.TTL, volume.MinTTL)
-	}
-	return super.TTL, err
 }
 
 // Sweep frees the space of removed snapshots, and removes the temporary snapshots of dead processes. It opens a
@@ -136,17 +126,21 @@ func (s Scheduler) findLeftovers(ctx context.Context, bucket string) (found bool
 	if err != nil || catalog.Generation == 1 { // The first snapshot ends generation 1.
 		return false, err
 	}
-	ttl, err := s.leaseTTL(ctx, bucket)
-	if err != nil {
-		return false, err
+	orphaned := map[fsformat.SessionID]bool{} // orphaned holds the owners of temporary snapshots that are not active.
+	for _, taken := range catalog.Snapshots {
+		if taken.Name == "" {
+			orphaned[taken.Owner] = true
+		}
 	}
-	sessions, err := mounts(ctx, s.Client, bucket, ttl)
-	if err != nil || slices.ContainsFunc(sessions, func(m Mount) bool { return m.Active && m.Path == schedulerPurpose }) {
+	busy := false
+	err = s.activeSessions(ctx, bucket, func(id fsformat.SessionID, path string) {
+		delete(orphaned, id)
+		busy = busy || path == schedulerPurpose
+	})
+	if err != nil || busy {
 		return false, err // Another node may be freeing the space.
 	}
-	found = slices.ContainsFunc(catalog.Snapshots, func(taken fsformat.Snapshot) bool {
-		return taken.Name == "" && !slices.ContainsFunc(sessions, func(m Mount) bool { return m.Active && m.Session == uint32(taken.Owner) })
-	})
+	found = len(orphaned) > 0
 	for _, prefix := range []string{fsformat.SavedPrefix, fsformat.HeldPrefix} {
 		if found || err != nil {
 			break
@@ -159,6 +153,29 @@ func (s Scheduler) findLeftovers(ctx context.Context, bucket string) (found bool
 		})
 	}
 	return found, err
+}
+
+// activeSessions calls each for the sessions that have renewed their leases within the TTL. It holds only one small
+// object in memory at a time.
+func (s Scheduler) activeSessions(ctx context.Context, bucket string, each func(id fsformat.SessionID, path string)) error {
+	super, err := volume.Superblock(ctx, s.Client, bucket)
+	if err != nil {
+		return err
+	}
+	since := time.Now().Add(-min(super.TTL, volume.MaxTTL)).UnixNano()
+	for item, err := range session(s.Client).List(ctx, bucket, client.ListOptions{Prefix: fsformat.SessionPrefix}) {
+		if err != nil {
+			return err
+		}
+		if id, ok := fsformat.ParseSessionKey(item.Key); ok && item.Version.Time > since {
+			// An unreadable session counts as inactive, which causes at most a needless sweep.
+			data, _, _ := volume.ReadObject(ctx, s.Client, bucket, item.Key, volume.MaxRecord)
+			if record, err := fsformat.DecodeSession(data); err == nil && record.State == fsformat.Live {
+				each(id, record.Path)
+			}
+		}
+	}
+	return nil
 }
 
 // unlessMissing drops the error of a file system that has no catalog or no superblock.

@@ -22,7 +22,7 @@ const (
 func withSession(ctx context.Context, c *client.Client, bucket, purpose string, f func(*volume.Volume) error) error {
 	opening, cancel := context.WithTimeout(ctx, snapshotPatience)
 	defer cancel()
-	v, err := volume.Open(opening, c, bucket, volume.Options{Path: purpose})
+	v, err := volume.Open(opening, c, bucket, volume.Options{Path: purpose, Limited: purpose == schedulerPurpose})
 	if foci.KindOf(err) == foci.Denied {
 		return &foci.Error{
 			Kind: foci.Denied, Where: "file system " + bucket, Msg: "changing snapshots needs the rights to read and to write the bucket",

@@ -24,6 +24,9 @@ const (
 // MinTTL is the shortest lease TTL. A mount could not renew a shorter lease in time.
 const MinTTL = 100 * time.Millisecond
 
+// MaxTTL is the longest lease TTL that foci fs create and the nodes accept. A dead mount blocks the others for that long.
+const MaxTTL = time.Hour
+
 // CreateOptions configure a new file system. The zero value of each field selects its default.
 type CreateOptions struct {
 	// Groups store the file system. The default is the cluster's default groups.
@@ -186,7 +189,7 @@ func leftovers(ctx context.Context, s *client.Session, bucket string, objects []
 // or missing bucket, and with [ErrNotFormatted] for a file system's bucket that has no superblock.
 func Superblock(ctx context.Context, c *client.Client, bucket string) (fsformat.Superblock, error) {
 	// The read comes first, because it updates the client's layout if the bucket is new.
-	data, _, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey})
+	data, _, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, upTo(MaxRecord))
 	kind := foci.KindOf(err)
 	switch {
 	case err != nil && kind != foci.NotFound && kind != foci.Corrupt:

@@ -24,6 +24,6 @@
 //
 // # Locks
 //
-// The machine, the block cache and the space estimate each have a mutex. None of them is held while
-// another is taken or during I/O. The mutex of the views comes before all three.
+// The machine, the block cache, the space estimate and the budget each have a mutex. None of them is held
+// while another is taken or during I/O. The mutex of the views comes before all four.
 package volume

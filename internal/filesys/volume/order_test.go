@@ -50,7 +50,7 @@ func (f *orderFixture) must(err error) {
 func (f *orderFixture) do(kind mount.RequestKind, key, data string, order version.Order, want mount.Status) mount.Response {
 	f.Helper()
 	f.trace = (f.trace + 2).Note()
-	r := f.store.perform(client.WithTrace(f.Context(), f.trace), &mount.Request{Kind: kind, Key: key, Data: []byte(data), Order: order})
+	r := f.store.perform(client.WithTrace(f.Context(), f.trace), &mount.Request{Kind: kind, Key: key, Data: []byte(data), Order: order}, upTo(maxObject))
 	if r.Status != want {
 		f.Fatalf("%v %s: %v, want %v; last error: %v", kind, key, r.Status, want, f.store.lastError())
 	}

@@ -54,9 +54,10 @@ func (v *Volume) wait(cancel <-chan struct{}, call *mount.Call, ran <-chan struc
 // attempt calls f once. A nil call begins a new operation. If the operation must wait, attempt
 // returns its call and a channel that is closed after the next run. Otherwise the channel is nil,
 // and the operation has ended.
-func (v *Volume) attempt(call *mount.Call, f func(c *mount.Call) error) (*mount.Call, <-chan struct{}, error) {
+func (v *Volume) attempt(call *mount.Call, f func(c *mount.Call) error) (_ *mount.Call, _ <-chan struct{}, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	defer v.contain(&err)
 	if v.stopped {
 		return nil, nil, context.Cause(v.ctx)
 	}
@@ -64,7 +65,7 @@ func (v *Volume) attempt(call *mount.Call, f func(c *mount.Call) error) (*mount.
 	if call == nil {
 		call = v.machine.Begin()
 	}
-	err := f(call)
+	err = f(call)
 	if v.machine.WantsSpace() {
 		v.space.request()
 	}
@@ -87,6 +88,7 @@ func (v *Volume) attempt(call *mount.Call, f func(c *mount.Call) error) (*mount.
 func (v *Volume) update(f func(m *mount.Machine)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	defer v.contain(nil)
 	if !v.stopped {
 		v.setTime()
 		f(v.machine)
@@ -132,7 +134,7 @@ func (v *Volume) loop() {
 			defer v.mu.Unlock()
 			v.stopped = true
 			v.timer.Stop()
-			v.machine.Stop()
+			v.stopMachine()
 			v.machine, v.final = nil, v.machine.Stats() // A closed volume does not keep its cached pages.
 			v.wakeCalls()
 			return
@@ -158,6 +160,7 @@ func (v *Volume) run(prepare func(m *mount.Machine) bool) {
 func (v *Volume) runLocked(prepare func(m *mount.Machine) bool) (events []mount.Event) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	defer v.contain(nil)
 	if v.stopped {
 		return nil
 	}
@@ -191,7 +194,8 @@ func (v *Volume) wakeCalls() {
 
 // perform carries out one request and delivers its response.
 func (v *Volume) perform(r *mount.Request) {
-	response := v.store.perform(v.ctx, r)
+	v.pace(r)
+	response := v.store.perform(v.ctx, r, v.checkSize)
 	if response.Status == mount.NoSpace || response.Status == mount.OverQuota {
 		v.space.request()
 	}

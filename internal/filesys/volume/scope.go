@@ -80,7 +80,7 @@ func findSnapshot(ctx context.Context, c *client.Client, bucket, name string) (f
 		return 0, nil
 	}
 	var catalog fsformat.Catalog
-	data, _, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.CatalogKey})
+	data, _, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.CatalogKey}, upTo(maxObject))
 	if err == nil {
 		catalog, err = fsformat.DecodeCatalog(data)
 	}

@@ -65,13 +65,13 @@ func session(c *client.Client) *client.Session {
 func (s *store) name(key string) foci.Name { return foci.Name{Bucket: s.bucket, Key: key} }
 
 // perform carries out one request of the machine.
-func (s *store) perform(ctx context.Context, r *mount.Request) mount.Response {
+func (s *store) perform(ctx context.Context, r *mount.Request, check sizeCheck) mount.Response {
 	var response mount.Response
 	var err error
 	ctx = peer.WithOrder(ctx, r.Order)
 	switch r.Kind {
 	case mount.Get:
-		response, err = s.get(ctx, r)
+		response, err = s.get(ctx, r, check)
 	case mount.Put, mount.Swap:
 		response.Version, err = s.put(ctx, r)
 	case mount.Remove:
@@ -91,26 +91,26 @@ func (s *store) perform(ctx context.Context, r *mount.Request) mount.Response {
 	return response
 }
 
-func (s *store) get(ctx context.Context, r *mount.Request) (mount.Response, error) {
+func (s *store) get(ctx context.Context, r *mount.Request, check sizeCheck) (mount.Response, error) {
 	if !r.Version.IsZero() {
 		info, err := s.metadata.Stat(ctx, s.name(r.Key))
 		if err != nil || info.Version == r.Version {
 			return mount.Response{Version: info.Version, Unchanged: true}, err
 		}
 	}
-	data, version, err := getObject(ctx, s.metadata, s.name(r.Key))
+	data, version, err := getObject(ctx, s.metadata, s.name(r.Key), check)
 	return mount.Response{Data: data, Version: version}, err
 }
 
 // getObject reads a whole object.
-func getObject(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Version, error) {
+func getObject(ctx context.Context, s *client.Session, n foci.Name, check sizeCheck) ([]byte, foci.Version, error) {
 	r, err := s.Get(ctx, n, client.GetOptions{})
 	if err != nil {
 		return nil, foci.Version{}, err
 	}
 	defer r.Close()
-	if r.Size > maxObject {
-		return nil, r.Version, foci.Errorf(foci.Corrupt, "%s has %d bytes, which is too large for an object of a file system", n, r.Size)
+	if err := check(n, r.Size); err != nil {
+		return nil, r.Version, err
 	}
 	data := make([]byte, r.Size)
 	return data, r.Version, readFull(r, data)

@@ -39,6 +39,9 @@ type Options struct {
 	MaxDirty int64
 	// SyncClose makes the close of a changed file wait until the changes are durable.
 	SyncClose bool
+	// Limited protects a node from the bucket's writers, who control every object. It bounds the volume's memory, CPU
+	// time and request rate. The volume stops if the objects exceed a limit, or if they make the machine panic.
+	Limited bool
 	// Path is the mount point, which administrators see in the list of sessions.
 	Path string
 	// Logger receives messages for operators. If it is nil, nothing is logged.
@@ -49,6 +52,8 @@ type Options struct {
 type Volume struct {
 	super    fsformat.Superblock
 	readOnly bool
+	limited  bool
+	budget   budget
 	log      *slog.Logger
 	started  time.Time // started is the origin of the machine's monotonic time.
 	store    *store
@@ -86,6 +91,9 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	super, err := Superblock(ctx, c, bucket)
 	if err != nil {
 		return nil, err
+	}
+	if o.Limited && (super.TTL < MinTTL || super.TTL > MaxTTL) { // The timers would keep the node busy, or overflow.
+		return nil, foci.Errorf(foci.Invalid, "file system %s has a lease TTL of %v, but the nodes need %v to %v", bucket, super.TTL, MinTTL, MaxTTL)
 	}
 	snapshot, err := findSnapshot(ctx, c, bucket, o.Snapshot)
 	if err != nil {
@@ -130,17 +138,22 @@ func openError(bucket string, err, last error) error {
 func start(c *client.Client, bucket string, super fsformat.Superblock, snapshot fsformat.Generation, o Options) *Volume {
 	host, _ := os.Hostname() // The name is only shown to administrators.
 	log := cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("bucket", bucket)
+	var pageCache int64
+	if o.Limited {
+		pageCache, o.CacheBytes = limitedCache, fsformat.MaxBlockSize
+	}
 	return launch(newStore(c, bucket, log), newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes)), mount.Config{
 		Super: super, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
+		Limited: o.Limited, CacheBytes: pageCache,
 	})
 }
 
 // launch builds a volume and starts its goroutines.
 func launch(s *store, blocks *blockCache, cfg mount.Config) *Volume {
 	v := &Volume{
-		super: cfg.Super, readOnly: cfg.ReadOnly, started: time.Now(), log: s.log, store: s, blocks: blocks,
+		super: cfg.Super, readOnly: cfg.ReadOnly, limited: cfg.Limited, started: time.Now(), log: s.log, store: s, blocks: blocks,
 		scope: scope{snapshot: cfg.Snapshot, root: fsformat.Root},
 		work:  make(chan struct{}, 1), timer: time.NewTimer(0), machine: mount.New(cfg),
 	}

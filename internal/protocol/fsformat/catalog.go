@@ -8,6 +8,9 @@ import (
 // MaxSnapshots is the number of named snapshots that a file system may have.
 const MaxSnapshots = 1024
 
+// MaxCatalogEntries limits the named and the temporary snapshots together.
+const MaxCatalogEntries = 2 * MaxSnapshots
+
 // Catalog lists the snapshots of a file system. The zero value stands for a file system of format 1.
 //
 // A new snapshot always gets the current generation and raises it. An outdated catalog therefore still has all
@@ -115,13 +118,15 @@ func DecodeCatalog(b []byte) (c Catalog, err error) {
 		c = Catalog{Generation: r.generation(), Edits: r.uint64()}
 		r.require(c.Generation != 0)
 		var previous Generation
+		entries := 0
 		c.Snapshots = readList(r, func() Snapshot {
 			s := Snapshot{
 				Generation: r.generation(), Name: r.string(), Time: r.int(), Owner: r.session(), Seq: r.uint32(),
 				LastSession: r.session(), NextBlocks: readList(r, r.blockID),
 			}
 			r.require(previous < s.Generation && s.Generation < c.Generation && (s.Name == "" || ValidName(s.Name)))
-			previous = s.Generation
+			previous, entries = s.Generation, entries+1
+			r.require(entries <= MaxCatalogEntries)
 			return s
 		})
 		c.Schedule, c.Attempts = r.schedule()
