@@ -93,6 +93,8 @@ type checker struct {
 	leakedBlocks []fsformat.BlockID
 	leakedPages  []fsformat.PageID
 	leakedInodes []fsformat.Ino
+	// unlistedBlocks may be in a snapshot, but are in neither the tree nor the trash.
+	unlistedBlocks []fsformat.BlockID
 }
 
 // pageState says what the check has found out about a stored page.

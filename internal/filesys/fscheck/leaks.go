@@ -102,6 +102,9 @@ func (c *checker) checkBlocks() {
 			rest = c.checkBlock(rest, size)
 		case c.isHeld(id):
 			c.SnapshotBlocks, c.SnapshotBytes = c.SnapshotBlocks+1, c.SnapshotBytes+size
+			if !c.willBeDeleted(id) && c.isSettled(id) {
+				c.unlistedBlocks = append(c.unlistedBlocks, id)
+			}
 		case c.willBeDeleted(id):
 			c.TrashBlocks, c.TrashBytes = c.TrashBlocks+1, c.TrashBytes+size
 		case c.isSettled(id):
@@ -171,16 +174,32 @@ func (c *checker) reclaim() error {
 	if err := cmp.Or(eg.Wait(), context.Cause(c.ctx)); err != nil {
 		return err
 	}
-	// Removing an inode needs the lease of its page, so leaked inodes go through the trash.
-	for inodes := range slices.Chunk(c.leakedInodes, 4096) {
-		id := fsformat.TrashID{Due: time.Now().UnixMilli(), Slot: rand.Uint64() >> 1}
-		data := (&fsformat.Trash{Garbage: fsformat.Garbage{Inodes: inodes}, Generation: c.snap.Generation}).Encode()
-		if _, err := c.session.Put(c.ctx, foci.Name{Bucket: c.Name, Key: id.Key()}, bytes.NewReader(data), int64(len(data)), client.PutOptions{}); err != nil {
-			return err
-		}
+	if err := c.trashLeaks(); err != nil {
+		return err
 	}
 	if err := c.snap.Volume().Do(c.ctx, func(call *mount.Call) error { return call.Reclaim(true) }); err != nil {
 		return &foci.Error{Kind: foci.KindOf(err), Where: "file system " + c.Name, Msg: "the trash could not be emptied", Err: err, Fix: "run the command again"}
+	}
+	return nil
+}
+
+// trashLeaks lists in the trash the leaks that cannot be deleted directly. Removing an inode needs the lease of its
+// page, and an unlisted block must wait for the snapshots from before the check.
+func (c *checker) trashLeaks() error {
+	const perList = 4096
+	var lists []fsformat.Garbage
+	for inodes := range slices.Chunk(c.leakedInodes, perList) {
+		lists = append(lists, fsformat.Garbage{Inodes: inodes})
+	}
+	for blocks := range slices.Chunk(c.unlistedBlocks, perList) {
+		lists = append(lists, fsformat.Garbage{Blocks: blocks})
+	}
+	for _, g := range lists {
+		id := fsformat.TrashID{Due: time.Now().UnixMilli(), Slot: rand.Uint64() >> 1}
+		data := (&fsformat.Trash{Garbage: g, Generation: c.snap.Generation}).Encode()
+		if _, err := c.session.Put(c.ctx, foci.Name{Bucket: c.Name, Key: id.Key()}, bytes.NewReader(data), int64(len(data)), client.PutOptions{}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -97,3 +97,24 @@ func TestCheckFindsIncompleteSnapshots(t *testing.T) {
 		})
 	}
 }
+
+// With a schedule there is always a snapshot that is newer than a leaked block.
+func TestLeakedBlocksEndWithTheSnapshotsBeforeTheReclaim(t *testing.T) {
+	f := newFixture(t, time.Hour)
+	f.populate()
+	older := f.snapshot("older")
+	f.removeEverything()
+	f.check(Options{Reclaim: true})
+	for _, key := range f.keys(fsformat.HeldPrefix) {
+		f.store(key, nil)
+	}
+	f.check(Options{Reclaim: true})
+	f.snapshot("newer")
+	f.withVolume(func(v *volume.Volume) error {
+		return v.Do(t.Context(), func(c *mount.Call) error { return c.RemoveSnapshot(older.Generation) })
+	})
+	f.check(Options{Reclaim: true})
+	if left := f.keys(fsformat.BlockPrefix); len(left) > 0 {
+		t.Errorf("%q remain", left)
+	}
+}
