@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// holders are the snapshots from before some garbage became unreachable. Each of them contains the garbage that
-// existed when the snapshot was taken.
+// holders are the snapshots that were taken before some blocks and pages became garbage. A holder needs only the items
+// that already existed when it was taken.
 type holders []fsformat.Snapshot
 
 func (h holders) needBlock(b fsformat.BlockID) bool {
@@ -92,7 +92,7 @@ func (m *Machine) freeSnapshots(t *task) {
 	})
 }
 
-// listUnneeded passes to f the keys with a prefix whose spans contain no snapshot. It skips over long runs of
+// listUnneeded lists a prefix, and passes f the keys whose span contains no snapshot. It skips over long runs of
 // other keys.
 func (m *Machine) listUnneeded(t *task, prefix string, f func(keys []string)) {
 	for after, more := "", true; more; {

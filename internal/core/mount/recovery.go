@@ -18,8 +18,8 @@ type slotRange struct {
 // end returns the number of the slot after the range.
 func (r *slotRange) end() uint64 { return r.first + uint64(len(r.slots)) }
 
-// generation returns the generation of the slots. A recovery must not use the current generation, because a faster
-// recovery and a snapshot may have come in between.
+// generation returns the generation of the slots. A recovery must not use the current generation, because another mount
+// may have finished the recovery and taken a snapshot in the meantime.
 func (r *slotRange) generation() fsformat.Generation {
 	if len(r.slots) == 0 {
 		return 0

@@ -88,7 +88,7 @@ func joinParts(changes []*fsformat.PageChange) map[fsformat.BlockID][]byte {
 	return blocks
 }
 
-// blocksInUse returns the blocks that the rows refer to, out of the given blocks.
+// blocksInUse returns the subset of the given blocks that the rows refer to.
 func blocksInUse(rows []fsformat.Row, blocks map[fsformat.BlockID][]byte) map[fsformat.BlockID][]byte {
 	used := map[fsformat.BlockID][]byte{}
 	for _, row := range rows {

@@ -77,8 +77,8 @@ func (c *Call) RemoveSnapshot(g fsformat.Generation) error {
 
 // tidyCatalog reads the catalog, and removes the temporary snapshots of ended sessions.
 //
-// A snapshot misses a session that has its ID but no object yet, and would keep all blocks that the session ever
-// writes. tidyCatalog adds the mount's own session to such snapshots.
+// If a session has an ID but no object yet, a snapshot does not list it, and would keep all its future blocks.
+// tidyCatalog adds the mount's own session to such snapshots.
 func (m *Machine) tidyCatalog(t *task) {
 	if !m.readCatalog(t) {
 		return

@@ -20,7 +20,7 @@ import (
 const (
 	// checkInterval is the average time between two checks of a file system, by all nodes together.
 	checkInterval = 5 * time.Second
-	// sweepChecks is the number of checks for each search for leftovers.
+	// sweepChecks is the number of checks per call of Sweep.
 	sweepChecks = 24
 	// checkTimeout limits a check. A later sweep continues to free space where the check has stopped.
 	checkTimeout = 4 * time.Hour
