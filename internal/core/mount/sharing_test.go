@@ -177,3 +177,25 @@ func TestFormat1KeepsFilesTogether(t *testing.T) {
 	w.run(20 * time.Second)
 	check(t, "the objects of format 2", w.ownPages()+len(w.keys(fsformat.TreeKey)), 0)
 }
+
+// A suspended virtual machine wakes up with a name lease that has expired for all other hosts.
+func TestStoppedClockDoesNotBreakTheTreeLease(t *testing.T) {
+	w := newWorld(t)
+	sleeper := w.mount()
+	sleeper.must((*Call).Upgrade)
+	sleeper.mkdir(fsformat.Root, "dir")
+	other := w.mountWith(Config{AttrTimeout: time.Minute})
+	lookup := func(c *Call) error {
+		c.CurrentNames()
+		_, err := c.Lookup(fsformat.Root, "dir")
+		return err
+	}
+	for range 3 {
+		w.run(w.super.TTL)
+		other.must(func(c *Call) error { c.Fresh(); return lookup(c) })
+		other.must(lookup)
+	}
+	sleeper.aloneUntil = w.now + time.Second
+	sleeper.must(func(c *Call) error { return c.Rmdir(fsformat.Root, "dir") })
+	check[error](t, "the lookup after the removal", other.do(lookup), ENOENT)
+}

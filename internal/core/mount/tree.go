@@ -15,8 +15,8 @@ import (
 //     from the start of that read. The lease covers the pages that were read since the mount first saw that content.
 //  2. Before a session removes or renames a directory, it adds itself to the object, and waits until every earlier
 //     lease has expired. Any number of sessions can be listed, so they do not wait for each other.
-//  3. A session that has the name lease skips rule 2. The tree lease therefore covers no page that was read while
-//     another session could have the name lease.
+//  3. The session skips that wait if it finds no other session after adding itself. Its name lease is not enough
+//     proof, because its clock may have stood still.
 //
 // The lease covers neither attributes nor the names of files.
 type treeLease struct {
@@ -63,7 +63,7 @@ func (m *Machine) updateTree(t *task) bool {
 		}
 	}
 	if !obj.sameContent(m.treeRevision) && !mutant.On(mutant.TreeLeaseCoversOldPages) {
-		m.quietSince = max(m.now, m.removalsFrom)
+		m.quietSince = m.now
 	}
 	changers := slices.DeleteFunc(slices.Clone(tree.Changers), func(s fsformat.SessionID) bool { return s == m.id })
 	m.tree, m.treeRevision, m.treeReadAt, m.treeQuiet = tree, obj.revision, obj.asked, len(changers) == 0 && !tree.Disabled
@@ -82,8 +82,17 @@ func (m *Machine) updateTree(t *task) bool {
 	}
 	if wanted && !m.listed {
 		m.listed, m.changesFrom = true, m.now+m.cfg.treeLeaseTime()*5/4 // Clocks run at different rates.
+		m.spawn(m.skipTreeWaitIfAlone)
 	}
 	return true
+}
+
+// skipTreeWaitIfAlone applies rule 3.
+func (m *Machine) skipTreeWaitIfAlone(t *task) {
+	from := m.changesFrom
+	if !slices.ContainsFunc(m.otherSessions(t), func(p *peer) bool { return !p.ended }) && m.changesFrom == from {
+		m.changesFrom = longAgo
+	}
 }
 
 // withoutEnded drops the ended sessions from a list. It reads sessions only until it finds a live one.
@@ -119,7 +128,7 @@ func (m *Machine) replaceTree(t *task, obj object) {
 // awaitTreeLeases ends the attempt while another mount may rely on the cached names of directories.
 func (c *Call) awaitTreeLeases() {
 	m := c.m
-	if !m.format2() || c.Alone() {
+	if !m.format2() {
 		return
 	}
 	first := m.now >= m.listedUntil
