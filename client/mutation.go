@@ -26,7 +26,6 @@ type mutation struct {
 	edit        paxos.Edit
 	guess       int64     // guess is the timestamp for [quorum.NewGuess], or 0.
 	earlier     *attempts // earlier holds the records of an earlier call for the same write, or is nil.
-	isStep      bool      // isStep reports that the mutation is a step of [mutation.writeInSteps].
 	ctx         context.Context
 	source      source
 	payload     peer.Payload  // held until the callback has returned
@@ -35,11 +34,12 @@ type mutation struct {
 	ctxDeadline time.Duration // ctxDeadline is the context's deadline. Progress extends deadline, but never past ctxDeadline.
 	calledAt    time.Duration // calledAt is when the caller started the write.
 	trace       foci.TraceID
-	transfer    bool              // transfer reports whether the mutation runs under a progress timeout.
-	active      writeMachine      // active is the state machine that is running the write, or that ran it last.
-	sentMark    record.Encryption // sentMark is the mark with which an unconditional write has sent the record.
+	active      writeMachine // active is the state machine that is running the write, or that ran it last.
 	future      *Future[Result]
-	syncFuture  Future[Result] // syncFuture is the future of a blocking call; see await.
+	syncFuture  Future[Result]    // syncFuture is the future of a blocking call; see await.
+	isStep      bool              // isStep reports that the mutation is a step of [mutation.writeInSteps].
+	transfer    bool              // transfer reports whether the mutation runs under a progress timeout.
+	sentMark    record.Encryption // sentMark is the mark with which an unconditional write has sent the record.
 
 	mu          sync.Mutex              // guards the fields below
 	queueTimer  *time.Timer             // set while the mutation waits behind earlier writes to its key

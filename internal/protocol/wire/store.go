@@ -33,11 +33,11 @@ type Store struct {
 	// encoding when zero. A replica ignores it unless the bucket holds a file system, or the
 	// value is [AccessCopy].
 	Access Access
-	// LockOptions is omitted from the encoding when zero.
-	LockOptions
 	// Guessed marks a put or remove whose version was chosen without a version query. The replica refuses the record
 	// unless it becomes the object's newest record. The field needs feature level 3, and is omitted when false.
 	Guessed bool
+	// LockOptions is omitted from the encoding when zero.
+	LockOptions
 
 	// Evidence is the replica's own evidence for the record's time. It is not
 	// encoded.
