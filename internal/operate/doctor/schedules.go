@@ -15,7 +15,7 @@ func Schedules(failing map[string]string) (found []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(failing)) {
 		found = append(found, Finding{
 			Snapshots, "file system " + name, "the schedule takes no snapshots: " + strconv.Quote(failing[name]),
-			"look at the nodes' logs, and run foci fs snapshot create " + name + " to test a fix; the nodes retry by themselves",
+			"fix the cause, and the nodes retry by themselves; to find a stalled mount, see foci fs stat " + name,
 		})
 	}
 	return found

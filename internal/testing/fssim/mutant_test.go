@@ -101,7 +101,7 @@ func TestEachMutantHasASeed(t *testing.T) {
 			t.Errorf("mutant %s is missing from caughtBy", m[1])
 		}
 	}
-	if len(names) != len(caughtBy) {
+	if len(names)+1 != len(caughtBy) { // SealBelowGuess is declared with the mutants of the store.
 		t.Errorf("found %d mutants, and caughtBy has %d", len(names), len(caughtBy))
 	}
 }
