@@ -4,8 +4,6 @@ package mutant
 const (
 	// GuessBelowNewest lets a replica acknowledge a guessed version although it has a newer record.
 	GuessBelowNewest Name = "guess-below-newest"
-	// GuessDuplicateCounts counts the acknowledgement of a replica that already had the guessed version.
-	GuessDuplicateCounts Name = "guess-duplicate-counts"
 	// SealBelowGuess lets a recovering mount seal a journal under any ballot.
 	SealBelowGuess Name = "seal-below-guess"
 )

@@ -120,4 +120,6 @@ const (
 	ScrubsFreely Name = "scrubs-freely"
 	// ScrubsPatiently makes each scrub step wait a second for regular work to end.
 	ScrubsPatiently Name = "scrubs-patiently"
+	// GuessDuplicateCounts counts the acknowledgement of a replica that already had the guessed version.
+	GuessDuplicateCounts Name = "guess-duplicate-counts"
 )
