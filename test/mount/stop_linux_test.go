@@ -3,6 +3,7 @@ package mount
 import (
 	"bytes"
 	"os"
+	"os/signal"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,10 @@ import (
 var content = strings.Repeat("0123456789", 100_000)
 
 func TestEveryWayToStopStoresTheChanges(t *testing.T) {
+	// Under nohup, the mounts would inherit an ignored SIGHUP. A caught signal has its default action in a child.
+	if signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
 	m := start(t)
 	for name, stop := range map[string]func(*daemon){
 		"SIGTERM":       func(d *daemon) { d.signal(syscall.SIGTERM) },
