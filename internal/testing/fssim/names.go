@@ -11,9 +11,18 @@ import (
 
 func (w *worker) lookup() { w.lookupName(w.usedName(anyInode)) }
 
-func (w *worker) lookupName(it item) (attr mount.Attr) {
-	c := w.call("lookup %x/%q", it.ino, it.name)
-	current := w.Chance(0.5)
+func (w *worker) lookupName(it item) mount.Attr {
+	return w.lookupIn(w.call("lookup %x/%q", it.ino, it.name), it, w.Chance(0.5))
+}
+
+// resolveName looks up a name as a step of a path, which relies on the leases for names.
+func (w *worker) resolveName(it item) {
+	c := w.call("resolve %x/%q", it.ino, it.name)
+	c.fresh = false
+	w.lookupIn(c, it, true)
+}
+
+func (w *worker) lookupIn(c *call, it item, current bool) (attr mount.Attr) {
 	c.do(func() (err error) {
 		if current {
 			c.CurrentNames()

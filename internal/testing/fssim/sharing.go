@@ -27,13 +27,16 @@ func (w *worker) renameWatched() {
 		for _, start := range []time.Duration{at - 30*maxLatency, at + pause} {
 			w.sleep(max(start-w.Now, 0))
 			for range 8 {
-				w.lookupName(it)
+				w.resolveName(it)
 				w.sleep(w.UpTo(5 * maxLatency))
 			}
 		}
 	})
 	w.sleep(at - w.Now)
 	w.renameName(it, item{fsformat.Root, "renamed"}, 0)
+	if pause == 0 && !other.stopped {
+		other.spawn(func(w *worker) { w.resolveName(it) })
+	}
 }
 
 // writeNeighbors creates two files together, and lets two hosts write one each until the files move apart. A fault
