@@ -2,8 +2,11 @@ package mount
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -156,4 +159,22 @@ func TestStaleMountPoint(t *testing.T) {
 			t.Fatal("the stale mount is still there")
 		}
 	}
+}
+
+// go-fuse opens a file in the new mount. A process that is killed during that request needs its guard to exit.
+func TestGuardRunsBeforeTheFirstRequest(t *testing.T) {
+	m := start(t)
+	mounted, err := process.Mount(m.command(binary, "mount", "home", "mnt"), m.dir, patience)
+	m.check(err)
+	m.check(mounted.Signal(syscall.SIGSTOP))
+	statuses, _ := filepath.Glob("/proc/[0-9]*/status")
+	guarded := slices.ContainsFunc(statuses, func(path string) bool {
+		status, _ := os.ReadFile(path) // The process may have ended.
+		return bytes.Contains(status, fmt.Appendf(nil, "PPid:\t%d\n", mounted.PID()))
+	})
+	m.check(mounted.Signal(syscall.SIGCONT))
+	if !guarded {
+		t.Error("the mount serves requests without a guard")
+	}
+	m.check(mounted.Stop(patience))
 }

@@ -130,7 +130,6 @@ func (m *Mount) serve() (err error) {
 		server.Wait()
 		close(m.ended)
 	}()
-	hideDeviceFromChildren()
 	table, err := readMountTable()
 	if err != nil {
 		return errors.Join(err, removeMount(cfg.Dir, true))
@@ -140,12 +139,20 @@ func (m *Mount) serve() (err error) {
 	m.status = serveStatus(m.device, cfg.Logger)
 	go m.calls.LogSlowCalls(cfg.Logger, m.ended)
 	m.serveTraces()
-	if e := table.at(cfg.Dir); e.fsType == fsType && e.source == cfg.Source() { // The mount may already be gone.
-		if m.guard, err = startGuard(e); err != nil {
-			cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
-		}
-	}
 	return nil
+}
+
+// guardMount starts the guard. It must run before the FUSE server starts, because go-fuse then opens a file in the
+// mount, and a process that is killed during its own request cannot exit.
+func (m *Mount) guardMount() {
+	hideDeviceFromChildren()
+	table, err := readMountTable()
+	if e := table.at(m.cfg.Dir); e.fsType == fsType && e.source == m.cfg.Source() { // The mount may already be gone.
+		m.guard, err = startGuard(e)
+	}
+	if err != nil {
+		m.cfg.Logger.Warn("if this process is killed, its programs may hang until root runs foci umount --force", "err", err)
+	}
 }
 
 func (m *Mount) mount() (*fuse.Server, error) {
@@ -154,7 +161,7 @@ func (m *Mount) mount() (*fuse.Server, error) {
 		m.calls.Outage = m.volume.Outage
 		f, err := fusefs.Mount(m.volume, cfg.Dir, fusefs.Options{
 			Name: cfg.Source(), ReadOnly: cfg.ReadOnly, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
-			Calls: &m.calls,
+			Calls: &m.calls, BeforeServing: m.guardMount,
 		})
 		if err != nil {
 			return nil, err
@@ -164,7 +171,7 @@ func (m *Mount) mount() (*fuse.Server, error) {
 	}
 	b, err := bucketfs.Mount(m.client.Session(client.SessionOptions{}), cfg.Bucket, cfg.Dir, bucketfs.Options{
 		AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
-		Calls: &m.calls,
+		Calls: &m.calls, BeforeServing: m.guardMount,
 	})
 	if err != nil {
 		return nil, err

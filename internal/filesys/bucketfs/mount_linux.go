@@ -33,6 +33,8 @@ type Options struct {
 	Logger     *slog.Logger // Logger may be nil.
 	// Calls, if not nil, tracks the operations in progress.
 	Calls *calltrace.Tracker
+	// BeforeServing, if not nil, runs after the kernel has created the mount. It must not access the mount.
+	BeforeServing func()
 	// Observe, if not nil, is called after each operation.
 	Observe func(op string, d time.Duration, errno syscall.Errno)
 }
@@ -111,6 +113,9 @@ func Mount(s *client.Session, bucket, dir string, o Options) (*Mounted, error) {
 	if err != nil {
 		fs.stop()
 		return nil, err
+	}
+	if o.BeforeServing != nil {
+		o.BeforeServing()
 	}
 	go server.Serve()
 	go fs.inodes.trim(fs.ctx, server)

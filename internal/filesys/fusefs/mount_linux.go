@@ -35,6 +35,8 @@ type Options struct {
 	Extra  []string
 	Logger *slog.Logger       // Logger may be nil.
 	Calls  *calltrace.Tracker // Calls tracks the requests in progress. It may be nil.
+	// BeforeServing, if not nil, runs after the kernel has created the mount. It must not access the mount.
+	BeforeServing func()
 	// Observe is called after each request, from many goroutines. It may be nil.
 	Observe func(op string, d time.Duration, errno syscall.Errno)
 }
@@ -78,6 +80,9 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	server, err := fuse.NewServer(&router{fs, newSnapshotFS(fs, o.Extra)}, dir, mountOptions(o))
 	if err != nil {
 		return nil, fmt.Errorf("mount %s: %w", dir, err)
+	}
+	if o.BeforeServing != nil {
+		o.BeforeServing()
 	}
 	go server.Serve()
 	// WaitMount opens a file in the root directory, which the caller may have no permission to search.
