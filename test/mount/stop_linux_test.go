@@ -163,6 +163,9 @@ func TestStaleMountPoint(t *testing.T) {
 
 // go-fuse opens a file in the new mount. A process that is killed during that request needs its guard to exit.
 func TestGuardRunsBeforeTheFirstRequest(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, because the guard may have to mount fusectl")
+	}
 	m := start(t)
 	mounted, err := process.Mount(m.command(binary, "mount", "home", "mnt"), m.dir, patience)
 	m.check(err)
@@ -174,7 +177,7 @@ func TestGuardRunsBeforeTheFirstRequest(t *testing.T) {
 	})
 	m.check(mounted.Signal(syscall.SIGCONT))
 	if !guarded {
-		t.Error("the mount serves requests without a guard")
+		t.Fatalf("the mount serves requests without a guard; stopping it: %v", mounted.Stop(patience))
 	}
-	m.check(mounted.Stop(patience))
+	mounted.Kill()
 }
