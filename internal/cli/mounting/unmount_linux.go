@@ -88,8 +88,8 @@ func (u *unmounting) finish(ctx context.Context, flushed flushResult, mountedEls
 }
 
 // flush stores all changes while the mount still exists. An fsync covers all earlier operations of a
-// mount. Root cannot open the private mount of another user, and nobody can open a mounted subdirectory that has
-// been removed. In those cases flush does nothing, and the mount process stores the changes when it stops.
+// mount. The mount point cannot be opened if the mount is private to another user, or if the mounted subdirectory
+// has been removed. flush then does nothing, and the mount process stores the changes when it stops.
 func (u *unmounting) flush() error {
 	if u.entry.readOnly {
 		return nil

@@ -18,11 +18,14 @@ type catalogView struct {
 func (m *Machine) format2() bool { return m.catalog.Generation != 0 }
 
 // Format2 reports whether the file system is known to have format 2.
-func (c *Call) Format2() bool { return c.m.format2() || c.m.cfg.Super.Format2 }
+func (c *Call) Format2() bool { return c.m.hasCatalog() }
+
+// hasCatalog reports whether the file system must have a catalog, even if the mount has not read the catalog yet.
+func (m *Machine) hasCatalog() bool { return m.format2() || m.cfg.Super.Format2 }
 
 // readCatalog updates the mount's copy of the catalog. It returns false if the catalog is damaged.
 func (m *Machine) readCatalog(t *task) bool {
-	expected := m.format2() || m.cfg.Super.Format2
+	expected := m.hasCatalog()
 	obj := t.getChanged(fsformat.CatalogKey, m.catalogRevision)
 	if obj.unchanged || obj.missing() && !expected {
 		return true

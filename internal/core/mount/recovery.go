@@ -220,8 +220,11 @@ func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.Page
 	}
 	inParallel(t, pages, func(t *task, s *fetched) {
 		id := s.ID
-		*s = m.fetchPage(t, id, nil)
-		if born := journal.creation(id); born != 0 && s.state == pageMissing {
+		var born uint64
+		if *s = m.fetchPage(t, id, nil); s.state == pageMissing {
+			born = journal.creation(id)
+		}
+		if born != 0 {
 			empty := fsformat.Page{ID: id, Holder: journal.session, Born: born, History: fsformat.History{Generation: journal.generation()}}
 			t.swap(id.Key(), revision{}, empty.Encode())
 			*s = m.fetchPage(t, id, nil)

@@ -111,7 +111,7 @@ func (m *Machine) heartbeat(t *task) {
 
 func (m *Machine) writeSession(t *task) {
 	m.record.Beat++
-	m.record.Format2 = m.format2() || m.cfg.Super.Format2
+	m.record.Format2 = m.hasCatalog()
 	m.beatWanted = false
 	record, sent := m.record, m.now
 	if m.stalled != 0 {

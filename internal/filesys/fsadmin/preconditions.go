@@ -47,10 +47,8 @@ func (o obstacle) requireSilence(ctx context.Context, c *client.Client, s *Summa
 		if err := o.requireNoRenewal(ctx, c, s); err != nil || expired {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, interval) {
 			return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", context.Cause(ctx))
-		case <-time.After(interval):
 		}
 	}
 }
