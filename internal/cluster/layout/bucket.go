@@ -21,10 +21,6 @@ const MaxCreating = 64
 
 // Bucket is a bucket that an administrator created explicitly, or that has versioning or a quota. Any
 // other bucket uses the default groups.
-//
-// Groups and retention never change while a bucket holds objects: they take
-// effect only after enough owners have confirmed that the bucket is empty. To
-// change them, remove the bucket and create it again.
 type Bucket struct {
 	Groups    []foci.Group `json:"groups"`
 	Retention *Retention   `json:"retention,omitempty"` // nil: each node applies its own setting
@@ -109,7 +105,10 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 	case !known && len(next.Buckets) >= MaxBuckets:
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
-	have := next.GroupsOf(name)
+	have := next.configuredGroups(name)
+	if r := l.Regroup; r != nil && (r.Bucket == name || r.Bucket == "" && sameGroups(groups, l.DefaultGroups)) {
+		return nil, r.refusal(where) // The bucket would follow the change and leave the requested groups.
+	}
 	if len(groups) == 0 {
 		groups = have
 	}
@@ -162,6 +161,8 @@ func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	switch {
 	case b.Creating != nil:
 		return l.DecideBucket(name, false)
+	case l.Regroup != nil && l.Regroup.Bucket == name:
+		return nil, l.Regroup.refusal("bucket " + foci.Clip(name))
 	case !known || b.Removed:
 		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
 	case b.Since == 0 && b.Retention == nil && sameGroups(b.Groups, l.DefaultGroups):
@@ -209,7 +210,7 @@ func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quoru
 	b := l.Buckets[bucket]
 	return quorum.Plan{
 		Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem,
-		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption,
+		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption, Unsettled: l.Unsettled(bucket),
 	}
 }
 
@@ -305,7 +306,7 @@ func (r *Retention) check() error {
 }
 
 func sameGroups(a, b []foci.Group) bool {
-	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
+	return slices.Equal(a, b) || len(a) == len(b) && slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 func sameRetention(a, b *Retention) bool { return a == b || a != nil && b != nil && *a == *b }

@@ -186,12 +186,13 @@ func subtractRanges(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range 
 // isOnlyGroup reports whether g is the only default group or the only group of some bucket. It also returns
 // a description of the affected buckets for an error message.
 func (l *Layout) isOnlyGroup(g foci.Group) (string, bool) {
-	if len(l.DefaultGroups) == 1 && l.DefaultGroups[0] == g {
+	only := []foci.Group{g}
+	if slices.Equal(l.SourcesOf(""), only) {
 		return "default_groups", true
 	}
 	name := ""
-	for bucket, b := range l.Buckets {
-		if len(b.Groups) == 1 && b.Groups[0] == g && (name == "" || bucket < name) {
+	for bucket := range l.Buckets {
+		if slices.Equal(l.SourcesOf(bucket), only) && (name == "" || bucket < name) {
 			name = bucket
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // Layout describes the placement of objects in a cluster. It is immutable: a
@@ -40,6 +39,12 @@ type Layout struct {
 	StoredLevel
 	// DataKeys are the wrapped keys that encrypt records. A key is never removed.
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
+
+	// Regroup is the running change of groups, or nil.
+	Regroup *Regroup `json:"regroup,omitempty"`
+	// Regrouped is the last epoch at which a change of groups began or ended. Each backend must then update the set
+	// numbers in its index, and drop the records that it does not retain; see [Layout.Retains].
+	Regrouped foci.Epoch `json:"regrouped,omitempty"`
 }
 
 // Node is a server process.
@@ -94,35 +99,6 @@ func (p *Point) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// GroupsOf returns the groups of a bucket in their configured order. The caller
-// must not modify the slice.
-func (l *Layout) GroupsOf(bucket string) []foci.Group {
-	if b, ok := l.Buckets[l.placedLike(bucket)]; ok {
-		return b.Groups
-	}
-	return l.DefaultGroups
-}
-
-// placedLike returns the bucket whose groups a bucket uses. Reference records are stored on the groups
-// of the chunks that they describe, and lock records on the groups of their versions.
-func (l *Layout) placedLike(bucket string) string {
-	if rights.IsLocks(bucket) {
-		bucket = rights.ReferencesBeside(bucket)
-	}
-	if !rights.IsReferences(bucket) {
-		return bucket
-	}
-	if name, ok := rights.ReferencedBucket(bucket); ok {
-		return name
-	}
-	for name := range l.Buckets {
-		if rights.ReferencesOf(name) == bucket {
-			return name
-		}
-	}
-	return bucket
-}
-
 // Clone returns a deep copy from which to build the next layout.
 func (l *Layout) Clone() *Layout {
 	c := *l
@@ -145,6 +121,10 @@ func (l *Layout) Clone() *Layout {
 		c.Recent[i].TokenRanges = slices.Clone(c.Recent[i].TokenRanges)
 	}
 	c.Ended, c.History = slices.Clone(l.Ended), slices.Clone(l.History)
+	if l.Regroup != nil {
+		c.Regroup = new(*l.Regroup)
+		c.Regroup.Done = slices.Clone(l.Regroup.Done)
+	}
 	if l.Buckets != nil {
 		c.Buckets = make(map[string]Bucket, len(l.Buckets))
 		for name, b := range l.Buckets {

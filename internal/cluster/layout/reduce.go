@@ -29,6 +29,9 @@ var reductions = [feature.Newest + 1]struct {
 			l.Moves[i].AwaitAll = false
 		}
 		l.editBuckets(func(b *Bucket) { b.FileSystemFormat = 0 })
+		if l.Regrouped = 0; l.Regroup != nil {
+			l.dropRegroup(l.Regroup.Groups)
+		}
 	}},
 }
 

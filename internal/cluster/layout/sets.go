@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -12,6 +13,9 @@ import (
 // MaxSets is the maximum number of distinct group sets that buckets use,
 // besides the default set. Each backend keeps object digests for every set.
 const MaxSets = 16
+
+// movingSet is the set number of a bucket that changes its groups alone. It does not count toward MaxSets.
+const movingSet = math.MaxUint32
 
 // sets indexes the non-default group sets that buckets use. Each set has a
 // number that is the same in every layout.
@@ -23,14 +27,18 @@ type sets struct {
 
 func (l *Layout) findSets() (s sets) {
 	for name, b := range l.Buckets {
-		if sameGroups(b.Groups, l.DefaultGroups) {
+		moving := l.Regroup != nil && l.Regroup.Bucket == name
+		if !moving && sameGroups(b.Groups, l.DefaultGroups) {
 			continue
 		}
 		if s.byBucket == nil {
 			s.byBucket, s.groups = make(map[string]uint32), make(map[uint32][]foci.Group)
 		}
 		n := setNumber(b.Groups)
-		s.byBucket[name], s.groups[n] = n, b.Groups
+		if moving {
+			n = movingSet
+		}
+		s.byBucket[name], s.groups[n] = n, l.GroupsOf(name)
 	}
 	s.all = slices.Sorted(maps.Keys(s.groups))
 	return s
@@ -62,9 +70,19 @@ func (s *Snapshot) SharedSets(a, b foci.Group) (all []uint32) {
 			all = append(all, n)
 		}
 	}
-	add(0, s.DefaultGroups)
+	add(0, s.GroupsOf(""))
 	for _, n := range s.sets.all {
 		add(n, s.sets.groups[n])
+	}
+	return all
+}
+
+// SourceSets is like [Snapshot.SharedSets], but also counts a group that has left a set and is still one of its
+// sources. See [Layout.SourcesOf].
+func (s *Snapshot) SourceSets(a, b foci.Group) []uint32 {
+	all := s.SharedSets(a, b)
+	if r := s.Regroup; r != nil && r.MoveSets(a) != nil && r.MoveSets(b) != nil && !slices.Contains(all, s.SetOf(r.Bucket)) {
+		all = append(all, s.SetOf(r.Bucket))
 	}
 	return all
 }
@@ -78,7 +96,7 @@ func (l *Layout) checkSets() error {
 			return nil
 		}
 		n := setNumber(groups)
-		if other, known := numbers[n]; known && !sameGroups(groups, other) {
+		if other, known := numbers[n]; n == movingSet || known && !sameGroups(groups, other) {
 			return foci.Errorf(foci.Invalid, "the group sets %s and %s have the same hash and cannot both be used: choose different groups", GroupList(groups), GroupList(other))
 		}
 		numbers[n] = groups

@@ -146,16 +146,19 @@ func (s *Snapshot) Left(b *Backend) []ring.TokenRange {
 }
 
 // SetsWith returns the distinct bucket group sets that contain g, in a stable
-// order.
+// order. During a change of groups, it includes [regroup.Change.MoveSets].
 func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
-	add := func(set []foci.Group) {
-		if slices.Contains(set, g) && !slices.ContainsFunc(sets, func(have []foci.Group) bool { return slices.Equal(have, set) }) {
+	add := func(bucket string) {
+		if set := s.GroupsOf(bucket); s.RegroupOf(bucket) == nil && slices.Contains(set, g) && !slices.ContainsFunc(sets, func(have []foci.Group) bool { return slices.Equal(have, set) }) {
 			sets = append(sets, set)
 		}
 	}
-	add(s.DefaultGroups)
+	add("")
 	for _, name := range slices.Sorted(maps.Keys(s.Buckets)) {
-		add(s.Buckets[name].Groups)
+		add(name)
+	}
+	if s.Regroup != nil {
+		sets = append(sets, s.Regroup.MoveSets(g)...)
 	}
 	return sets
 }

@@ -14,7 +14,9 @@ func (l *Layout) next() *Layout {
 	return c
 }
 
+// validated completes and validates a layout that is not in use yet.
 func (l *Layout) validated() (*Layout, error) {
+	l.advanceRegroup()
 	if err := l.Validate(); err != nil {
 		return nil, err
 	}

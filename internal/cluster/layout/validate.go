@@ -45,7 +45,10 @@ func (l *Layout) check() error {
 	if err := checkGroups("default_groups", l.DefaultGroups, groups); err != nil {
 		return err
 	}
-	return l.checkBuckets(groups)
+	if err := l.checkBuckets(groups); err != nil {
+		return err
+	}
+	return l.checkRegroup(groups)
 }
 
 func (l *Layout) checkNodes() (map[foci.NodeID]bool, error) {

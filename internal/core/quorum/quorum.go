@@ -77,6 +77,7 @@ type Plan struct {
 	Migrating  bool              // Migrating reports that versions of release 0.3.0 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
+	Unsettled  foci.Group        // Unsettled is a group that has just joined or left, if a promise may be on only half of Groups.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unmarked records, if any.
 }
 
@@ -141,6 +142,9 @@ func (c *Config) Holders() int {
 	n := max(c.Owners, len(c.Plan.Groups))
 	if mutant.On(mutant.HeldByFewer) {
 		return n - n/2 - 1
+	}
+	if c.Plan.Unsettled != 0 { // The quorums of the previous groups count too.
+		return n/2 + 1
 	}
 	return n - n/2
 }

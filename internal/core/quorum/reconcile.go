@@ -215,6 +215,15 @@ func (r *reconcile) count(e *record.Entry) {
 	r.union.Newest = e.Version
 }
 
+// isHeld reports whether so many replicas hold a record that the others may accept it regardless of their promises.
+func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
+	need, joined := cfg.heldBy(op), cfg.Plan.Unsettled
+	if joined != 0 && cfg.Owners == 0 && slices.Contains(cfg.Plan.Groups, joined) && !slices.ContainsFunc(holders, func(i int) bool { return r.responders[i].group == joined }) {
+		need-- // Without the group that has just joined, half of the groups are a quorum of the previous groups.
+	}
+	return r.holders(holders) >= need
+}
+
 // copyTo fetches a record for the replicas that lack it. This includes a tombstone at or below
 // a replica's watermark: the watermark covers a whole range, and does not prove that the
 // replica ever had this tombstone.
@@ -227,7 +236,7 @@ func (r *reconcile) count(e *record.Entry) {
 // History is copied only to a replica that has the base. Otherwise, if copying a tombstone
 // failed, a restore record below it would become content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
-	t := &transfer{entry: *e, held: r.holders(holders) >= o.cfg.heldBy(e.Op)}
+	t := &transfer{entry: *e, held: r.isHeld(&o.cfg, e.Op, holders)}
 	if e.Version.Less(r.base) && (e.Op.IsVersioned() || e.Op.IsFact()) {
 		t.held = true // the record goes only to replicas that have the base, so it cannot become current
 	}

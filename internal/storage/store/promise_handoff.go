@@ -49,6 +49,19 @@ func (p *PromiseStore) TakeOver(h *promise.TransferTracker) error {
 	return p.persist(&n)
 }
 
+// Distrust applies [promise.Table.Distrust], and returns when the change is durable.
+//
+// Kinds of errors: ReadOnly, ClockAhead.
+func (p *PromiseStore) Distrust(id foci.ID, v foci.Version, isContent bool) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n, err := p.table.Distrust(id, v, isContent, p.opts.Now())
+	if err == nil {
+		err = p.persist(&n)
+	}
+	return err
+}
+
 // checkAcknowledgeable returns an error if the backend must not acknowledge a version, even though the backend
 // stores that version. This happens if the record came from a range transfer and a previous owner
 // may have promised to reject it.

@@ -112,6 +112,7 @@ var sideways = map[string]string{
 	"internal/core/quorum -> internal/core/object":               "an object's history decides a void",
 	"internal/core/digest -> internal/core/ring":                 "two backends compare the ranges that both own",
 	"internal/core/rangetransfer -> internal/core/ring":          "a transfer moves token ranges between members of the ring",
+	"internal/core/regroup -> internal/core/*":                   "each stage of a change of groups is a range transfer",
 	"internal/core/path -> internal/core/route":                  "a path begins at a parsed address",
 	"internal/core/link -> internal/core/*":                      "a link dials the parsed addresses that package path picks",
 	"internal/node -> internal/node/*":                           "a node wires its background services",

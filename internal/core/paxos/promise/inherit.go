@@ -75,12 +75,29 @@ func (t *Table) TakeOver(h *TransferTracker) (n Update) {
 	if t.floor.IsZero() {
 		return n // nothing was promised, so no proposer has ruled out any record
 	}
-	next := Inheritance{Taken: t.floor, Doubts: join(slices.Concat(t.Doubts, h.unconfirmed), wire.MaxUnconfirmed)}
+	next := Inheritance{Taken: later(t.Taken, t.floor), Doubts: join(slices.Concat(t.Doubts, h.unconfirmed), wire.MaxUnconfirmed)}
 	if next.Taken == t.Taken && slices.Equal(next.Doubts, t.Doubts) {
 		return n
 	}
 	t.Inheritance = next
 	return Update{Inheritance: &next}
+}
+
+// Distrust prepares a backend that is in quorum to store version v of an object regardless of its promises.
+// The backend then never acknowledges v against a promise. If v becomes part of the object's content,
+// the caller must set isContent, which marks the content as in doubt.
+func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) (Update, error) {
+	if isContent && t.isAhead(v.Time, now) { // Such a version must not spread to other objects when doubts are joined.
+		return t.Inherit(&wire.HandoffState{Ahead: []wire.Ahead{{ID: id, Ballot: v}}}, now)
+	}
+	if !isContent && !t.Taken.Less(v) {
+		return Update{}, nil
+	}
+	t.Taken = later(t.Taken, later(v, lastOf(now))) // The present time also covers the records that follow.
+	if isContent {
+		t.Doubts = join(append(slices.Clone(t.Doubts), unconfirmedObject(id, v)), wire.MaxUnconfirmed)
+	}
+	return Update{Inheritance: new(t.Inheritance)}, nil
 }
 
 // Inherited returns the version up to which an object's records are unconfirmed (see

@@ -1,0 +1,42 @@
+package layout
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/regroup"
+)
+
+// fileRegroup mirrors Regroup with length-limited lists.
+type fileRegroup struct {
+	Bucket   string        `json:"bucket"`
+	From     groupList     `json:"from"`
+	Target   groupList     `json:"target"`
+	Groups   groupList     `json:"groups"`
+	Previous groupList     `json:"previous"`
+	Involved longGroupList `json:"involved"`
+	Absent   longGroupList `json:"absent"`
+	Stage    regroup.Stage `json:"stage"`
+	Since    foci.Epoch    `json:"since"`
+	Done     backendIDList `json:"done"`
+}
+
+type (
+	longGroupList []foci.Group
+	backendIDList []foci.BackendID
+)
+
+func (l *longGroupList) UnmarshalJSON(b []byte) error {
+	return decodeList(b, (*[]foci.Group)(l), foci.MaxBackends, "groups")
+}
+
+func (l *backendIDList) UnmarshalJSON(b []byte) error {
+	return decodeList(b, (*[]foci.BackendID)(l), foci.MaxBackends, "backends")
+}
+
+func (f *fileRegroup) regroup() *Regroup {
+	if f == nil {
+		return nil
+	}
+	return &Regroup{Bucket: f.Bucket, Since: f.Since, Done: f.Done, Change: regroup.Change{
+		From: f.From, Target: f.Target, Groups: f.Groups, Previous: f.Previous, Involved: f.Involved, Absent: f.Absent, Stage: f.Stage,
+	}}
+}

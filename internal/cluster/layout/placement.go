@@ -1,0 +1,78 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// GroupsOf returns the groups that form a bucket's quorums. An empty name stands for the default groups. The caller
+// must not modify the slice.
+func (l *Layout) GroupsOf(bucket string) []foci.Group {
+	if r := l.RegroupOf(bucket); r != nil {
+		return r.Groups
+	}
+	return l.configuredGroups(bucket)
+}
+
+// configuredGroups is like GroupsOf, but ignores the steps of a running change of groups.
+func (l *Layout) configuredGroups(bucket string) []foci.Group {
+	if b, ok := l.Buckets[l.placedLike(bucket)]; ok {
+		return b.Groups
+	}
+	return l.DefaultGroups
+}
+
+// RegroupOf returns the running change of a bucket's groups, or nil.
+func (l *Layout) RegroupOf(bucket string) *Regroup {
+	switch r := l.Regroup; {
+	case r == nil:
+	case r.Bucket == "" && sameGroups(l.configuredGroups(bucket), l.DefaultGroups), r.Bucket != "" && r.Bucket == l.placedLike(bucket):
+		return r
+	}
+	return nil
+}
+
+// SourcesOf returns n groups of which any n−q+1 together hold every acknowledged write of a bucket. Code that relies
+// on that rule must not use [Layout.GroupsOf], which lacks the property during a change of groups.
+func (l *Layout) SourcesOf(bucket string) []foci.Group {
+	if r := l.RegroupOf(bucket); r != nil {
+		return r.Sources()
+	}
+	return l.configuredGroups(bucket)
+}
+
+// Unsettled returns [regroup.Change.Unsettled] for a bucket, or 0 if its groups are not changing.
+func (l *Layout) Unsettled(bucket string) foci.Group {
+	if r := l.RegroupOf(bucket); r != nil {
+		return r.Unsettled()
+	}
+	return 0
+}
+
+// Retains reports whether group g keeps the records of a bucket that it stored before the epoch [Layout.Regrouped].
+// If not, those records remain from an earlier membership, and the group's backends must drop them.
+func (l *Layout) Retains(g foci.Group, bucket string) bool {
+	return slices.Contains(l.configuredGroups(bucket), g)
+}
+
+// placedLike returns the bucket whose groups a bucket uses. Reference records are stored on the groups
+// of the chunks that they describe, and lock records on the groups of their versions.
+func (l *Layout) placedLike(bucket string) string {
+	if rights.IsLocks(bucket) {
+		bucket = rights.ReferencesBeside(bucket)
+	}
+	if !rights.IsReferences(bucket) {
+		return bucket
+	}
+	if name, ok := rights.ReferencedBucket(bucket); ok {
+		return name
+	}
+	for name := range l.Buckets {
+		if rights.ReferencesOf(name) == bucket {
+			return name
+		}
+	}
+	return bucket
+}

@@ -1,0 +1,40 @@
+package regroup
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// Transfer returns the plan for the current stage's work on a backend of group own. The fragments are the
+// backend's token ranges, with their owners in all groups.
+//
+// The backend may be one of its own sources. The caller reports such a pull as complete without any work.
+// The stage's work is done when the machine returns [rangetransfer.Finish].
+func (c *Change) Transfer(own foci.Group, fragments []ring.Fragment) rangetransfer.Config {
+	cfg := rangetransfer.Config{Group: own, Sets: [][]foci.Group{c.Sources()}, Switched: true}
+	usable := c.Groups
+	if g, joined := c.Stepped(); c.Stage == Merge && !joined {
+		// Prefer the group that has left. It may have the only copy of a write at level one.
+		cfg.Group, cfg.Sets, usable = g, append(cfg.Sets, c.Previous), c.Previous
+	}
+	for _, f := range fragments {
+		f.Owners = slices.DeleteFunc(slices.Clone(f.Owners), func(o ring.Member) bool { return !slices.Contains(usable, o.Group) })
+		cfg.Fragments = append(cfg.Fragments, f)
+	}
+	return cfg
+}
+
+// MoveSets returns the sets of groups from which a refill or a range move in group g must merge the bucket.
+// The result is empty if the bucket does not rely on g.
+func (c *Change) MoveSets(g foci.Group) [][]foci.Group {
+	switch {
+	case !slices.Contains(c.Groups, g) && !slices.Contains(c.Sources(), g):
+		return nil
+	case c.Unsettled() != 0:
+		return [][]foci.Group{c.Sources(), c.Groups}
+	}
+	return [][]foci.Group{c.Groups}
+}
