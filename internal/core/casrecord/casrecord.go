@@ -145,7 +145,9 @@ func (o *Operation) recordConfig() quorum.Config {
 }
 
 // recordPlan converts the plan of the described object's bucket to the plan of a record.
-func recordPlan(p quorum.Plan) quorum.Plan { return quorum.Plan{Epoch: p.Epoch, Groups: p.Groups} }
+func recordPlan(p quorum.Plan) quorum.Plan {
+	return quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Unsettled: p.Unsettled}
+}
 
 // unversioned is a stage that works on a record, and so keeps a record's plan when the layout changes.
 type unversioned struct{ quorum.Machine }
