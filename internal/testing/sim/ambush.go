@@ -34,9 +34,13 @@ type ambush struct {
 const ambushes = 4 // number of ambushes per run
 
 // newAmbush returns the run's ambush, or nil if it has none. It uses a separate random source.
-func newAmbush(seed uint64) *ambush {
+func newAmbush(seed uint64, regroups bool) *ambush {
 	r := rand.New(rand.NewPCG(seed, 0x616d6273))
-	if seed < Swaps || seed >= Versions || r.IntN(4) > 0 {
+	oneIn := 4
+	if regroups {
+		oneIn = 2
+	}
+	if seed < Swaps || seed >= Versions || r.IntN(oneIn) > 0 {
 		return nil
 	}
 	return &ambush{rand: r, quiet: rand.New(rand.NewPCG(seed, 0x64696573)).IntN(2) == 0, onlyGroup: map[foci.Version]foci.Group{}}
@@ -98,7 +102,8 @@ func (c *cluster) runAmbushes(remaining int) {
 		step{100 * time.Millisecond, nothing, nil}, // let other clients' operations finish
 		step{time.Second, func() { a.splitNextPut = true; act(0, check.Put, nothing) }, func() bool { return len(a.heldPut) > 0 }},
 		step{time.Second, func() { a.heldSwap = []func(){}; act(1, check.Swap, nothing) }, func() bool { return len(a.heldSwap) > 0 }},
-		step{2 * time.Second, func() { c.beginMove(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }},
+		c.orRegroup(step{2 * time.Second, func() { c.beginMove(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }}),
+		step{0, c.resumePut, nil},
 		step{200 * time.Millisecond, func() { act(2, check.Get, func() { read = true }) }, func() bool { return read }},
 		step{50 * time.Millisecond, func() { c.killWriter(who[0]); release(&a.heldSwap) }, nil},
 		step{50 * time.Millisecond, func() { release(&a.heldPut); a.splitNextPut, a.key = false, "" }, nil},

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -83,7 +84,21 @@ var plain = workload{keys: []string{"register", "journal", "mixed", "brief", "lo
 
 const bucket = "sim"
 
-func objectID(key string) foci.ID { return foci.ObjectID(nameOf(key)) }
+// objectIDs holds the IDs of the workloads' keys, because the checks would spend much of their time on hashing.
+var objectIDs = func() map[string]foci.ID {
+	ids := map[string]foci.ID{}
+	for _, key := range slices.Concat(plain.keys, swaps.keys, versioned.keys, copies.keys) {
+		ids[key] = foci.ObjectID(nameOf(key))
+	}
+	return ids
+}()
+
+func objectID(key string) foci.ID {
+	if id, ok := objectIDs[key]; ok {
+		return id
+	}
+	return foci.ObjectID(nameOf(key))
+}
 
 // client is a caller that runs operations in sequence. Occasionally its process dies during an
 // operation and restarts.
@@ -145,9 +160,13 @@ func (c *client) nonce() uint64 {
 
 // plan lists the groups in random order.
 func (c *client) plan() quorum.Plan {
-	p := quorum.Plan{Epoch: c.epoch, Versioning: c.layouts[c.epoch].versioning, Migrating: c.layouts[c.epoch].migrating}
-	for _, g := range c.Rand.Perm(c.groups) {
-		p.Groups = append(p.Groups, foci.Group(g+1))
+	l := c.layouts[c.epoch]
+	p := quorum.Plan{Epoch: c.epoch, Versioning: l.versioning, Migrating: l.migrating}
+	for _, i := range c.Rand.Perm(len(l.set)) {
+		p.Groups = append(p.Groups, l.set[i])
+	}
+	if !c.isOld() && c.mutant != HeldByHalf {
+		p.Unsettled = l.unsettled()
 	}
 	return p
 }
@@ -199,7 +218,11 @@ func (c *client) next() {
 
 func (c *client) ended() {
 	if c.running--; c.running == 0 {
-		c.After(c.Between(0, 40*time.Millisecond), c.proc.During(c.next))
+		pause := 40 * time.Millisecond
+		if c.regroups { // the operations must last for several changes
+			pause *= 3
+		}
+		c.After(c.Between(0, pause), c.proc.During(c.next))
 	}
 }
 

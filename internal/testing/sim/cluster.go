@@ -26,7 +26,8 @@ type cluster struct {
 	mesh               *simmesh.Mesh
 	mutant             Mutant
 	forwards           bool       // clients send payloads through forwarders
-	groups             int        // number of replica groups
+	regroups           bool       // the bucket's groups change
+	groups             int        // number of replica groups, including those that the bucket does not use
 	clockRand          *rand.Rand // random source for clock faults and forged records
 	ambush             *ambush    // scripted compare-and-set scenario; nil in most runs
 	nodes              []*node
@@ -50,6 +51,7 @@ type cluster struct {
 	rejectedStores []*wire.Store
 	versions       versionState
 	uploads        uploadState
+	regrouping     regroupState
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -65,7 +67,7 @@ func (c *cluster) failCompletion(format string, args ...any) {
 }
 
 const (
-	maxGroups = 5
+	maxGroups = 6
 	spares    = 2 // extra nodes that layout changes can move data to
 	callers   = 4
 )
@@ -80,10 +82,11 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 
 func newCluster(seed uint64, v Mutant) *cluster {
 	world, forwards := engine.New(seed, 0x666f6369), seed >= Forwards
-	seed %= Forwards
+	regroups := seed%Forwards >= Regroups
+	seed %= Regroups
 	c := &cluster{
-		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards,
-		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed),
+		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards, regroups: regroups,
+		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed, regroups),
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
 		states:             map[string]content{},
@@ -91,7 +94,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},
 		appliedStores:      map[*wire.Store]bool{},
 	}
-	first := &layout{groups: c.groups, changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
+	first := c.firstLayout()
 	c.layouts = map[foci.Epoch]*layout{1: first}
 	c.Loss = c.Rand.Float64() * 0.06
 	c.Doubled = c.Rand.Float64() * 0.1
@@ -134,11 +137,25 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	return c
 }
 
+// firstLayout returns the layout of epoch 1, without owners. It adds unused groups if the run changes groups.
+func (c *cluster) firstLayout() *layout {
+	l := &layout{changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
+	for g := range c.groups {
+		l.set = append(l.set, foci.Group(g+1))
+	}
+	if c.regroups {
+		c.groups = maxGroups
+		l.set = c.drawSet()
+	}
+	l.groups = c.groups
+	return l
+}
+
 // drawLinks picks a random configuration for the links of a run.
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),
-		Direct:  c.versioned || c.journal,
+		Direct:  c.versioned || c.journal || c.regroups,
 		Linked:  c.Rand.IntN(5) == 0,
 		Eager:   c.Rand.IntN(2) == 0,
 		Alike:   drawAlike(seed),
@@ -198,11 +215,11 @@ func (c *cluster) skew() time.Duration {
 	}
 }
 
-// owners returns the nodes that own a token range in the newest layout, in group order.
+// owners returns the nodes that own a token range in the bucket's current groups, in group order.
 func (c *cluster) owners(tokenRange int) []*node {
 	var ns []*node
-	for _, at := range c.layouts[c.epoch].owners[tokenRange][1 : c.groups+1] {
-		ns = append(ns, c.nodes[at])
+	for _, g := range c.members() {
+		ns = append(ns, c.nodes[c.layouts[c.epoch].owners[tokenRange][g]])
 	}
 	return ns
 }

@@ -73,7 +73,8 @@ func (n *node) admitHead(m *wire.Store, reply func(quorum.Answer)) {
 
 // referenced serves a Referenced request.
 func (n *node) referenced(m *wire.Referenced) quorum.Answer {
-	if m.Epoch != n.epoch || n.layouts[n.epoch].moving(rangeOf(m.Object)) || n.flights.Has(m.Object, m.Upload) {
+	l := n.layouts[n.epoch]
+	if m.Epoch != n.epoch || l.moving(rangeOf(m.Object)) || l.regroup != nil && n.mutant != FreeRegrouping || n.flights.Has(m.Object, m.Upload) {
 		return quorum.Answer{Err: foci.Errorf(foci.NotReady, "the object's records may be about to change")}
 	}
 	return quorum.Answer{Msg: &wire.ReferencedReply{Epoch: m.Epoch, Base: n.disk.replicaState(m.Object).Base, Referenced: n.disk.keeps(m.Object, m.Upload)}}
@@ -114,7 +115,7 @@ func (c *cluster) collect() {
 	for _, i := range c.Rand.Perm(len(c.uploads.candidates)) {
 		claim := c.uploads.candidates[i]
 		id := objectID(claim.key)
-		if n := c.owners(rangeOf(id))[c.Rand.IntN(c.groups)]; n.up && !n.collecting && !n.disk.keeps(id, uploadOf(claim.upload).ID) {
+		if n := c.owners(rangeOf(id))[c.Rand.IntN(len(c.members()))]; n.up && !n.collecting && !n.disk.keeps(id, uploadOf(claim.upload).ID) {
 			n.releaseClaim(claim)
 			return
 		}
@@ -161,7 +162,7 @@ func (n *node) checkFreed() {
 	for _, key := range n.keys[:copyKeys] {
 		id := objectID(key)
 		r, _ := n.disk.log(id).Get(n.disk.log(id).ReplicaState().Base)
-		if _, freed := n.uploads.freedAt[contentOf(&r)]; freed && n.inSync[rangeOf(id)] && l.groupOf(n.at, rangeOf(id)) != 0 && !l.isMerging(n.at, rangeOf(id)) {
+		if _, freed := n.uploads.freedAt[contentOf(&r)]; freed && n.inSync[rangeOf(id)] && l.isMember(n, rangeOf(id)) && !l.isMerging(n.at, rangeOf(id)) {
 			n.uploads.err = &check.Broken{Promise: "Uf", Key: key, What: fmt.Sprintf("at %v, the current record %v on node %d names the freed %s", n.Now, r.Version, n.at, contentOf(&r))}
 		}
 	}
@@ -213,5 +214,5 @@ type unversioned struct{ quorum.Machine }
 
 // Replan implements [quorum.Machine].
 func (u unversioned) Replan(now time.Duration, p quorum.Plan) quorum.Out {
-	return u.Machine.Replan(now, quorum.Plan{Epoch: p.Epoch, Groups: p.Groups})
+	return u.Machine.Replan(now, quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Unsettled: p.Unsettled})
 }

@@ -95,9 +95,10 @@ func (d *download) begin(s *paging.Snapshot) {
 	if d.Chance(0.2) {
 		cut = d.Rand.Int64N(size + 1)
 	}
-	head := s.Reader(0, cut, d.groups, nil)
+	groups := len(d.layouts[d.epoch].set)
+	head := s.Reader(0, cut, groups, nil)
 	d.read(&head, func() {
-		tail := s.Reader(cut, size-cut, d.groups, head.Listed())
+		tail := s.Reader(cut, size-cut, groups, head.Listed())
 		d.read(&tail, d.finish)
 	})
 }

@@ -16,7 +16,7 @@ import (
 // node's clock. The node can still accept the request if another owner provides evidence, which
 // means that the owner already holds such a timestamp.
 func (n *node) needsEvidence(e version.Evidence, err error) bool {
-	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked && (n.groups > 1 || !n.versioned)
+	return err != nil && foci.KindOf(err) == foci.ClockAhead && e == version.Evidence{} && n.mutant != OwnersNotAsked && (len(n.layouts[n.epoch].set) > 1 || !n.versioned && !n.regroups)
 }
 
 // inquire looks for evidence for the timestamp of a record or ballot that is ahead of the node's
@@ -26,15 +26,16 @@ func (n *node) needsEvidence(e version.Evidence, err error) bool {
 func (n *node) inquire(m wire.Aimed, timestamp int64, reply func(quorum.Answer), then func(version.Evidence)) {
 	n.Inquiries++
 	incarnation, epoch, ended := n.incarnation, n.epoch, false
-	id, own, owners := m.About(), m.Aim().Group, n.groups-1
+	set := n.layouts[epoch].set
+	id, own, owners := m.About(), m.Aim().Group, len(set)-1
 	if p, ok := m.(*wire.Prepare); ok && p.Anchor != "" {
-		id, own, owners = objectID(p.Anchor), 0, n.groups
+		id, own, owners = objectID(p.Anchor), 0, len(set)
 		n.Anchored++
 	}
 	q := object.NewInquiry(timestamp, owners)
 	requester := n.hints.client
 	requester.adopt(epoch)
-	for g := foci.Group(1); g <= foci.Group(n.groups); g++ {
+	for _, g := range set {
 		if g == own {
 			continue
 		}

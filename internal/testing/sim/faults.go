@@ -20,6 +20,9 @@ func (c *cluster) injectFaults() {
 		}
 	}
 	n := c.nodes[c.Rand.IntN(len(c.nodes))]
+	if c.regroups && c.Chance(0.5) {
+		n = c.involvedNode()
+	}
 	cl := c.clients[c.Rand.IntN(len(c.clients))]
 	switch c.Rand.IntN(18) {
 	case 0, 1:
@@ -88,7 +91,7 @@ func (c *cluster) crashFor(n *node, kept int, d time.Duration) {
 	n.crash(kept)
 	startIncarnation := n.proc.Inc
 	c.After(d, func() {
-		if n.up || n.proc.Inc != startIncarnation {
+		if n.up || n.dead || n.proc.Inc != startIncarnation {
 			return
 		}
 		if c.mayBeEmptied() && c.Chance(n.diskLossChance()) {
@@ -222,7 +225,7 @@ func (c *cluster) destroyTombstones() {
 			agree++
 		}
 	}
-	if agree < c.groups && (c.mutant != DestroyOnQuorum || agree <= c.groups/2) {
+	if agree < len(owners) && (c.mutant != DestroyOnQuorum || agree <= len(owners)/2) {
 		return
 	}
 	for _, n := range owners {
@@ -249,5 +252,13 @@ func (c *cluster) destroyTombstones() {
 // owner would keep the removed records if the tombstone were destroyed between two pulls.
 func (n *node) mayDestroy(tokenRange int, ownersEpoch foci.Epoch) bool {
 	l := n.layouts[n.epoch]
-	return n.up && !n.directoryLost() && l.changedAt[tokenRange][0] == ownersEpoch && (!l.moving(tokenRange) || n.mutant == DestroyMoving)
+	return n.up && !n.directoryLost() && l.changedAt[tokenRange][0] == ownersEpoch && (!l.moving(tokenRange) || n.mutant == DestroyMoving) &&
+		(l.regroup == nil || n.mutant == DestroyRegrouping)
+}
+
+// calmDown lowers the rates of lost and slow messages and of slow fsyncs. Operations on versions and changes of
+// groups have many phases, so few of them would finish at the usual rates.
+func (c *cluster) calmDown() {
+	calm := c.Rand.Float64()
+	c.Loss, c.Slow, c.slowSyncRate = c.Loss*calm*calm, c.Slow*calm*calm, c.slowSyncRate*calm*calm
 }

@@ -85,7 +85,7 @@ func (c *cluster) runFenceAmbushes(keys []string) {
 		return
 	}
 	a, key := c.ambush, keys[0]
-	tokenRange, who, groups := rangeOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(c.groups)
+	tokenRange, who, groups := rangeOf(objectID(key)), a.rand.Perm(len(c.clients)), a.rand.Perm(len(c.members()))
 	done := false
 	act := func(i int, guarded bool) {
 		if done = c.faultsEnded; !done {
@@ -105,7 +105,7 @@ func (c *cluster) runFenceAmbushes(keys []string) {
 		{100 * time.Millisecond, func() { c.killWriter(who[2]); a.frozen = true; release(&a.heldSwap) }, nil},
 	}
 	for _, g := range groups {
-		all = append(all, step{time.Second, func() { c.beginMove(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }})
+		all = append(all, c.orRegroup(step{time.Second, func() { c.beginMove(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }}))
 	}
 	c.runSteps(append(all,
 		step{0, func() { c.compact(c.nodes...); a.frozen = false }, nil},

@@ -10,20 +10,24 @@ import (
 // mayBeEmptied reports whether the simulator may wipe one more data directory. Every quorum must
 // keep at least one intact directory.
 func (c *cluster) mayBeEmptied() bool {
-	lost := 0
+	return !c.faultsEnded && c.lostDirectories() < c.toleratedLosses()
+}
+
+// lostDirectories counts the lost directories that have not been refilled yet.
+func (c *cluster) lostDirectories() (lost int) {
 	for _, n := range c.nodes {
 		if n.directoryLost() || slices.ContainsFunc(c.layouts[c.epoch].moves, func(m move) bool { return m.from == m.to && m.to == n.at }) {
 			lost++
 		}
 	}
-	return !c.faultsEnded && lost < c.groups/2
+	return lost
 }
 
 // diskLossChance returns the probability that a crashed node loses its directory. The probability is
-// high for the sources of a range transfer, including the old owner, which is asked first.
+// high during a change of groups, and for the sources of a range transfer, including the old owner.
 func (n *node) diskLossChance() float64 {
 	l := n.layouts[n.cluster.epoch]
-	if slices.ContainsFunc(l.moves, func(m move) bool {
+	if l.regroup != nil || slices.ContainsFunc(l.moves, func(m move) bool {
 		return m.from == n.at || m.switched != 0 && m.to != n.at && l.isSource(n.at, m.tokenRange)
 	}) {
 		return 0.6

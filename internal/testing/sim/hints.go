@@ -43,7 +43,7 @@ func (k *hintService) repair(id foci.ID, from foci.Version, groups []foci.Group,
 	k.client.adoptNewest()
 	cfg := k.client.config(foci.All)
 	cfg.Plan.Groups = groups
-	cfg.Owners = k.groups
+	cfg.Owners = len(k.members())
 	r := quorum.NewRepair(cfg, id, from)
 	k.client.runAmong(r, cfg.Deadline, groups, func() {
 		_, err := r.Result()
@@ -128,7 +128,8 @@ func (k *hintService) deliver() {
 	}
 	h := all[k.Rand.IntN(len(all))]
 	own := k.layouts[k.cluster.epoch].groupOf(k.node.at, rangeOf(h.id))
-	if own == 0 || h.missed == own { // the object has moved away, or the node has become the owner that missed it
+	// The object may have moved away, a group may have left, or the node may have become the owner that missed the object.
+	if !slices.Contains(k.members(), own) || !slices.Contains(k.members(), h.missed) || h.missed == own {
 		if k.mutant != HintsLeft {
 			delete(k.stored, h)
 		}

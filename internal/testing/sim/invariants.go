@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
@@ -29,16 +30,27 @@ func (c *cluster) checkWrite(o *check.Op) {
 	if c.quorumErr != nil {
 		return
 	}
-	id := objectID(o.Key)
-	var lack []foci.Group
-	for i, n := range c.owners(rangeOf(id)) {
-		if !n.directoryLost() && !c.layouts[c.epoch].isMerging(n.at, rangeOf(id)) && !n.holdsVersion(id, o.Version) {
-			lack = append(lack, foci.Group(i+1))
-		}
-	}
-	if len(lack) > c.groups/2 {
+	l := c.layouts[c.epoch]
+	if lack := c.lacking(l.set, o); len(lack) > len(l.set)/2 {
 		c.quorumErr = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v, groups %d form a quorum that lacks an acknowledged write: %v", c.Now, lack, o)}
 	}
+	if !c.regroups || len(l.set)%2 == 1 { // for an odd set, the two checks are equal
+		return
+	}
+	if lack := c.lacking(l.sources(), o); len(lack) >= rangetransfer.Needed(len(l.sources())) {
+		c.quorumErr = &check.Broken{Promise: "D", Key: o.Key, What: fmt.Sprintf("at %v, a merge from groups %d of %d would miss an acknowledged write: %v", c.Now, lack, l.sources(), o)}
+	}
+}
+
+// lacking returns the groups of a set whose owner lacks a write, although that owner counts as complete.
+func (c *cluster) lacking(set []foci.Group, o *check.Op) (lack []foci.Group) {
+	l, id := c.layouts[c.epoch], objectID(o.Key)
+	for _, g := range set {
+		if n := c.nodes[l.owners[rangeOf(id)][g]]; !n.directoryLost() && !l.isMerging(n.at, rangeOf(id)) && !n.holdsVersion(id, o.Version) {
+			lack = append(lack, g)
+		}
+	}
+	return lack
 }
 
 // holdsVersion reports whether a node holds a version of an object. If the version was destroyed with
@@ -61,15 +73,20 @@ func (c *cluster) checkInvariants() {
 		return
 	}
 	c.eachAcknowledged(c.checkWrite)
+	c.checkSingleQuorum()
+}
+
+// checkSingleQuorum checks that the owners of at most one layout can form a quorum.
+func (c *cluster) checkSingleQuorum() {
 	for tokenRange := range ranges {
 		quorums, replicas := 0, map[foci.Epoch]int{} // replicas counts owners by the epoch of the last ownership change
 		for _, n := range c.nodes {
 			if n.directoryLost() || !n.inSync[tokenRange] {
 				continue
 			}
-			if l := n.layouts[n.epoch]; l.groupOf(n.at, tokenRange) != 0 && !l.isMerging(n.at, tokenRange) {
+			if l := n.layouts[n.epoch]; l.isMember(n, tokenRange) && !l.isMerging(n.at, tokenRange) {
 				since := l.changedAt[tokenRange][0]
-				if replicas[since]++; replicas[since] == c.groups/2+1 {
+				if replicas[since]++; replicas[since] == len(l.set)/2+1 {
 					quorums++
 				}
 			}
@@ -112,7 +129,7 @@ func (n *node) checkNoResurrection(batch []*pending) {
 	for _, p := range batch {
 		id := p.rec.ID
 		tokenRange, log, gone := rangeOf(id), n.disk.log(id), n.destroyedTombstone[id]
-		if p.epoch != 0 || gone.IsZero() || n.directoryLost() || !n.inSync[tokenRange] || l.groupOf(n.at, tokenRange) == 0 || l.isMerging(n.at, tokenRange) {
+		if p.epoch != 0 || gone.IsZero() || n.directoryLost() || !n.inSync[tokenRange] || !l.isMember(n, tokenRange) || l.isMerging(n.at, tokenRange) {
 			continue
 		}
 		for _, r := range log.From(log.ReplicaState().Base) {

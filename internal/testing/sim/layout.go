@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
@@ -39,6 +40,9 @@ type layout struct {
 	owners      [ranges][maxGroups + 1]engine.Endpoint // by group; group 0 has none
 	changedAt   [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
 	moves       []move
+	set         []foci.Group            // groups that form the bucket's quorums, in ascending order
+	regroup     *groupChange            // running change of groups, or nil
+	regrouped   foci.Epoch              // when a change of groups last began or ended
 	generations [maxGroups + spares]int // disk generation of each node
 	versioning  record.Versioning
 	migrating   bool // versions may be imported
@@ -56,6 +60,9 @@ type move struct {
 func (l *layout) clone() *layout {
 	next := *l
 	next.moves = slices.Clone(l.moves)
+	if l.regroup != nil {
+		next.regroup = new(*l.regroup)
+	}
 	return &next
 }
 
@@ -72,6 +79,15 @@ func (l *layout) groupOf(at engine.Endpoint, tokenRange int) foci.Group {
 // change records that, at epoch e, the range's owner in group g was replaced or lost its data.
 func (l *layout) change(tokenRange int, g foci.Group, e foci.Epoch) {
 	l.changedAt[tokenRange][0], l.changedAt[tokenRange][g] = e, e
+}
+
+// changeAll makes all requests from before epoch e stale.
+func (l *layout) changeAll(e foci.Epoch) {
+	for tokenRange := range ranges {
+		for g := range l.groups {
+			l.change(tokenRange, foci.Group(g+1), e)
+		}
+	}
 }
 
 // storingNodes returns the nodes that own at least one token range.
@@ -144,8 +160,17 @@ func (c *cluster) applyTo(from foci.Epoch, f change) bool {
 		return false
 	}
 	c.epoch++
+	c.advanceRegroup(next, c.epoch)
 	c.layouts[c.epoch] = next
 	next.checkMoves()
+	// Most layouts of a change of groups only record progress, which concerns only the workers.
+	progress := next.regroup != nil && next.regrouped < c.epoch && next.changedAt == c.layouts[from].changedAt && slices.Equal(next.moves, c.layouts[from].moves)
+	if c.regroups {
+		c.notifyWorkers()
+	}
+	if progress {
+		return true
+	}
 	for _, n := range c.nodes {
 		if c.faultsEnded || c.Chance(0.6) {
 			n.fetchLayout(400 * time.Millisecond)
@@ -187,7 +212,7 @@ func (n *node) dropUnowned() {
 	if n.disk.epoch == n.epoch {
 		return
 	}
-	before, l := n.epoch, n.layouts[n.disk.epoch]
+	before, l, objects := n.epoch, n.layouts[n.disk.epoch], len(n.disk.objects)
 	n.epoch = n.disk.epoch
 	for tokenRange := range ranges {
 		if m := l.moveTo(n.at, tokenRange); m != nil && m.began > before || m == nil && !l.isSource(n.at, tokenRange) {
@@ -196,7 +221,12 @@ func (n *node) dropUnowned() {
 			}
 		}
 	}
-	n.checkInvariants()
+	n.sweep(before)
+	if !n.regroups || len(n.disk.objects) < objects { // changes of groups have too many layouts to repeat every check
+		n.checkInvariants()
+	} else if invariant.On {
+		n.checkSingleQuorum()
+	}
 }
 
 // fetchNewerLayout starts fetching the layout of epoch e and returns the error for a request that needs
@@ -244,7 +274,7 @@ func (c *cluster) beginMove(tokenRange int, group foci.Group, first int, cancelI
 		}
 		for i := range c.nodes {
 			to := engine.Endpoint((first + i) % len(c.nodes))
-			if next.groupOf(to, tokenRange) == 0 && next.moveTo(to, tokenRange) == nil {
+			if next.groupOf(to, tokenRange) == 0 && next.moveTo(to, tokenRange) == nil && c.mayReceive(next, to, tokenRange, group) {
 				next.moves = append(next.moves, move{tokenRange: tokenRange, group: group, from: next.owners[tokenRange][group], to: to, began: e})
 				return true
 			}

@@ -18,7 +18,8 @@ import (
 type mover struct {
 	*node
 	move             move
-	startIncarnation int // incarnation of the node
+	startIncarnation int            // incarnation of the node
+	sets             [][]foci.Group // sets of groups from which the mover merges
 	machine          *rangetransfer.Machine
 	holderCounts     map[foci.Version]int // by version: how many of the pulled sources hold the record
 	takeover         promise.TransferTracker
@@ -38,12 +39,13 @@ func (n *node) startTransfers() {
 		n.claim()
 		return
 	}
+	n.startRegroupTasks()
 	for tokenRange := range ranges {
 		m := n.layouts[n.epoch].moveTo(n.at, tokenRange)
 		if m == nil || n.movers[tokenRange] != nil && n.movers[tokenRange].current() {
 			continue
 		}
-		n.movers[tokenRange] = &mover{node: n, move: *m, startIncarnation: n.incarnation}
+		n.movers[tokenRange] = &mover{node: n, move: *m, startIncarnation: n.incarnation, sets: n.moveSets(m.group)}
 		n.movers[tokenRange].begin()
 		n.movers[tokenRange].next()
 	}
@@ -52,10 +54,8 @@ func (n *node) startTransfers() {
 // transferConfig returns the rangetransfer configuration for a move.
 func (n *node) transferConfig(m *move) rangetransfer.Config {
 	fragment := ring.Fragment{TokenRanges: []ring.TokenRange{boundsOf(m.tokenRange)}}
-	set := make([]foci.Group, n.groups)
-	for i := range set {
+	for i := range n.groups {
 		g := foci.Group(i + 1)
-		set[i] = g
 		owner := n.layouts[n.epoch].owners[m.tokenRange][g]
 		if g == m.group {
 			owner = m.from
@@ -65,13 +65,16 @@ func (n *node) transferConfig(m *move) rangetransfer.Config {
 		}
 	}
 	return rangetransfer.Config{
-		Group: m.group, Fragments: []ring.Fragment{fragment}, Sets: [][]foci.Group{set}, Switched: m.switched != 0,
+		Group: m.group, Fragments: []ring.Fragment{fragment}, Sets: n.moveSets(m.group), Switched: m.switched != 0,
 	}
 }
 
 // current reports whether the mover's transfer is still needed.
 func (m *mover) current() bool {
 	if !m.up || m.incarnation != m.startIncarnation {
+		return false
+	}
+	if m.regroups && (m.movers[m.move.tokenRange] != m || !slices.EqualFunc(m.sets, m.moveSets(m.move.group), slices.Equal)) {
 		return false
 	}
 	have := m.layouts[m.epoch].moveTo(m.at, m.move.tokenRange)
@@ -152,6 +155,7 @@ func (m *mover) switchOver(next *layout, e foci.Epoch) bool {
 func (m *mover) finish(next *layout, _ foci.Epoch) bool {
 	before := len(next.moves)
 	next.moves = slices.DeleteFunc(next.moves, func(have move) bool { return have == m.move })
+	m.countMove(next, &m.move)
 	m.Moves += before - len(next.moves)
 	return len(next.moves) < before
 }
@@ -189,7 +193,7 @@ func (p *pull) target() wire.Target {
 // page copies one page of the first remaining key.
 func (p *pull) page() {
 	if len(p.keys) == 0 {
-		p.pulledAll()
+		p.inheritDoubts()
 		return
 	}
 	id := objectID(p.keys[0])

@@ -125,6 +125,24 @@ const (
 	HeldByKey       Mutant = "held-by-key"      // multipart uploads to one key share their claim on a copied part
 	BasesUncompared Mutant = "bases-uncompared" // a claim is removed although a replica lacks the base that replaced the head
 
+	// Mutants of changes of groups, for runs from seed [Regroups] on.
+
+	StepUnmerged          Mutant = "step-unmerged"           // a step is finished without its merge
+	StepWhileUnsettled    Mutant = "step-while-unsettled"    // a redirected change takes any step from an unsettled set
+	RefillFromCurrent     Mutant = "refill-from-current"     // refills and range moves merge only from an unsettled set
+	HeldByHalf            Mutant = "held-by-half"            // clients ignore that the set is unsettled
+	OldClientTrusted      Mutant = "old-client-trusted"      // replicas of an unsettled set treat clients of release 0.4.0 like others
+	MergeIgnoresPromises  Mutant = "merge-ignores-promises"  // a serving backend stores merged records without distrusting them
+	RegroupPromisesLeft   Mutant = "regroup-promises-left"   // the stage Inherit omits the promises
+	RegroupDoubtsLeft     Mutant = "regroup-doubts-left"     // the stage Inherit marks no content as in doubt
+	RegroupWatermarksLeft Mutant = "regroup-watermarks-left" // a change omits the watermarks
+	RegroupHistoryLeft    Mutant = "regroup-history-left"    // a change omits the records below the base
+	LeftoversKept         Mutant = "leftovers-kept"          // a group that has left never drops its records
+	JoinerUnswept         Mutant = "joiner-unswept"          // a group that missed its sweep joins with its old records
+	LeaverSwept           Mutant = "leaver-swept"            // a group drops its records as soon as it leaves
+	DestroyRegrouping     Mutant = "destroy-regrouping"      // tombstones are destroyed during a change
+	FreeRegrouping        Mutant = "free-regrouping"         // uploads are freed during a change
+
 	// Mutants of forwarding, for runs from seed [Forwards] on.
 
 	ForwarderAcks     Mutant = "forwarder-acks"       // a forwarder that has stored a record acknowledges it for the other replicas
@@ -173,6 +191,13 @@ var VersionMutants = []Mutant{
 
 // CopyMutants lists the mutants of shared uploads.
 var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadClaimed, ClosingAdmits, BasesUncompared, HeldByKey}
+
+// RegroupMutants lists the mutants of changes of groups.
+var RegroupMutants = []Mutant{
+	StepUnmerged, StepWhileUnsettled, RefillFromCurrent, HeldByHalf, OldClientTrusted, MergeIgnoresPromises,
+	RegroupPromisesLeft, RegroupDoubtsLeft, RegroupWatermarksLeft, RegroupHistoryLeft,
+	LeftoversKept, JoinerUnswept, LeaverSwept, DestroyRegrouping, FreeRegrouping,
+}
 
 // ForwardMutants lists the mutants of forwarding.
 var ForwardMutants = []Mutant{ForwarderAcks, CopyLossIsRefusal, LostUploadUnsent}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -20,6 +21,7 @@ type node struct {
 	at          engine.Endpoint
 	proc        *simmesh.Process
 	up          bool // the node is serving
+	dead        bool // the node does not restart
 	incarnation int  // incarnation; work from an earlier incarnation never finishes
 	disk        *store
 	backup      *store        // an older copy of disk, or nil
@@ -37,8 +39,9 @@ type node struct {
 	flights    *claims.Flights
 	collecting bool // the node is trying to remove a claim on an upload
 
-	claiming bool           // the node has proposed registering its new directory
-	movers   [ranges]*mover // incoming transfers, by token range
+	claiming bool                 // the node has proposed registering its new directory
+	movers   [ranges]*mover       // incoming transfers, by token range
+	tasks    [ranges]*regroupTask // work for a change of groups, by token range
 }
 
 // wall reads the node's clock.
@@ -75,8 +78,11 @@ func (n *node) crash(keep int) {
 	n.hints.crash()
 }
 
-// start restarts a crashed node.
+// start restarts a crashed node, unless its group is dead.
 func (n *node) start() {
+	if n.dead {
+		return
+	}
 	n.up = true
 	n.resetForwarder()
 	n.proc.Start()
@@ -176,6 +182,8 @@ func (n *node) refusal(t *wire.Target, id foci.ID) error {
 		return foci.Errorf(foci.NotReady, "the node has lost its data directory")
 	case t.Epoch < n.ownersSince(l, tokenRange, t.Group):
 		return n.stale(n.epoch)
+	case !slices.Contains(l.set, t.Group):
+		return foci.Errorf(foci.NotReady, "group %d does not store the bucket", t.Group)
 	case l.owners[tokenRange][t.Group] != n.at:
 		return foci.Errorf(foci.NotReady, "this node does not own the token range in group %d", t.Group)
 	case l.isMerging(n.at, tokenRange) && n.mutant != VoteBeforeDone:
@@ -288,11 +296,7 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 	if m.Record.Op.HoldsVersion() {
 		n.versions.payloads[m.Record.Version] = contentOf(&m.Record)
 	}
-	versioning := record.VersioningOff
-	if m.Record.Name.Bucket == bucket {
-		versioning = n.layouts[n.disk.logged].versioning
-	}
-	n.disk.put(m, evidence, versioning, n.wall(), ack)
+	n.disk.put(m, evidence, n.versioningOf(m.Record.Name), n.wall(), ack)
 	if len(n.disk.unsynced) > before {
 		n.appliedStores[m] = true
 	}
@@ -302,6 +306,14 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 	if before == 0 && len(n.disk.unsynced) > 0 {
 		n.scheduleSync()
 	}
+}
+
+// versioningOf returns the versioning state that applies to an object's next record.
+func (n *node) versioningOf(name foci.Name) record.Versioning {
+	if name.Bucket != bucket {
+		return record.VersioningOff
+	}
+	return n.layouts[n.disk.logged].versioning
 }
 
 // write appends a record that does not come from a client. It reports whether the record was

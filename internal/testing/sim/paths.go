@@ -31,6 +31,8 @@ func (n *node) receive(p *envelope, reply func(quorum.Answer)) {
 		n.receiveTicket(p, reply)
 	case p.to != n:
 		n.forward(p, reply)
+	case p.from.isOld():
+		n.handleOld(p.msg.(wire.Aimed), func(a quorum.Answer) { reply(n.withOrigin(a)) })
 	default:
 		n.handle(p.msg, func(a quorum.Answer) { reply(n.withOrigin(a)) })
 	}

@@ -60,16 +60,39 @@ func (p *pull) fetchPromises() {
 		p.page()
 		return
 	}
-	p.request(&wire.Sums{Target: p.target(), Compared: wire.Compared{TokenRanges: []wire.TokenRange{boundsOf(p.move.tokenRange)}, Removed: true}}, func(a *quorum.Answer) {
-		p.promised = a.Msg.(*wire.SumsReply).HandoffState
-		note, err := p.disk.promises.Inherit(&p.promised, p.wall())
-		if err != nil {
-			p.end(err)
-			return
-		}
-		p.writePromiseNote(note)
-		p.page()
+	p.requestHandoffState(func(state wire.HandoffState) {
+		p.promised = state
+		p.inherit(&state, p.page)
 	})
+}
+
+// inheritDoubts ends a pull. In a change of groups, the old owner may have come to doubt a record during the pull,
+// so the doubts are fetched again.
+func (p *pull) inheritDoubts() {
+	if !p.regroups || !p.swaps {
+		p.pulledAll()
+		return
+	}
+	p.requestHandoffState(func(state wire.HandoffState) {
+		state.Promised = foci.Version{}
+		p.inherit(&state, p.pulledAll)
+	})
+}
+
+func (p *pull) requestHandoffState(then func(wire.HandoffState)) {
+	q := &wire.Sums{Target: p.target(), Compared: wire.Compared{TokenRanges: []wire.TokenRange{boundsOf(p.move.tokenRange)}, Removed: true}}
+	p.request(q, func(a *quorum.Answer) { then(a.Msg.(*wire.SumsReply).HandoffState) })
+}
+
+// inherit adopts an old owner's handoff state and continues. An error ends the pull.
+func (p *pull) inherit(state *wire.HandoffState, then func()) {
+	note, err := p.disk.promises.Inherit(state, p.wall())
+	if err != nil {
+		p.end(err)
+		return
+	}
+	p.writePromiseNote(note)
+	then()
 }
 
 // writePromiseNote persists a promise note.

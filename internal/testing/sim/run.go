@@ -63,6 +63,7 @@ type Counts struct {
 	Guessed, Misguessed  int // writes that succeeded under a guessed version; guesses that fell back
 	Anchored             int // inquiries that asked the owners of an anchor
 	Steps                int
+	Regroup              RegroupCounts
 	Links                simmesh.Counts
 }
 
@@ -74,10 +75,10 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers returns the integer fields of c and c.Links, by name.
+// numbers returns the integer fields of c, c.Regroup and c.Links, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, v := range []reflect.Value{reflect.ValueOf(c).Elem(), reflect.ValueOf(&c.Links).Elem()} {
+	for _, v := range []reflect.Value{reflect.ValueOf(c).Elem(), reflect.ValueOf(&c.Regroup).Elem(), reflect.ValueOf(&c.Links).Elem()} {
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {
 				all[v.Type().Field(i).Name] = v.Field(i)
@@ -101,30 +102,7 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 		err = c.runSlots()
 		return c.report(), err
 	}
-	for _, cl := range c.clients {
-		c.After(c.Between(0, 5*time.Millisecond), cl.proc.During(cl.next))
-	}
-	if c.ambush == nil {
-		c.After(c.Between(0, 300*time.Millisecond), c.injectFaults)
-	} else {
-		c.After(0, c.scheduleAmbushes)
-	}
-	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
-	if c.versioned {
-		c.beginVersions()
-	}
-	c.beginAhead()
-	c.beginTimestampFaults()
-	if !c.mesh.Direct {
-		c.mesh.Plan(runTime)
-	}
-	c.Run(func() bool {
-		short := c.Now < runTime || (len(c.history) < minOps || c.Acked < minAcked) && c.Now < maxRunTime
-		if c.versioned {
-			short = (c.Now < runTime || c.Acked < minAcked) && c.Now < maxRunTime && (len(c.history)+len(c.versions.ops) < versionOps || c.Acked < minAcked)
-		}
-		return short && c.Ran < maxSteps
-	})
+	c.runWithFaults()
 	c.heal()
 	healed := c.Now + simmesh.Settle
 	c.Run(func() bool { return c.Now < healed })
@@ -145,6 +123,43 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	}
 	r := c.report()
 	return r, c.usable()
+}
+
+// runWithFaults runs the workload and injects faults, until enough operations have ended.
+func (c *cluster) runWithFaults() {
+	for _, cl := range c.clients {
+		c.After(c.Between(0, 5*time.Millisecond), cl.proc.During(cl.next))
+	}
+	if c.ambush == nil {
+		c.After(c.Between(0, 300*time.Millisecond), c.injectFaults)
+	} else {
+		c.After(0, c.scheduleAmbushes)
+	}
+	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
+	if c.versioned || c.regroups {
+		c.calmDown()
+	}
+	if c.regroups {
+		c.After(c.UpTo(300*time.Millisecond), c.administer)
+	}
+	if c.versioned {
+		c.beginVersions()
+	}
+	c.beginAhead()
+	c.beginTimestampFaults()
+	if !c.mesh.Direct {
+		c.mesh.Plan(runTime)
+	}
+	c.Run(func() bool {
+		short := c.Now < runTime || (len(c.history) < minOps || c.Acked < minAcked) && c.Now < maxRunTime
+		if c.versioned {
+			short = (c.Now < runTime || c.Acked < minAcked) && c.Now < maxRunTime && (len(c.history)+len(c.versions.ops) < versionOps || c.Acked < minAcked)
+		}
+		if c.regroups && len(c.history) >= regroupOps && c.Acked >= minAcked {
+			return false
+		}
+		return short && c.Ran < maxSteps
+	})
 }
 
 // violated recovers an invariant-violation panic and stores it in err.
@@ -172,9 +187,10 @@ func (c *cluster) heal() {
 	c.faultsEnded = true
 	c.Network.Heal()
 	c.mesh.Heal()
+	c.healGroups()
 	for _, n := range c.nodes {
 		n.clock, n.ahead, n.readyAt = 0, 0, 0
-		if c.fenced || c.strict || c.versioned || c.journal { // plain puts need Paxos promises here, which time out sooner than writes
+		if c.fenced || c.strict || c.versioned || c.journal || c.regroups { // plain puts need Paxos promises here, which time out sooner than writes
 			n.slowSyncRate = 0
 		}
 		if !n.up {
@@ -202,6 +218,9 @@ func (c *cluster) drain() error {
 	if m := c.layouts[c.epoch].moves; len(m) > 0 {
 		return livenessError("the range transfers %+v have not finished", m)
 	}
+	if r := c.layouts[c.epoch].regroup; r != nil {
+		return livenessError("the change of groups %+v has not finished", *r)
+	}
 	for _, cl := range c.clients {
 		if cl.running != 0 {
 			return livenessError("%d operations of client %d have not ended", cl.running, cl.number)
@@ -225,6 +244,9 @@ func (c *cluster) readBack() error {
 	c.After(path.MaxRelayBackoff, func() {}) // wait until relays that had no path are retried
 	if err := c.drain(); err != nil {
 		return err
+	}
+	if len(c.regrouping.dead) > 0 { // under an old layout, a read from all groups fails before any replica reports the new layout
+		c.clients[0].adoptNewest()
 	}
 	if err := c.must(check.Get, check.Get); err != nil || !c.versioned {
 		return err

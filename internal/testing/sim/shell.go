@@ -69,7 +69,8 @@ func newShell(c *client) *shell {
 func (c *client) run(m quorum.Machine, deadline time.Duration, done func()) {
 	r := &call{done: done}
 	if c.Chance(0.1) && !c.faultsEnded {
-		r.fastGroup = foci.Group(1 + c.Rand.IntN(c.groups))
+		set := c.layouts[c.epoch].set
+		r.fastGroup = set[c.Rand.IntN(len(set))]
 	}
 	c.shell.start(m, deadline, r)
 }

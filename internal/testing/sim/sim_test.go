@@ -139,7 +139,7 @@ func TestFaultsHappen(t *testing.T) {
 		sum.Add(&more)
 	}
 	for name, n := range numbers(&sum) {
-		if n.Int() == 0 {
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups { // see TestRegroupsHappen
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
@@ -154,8 +154,8 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	for i := range uint64(32) {
-		seed := []uint64{1, Versions, Copies, Forwards}[i%4] + i/4
+	for i := range uint64(40) {
+		seed := []uint64{1, Versions, Copies, Forwards, Regroups + Voids}[i%5] + i/5
 		a, errA := Run(seed, Correct)
 		b, errB := Run(seed, Correct)
 		if errA != nil || errB != nil {

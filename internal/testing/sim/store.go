@@ -306,8 +306,13 @@ func (s *store) write(p *pending) bool {
 
 // has reports whether a record is in the log, synced or not.
 func (s *store) has(r *record.Record) bool {
+	return s.holds(r) || s.writing(r)
+}
+
+// holds reports whether a record is durable.
+func (s *store) holds(r *record.Record) bool {
 	_, ok := s.log(r.ID).Get(r.Version)
-	return ok || s.writing(r)
+	return ok
 }
 
 func (s *store) writing(r *record.Record) bool {
@@ -336,12 +341,19 @@ func (s *store) clone() *store {
 	return &c
 }
 
-// clear drops all records of a token range.
-func (s *store) clear(tokenRange int) {
+// dropRecords drops all records of a token range, and returns the number of their objects.
+func (s *store) dropRecords(tokenRange int) (objects int) {
 	for id := range s.objects {
 		if rangeOf(id) == tokenRange {
 			delete(s.objects, id)
+			objects++
 		}
 	}
+	return objects
+}
+
+// clear drops all records of a token range, and its watermark and checkpoint.
+func (s *store) clear(tokenRange int) {
+	s.dropRecords(tokenRange)
 	s.watermark[tokenRange], s.reported[tokenRange], s.checkpoints[tokenRange] = record.Watermark{}, record.Watermark{}, nil
 }

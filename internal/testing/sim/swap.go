@@ -167,7 +167,7 @@ func (k *hintService) reconcile(id foci.ID, from foci.Version, groups []foci.Gro
 		switch {
 		case foci.KindOf(err) != foci.Outbid:
 			done(err)
-		case len(groups) < k.groups:
+		case len(groups) < len(k.layouts[k.client.epoch].set):
 			k.reconcile(id, from, k.client.plan().Groups, done)
 		default:
 			k.read(id, foci.All, nil, done)
@@ -194,7 +194,7 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 	}
 	note, outbid, err := n.disk.promises.Prepare(m, share.Who{Member: true}, newest, n.wall())
 	switch {
-	case n.needsEvidence(m.Evidence, err) && (n.groups > 1 || m.Anchor != ""): // a single group has no other owner to ask
+	case n.needsEvidence(m.Evidence, err) && (len(n.layouts[n.epoch].set) > 1 || m.Anchor != ""): // a single group has no other owner to ask
 		n.inquire(m, m.Ballot.Time, reply, func(e version.Evidence) {
 			with := *m
 			with.Evidence = e

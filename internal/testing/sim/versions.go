@@ -53,8 +53,6 @@ func newVersionState() versionState {
 
 // beginVersions schedules the changes of the versioning state, and the replicas' background work.
 func (c *cluster) beginVersions() {
-	calm := c.Rand.Float64() // these operations have many phases, so few of them would finish at the usual rates
-	c.Loss, c.Slow, c.slowSyncRate = c.Loss*calm*calm, c.Slow*calm*calm, c.slowSyncRate*calm*calm
 	migrating, suspends := c.Chance(0.25), c.Chance(0.5)
 	var set func(v record.Versioning)
 	set = func(v record.Versioning) {
@@ -63,11 +61,7 @@ func (c *cluster) beginVersions() {
 		}
 		c.apply(func(next *layout, e foci.Epoch) bool {
 			next.versioning, next.migrating = v, migrating
-			for tokenRange := range ranges {
-				for g := range c.groups {
-					next.change(tokenRange, foci.Group(g+1), e)
-				}
-			}
+			next.changeAll(e)
 			return true
 		})
 		if suspends {

@@ -64,7 +64,7 @@ func (c *cluster) maintainVersions() {
 		}
 	}
 	if c.Chance(0.1) {
-		c.antiEntropy(id, c.Rand.IntN(c.groups), c.Rand.IntN(c.groups))
+		c.antiEntropy(id, c.Rand.IntN(len(c.members())), c.Rand.IntN(len(c.members())))
 	}
 	c.After(c.UpTo(100*time.Millisecond), c.maintainVersions)
 }
@@ -80,7 +80,7 @@ func (c *cluster) antiEntropy(id foci.ID, i, k int) bool {
 	}
 	if a.up {
 		c.Compared++
-		a.hints.reconcile(id, foci.Version{}, []foci.Group{foci.Group(i + 1), foci.Group(k + 1)}, func(error) {})
+		a.hints.reconcile(id, foci.Version{}, []foci.Group{c.members()[i], c.members()[k]}, func(error) {})
 	}
 	return true
 }
@@ -98,7 +98,7 @@ func (c *cluster) convergeVersions(key string) error {
 			return err
 		}
 		differ := err != nil
-		for k := 1; k < c.groups; k++ {
+		for k := 1; k < len(c.members()); k++ {
 			differ = c.antiEntropy(id, 0, k) || differ
 			if err := c.drain(); err != nil {
 				return err

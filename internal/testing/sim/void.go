@@ -201,12 +201,13 @@ func (g *versionGet) survey() {
 // versions, so fetch tries each group in turn as the first holder.
 func (g *versionGet) fetch(replicaState record.ReplicaState, try int) {
 	found := quorum.Found{ReplicaState: replicaState, Past: true}
-	for k := range g.groups {
-		found.Holders = append(found.Holders, foci.Group(1+(try+k)%g.groups))
+	set := g.layouts[g.epoch].set
+	for k := range set {
+		found.Holders = append(found.Holders, set[(try+k)%len(set)])
 	}
 	g.download(objectID(g.history[g.op].Key), &found, func(base *wire.FetchedEntry, content string, err error) {
 		switch {
-		case changed(err) && try+1 < g.groups:
+		case changed(err) && try+1 < len(set):
 			g.fetch(replicaState, try+1)
 		case changed(err):
 			g.end(foci.Errorf(foci.NoQuorum, "no group holds all records of the version"))

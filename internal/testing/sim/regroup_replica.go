@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// sweep drops the records that remain from a group's earlier membership. The node has just switched from the layout
+// of epoch before. The sweep at the end of a change is often skipped, because in production it may not finish
+// before the next change begins.
+func (n *node) sweep(before foci.Epoch) {
+	l := n.layouts[n.epoch]
+	for tokenRange := range ranges {
+		g, due := l.groupOf(n.at, tokenRange), before < l.regrouped
+		for _, m := range l.moves {
+			if m.tokenRange == tokenRange && (m.to == n.at || m.from == n.at) {
+				// Unlike a real backend, a node may come from another group.
+				g, due = m.group, due || m.to == n.at && m.from != m.to && before < m.began
+			}
+		}
+		switch {
+		case g == 0, n.mutant == LeftoversKept, n.mutant == JoinerUnswept && l.regroup != nil:
+		case due && !l.retains(g) && (l.regroup != nil || n.Chance(0.5)),
+			n.mutant == LeaverSwept && l.retains(g) && !slices.Contains(l.set, g):
+			n.Regroup.Swept += n.disk.dropRecords(tokenRange)
+		}
+	}
+}
+
+// isOld reports whether the client simulates release 0.4.0, which does not know that a set can be unsettled.
+func (c *client) isOld() bool { return c.regroups && c.number%2 == 1 && c.host == nil }
+
+// handleOld serves a request from a client of release 0.4.0. While the set is unsettled, the replica keeps
+// the client from concluding that every proposer has seen a record which half of the groups hold.
+func (n *node) handleOld(m wire.Aimed, reply func(quorum.Answer)) {
+	stepped := n.layouts[m.Aim().Epoch].unsettled() // If the node's layout differs in this, it refuses the request.
+	if stepped == 0 || n.mutant == OldClientTrusted {
+		n.handle(m, reply)
+		return
+	}
+	if s, ok := m.(*wire.Store); ok && s.Group != stepped {
+		s.Held = false
+	}
+	n.handle(m, func(a quorum.Answer) {
+		if reportsDoubt(&a) {
+			n.Regroup.OldRefused++
+			a = quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "the content is in doubt", RetryAfter: 50 * time.Millisecond}}
+		}
+		reply(a)
+	})
+}
+
+func reportsDoubt(a *quorum.Answer) bool {
+	switch m := a.Msg.(type) {
+	case *wire.QueryReply:
+		return m.IsUnconfirmed(m.ReplicaState.Base)
+	case *wire.PrepareReply:
+		return m.IsUnconfirmed(m.ReplicaState.Base)
+	}
+	return false
+}
