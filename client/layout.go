@@ -26,6 +26,9 @@ type LayoutStatus struct {
 	Moves         []MoveReport    `json:"moves"`
 	History       []LayoutEvent   `json:"history"` // the last changes, oldest first
 	Text          []byte          `json:"-"`       // the layout in JSON, as nodes store it
+
+	// GroupChange is the running change of groups, or nil.
+	GroupChange *GroupChange `json:"group_change,omitempty"`
 }
 
 // KeeperStatus describes a keeper: a member of the consensus group that decides on layout changes.
@@ -60,6 +63,21 @@ type LayoutBackend struct {
 // Layout fetches the cluster layout from any reachable node, and adds the progress of the running
 // range transfers.
 func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
+	snap, s, err := c.fetchLayout(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := describeLayout(snap, s)
+	if out.Text, err = snap.Marshal(); err != nil {
+		return nil, err
+	}
+	c.addProgress(ctx, out, snap)
+	out.GroupChange = c.groupChange(ctx, snap)
+	return out, nil
+}
+
+// fetchLayout requests the layout and the keepers' status from any reachable node.
+func (c *Client) fetchLayout(ctx context.Context) (*layout.Snapshot, *status.Layout, error) {
 	var s status.Layout
 	var parsed *layout.Layout
 	err := c.peer.AnyNode(func(n foci.NodeID) error {
@@ -71,22 +89,14 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	snap, err := layout.NewSnapshot(parsed)
-	if err != nil {
-		return nil, err
-	}
-	out := describeLayout(snap, &s)
-	if out.Text, err = parsed.Marshal(); err != nil {
-		return nil, err
-	}
-	c.addProgress(ctx, out, snap)
-	return out, nil
+	return snap, &s, err
 }
 
 func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
-	out := &LayoutStatus{Cluster: l.Cluster, Epoch: l.Epoch, DefaultGroups: l.DefaultGroups, Moves: []MoveReport{}}
+	out := &LayoutStatus{Cluster: l.Cluster, Epoch: l.Epoch, DefaultGroups: l.GroupsOf(""), Moves: []MoveReport{}}
 	for _, k := range s.Keepers {
 		out.Keepers = append(out.Keepers, KeeperStatus{ID: k.Node, Name: nameIn(l, k.Node), Up: k.Up, Joined: k.Joined, Leader: k.Node == s.Leader})
 	}

@@ -48,6 +48,12 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if text, is := strings.CutPrefix(name, status.AskCollect); is {
 		return ad.collect(text, start)
 	}
+	if bucket, is := strings.CutPrefix(name, status.AskSurvey); is {
+		return ad.layouts.surveyBackends(bucket), nil
+	}
+	if bucket, is := strings.CutPrefix(name, status.AskCompliance); is {
+		return ad.layouts.searchCompliance(bucket), nil
+	}
 	switch name {
 	case status.AskScrub:
 		return ad.scrubs(start), nil

@@ -24,6 +24,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	}
 	entry := in.AuditEntry("layout.change")
 	switch {
+	case q.Groups != nil:
+		entry.Action, entry.Bucket = "layout.groups", q.Groups.Bucket
 	case q.Recover != nil:
 		entry.Action = "layout.recover"
 	case q.Finalize != nil:

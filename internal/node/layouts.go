@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/keeper"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -42,6 +44,8 @@ type layoutService struct {
 
 	turn      chan struct{} // capacity 1; see takeTurn
 	keyFailed keyFailure    // guarded by turn
+
+	searches sync.Map // searches maps a bucket's name to its *complianceSearch.
 }
 
 // startKeeper starts this node's keeper, which takes part in the consensus on layout changes.
@@ -111,7 +115,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		return
 	}
 	if q.Conditional != nil {
-		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Why: q.Why}
+		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Why: q.Why}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
 		in.Fail(err)
@@ -141,6 +145,9 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
+	if q.Groups != nil {
+		return ls.changeGroups(ctx, q, commit)
+	}
 	if q.Recover != nil {
 		return ls.recoverKeepers(ctx, q, commit)
 	}
@@ -172,7 +179,13 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 			return nil, err
 		}
 	}
-	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) { return ls.buildLayout(l, q) })
+	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		next, err := ls.buildLayout(l, q)
+		if err == nil && q.Bucket == nil {
+			err = groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
+		}
+		return next, err
+	})
 	if err != nil && begun {
 		ls.reclaim(q.Refill) // keep trying, as for a directory that was detected as lost
 	}

@@ -28,6 +28,9 @@ With --object-lock, versions can be protected from deletion; see foci retention.
 versioning, and neither can be turned off again. --default-retention protects every version that is
 written afterwards. Nobody can delete a version under compliance retention before the retention ends.
 
+With --groups, the bucket moves to other groups while reads and writes continue. This flag cannot
+be combined with other settings. See foci help layout groups.
+
 This command needs an administrator credential. A setting may raise the feature level of an upgraded
 cluster, which needs every node to be up and cannot be undone; see foci upgrade status.
 
@@ -39,6 +42,8 @@ cluster, which needs every node to be up and cannot be undone; see foci upgrade 
   foci bucket set photos --quota-bytes 100GiB --quota-objects 1000000
   # Encrypt new objects under the master key "payroll"
   foci bucket set photos --encrypt=payroll
+  # Move a bucket to other groups
+  foci bucket set archive --groups 4,5,6 --wait
   # Remove the limit on the size
   foci bucket set photos --quota-bytes 0`
 
@@ -46,10 +51,11 @@ func bucketSet(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "set BUCKET",
-		Short: "Change a bucket's versioning, quota, encryption or object lock",
+		Short: "Change a bucket's groups, versioning, quota, encryption or object lock",
 		Long:  bucketSetHelp,
 		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
+	var move GroupRequest
 	var bytes settings.Size
 	f := c.Flags()
 	versioning := f.String("versioning", "", "versioning state: enabled or suspended")
@@ -91,6 +97,7 @@ func bucketSet(a *command.App) *cobra.Command {
 			return setBucket(ctx, a, cl, name, s)
 		})
 	}
+	move.extendBucketSet(c, a, &r)
 	r.Add(a, c)
 	return c
 }

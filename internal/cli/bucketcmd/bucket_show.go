@@ -47,6 +47,7 @@ lock: off, enabled, or the default retention.
 type bucketInfo struct {
 	client.Bucket
 	*client.Usage
+	GroupChange *client.GroupChange `json:"group_change,omitempty"` // Only stat sets GroupChange.
 }
 
 // PrintBuckets prints all buckets.
@@ -170,12 +171,13 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 	if err != nil {
 		return err
 	}
-	return a.Print(bucketInfo{b, &u}, func() error {
+	change := s.Client().BucketGroupChange(ctx, name)
+	return a.Print(bucketInfo{b, &u, change}, func() error {
 		if u.Estimated {
 			a.Message("the figures are estimates, because some backends are down or are receiving data")
 		}
 		size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
-		return a.Columns([][]string{
+		err := a.Columns([][]string{
 			{"bucket", b.Name},
 			{"groups", layout.GroupList(b.Groups)},
 			{"history", bucketadmin.HistoryText(&b)},
@@ -191,5 +193,9 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 			{"encryption", b.Encryption.String()},
 			{"object lock", bucketadmin.LockText(b.ObjectLock)},
 		})
+		if err != nil || change == nil {
+			return err
+		}
+		return cmp.Or(a.Line(""), PrintGroupChange(a, change))
 	})
 }

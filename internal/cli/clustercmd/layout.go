@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -19,12 +20,14 @@ import (
 func layoutCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "layout",
-		Short: "Inspect, export or recover the cluster layout",
+		Short: "Inspect or recover the cluster layout, or change the number of replicas",
 		Long: `The layout lists the cluster's nodes and backends, and determines which backend stores which
 objects. Use foci backend and foci node to change the layout while the cluster runs.
 
   # Show the layout and the moves in progress
   foci layout show
+  # Keep three replicas
+  foci layout groups 1,2,3
   # List recent changes
   foci layout history
   # Save a copy of the layout
@@ -34,7 +37,7 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(layoutShow(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	c.AddCommand(layoutShow(a), layoutGroups(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
 	return c
 }
 
@@ -59,7 +62,12 @@ quorum until it has all of them.
 			return err
 		}
 		addDirectories(ctx, cl, l)
-		return a.Print(l, func() error { return showLayout(a, l) })
+		return a.Print(l, func() error {
+			if err := showLayout(a, l); err != nil || l.GroupChange == nil {
+				return err
+			}
+			return cmp.Or(a.Line(""), bucketcmd.PrintGroupChange(a, l.GroupChange))
+		})
 	})
 }
 

@@ -47,6 +47,9 @@ type ChangeRequest struct {
 	// older node would ignore the unknown condition. An older node refuses this request as empty.
 	Conditional *ConditionalChange `json:"conditional,omitempty"`
 
+	// Groups may be combined only with Why. An older node refuses this request as empty.
+	Groups *GroupsRequest `json:"change_groups,omitempty"`
+
 	// Finalize raises the feature level. It may be combined only with Why.
 	Finalize *Finalize `json:"finalize,omitempty"`
 
@@ -113,4 +116,5 @@ type Change struct {
 	Epoch     foci.Epoch        `json:"epoch"` // the epoch of the layout that contains the change
 	Transfers []layout.Transfer `json:"transfers"`
 	Recovery  *Recovery         `json:"recovery,omitempty"`
+	Groups    json.RawMessage   `json:"groups,omitempty"` // Groups is a report.GroupPlan.
 }

@@ -40,6 +40,8 @@ type NodeReport struct {
 	MasterKeys   []KeyFingerprint `json:"master_keys,omitempty"`    // MasterKeys lists the node's master keys, in the order of its file.
 	KeyError     string           `json:"key_error,omitempty"`      // KeyError names a master key that the node needs and lacks, or is empty.
 	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
+
+	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 }
 
 // Protocols is a range of protocol versions. A node that reports no range has the zero value, which

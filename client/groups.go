@@ -1,0 +1,200 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// GroupOptions are the options for starting or canceling a change of groups.
+type GroupOptions struct {
+	// DryRun returns the plan and changes nothing. Too little space and lower redundancy are then reported
+	// in the plan, and are not errors.
+	DryRun bool
+	// AcceptLowerRedundancy confirms a change whose result has fewer replicas or survives fewer failures.
+	AcceptLowerRedundancy bool
+	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
+}
+
+// GroupChange describes a running change of groups, which adds or removes one group at a time.
+type GroupChange struct {
+	Bucket string       `json:"bucket,omitempty"` // Bucket is empty for the default groups.
+	From   []foci.Group `json:"from"`
+	Target []foci.Group `json:"target"`
+	Groups []foci.Group `json:"groups"`           // Groups lists the groups that currently form the quorums.
+	Absent []foci.Group `json:"absent,omitempty"` // Absent lists the failed groups, for which the change does not wait.
+	Stage  string       `json:"stage"`            // Stage is "copy", "catch-up", "merge" or "inherit".
+	// Backends lists the backends that work in this stage, except those of absent groups.
+	Backends []GroupWork `json:"backends"`
+}
+
+// ChangeGroups moves a bucket to the given groups while it serves requests. An empty bucket name changes the
+// default groups, and moves all buckets that use them. ChangeGroups requires administrator rights and a majority
+// of the keepers. It returns once the change has started; see [Client.WaitForGroups].
+//
+// All backends of the given groups must work. Groups that leave may be down. The call is safe to repeat, and a
+// repeated call stops the running change from waiting for groups that have failed since its start.
+//
+// ChangeGroups fails with NotFound if the bucket does not exist, with TooLarge if the data does not fit, and with
+// PreconditionFailed if the change needs [GroupOptions.AcceptLowerRedundancy]. It fails with Denied if the change
+// would lower the redundancy of a bucket under compliance retention.
+func (c *Client) ChangeGroups(ctx context.Context, bucket string, groups []foci.Group, o GroupOptions) (*GroupPlan, error) {
+	if bucket != "" {
+		if err := validateUserBucket(bucket); err != nil {
+			return nil, err
+		}
+		if err := c.Session(SessionOptions{}).requireBucket(ctx, bucket); err != nil {
+			return nil, err
+		}
+	}
+	return c.requestGroups(ctx, &status.GroupsRequest{Bucket: bucket, Target: groups}, o)
+}
+
+// CancelGroupChange makes the running change return to its original groups. Groups that have already left and
+// are down do not return. It fails with NotFound if no change is running, and otherwise like [Client.ChangeGroups].
+func (c *Client) CancelGroupChange(ctx context.Context, o GroupOptions) (*GroupPlan, error) {
+	return c.requestGroups(ctx, &status.GroupsRequest{Cancel: true}, o)
+}
+
+func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o GroupOptions) (*GroupPlan, error) {
+	q.AcceptLower, q.MinEpoch = o.AcceptLowerRedundancy, c.layout.Load().Epoch
+	var done *status.Change
+	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
+		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Groups: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
+		return err
+	})
+	switch {
+	case err != nil && isEmptyChange(err):
+		return nil, feature.Recovery.Refuse("changing groups")
+	case err != nil:
+		return nil, err
+	}
+	plan := new(GroupPlan)
+	if err := json.Unmarshal(done.Groups, plan); err != nil {
+		return nil, foci.Errorf(foci.Protocol, "invalid response to a change of groups: %w", err)
+	}
+	if !o.DryRun {
+		c.peer.AwaitConnected(ctx, plan.Epoch)
+	}
+	return plan, nil
+}
+
+const (
+	minGroupPoll = 20 * time.Millisecond
+	maxGroupPoll = 500 * time.Millisecond
+)
+
+// WaitForGroups waits until a change of groups has finished. It uses only the plan's Epoch, Bucket and Target.
+// It fails with Conflict if the change is canceled. If ctx ends, the change continues in the background.
+//
+// WaitForGroups keeps polling while nodes are down. After each poll it calls progress, unless that is nil, with
+// either the state of the change or the error of the poll.
+func (c *Client) WaitForGroups(ctx context.Context, p *GroupPlan, progress func(*GroupChange, error)) error {
+	for pause := minGroupPoll; ; pause = min(2*pause, maxGroupPoll) {
+		l, _, err := c.fetchLayout(ctx)
+		switch kind := foci.KindOf(err); {
+		case ctx.Err() != nil:
+			return foci.Errorf(foci.Canceled, "stopped waiting: %w; the change of groups continues in the background", context.Cause(ctx))
+		case err != nil && (kind == foci.Denied || kind == foci.Invalid || kind == foci.Protocol || kind == foci.Closed && !peer.Answered(err)):
+			return err
+		case err != nil && progress != nil:
+			progress(nil, err)
+		case err != nil, l.Epoch < p.Epoch:
+		case l.Regroup == nil || l.Regrouped > p.Epoch || l.Regroup.Bucket != p.Bucket || !slices.Equal(l.Regroup.Target, p.Target):
+			return c.confirmGroups(ctx, l, p)
+		case progress != nil:
+			progress(c.groupChange(ctx, l), nil)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+}
+
+// confirmGroups returns the outcome of a change that does not run in l.
+func (c *Client) confirmGroups(ctx context.Context, l *layout.Snapshot, p *GroupPlan) error {
+	groups := l.GroupsOf(p.Bucket)
+	if r := l.RegroupOf(p.Bucket); r != nil && l.Regrouped > p.Epoch {
+		groups = r.From // The next change has already begun.
+	} else if r != nil {
+		groups = r.Target
+	}
+	if !slices.Equal(slices.Sorted(slices.Values(groups)), p.Target) {
+		return &foci.Error{
+			Kind: foci.Conflict, Where: layout.RegroupSubject(p.Bucket), Fix: "run foci layout history to see the later changes",
+			Msg: "the change to groups " + layout.GroupList(p.Target) + " was canceled or replaced",
+		}
+	}
+	c.peer.AwaitConnected(ctx, l.Epoch)
+	return c.peer.AwaitLayout(ctx, l.Epoch, c.peer.Now()+time.Minute)
+}
+
+// BucketGroupChange describes the change of groups that moves a bucket according to the client's layout. It
+// returns nil if there is none. Unlike [Client.Layout], it needs no rights.
+func (c *Client) BucketGroupChange(ctx context.Context, bucket string) *GroupChange {
+	if l := c.layout.Load(); l.RegroupOf(bucket) != nil {
+		return c.groupChange(ctx, l)
+	}
+	return nil
+}
+
+// groupChange describes the layout's change of groups with the progress that the nodes report, or returns nil.
+func (c *Client) groupChange(ctx context.Context, l *layout.Snapshot) *GroupChange {
+	r := l.Regroup
+	if r == nil {
+		return nil
+	}
+	out := &GroupChange{
+		Bucket: r.Bucket, From: slices.Clone(r.From), Target: slices.Clone(r.Target), Groups: slices.Clone(r.Groups),
+		Absent: slices.Clone(r.Absent), Stage: string(r.Stage), Backends: []GroupWork{},
+	}
+	works := func(b *layout.Backend) bool {
+		return slices.Contains(r.Workers(), b.Group) && !slices.Contains(r.Absent, b.Group)
+	}
+	nodes := slices.DeleteFunc(slices.Clone(l.Nodes), func(n layout.Node) bool { return !slices.ContainsFunc(l.BackendsOf(n.ID), works) })
+	reports := make(map[foci.NodeID]*NodeReport)
+	for _, p := range ask[NodeReport](ctx, c, l, nodes, status.AskNode) {
+		reports[p.ID] = p.Is
+	}
+	for i := range l.Backends {
+		if b := &l.Backends[i]; works(b) {
+			out.Backends = append(out.Backends, groupWorkOf(l, b, reports[b.Node]))
+		}
+	}
+	return out
+}
+
+// groupWorkOf returns a backend's progress. The report is nil if the backend's node did not respond.
+func groupWorkOf(l *layout.Snapshot, b *layout.Backend, n *NodeReport) (w GroupWork) {
+	failure := "the node does not respond"
+	if n != nil {
+		failure = ""
+		if i := slices.IndexFunc(n.GroupWork, func(w GroupWork) bool { return w.Backend == b.ID }); i >= 0 {
+			w = n.GroupWork[i]
+		}
+		if i := slices.IndexFunc(n.Backends, func(r BackendReport) bool { return r.ID == b.ID }); i >= 0 {
+			failure = cmp.Or(n.Backends[i].NotReady, n.Backends[i].ReadOnly)
+		}
+	}
+	w.Backend, w.Group, w.Node = b.ID, b.Group, nameIn(l, b.Node)
+	switch {
+	case !l.HasRegroupWork(b):
+		w.Done, w.Fraction, w.Why, w.Stuck = true, 1, "", false
+	case failure != "":
+		w.Why, w.Stuck = failure, true
+	case n.Epoch < l.Regroup.Since: // The report describes an earlier stage.
+		w.Fraction, w.Why, w.Stuck = 0, "", false
+	case l.MoveTo(b.ID) != nil:
+		w.Why = cmp.Or(w.Why, "the backend must first finish its refill or move")
+	}
+	return w
+}

@@ -1,0 +1,136 @@
+package bucketcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// GroupRequest is a change of groups as given on the command line.
+type GroupRequest struct {
+	Bucket                    string // Bucket is empty for the default groups.
+	Groups                    []foci.Group
+	Cancel, DryRun, Yes, Wait bool
+}
+
+// AddFlags adds --dry-run, --yes and --wait to a command.
+func (q *GroupRequest) AddFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.BoolVar(&q.DryRun, "dry-run", false, "show the effect, and change nothing")
+	f.BoolVar(&q.Yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVar(&q.Wait, "wait", false, "wait until the change of groups has finished")
+}
+
+// SetGroups parses a list such as 1,2,3.
+func (q *GroupRequest) SetGroups(list string) error {
+	for text := range strings.SplitSeq(list, ",") {
+		g, err := strconv.ParseUint(strings.TrimSpace(text), 10, 32)
+		if err != nil || g == 0 {
+			return command.Usagef("groups %.40q: want group numbers such as 1,2,3; run foci layout show to list the groups", list)
+		}
+		q.Groups = append(q.Groups, foci.Group(g))
+	}
+	return nil
+}
+
+// Run sends the request, asks for confirmation if the node demands it, and prints the result.
+func (q *GroupRequest) Run(ctx context.Context, a *command.App, r *command.Remote) error {
+	return r.WithClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		send := func(dryRun, confirmed bool) (*client.GroupPlan, error) {
+			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+			defer cancel()
+			o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: confirmed, Why: command.Invocation()}
+			if q.Cancel {
+				return cl.CancelGroupChange(ctx, o)
+			}
+			return cl.ChangeGroups(ctx, q.Bucket, q.Groups, o)
+		}
+		confirmed := q.Yes
+		if !q.DryRun && !q.Yes {
+			plan, err := send(true, false)
+			if confirmed = err == nil && plan.LowersRedundancy && plan.Fits; confirmed {
+				err = confirmLowerRedundancy(ctx, a, plan)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		plan, err := send(q.DryRun, confirmed)
+		if err != nil {
+			return err
+		}
+		return q.report(ctx, a, cl, plan)
+	})
+}
+
+func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.GroupPlan) error {
+	warning := fmt.Sprintf("changing %s from %s to %s lowers the redundancy: the result stays available through %s or %s",
+		groupsLabel(p.Bucket), layout.GroupList(p.From), layout.GroupList(p.Target),
+		command.Plural(max(p.After.Nodes, 0), "node failure"), command.Plural(max(p.After.Disks, 0), "disk failure"))
+	if !a.Interactive() {
+		return command.Usagef("%s; pass --yes to confirm, or --dry-run to see the details", warning)
+	}
+	return a.Confirm(ctx, warning)
+}
+
+// report prints the plan, and waits for the change if --wait was given.
+func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
+	if err := a.Print(p, func() error { return printGroupPlan(a, p, q.DryRun) }); err != nil || p.Unchanged {
+		return err
+	}
+	for _, g := range p.Absent {
+		a.Message("group %d is down or has a failed backend, so the change does not wait for that group", g)
+	}
+	if len(p.Target) == 2 {
+		a.Message("two groups tolerate no outage, because a quorum needs both; use three groups to stay available")
+	}
+	switch {
+	case !p.Fits:
+		return &foci.Error{Kind: foci.TooLarge, Msg: "too little space: the data does not fit on the joining groups", Fix: "free some space, or add backends to these groups"}
+	case q.DryRun && p.LowersRedundancy:
+		a.Message("the change lowers the redundancy, and needs confirmation")
+	case q.DryRun:
+	case q.Wait:
+		return WaitForGroups(ctx, a, cl, p)
+	case !a.JSON:
+		a.Message("the change runs in the background; follow it with foci layout groups --wait")
+	}
+	return nil
+}
+
+// extendBucketSet adds --groups and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
+// already have its RunE and the flags of its other settings, but not the connection flags.
+func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *command.Remote) {
+	f, setOthers := c.Flags(), c.RunE
+	var others []string
+	f.VisitAll(func(flag *pflag.Flag) { others = append(others, flag.Name) })
+	groups := f.String("groups", "", "move the bucket to these groups, such as 4,5,6")
+	q.AddFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		switch other := slices.IndexFunc(others, f.Changed); {
+		case !f.Changed("groups") && (q.Wait || q.DryRun):
+			return command.Usagef("--wait and --dry-run need --groups")
+		case !f.Changed("groups"):
+			return setOthers(c, args)
+		case other >= 0:
+			return command.Usagef("--groups cannot be combined with --%s: run two commands", others[other])
+		}
+		if q.Bucket, err = ParseName(args[0]); err != nil {
+			return err
+		}
+		if err := q.SetGroups(*groups); err != nil {
+			return err
+		}
+		return q.Run(c.Context(), a, r)
+	}
+}

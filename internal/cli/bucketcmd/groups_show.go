@@ -1,0 +1,160 @@
+package bucketcmd
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+func groupsLabel(bucket string) string {
+	if bucket == "" {
+		return "the default groups"
+	}
+	return "the groups of bucket " + bucket
+}
+
+func printGroupPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
+	label, target, verb := groupsLabel(p.Bucket), layout.GroupList(p.Target), "will"
+	switch {
+	case p.Unchanged:
+		return a.Line("%s are already %s; nothing to change", label, target)
+	case p.Running:
+		return a.Line("%s are already changing to %s", label, target)
+	case dryRun:
+		verb = "would"
+	}
+	if layout.GroupList(p.From) == target { // The change is canceled before its first step.
+		return a.Line("%s %s stay %s", label, verb, target)
+	}
+	var tables []command.Section
+	copied := "no group joins"
+	if len(p.Copies) > 0 {
+		copied = fmt.Sprintf("each joining group copies about %v", settings.Size(p.BytesPerGroup))
+		tables = append(tables, command.Section{Header: "GROUP BACKEND NODE BYTES FREE FITS", Rows: copyRows(p.Copies)})
+	}
+	tables = append(tables, command.Section{Header: "TOLERATES BEFORE AFTER", Rows: [][]string{
+		{"node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
+		{"disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
+		{"node failures, keeping a replica", failures(p.Before.DataNodes), failures(p.After.DataNodes)},
+		{"disk failures, keeping a replica", failures(p.Before.DataDisks), failures(p.After.DataDisks)},
+	}})
+	if err := a.Tables(tables...); err != nil {
+		return err
+	}
+	return a.Line("%s %s change from %s to %s; %s", label, verb, layout.GroupList(p.From), target, copied)
+}
+
+func copyRows(copies []client.GroupCopy) (rows [][]string) {
+	for _, c := range copies {
+		free, fits := settings.Size(c.Free).String(), "yes"
+		switch {
+		case c.Free < 0:
+			free, fits = "unknown", "unknown"
+		case !c.Fits && c.DiskBytes > c.Bytes:
+			fits = fmt.Sprintf("no: the shared disk receives %v", settings.Size(c.DiskBytes))
+		case !c.Fits:
+			fits = "no"
+		}
+		rows = append(rows, []string{strconv.Itoa(int(c.Group)), c.Backend.Short(), c.Node, settings.Size(c.Bytes).String(), free, fits})
+	}
+	return rows
+}
+
+func failures(n int) string {
+	if n < 0 {
+		return "exceeded"
+	}
+	return strconv.Itoa(n)
+}
+
+// stageText summarizes the current stage of a change of groups.
+func stageText(c *client.GroupChange) string {
+	var fraction float64
+	var bytes int64
+	for _, w := range c.Backends {
+		fraction, bytes = fraction+w.Fraction/float64(len(c.Backends)), bytes+w.Bytes
+	}
+	return fmt.Sprintf("current groups %s, stage %s at %.0f%%, %v copied", layout.GroupList(c.Groups), c.Stage, 100*fraction, settings.Size(bytes))
+}
+
+// obstacles returns a message for each reason that delays a change of groups.
+func obstacles(c *client.GroupChange) (all []string) {
+	stuck := false
+	for _, w := range c.Backends {
+		if stuck = stuck || w.Stuck; w.Why != "" {
+			all = append(all, fmt.Sprintf("waiting for backend %s of node %s, group %d: %s", w.Backend.Short(), w.Node, w.Group, w.Why))
+		}
+	}
+	if stuck {
+		repeat := "foci layout groups "
+		if c.Bucket != "" {
+			repeat = "foci bucket set " + c.Bucket + " --groups "
+		}
+		all = append(all, "the change resumes when the backends respond; if a node is lost, run "+repeat+layout.GroupList(c.Target)+" again, or foci layout groups --cancel")
+	}
+	return all
+}
+
+// PrintGroupChange prints the progress of a change of groups.
+func PrintGroupChange(a *command.App, c *client.GroupChange) error {
+	text := stageText(c)
+	if len(c.Absent) > 0 {
+		text += "; not waiting for groups " + layout.GroupList(c.Absent)
+	}
+	if err := a.Line("%s are changing from %s to %s: %s", groupsLabel(c.Bucket), layout.GroupList(c.From), layout.GroupList(c.Target), text); err != nil {
+		return err
+	}
+	var rows [][]string
+	for _, w := range c.Backends {
+		rows = append(rows, []string{
+			w.Backend.Short(), w.Node, strconv.Itoa(int(w.Group)), fmt.Sprintf("%.0f%%", 100*w.Fraction), strconv.FormatInt(w.Objects, 10), settings.Size(w.Bytes).String(),
+		})
+	}
+	for _, text := range obstacles(c) {
+		a.Message("%s", text)
+	}
+	return a.Table("BACKEND NODE GROUP PROGRESS OBJECTS BYTES", rows)
+}
+
+// progressInterval is the shortest time between two progress messages for the same stage.
+const progressInterval = 5 * time.Second
+
+// WaitForGroups waits for a change of groups. It reports the progress and each new obstacle on standard error.
+func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
+	var stage string
+	var due time.Time
+	reported := make(map[string]bool)
+	once := func(text string) {
+		if !reported[text] {
+			reported[text] = true
+			a.Message("%s", text)
+		}
+	}
+	err := cl.WaitForGroups(ctx, p, func(c *client.GroupChange, err error) {
+		if err != nil {
+			once("waiting for any node to respond")
+			return
+		}
+		if current := c.Stage + layout.GroupList(c.Groups); current != stage {
+			stage, due = current, time.Time{}
+			clear(reported)
+		}
+		if time.Now().After(due) {
+			due = time.Now().Add(progressInterval)
+			once(stageText(c))
+		}
+		for _, text := range obstacles(c) {
+			once(text)
+		}
+	})
+	if err != nil || a.JSON {
+		return err
+	}
+	return a.Line("%s are %s", groupsLabel(p.Bucket), layout.GroupList(p.Target))
+}

@@ -1,0 +1,86 @@
+package clustercmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+const layoutGroupsHelp = `Change the default groups, and move every bucket that uses them. Each group stores one replica, so
+this command changes the number of replicas. Reads and writes continue meanwhile. To move a single
+bucket, use foci bucket set --groups. Without GROUPS, the command shows the running change.
+
+All nodes of the new groups must be up. A group that leaves may be down. If a node is lost during
+the change, repeat the command to continue without the node's group, or cancel the change.
+
+A change that lowers the redundancy needs confirmation, and is refused for a bucket under compliance
+retention. One change runs at a time. This command needs an administrator credential.
+
+  # Show the bytes to copy, and the failures that three replicas tolerate
+  foci layout groups 1,2,3 --dry-run
+  # Grow to three replicas
+  foci layout groups 1,2,3 --wait
+  # Wait for the running change, also for that of a single bucket
+  foci layout groups --wait
+  # Return to the groups from which the running change started
+  foci layout groups --cancel`
+
+func layoutGroups(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var q bucketcmd.GroupRequest
+	c := &cobra.Command{
+		Use:   "groups [GROUPS]",
+		Short: "Change the default groups, and with them the number of replicas",
+		Long:  layoutGroupsHelp,
+		Args:  command.UsageArgs(cobra.MaximumNArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			switch {
+			case len(args) > 0 && q.Cancel:
+				return command.Usagef("--cancel takes no groups: the running change returns to its original groups")
+			case len(args) > 0:
+				if err := q.SetGroups(args[0]); err != nil {
+					return err
+				}
+			case q.Cancel:
+			case q.DryRun || q.Yes:
+				return command.Usagef("--dry-run and --yes need a list of groups, or --cancel")
+			default:
+				return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return showGroups(ctx, a, &r, cl, q.Wait) })
+			}
+			return q.Run(c.Context(), a, &r)
+		},
+	}
+	q.AddFlags(c)
+	c.Flags().BoolVar(&q.Cancel, "cancel", false, "make the running change return to its original groups")
+	r.Add(a, c)
+	return c
+}
+
+// showGroups prints the default groups and the running change, or waits for that change.
+func showGroups(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, wait bool) error {
+	l, err := fetchLayout(ctx, r, cl)
+	if err != nil {
+		return err
+	}
+	if c := l.GroupChange; c != nil && wait {
+		if err := bucketcmd.WaitForGroups(ctx, a, cl, &client.GroupPlan{Epoch: l.Epoch, Bucket: c.Bucket, Target: c.Target}); err != nil || !a.JSON {
+			return err
+		}
+		return showGroups(ctx, a, r, cl, false)
+	}
+	return a.Print(struct {
+		DefaultGroups []foci.Group        `json:"default_groups"`
+		GroupChange   *client.GroupChange `json:"group_change,omitempty"`
+	}{l.DefaultGroups, l.GroupChange}, func() error {
+		if l.GroupChange != nil {
+			return bucketcmd.PrintGroupChange(a, l.GroupChange)
+		}
+		return a.Line("the default groups are %s; no change of groups is running", layout.GroupList(l.DefaultGroups))
+	})
+}

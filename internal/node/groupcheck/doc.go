@@ -1,0 +1,20 @@
+// Package groupcheck decides whether a change of groups may start, and describes its effect. It also keeps
+// layout changes from lowering the redundancy of a bucket under compliance retention.
+//
+// The checks have no goroutines, locks or clock. They learn the state of the nodes from a [Cluster].
+package groupcheck
+
+import (
+	"context"
+
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// Cluster queries the nodes of a layout.
+type Cluster interface {
+	// Survey describes every backend. The backends of a node that does not respond have a Failure.
+	Survey(ctx context.Context, l *layout.Snapshot, bucket string) status.Survey
+	// Compliance combines the results of the nodes that respond.
+	Compliance(ctx context.Context, l *layout.Snapshot, bucket string) status.Compliance
+}

@@ -1,0 +1,60 @@
+package report
+
+import "github.com/foci-store/foci"
+
+// GroupPlan describes the effect of a change of groups.
+type GroupPlan struct {
+	Epoch  foci.Epoch   `json:"epoch"`            // Epoch identifies the layout that includes the change.
+	Bucket string       `json:"bucket,omitempty"` // Bucket is empty for the default groups.
+	From   []foci.Group `json:"from"`             // From lists the groups at the time of the request.
+	Target []foci.Group `json:"target"`
+	Absent []foci.Group `json:"absent,omitempty"` // Absent lists the failed groups, for which the change does not wait.
+	// Unchanged reports that the groups already equal the target, and that no change is needed.
+	Unchanged bool `json:"unchanged,omitempty"`
+	// Running reports that a change to this target was already running.
+	Running bool `json:"running,omitempty"`
+
+	BytesPerGroup uint64      `json:"bytes_per_group"` // BytesPerGroup estimates the data that each joining group copies.
+	Copies        []GroupCopy `json:"copies"`          // Copies lists the backends of the joining groups.
+	Fits          bool        `json:"fits"`            // Fits reports whether all copies fit on their disks.
+
+	Before Tolerance `json:"tolerance_before"`
+	After  Tolerance `json:"tolerance_after"`
+	// LowersRedundancy reports that the result has fewer replicas or survives fewer failures.
+	LowersRedundancy bool `json:"lowers_redundancy"`
+}
+
+// GroupCopy estimates the data that one backend receives in a change of groups.
+type GroupCopy struct {
+	Backend foci.BackendID `json:"backend"`
+	Node    string         `json:"node"` // Node is the name of the backend's node.
+	Group   foci.Group     `json:"group"`
+	Bytes   uint64         `json:"bytes"`
+	// DiskBytes is the sum of Bytes for all backends on the same disk.
+	DiskBytes uint64 `json:"disk_bytes"`
+	// Free is the disk's free space without the reserve, or -1 if the disk cannot be measured.
+	Free int64 `json:"free_bytes"`
+	Fits bool  `json:"fits"`
+}
+
+// Tolerance is the number of further failures that every object of a bucket survives. A value of -1 means
+// that too many backends have already failed.
+type Tolerance struct {
+	Nodes     int `json:"nodes"`      // Nodes counts the node failures that leave a quorum.
+	Disks     int `json:"disks"`      // Disks counts the disk failures that leave a quorum.
+	DataNodes int `json:"data_nodes"` // DataNodes counts the node failures that leave one replica.
+	DataDisks int `json:"data_disks"` // DataDisks counts the disk failures that leave one replica.
+}
+
+// GroupWork is one backend's progress in the current stage of a change of groups.
+type GroupWork struct {
+	Backend  foci.BackendID `json:"backend"`
+	Node     string         `json:"node,omitempty"` // Node is the name of the backend's node.
+	Group    foci.Group     `json:"group"`
+	Objects  int64          `json:"objects"` // Objects and Bytes count the data copied since the node started.
+	Bytes    int64          `json:"bytes"`
+	Fraction float64        `json:"fraction"`        // Fraction is the completed part of the stage, from 0 to 1.
+	Done     bool           `json:"done,omitempty"`  // Done reports that the layout records the work as complete.
+	Why      string         `json:"why,omitempty"`   // Why is the reason for which the backend waits.
+	Stuck    bool           `json:"stuck,omitempty"` // Stuck reports that the work needs a backend that does not respond.
+}
