@@ -18,6 +18,7 @@ type Ranges struct {
 	dir        *Directory
 	compaction *Compaction
 	closing    <-chan struct{}
+	sweptAt    atomic.Uint64
 
 	forgotten     atomic.Pointer[index.Forgotten]      // ranges that Forget has deleted
 	forgottenFile atomic.Pointer[forgottenRanges]      // content of left.json, for index rebuilds; nil: none
