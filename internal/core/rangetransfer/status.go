@@ -2,6 +2,7 @@ package rangetransfer
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/foci-store/foci/internal/core/ring"
@@ -53,4 +54,16 @@ func (s Status) String() string {
 		fmt.Fprintf(&b, ", %s %d/%d", o.Backend.Short(), o.Through, o.Fragments)
 	}
 	return b.String()
+}
+
+// Fraction returns the share of the parts that have been pulled from at least one owner in the current pass.
+// The first owner supplies nearly all of a part's data.
+func (m *Machine) Fraction() float64 {
+	pulled := 0
+	for i := range m.fragments {
+		if slices.Contains(m.fragments[i].pulled, true) {
+			pulled++
+		}
+	}
+	return float64(pulled) / float64(max(len(m.fragments), 1))
 }

@@ -14,6 +14,9 @@
 //
 // A backend that has given ranges away then drops ("forgets") their objects.
 //
+// A Filler also does its backends' work in a change of groups, which package regroup plans. Such a change uses
+// the same pulls, for one set of groups and for all token ranges of the backend.
+//
 // A pull descends the digest tree, lists the objects of the cells that differ, and fetches the logs
 // of the differing objects in batches. Data that is already present therefore costs little, and an
 // interrupted pull resumes where it stopped. A move also resumes after a restart (docs/adr/0036).

@@ -46,6 +46,28 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 	hidesNothing(t, f, s, to)
 }
 
+// TestGhostsBesideUnusedGroup checks that the search for ghosts skips an owner whose group does not store the bucket.
+func TestGhostsBesideUnusedGroup(t *testing.T) {
+	l := switched(t).Clone()
+	l.DefaultGroups = []foci.Group{1, 3}
+	l, err := l.GiveUp(l.Backends[0].ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := layout.NewSnapshot(l)
+	if err != nil {
+		t.Fatal(err)
+	}
+	to, other := backend(t, 1), backend(t, 2)
+	testwait.True(t, time.Minute, "the sums are complete", func() bool { return to.Stats().AllSum != "" && other.Stats().AllSum != "" })
+	hidesNothing(t, New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
+		linked: func(foci.NodeID) bool { return true }, layout: func() *layout.Snapshot { return s },
+		call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+			return answer(other, q)
+		},
+	}}), s, to)
+}
+
 // switched is the layout of three nodes with a group each, in which a further backend takes over
 // all that the one of the first group had.
 func switched(t *testing.T) *layout.Snapshot {

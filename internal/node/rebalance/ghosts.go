@@ -25,31 +25,27 @@ func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapsho
 		if len(fragment.Owners) == 0 || w.to.Watermarks().Newest(fragment.TokenRanges).IsZero() {
 			continue // there is no owner to compare with, or no tombstone was ever destroyed
 		}
-		var err error
-		for _, o := range fragment.Owners { // one owner is enough, and some may be gone for good
-			p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: fragment.TokenRanges, wait: f.timeoutFor(o), sets: l.SharedSets(m.Group, o.Group)}
-			if err = p.deleteAllGhosts(ctx, l, fragment.Owners, m.Accepted); err == nil {
-				break
+		for _, set := range l.SourceSets(m.Group, m.Group) {
+			var err error
+			for _, o := range fragment.Owners { // one owner of the set is enough, and some may be gone for good
+				if !slices.Contains(l.SourceSets(m.Group, o.Group), set) {
+					continue
+				}
+				p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: fragment.TokenRanges, wait: f.timeoutFor(o), set: set}
+				if err = p.deleteGhostsOfSet(ctx, l, fragment.Owners, m.Accepted); err == nil {
+					break
+				}
+			}
+			if err != nil && !m.Accepted { // With an accepted loss, all owners of a set may be gone.
+				return err
 			}
 		}
-		if err != nil {
-			return err
-		}
 	}
 	return nil
 }
 
-// deleteAllGhosts finds the objects that differ between the local and the source backend, and deletes
+// deleteGhostsOfSet finds the objects that differ between the local and the source backend, and deletes
 // the ghosts among them.
-func (p *puller) deleteAllGhosts(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
-	for _, p.set = range p.sets {
-		if err := p.deleteGhostsOfSet(ctx, l, owners, accepted); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (p *puller) deleteGhostsOfSet(ctx context.Context, l *layout.Snapshot, owners []ring.Member, accepted bool) error {
 	return p.differing(ctx, func(level int, cells []uint32) error {
 		var ids []foci.ID
@@ -138,7 +134,7 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 				return nil, err
 			}
 			if ok {
-				s.groups = l.GroupsOf(s.name.Bucket)
+				s.groups = l.SourcesOf(s.name.Bucket)
 				all = append(all, s)
 			}
 			continue
@@ -160,7 +156,7 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 		if watermark.Less(tombstone) {
 			tombstone = watermark
 		}
-		all = append(all, suspect{id: id, name: log.Name, content: log.Entries[0].Version, watermark: watermark, tombstone: tombstone, groups: l.GroupsOf(log.Name.Bucket)})
+		all = append(all, suspect{id: id, name: log.Name, content: log.Entries[0].Version, watermark: watermark, tombstone: tombstone, groups: l.SourcesOf(log.Name.Bucket)})
 	}
 	return all, nil
 }

@@ -87,19 +87,16 @@ func (p *puller) pullHistory(ctx context.Context) error {
 // outlines compares the logs of the first objects in ids, and pulls the objects for which the source
 // has more records. It returns how many IDs it has processed.
 func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
-	reply, _, err := ask[wire.Pulled](ctx, p, &wire.Pull{Target: p.target(), IDs: ids, Part: wire.PullOutline})
+	logs, err := p.outlinesOf(ctx, ids, foci.Version{})
 	if p.skips(err) {
 		return 1, nil
 	}
 	if err != nil {
 		return 0, err
 	}
-	if len(reply.Logs) == 0 || len(reply.Logs) > len(ids) {
-		return 0, foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(reply.Logs), len(ids))
-	}
 	var more []foci.ID
-	for i := range reply.Logs {
-		lacks, err := p.lacks(ids[i], &reply.Logs[i])
+	for i := range logs {
+		lacks, err := p.lacks(ids[i], &logs[i])
 		if err != nil {
 			return 0, err
 		}
@@ -107,7 +104,19 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 			more = append(more, ids[i])
 		}
 	}
-	return len(reply.Logs), p.pull(ctx, more)
+	return len(logs), p.pull(ctx, more)
+}
+
+// outlinesOf returns the source's logs of the first objects in ids, without payloads. The first log starts at version from.
+func (p *puller) outlinesOf(ctx context.Context, ids []foci.ID, from foci.Version) ([]wire.FetchReply, error) {
+	reply, _, err := ask[wire.Pulled](ctx, p, &wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline})
+	if err != nil {
+		return nil, err
+	}
+	if len(reply.Logs) == 0 || len(reply.Logs) > len(ids) {
+		return nil, foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(reply.Logs), len(ids))
+	}
+	return reply.Logs, nil
 }
 
 // lacks reports whether the source has a record that is missing locally. It ignores records that

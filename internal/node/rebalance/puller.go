@@ -54,6 +54,7 @@ type puller struct {
 	unreadable  atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved       atomic.Int64          // number of objects that received new records
 	count       *atomic.Int64
+	merger      *merger // merger is nil in a range move.
 }
 
 // run pulls the ranges and returns the number of objects that received new records. If err is nil,
@@ -68,7 +69,7 @@ func (p *puller) run(ctx context.Context) (moved int, err error) {
 		}
 	}
 	if err == nil && p.promises != nil {
-		err = p.recordDifferences(ctx)
+		err = p.finishHandoff(ctx)
 	}
 	if bad := p.unreadable.Load(); err == nil && bad != nil {
 		err = *bad
@@ -122,7 +123,7 @@ func (p *puller) descend(ctx context.Context, d *digest.Descent) (cells []uint32
 		if err == nil {
 			err = p.to.Watermarks().RaiseRanges(p.ranges, theirs.Watermark)
 		}
-		if err == nil {
+		if err == nil && p.merger == nil { // A change of groups inherits promises in a stage of its own.
 			err = p.to.Promises().Inherit(&theirs.HandoffState)
 		}
 		if err == nil && theirs.KeepsHistory {
@@ -218,8 +219,17 @@ func (p *puller) lacking(ctx context.Context, level int, cells []uint32, bothWay
 
 // pull fetches and stores the logs of the given objects.
 func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
-	q := wire.Pull{Target: p.target(), IDs: ids}
-	for len(q.IDs) > 0 {
+	if p.merger != nil {
+		return p.merger.pullMissing(ctx, ids)
+	}
+	return p.pullLogs(ctx, ids, foci.Version{}, foci.Version{})
+}
+
+// pullLogs fetches and stores logs. The first log starts at version from. If until is not zero, pullLogs stops
+// after the page that reaches that version.
+func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from, until foci.Version) error {
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from}
+	for len(q.IDs) > 0 && (until.IsZero() || q.From.Less(until)) {
 		reply, body, err := ask[wire.Pulled](ctx, p, &q)
 		if p.skips(err) {
 			q.IDs, q.From = q.IDs[1:], foci.Version{}

@@ -15,6 +15,9 @@ const (
 	maxHeadBytes    = wire.MaxHead * 3 / 4 // exceeded only by a single object
 )
 
+// maxLogEntries is the maximum number of records of one object in a response with payloads.
+const maxLogEntries = targetHeadBytes / foci.MaxMetaLen
+
 // Serve returns the logs that a pull requests from b. The requester is a backend that is being
 // filled, or a backup.
 func Serve(b *store.Backend, m *wire.Pull) (reply wire.Pulled, body []byte, err error) {
@@ -70,7 +73,7 @@ func readPart(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPar
 // readLog reads an object's log, starting at the given version. It stops before the first payload that
 // does not fit. maxBytes is the number of payload bytes that the response can still hold.
 func readLog(b *store.Backend, id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
-	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: targetHeadBytes / foci.MaxMetaLen, MaxBytes: uint32(maxBytes)}, nil)
+	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: maxLogEntries, MaxBytes: uint32(maxBytes)}, nil)
 	if err != nil {
 		return log, nil, err
 	}

@@ -3,7 +3,9 @@ package rebalance
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -46,5 +48,48 @@ func (f *Filler) Status() []report.MoveReport {
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b report.MoveReport) int { return cmp.Compare(a.Backend.String(), b.Backend.String()) })
+	return all
+}
+
+// copied counts what a backend has copied for one change of groups since the node started.
+type copied struct {
+	change         foci.Epoch // change is the epoch at which the change began.
+	objects, bytes atomic.Int64
+}
+
+// RegroupProgress is one backend's progress in a change of groups.
+type RegroupProgress struct {
+	Backend        foci.BackendID
+	Group          foci.Group
+	Objects, Bytes int64   // Objects and Bytes count what the backend has copied since the node started.
+	Fraction       float64 // Fraction is the completed part of the current stage.
+	Why            string  // Why says what the backend is waiting for.
+	Stuck          bool    // Stuck reports that the stage cannot finish with the sources that respond.
+}
+
+// RegroupStatus describes this node's backends that are workers in the current stage of a change of groups.
+func (f *Filler) RegroupStatus() (all []RegroupProgress) {
+	l := f.cfg.Host.Layout()
+	if l == nil || l.Regroup == nil {
+		return nil
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		c := f.copied[b.ID]
+		if c == nil || c.change != l.Regrouped || !slices.Contains(l.Regroup.Workers(), b.Group) {
+			continue
+		}
+		var s RegroupProgress
+		if w := f.filling[b.ID]; !l.HasRegroupWork(b) {
+			s.Fraction = 1
+		} else if w != nil {
+			s = *cmp.Or(w.regrouping.Load(), &s)
+			s.Why = *cmp.Or(w.why.Load(), &s.Why)
+		}
+		s.Backend, s.Group, s.Objects, s.Bytes = b.ID, b.Group, c.objects.Load(), c.bytes.Load()
+		all = append(all, s)
+	}
 	return all
 }

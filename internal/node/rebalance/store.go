@@ -1,7 +1,9 @@
 package rebalance
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,11 +17,9 @@ import (
 // store writes the records of a pull response and returns when they are durable. Duplicates have no
 // effect.
 func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, body []byte) error {
-	var stored sync.WaitGroup
-	var failed atomic.Pointer[error]
+	logs := make([][]*wire.Store, len(reply.Logs))
 	for i := range reply.Logs {
 		log := &reply.Logs[i]
-		isNew := new(atomic.Bool)
 		for j := range log.Entries {
 			e := &log.Entries[j]
 			if int(e.Length) > len(body) {
@@ -35,26 +35,46 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 				return foci.Errorf(foci.Protocol, "version %v of object %s: %w", e.Version, ids[i].Short(), err)
 			}
 			s.Checked = true
-			stored.Add(1)
-			p.putBelowWatermark(ctx, s, func(dup bool, err error) {
-				if err != nil {
-					failed.CompareAndSwap(nil, &err)
-				} else if !dup {
-					p.promises.recordAdded(s.Record.ID, &s.Record.Entry)
-					if isNew.CompareAndSwap(false, true) {
-						p.moved.Add(1)
-						p.count.Add(1)
-					}
-				}
-				stored.Done()
-			})
+			logs[i] = append(logs[i], s)
 		}
 	}
-	stored.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
+	if p.merger != nil {
+		return p.merger.storeLogs(ctx, logs)
 	}
-	return nil
+	return p.storeAll(ctx, slices.Concat(logs...))
+}
+
+// storeAll is like putAll, but returns only the first error.
+func (p *puller) storeAll(ctx context.Context, stores []*wire.Store) error {
+	return cmp.Or(p.putAll(ctx, stores)...)
+}
+
+// putAll stores records in order, and returns each record's error when all are durable or have failed. The records
+// of one object must be adjacent.
+func (p *puller) putAll(ctx context.Context, stores []*wire.Store) []error {
+	var stored sync.WaitGroup
+	errs, added := make([]error, len(stores)), make([]bool, len(stores))
+	stored.Add(len(stores))
+	for i, s := range stores {
+		p.putBelowWatermark(ctx, s, func(dup bool, err error) {
+			errs[i], added[i] = err, err == nil && !dup
+			stored.Done()
+		})
+	}
+	stored.Wait()
+	var counted foci.ID
+	for i, s := range stores {
+		if !added[i] {
+			continue
+		}
+		p.promises.recordAdded(s.Record.ID, &s.Record.Entry)
+		if s.Record.ID != counted {
+			counted = s.Record.ID
+			p.moved.Add(1)
+			p.count.Add(1)
+		}
+	}
+	return errs
 }
 
 // putBelowWatermark stores a record even if it is below the watermark. It retries if the watermark rises

@@ -1,0 +1,64 @@
+package rebalance
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+)
+
+// moveTask is the copy or the merge stage of a range move.
+type moveTask struct {
+	stage
+	f    *Filler
+	w    *filling
+	move *layout.Move
+	cfg  rangetransfer.Config
+}
+
+// stage runs the current stage of a move.
+func (f *Filler) stage(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) {
+	t := &moveTask{f: f, w: w, move: m, cfg: configOf(l, m)}
+	t.machine, t.of = rangetransfer.New(t.cfg), stageOf(m, &t.cfg)
+	if t.cfg.Switched {
+		t.promises = new(promiseTracker)
+	}
+	f.transfer(ctx, w, l, &t.stage, t)
+}
+
+func (t *moveTask) isCurrent(l *layout.Snapshot) bool {
+	m := l.MoveTo(t.move.To)
+	return sameStage(m, t.move) && reflect.DeepEqual(configOf(l, m), t.cfg)
+}
+
+func (t *moveTask) report(m *rangetransfer.Machine, waiting string) {
+	t.w.report(t.move, waiting, m.Stuck())
+}
+
+func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
+	p.pace, p.history, p.sets = t.w.paceOf(t.move), t.cfg.Switched, l.SourceSets(t.move.Group, p.from.Group)
+	return p.run(ctx)
+}
+
+func (t *moveTask) complete(ctx context.Context, l *layout.Snapshot) (*layout.Layout, error) {
+	if !t.cfg.Switched {
+		return l.SwitchMove(t.move.To)
+	}
+	if err := t.f.deleteGhosts(ctx, t.w, l, t.move); err != nil {
+		return nil, err
+	}
+	if err := t.w.to.Promises().TakeOver(&t.promises.TransferTracker); err != nil {
+		return nil, err
+	}
+	return l.FinishMove(t.move.To, t.w.to.Directory().Birth())
+}
+
+func configOf(l *layout.Snapshot, m *layout.Move) rangetransfer.Config {
+	return rangetransfer.Config{Group: m.Group, Fragments: l.Fragments(m), Sets: l.SetsWith(m.Group), Switched: m.Switched != 0, Accepted: m.Accepted, AwaitAll: m.AwaitAll, Parts: parts}
+}
+
+// sameStage reports whether a move is still in the stage of m.
+func sameStage(now, m *layout.Move) bool {
+	return now != nil && now.Began == m.Began && now.Birth == m.Birth && now.Switched == m.Switched
+}

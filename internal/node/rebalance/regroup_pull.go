@@ -1,0 +1,145 @@
+package rebalance
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// merger pulls logs for a change of groups. It differs from a range move's pull in two ways:
+//
+//  1. It stores an object's content before its history. A record that a tombstone has replaced therefore never
+//     becomes content, and no ghosts have to be deleted afterwards.
+//  2. If the backend is serving, it honors the backend's promises. See [merger.storeServing].
+type merger struct {
+	*puller
+	layout  *layout.Snapshot
+	serving bool          // serving reports whether the backend is in quorum for the bucket.
+	bytes   *atomic.Int64 // bytes counts the payload that was received.
+}
+
+// gap describes the records of one object that the source has and the backend lacks.
+type gap struct {
+	base    foci.Version // base is the source's base.
+	content foci.Version // content is the oldest missing version from the base up, or zero.
+	history foci.Version // history is the oldest missing version below the base, or zero.
+	// entire reports whether the log can be pulled from its start, together with other logs. That wastes few
+	// bytes, and the first response reaches the base.
+	entire bool
+}
+
+// maxRepeatedBytes is how much payload that the backend already has may be pulled again to save a request.
+const maxRepeatedBytes = 4 << 10
+
+// pullMissing pulls the records of the given objects that the backend lacks.
+func (m *merger) pullMissing(ctx context.Context, ids []foci.ID) error {
+	var entire []foci.ID
+	for len(ids) > 0 {
+		logs, err := m.outlinesOf(ctx, ids[:min(len(ids), idsPerPull)], foci.Version{})
+		if m.skips(err) {
+			ids = ids[1:]
+			continue
+		}
+		for i := 0; i < len(logs) && err == nil; i++ {
+			var g gap
+			if g, err = m.gapOf(ctx, ids[i], &logs[i]); g.entire {
+				entire = append(entire, ids[i])
+			} else if err == nil {
+				err = m.fill(ctx, ids[i], &g)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		ids = ids[len(logs):]
+	}
+	return m.pullLogs(ctx, entire, foci.Version{}, foci.Version{})
+}
+
+// fill pulls the missing content of one object, and then its missing history.
+func (m *merger) fill(ctx context.Context, id foci.ID, g *gap) error {
+	if !g.content.IsZero() {
+		if err := m.pullLogs(ctx, []foci.ID{id}, g.content, foci.Version{}); err != nil {
+			return err
+		}
+	}
+	state, err := m.to.ReplicaState(id)
+	if err != nil || g.history.IsZero() || state.Base.Less(g.base) { // The base is missing if the source cannot read it.
+		return err
+	}
+	return m.pullLogs(ctx, []foci.ID{id}, g.history, g.base)
+}
+
+// gapOf compares the source's log with the local log. The page argument is the first page of the source's outline.
+func (m *merger) gapOf(ctx context.Context, id foci.ID, page *wire.FetchReply) (g gap, err error) {
+	var records, total, repeated int
+	baseFits := true
+	err = m.eachEntry(ctx, id, page, func(e *record.Entry) error {
+		records, total = records+1, total+int(e.Length)
+		if e.Op.IsBase() {
+			g.base, g.history, g.content = e.Version, cmp.Or(g.history, g.content), foci.Version{}
+			baseFits = records == 1 || records <= maxLogEntries && total <= foci.MaxPayload-targetBodyBytes
+		}
+		holds, err := m.to.Holds(id, e.Version)
+		if holds {
+			repeated += int(e.Length)
+		} else if g.content.IsZero() {
+			g.content = e.Version
+		}
+		return err
+	})
+	isChunk, lacks := records == 0, !cmp.Or(g.content, g.history).IsZero() // The outline of a chunk is empty.
+	g.entire = err == nil && (isChunk || lacks && baseFits && repeated <= maxRepeatedBytes)
+	return g, err
+}
+
+// eachEntry calls f for the entries of an outline's page and of all later pages.
+func (m *merger) eachEntry(ctx context.Context, id foci.ID, page *wire.FetchReply, f func(*record.Entry) error) error {
+	for {
+		for i := range page.Entries {
+			if err := f(&page.Entries[i].Entry); err != nil {
+				return err
+			}
+		}
+		if !page.More || len(page.Entries) == 0 {
+			return nil
+		}
+		logs, err := m.outlinesOf(ctx, []foci.ID{id}, page.Entries[len(page.Entries)-1].Version.Next())
+		if err != nil {
+			return err
+		}
+		page = &logs[0]
+	}
+}
+
+// sourceLacks reports whether the local content, which starts at base, has a record that the source lacks and
+// has promised to reject. Replicas also differ because of writes in flight, but such writes are newer than the promise.
+func (m *merger) sourceLacks(ctx context.Context, id foci.ID, base foci.Version) (bool, error) {
+	ours := make(map[foci.Version]bool)
+	for from, more := base, true; more && !m.promised.Less(from); {
+		log, _, err := m.to.Fetch(&wire.Fetch{ID: id, From: from, To: m.promised, Limit: wire.MaxFetchEntries}, nil)
+		if err != nil {
+			return false, err
+		}
+		for i := range log.Entries {
+			ours[log.Entries[i].Version], from = true, log.Entries[i].Version.Next()
+		}
+		more = log.More && len(log.Entries) > 0
+	}
+	if len(ours) == 0 {
+		return false, nil
+	}
+	logs, err := m.outlinesOf(ctx, []foci.ID{id}, base)
+	if err == nil {
+		err = m.eachEntry(ctx, id, &logs[0], func(e *record.Entry) error {
+			delete(ours, e.Version)
+			return nil
+		})
+	}
+	return len(ours) > 0, err
+}

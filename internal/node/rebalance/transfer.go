@@ -1,0 +1,133 @@
+package rebalance
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// task is one stage of a range move or of a change of groups. [Filler.transfer] runs it.
+type task interface {
+	// isCurrent reports whether layout l still has the task, with the same sources. If not, the progress
+	// so far is invalid, because the former sources may have dropped some of the data.
+	isCurrent(l *layout.Snapshot) bool
+	// report publishes the progress. The waiting argument says what the task is waiting for, or is empty.
+	report(m *rangetransfer.Machine, waiting string)
+	// pull configures a puller for one source, and runs it. The results are those of [puller.run].
+	pull(ctx context.Context, l *layout.Snapshot, p *puller) (moved int, err error)
+	// complete does the work that follows the last pull, and returns the layout that ends the task.
+	complete(ctx context.Context, l *layout.Snapshot) (*layout.Layout, error)
+}
+
+// transfer runs a task that was planned under layout l. It returns when the layout has ended or replaced
+// the task, or when the backend needs a sweep.
+func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, at *stage, t task) {
+	f.resume(w, at)
+	began, regrouped := time.Now(), l.Regrouped
+	wanted := func(now *layout.Snapshot) bool { return now.Regrouped == regrouped && t.isCurrent(now) }
+	for ctx.Err() == nil {
+		if now := f.cfg.Host.Layout(); now.Epoch != l.Epoch {
+			if !wanted(now) {
+				return
+			}
+			l = now
+		}
+		step := at.machine.Next(time.Since(began))
+		t.report(at.machine, step.Why)
+		switch step.Do {
+		case rangetransfer.Pull:
+			p := &puller{cfg: &f.cfg, to: w.to, from: step.From, epoch: l.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), promises: at.promises}
+			if at.promises != nil && len(at.promises.Promised) > 0 {
+				f.checkpoint(w, at, true)
+			}
+			run := func(ctx context.Context) (int, error) { return t.pull(ctx, l, p) }
+			moved, err := f.pull(ctx, w, step.From, run, func() bool { return wanted(f.cfg.Host.Layout()) })
+			at.machine.Pulled(time.Since(began), moved, err)
+			f.cfg.Log.Debug("a pull from a source backend has ended", "backend", w.to.ID().Short(), "from", step.From.Backend.Short(), "objects", moved, "progress", at.machine.Status(), "err", err)
+			if err == nil {
+				f.checkpoint(w, at, false)
+			}
+		case rangetransfer.Switch, rangetransfer.Finish:
+			f.propose(ctx, w, l, func() (*layout.Layout, error) { return t.complete(ctx, l) })
+		case rangetransfer.Wait:
+			w.pause(ctx, step.After)
+		}
+	}
+}
+
+// pull runs a pull and cancels it in two cases. The first is a layout change that makes the pull
+// unwanted; an owner that has also lost its data could otherwise stay busy for a long time. The
+// second is that the link to the owner stays down; other owners may have the same data, and one
+// pull covers only a small part. An owner that never had a link is reached through relays.
+func (f *Filler) pull(ctx context.Context, w *filling, from ring.Member, run func(context.Context) (int, error), wanted func() bool) (moved int, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel(nil)
+	misses, hadLink := 0, f.linked(from)
+	watching.Go(func() {
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-w.woken:
+				if !wanted() {
+					cancel(nil)
+				}
+			case <-time.After(unlinkedTimeout / maxLinkMisses):
+				if f.linked(from) {
+					misses, hadLink = 0, true
+				} else if misses++; hadLink && misses >= maxLinkMisses {
+					cancel(errLinkDown)
+				}
+			}
+		}
+	})
+	moved, err = run(ctx)
+	if err != nil && errors.Is(context.Cause(ctx), errLinkDown) {
+		err = errLinkDown
+	}
+	return moved, err
+}
+
+// maxLinkMisses is the number of consecutive checks without a link after which a pull is canceled.
+const maxLinkMisses = 6
+
+var errLinkDown = foci.Errorf(foci.Unreachable, "there was no link to the source backend's node for %v", unlinkedTimeout)
+
+// timeoutFor returns the timeout for an old owner's first response. It is short for an owner
+// without a link, which may be gone for good.
+func (f *Filler) timeoutFor(o ring.Member) time.Duration {
+	if !f.linked(o) {
+		return unlinkedTimeout
+	}
+	return requestTimeout
+}
+
+// linked reports whether the link to an old owner's node is up.
+func (f *Filler) linked(o ring.Member) bool {
+	b := f.cfg.Host.Layout().Backend(o.Backend)
+	return b != nil && f.cfg.Host.Linked(b.Node)
+}
+
+// propose commits the next layout. After a failure it pauses, because another layout may already
+// have been committed.
+func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, next func() (*layout.Layout, error)) {
+	l, err := next()
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+		defer cancel()
+		err = f.cfg.Host.Propose(ctx, l)
+	}
+	if err != nil {
+		why := "cannot commit the next layout: " + err.Error()
+		w.why.Store(&why)
+		f.cfg.Log.Debug("cannot commit the next layout of a move yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
+		w.pause(ctx, proposeRetry)
+	}
+}
