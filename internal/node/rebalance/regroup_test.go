@@ -77,7 +77,7 @@ func (r *regroupRig) put(key string, at int64, groups ...foci.Group) {
 
 func (r *regroupRig) promise(key string, groups ...foci.Group) {
 	for _, g := range groups {
-		q := wire.Prepare{ID: foci.ObjectID(foci.Name{Bucket: "bucket", Key: key}), Ballot: foci.Version{Time: 1000, Nonce: 1}}
+		q := wire.Prepare{ID: foci.ObjectID(foci.Name{Bucket: "bucket", Key: key}), Ballot: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}}
 		if reply, err := r.backends[g].Prepare(&q, share.Who{}); err != nil || reply.Outbid {
 			r.t.Fatal(reply, err)
 		}
