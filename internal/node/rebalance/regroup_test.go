@@ -134,7 +134,8 @@ func TestSmallPullsInheritDoubts(t *testing.T) {
 	if err := from.Promises().Distrust(id, v, true); err != nil {
 		t.Fatal(err)
 	}
-	to, _, _ := takeOver(t, switched(t), owners{{}: from}, 1<<20)
+	s := switched(t)
+	to, _, _ := takeOver(t, s, owners{s.Moves[0].TokenRanges[0].Owner: from, {}: backend(t, 2)}, 1<<20)
 	if until := to.Promises().Of(id, new(record.ReplicaState)).Inherited; until != v {
 		t.Errorf("the object is in doubt until %v, want %v", until, v)
 	}
