@@ -79,6 +79,10 @@ func (c *cluster) scheduleAmbushes() {
 		c.runFenceAmbushes(c.keys)
 		return
 	}
+	if c.regroups {
+		c.runRegroupAmbushes()
+		return
+	}
 	c.runAmbushes(ambushes)
 }
 
@@ -102,8 +106,7 @@ func (c *cluster) runAmbushes(remaining int) {
 		step{100 * time.Millisecond, nothing, nil}, // let other clients' operations finish
 		step{time.Second, func() { a.splitNextPut = true; act(0, check.Put, nothing) }, func() bool { return len(a.heldPut) > 0 }},
 		step{time.Second, func() { a.heldSwap = []func(){}; act(1, check.Swap, nothing) }, func() bool { return len(a.heldSwap) > 0 }},
-		c.orRegroup(step{2 * time.Second, func() { c.beginMove(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }}),
-		step{0, c.resumePut, nil},
+		step{2 * time.Second, func() { c.beginMove(tokenRange, foci.Group(1+a.rand.IntN(c.groups)), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }},
 		step{200 * time.Millisecond, func() { act(2, check.Get, func() { read = true }) }, func() bool { return read }},
 		step{50 * time.Millisecond, func() { c.killWriter(who[0]); release(&a.heldSwap) }, nil},
 		step{50 * time.Millisecond, func() { release(&a.heldPut); a.splitNextPut, a.key = false, "" }, nil},

@@ -103,6 +103,9 @@ func (s *shell) hold(a *operation.Attempt, to *node) func(send func()) {
 	if s.faultsEnded {
 		return nil
 	}
+	if ambush := s.regrouping.ambush; ambush != nil {
+		return ambush.hold(s.client, a.Msg.(wire.Aimed))
+	}
 	switch m := a.Msg.(type) {
 	case *wire.Query:
 		if r := a.Op.Ref.(*call); r.fastGroup != 0 && r.fastGroup != m.Group {

@@ -22,10 +22,10 @@ type checkpoint struct {
 
 // begin creates the transfer's state machine and resumes from a matching checkpoint, if any.
 func (m *mover) begin() {
-	cfg := m.transferConfig(&m.move)
-	m.machine, m.holderCounts = rangetransfer.New(cfg), map[foci.Version]int{}
+	m.cfg = m.transferConfig(&m.move)
+	m.machine, m.holderCounts = rangetransfer.New(m.cfg), map[foci.Version]int{}
 	p := m.disk.checkpoints[m.move.tokenRange]
-	if lost := m.incarnation%4 == 3; p == nil || lost || p.move != m.move || !reflect.DeepEqual(p.cfg, cfg) {
+	if lost := m.incarnation%4 == 3; p == nil || lost || p.move != m.move || !reflect.DeepEqual(p.cfg, m.cfg) {
 		return
 	}
 	m.machine.Resume(&p.done, 0)

@@ -187,6 +187,9 @@ func (c *client) next() {
 	if c.faultsEnded || c.journal {
 		return
 	}
+	if c.regroups && c.Chance(0.1) { // a layout whose quorums need a dead group would never be reported as stale
+		c.adoptNewest()
+	}
 	if c.shares {
 		c.actOnCopies()
 		return

@@ -105,7 +105,11 @@ func (c *cluster) runFenceAmbushes(keys []string) {
 		{100 * time.Millisecond, func() { c.killWriter(who[2]); a.frozen = true; release(&a.heldSwap) }, nil},
 	}
 	for _, g := range groups {
-		all = append(all, c.orRegroup(step{time.Second, func() { c.beginMove(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }}))
+		if c.regroups {
+			all = append(all, c.runStages(time.Second))
+			continue
+		}
+		all = append(all, step{time.Second, func() { c.beginMove(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }})
 	}
 	c.runSteps(append(all,
 		step{0, func() { c.compact(c.nodes...); a.frozen = false }, nil},

@@ -38,12 +38,13 @@ func newHintService(n *node) *hintService {
 }
 
 // repair makes two groups agree on one object by read repair: an ordinary read that asks only the
-// given groups.
+// given groups. A nil list stands for all groups of the bucket.
 func (k *hintService) repair(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
 	k.client.adoptNewest()
 	cfg := k.client.config(foci.All)
-	cfg.Plan.Groups = groups
-	cfg.Owners = len(k.members())
+	if groups != nil {
+		cfg.Plan.Groups, cfg.Owners = groups, k.groups // the bucket may grow to that many groups during the repair
+	}
 	r := quorum.NewRepair(cfg, id, from)
 	k.client.runAmong(r, cfg.Deadline, groups, func() {
 		_, err := r.Result()

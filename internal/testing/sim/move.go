@@ -18,8 +18,8 @@ import (
 type mover struct {
 	*node
 	move             move
-	startIncarnation int            // incarnation of the node
-	sets             [][]foci.Group // sets of groups from which the mover merges
+	startIncarnation int // incarnation of the node
+	cfg              rangetransfer.Config
 	machine          *rangetransfer.Machine
 	holderCounts     map[foci.Version]int // by version: how many of the pulled sources hold the record
 	takeover         promise.TransferTracker
@@ -45,7 +45,7 @@ func (n *node) startTransfers() {
 		if m == nil || n.movers[tokenRange] != nil && n.movers[tokenRange].current() {
 			continue
 		}
-		n.movers[tokenRange] = &mover{node: n, move: *m, startIncarnation: n.incarnation, sets: n.moveSets(m.group)}
+		n.movers[tokenRange] = &mover{node: n, move: *m, startIncarnation: n.incarnation}
 		n.movers[tokenRange].begin()
 		n.movers[tokenRange].next()
 	}
@@ -74,11 +74,17 @@ func (m *mover) current() bool {
 	if !m.up || m.incarnation != m.startIncarnation {
 		return false
 	}
-	if m.regroups && (m.movers[m.move.tokenRange] != m || !slices.EqualFunc(m.sets, m.moveSets(m.move.group), slices.Equal)) {
+	if m.regroups && (m.movers[m.move.tokenRange] != m || m.configChanged()) {
 		return false
 	}
 	have := m.layouts[m.epoch].moveTo(m.at, m.move.tokenRange)
 	return have != nil && *have == m.move
+}
+
+// configChanged reports whether the node's layout gives the move other sources than the mover has.
+func (m *mover) configChanged() bool {
+	cfg := m.transferConfig(&m.move)
+	return !slices.EqualFunc(cfg.Sets, m.cfg.Sets, slices.Equal) || !slices.Equal(cfg.Fragments[0].Owners, m.cfg.Fragments[0].Owners)
 }
 
 // next runs the next step of the transfer state machine.

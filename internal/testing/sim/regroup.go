@@ -34,8 +34,10 @@ type regroupState struct {
 	dead   []foci.Group        // dead lists the group whose nodes do not restart, if there is one.
 	left   [maxGroups + 1]bool // left reports, by group, whether the group has ever left.
 	stages int                 // stages counts the stages that have begun.
-	// pauseAt is the value of stages from which an ambush keeps the current stage from ending.
-	pauseAt int
+	// pauseAt is the value of stages from which an ambush keeps the current stage from ending, or 0.
+	pauseAt   int
+	pauseWork bool           // pauseWork reports that the work of the paused stage does not begin either.
+	ambush    *regroupAmbush // ambush is the running ambush, or nil.
 }
 
 // groupChange is the running change in a layout, like layout.Regroup in production. Each token range of a
@@ -121,7 +123,10 @@ func (c *cluster) enterStage(next *layout, e foci.Epoch, state regroup.Change) {
 	if stepped {
 		c.countStep(&state)
 	}
-	c.regrouping.stages++
+	r := &c.regrouping
+	if r.stages++; r.pauseAt > r.stages && state.Unsettled() != 0 && c.Chance(0.25) { // Ambushes prefer unsettled sets.
+		r.pauseAt = r.stages
+	}
 	next.set, next.regroup = state.Groups, &groupChange{Change: state, since: e}
 	if state.Stage != regroup.Finished {
 		return

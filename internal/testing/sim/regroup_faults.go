@@ -156,35 +156,3 @@ func (c *cluster) toleratedLosses() int {
 func (c *cluster) mayReceive(l *layout, to engine.Endpoint, tokenRange int, g foci.Group) bool {
 	return !c.regroups || !c.nodes[to].dead && !slices.Contains(c.regrouping.dead, g) && !l.isSource(to, tokenRange)
 }
-
-// orRegroup returns the given step of an ambush, which moves a token range. In a run with changes of groups, it
-// usually returns a step that takes a change through a few stages instead. The change then pauses until the ambush ends.
-func (c *cluster) orRegroup(moveRange step) step {
-	if !c.regroups || c.Chance(0.15) {
-		return moveRange
-	}
-	r := &c.regrouping
-	return step{moveRange.timeout, func() { r.pauseAt = r.stages + 1 + c.Rand.IntN(4+8*c.Rand.IntN(2)) }, func() bool {
-		if c.faultsEnded || r.stages >= r.pauseAt {
-			return true
-		}
-		if c.layouts[c.epoch].regroup == nil {
-			c.changeGroups(c.drawSet(), r.dead)
-		}
-		return false
-	}}
-}
-
-// stagePaused reports whether an ambush keeps the current stage from ending.
-func (c *cluster) stagePaused() bool {
-	return c.ambush != nil && c.ambush.key != "" && !c.faultsEnded && c.regrouping.stages >= c.regrouping.pauseAt
-}
-
-// resumePut sometimes lets an ambush's put continue before the paused swap does. The put then reaches groups that
-// have joined since the swap collected its promises.
-func (c *cluster) resumePut() {
-	if a := c.ambush; c.regroups && c.Chance(0.3) {
-		clear(a.onlyGroup)
-		release(&a.heldPut)
-	}
-}

@@ -42,7 +42,7 @@ func (n *node) startRegroupTasks() {
 		}
 		t := &regroupTask{node: n, start: l, startIncarnation: n.incarnation, tokenRange: tokenRange, group: g}
 		n.tasks[tokenRange], t.machine = t, rangetransfer.New(l.regroup.Transfer(g, []ring.Fragment{fragment}))
-		n.After(t.delay(0.08), t.while(t.next))
+		n.After(t.delay(0.05), t.while(t.next))
 	}
 }
 
@@ -69,7 +69,7 @@ func (t *regroupTask) while(f func()) func() {
 
 // delay returns a random duration, which is long with the given probability.
 func (t *regroupTask) delay(long float64) time.Duration {
-	if t.Chance(long) && !t.faultsEnded {
+	if t.Chance(long) && !t.faultsEnded && t.regrouping.ambush == nil {
 		return t.UpTo(300 * time.Millisecond)
 	}
 	return t.UpTo(2 * time.Millisecond)
@@ -82,6 +82,10 @@ func (t *regroupTask) synced(f func()) {
 
 // next runs the next step of the transfer state machine.
 func (t *regroupTask) next() {
+	if t.stagePaused() && t.regrouping.pauseWork {
+		t.After(20*time.Millisecond, t.while(t.next))
+		return
+	}
 	switch s := t.machine.Next(t.Now * transferSpeedup); s.Do {
 	case rangetransfer.Pull:
 		switch t.source = t.nodes[nodeOf(foci.NodeID(s.From.Backend))]; {
@@ -96,7 +100,7 @@ func (t *regroupTask) next() {
 		if t.start.regroup.Stage == regroup.Inherit {
 			t.writePromiseNote(t.disk.promises.TakeOver(&t.takeover))
 		}
-		t.synced(t.complete)
+		t.synced(func() { t.After(t.delay(0.05), t.while(t.complete)) })
 	case rangetransfer.Wait, rangetransfer.Switch: // A change of groups has no switch.
 		t.After(s.After/transferSpeedup+time.Millisecond, t.while(t.next))
 	}

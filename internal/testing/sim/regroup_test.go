@@ -3,6 +3,11 @@ package sim
 import (
 	"reflect"
 	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/check"
 )
 
 // regroupSeed returns the i-th seed with changes of groups. Consecutive seeds cycle through the workloads.
@@ -53,5 +58,41 @@ func TestRegroupsHappen(t *testing.T) {
 	}
 	if sum.Acked < sum.Ops/2 {
 		t.Errorf("only %d of %d operations were acknowledged", sum.Acked, sum.Ops)
+	}
+}
+
+// TestRestoredDiskOfALeavingGroup restores an old directory in a group that has just left. The directory holds an object
+// whose tombstone all groups have destroyed. The remaining groups still merge from that group, so its refill must drop the object.
+func TestRestoredDiskOfALeavingGroup(t *testing.T) {
+	for seed := range uint64(8) { // Some refills happen to start with an empty directory.
+		restoreLeavingGroup(t, newCluster(Regroups+seed, Correct))
+	}
+}
+
+func restoreLeavingGroup(t *testing.T, c *cluster) {
+	c.layouts[1].set = []foci.Group{1, 2, 3, 4}
+	c.heal()
+	rec := c.clients[0].record(record.OpPut, &check.Op{Key: plain.keys[0]})
+	rec.Version = foci.Version{Time: 1, Nonce: 1}
+	tokenRange, leaving := rangeOf(rec.ID), c.nodes[3]
+	for _, n := range c.nodes[:3] {
+		n.disk.watermark[tokenRange] = n.disk.watermark[tokenRange].Raise(rec.Version.Next())
+	}
+	if !c.changeGroups([]foci.Group{1, 2, 3}, nil) {
+		t.Fatal("the change was refused")
+	}
+	c.nodes[0].crash(0) // This node merges after the refill.
+	leaving.write(&pending{rec: rec})
+	leaving.crash(1)
+	leaving.generation++
+	leaving.start()
+	c.After(5*time.Second, c.nodes[0].start)
+	if err := c.drain(); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.owners(tokenRange) {
+		if n.disk.holds(&rec) {
+			t.Errorf("the removed object has reappeared on node %d", n.at)
+		}
 	}
 }

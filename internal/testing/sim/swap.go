@@ -141,6 +141,9 @@ func (k *hintService) confirm(m *wire.Hint, reply func(quorum.Answer)) {
 // first.
 func (k *hintService) read(id foci.ID, level foci.Level, preferred []foci.Group, done func(error)) {
 	k.Confirmed++
+	if k.regroups {
+		k.client.adopt(k.node.epoch)
+	}
 	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
 	cfg := k.client.config(level)
 	cfg.Plan.Ask(preferred)
@@ -167,7 +170,9 @@ func (k *hintService) reconcile(id foci.ID, from foci.Version, groups []foci.Gro
 		switch {
 		case foci.KindOf(err) != foci.Outbid:
 			done(err)
-		case len(groups) < len(k.layouts[k.client.epoch].set):
+		case k.regroups && groups != nil:
+			k.reconcile(id, from, nil, done)
+		case !k.regroups && len(groups) < k.groups:
 			k.reconcile(id, from, k.client.plan().Groups, done)
 		default:
 			k.read(id, foci.All, nil, done)
