@@ -29,9 +29,12 @@ func (c *Change) Transfer(own foci.Group, fragments []ring.Fragment) rangetransf
 
 // MoveSets returns the sets of groups from which a refill or a range move in group g must merge the bucket.
 // The result is empty if the bucket does not rely on g.
+//
+// An original group merges even after it has left, because the others may still pull from it and it may return.
+// No sweep drops its records, so only the merge deletes the removed objects that a restored disk brings back.
 func (c *Change) MoveSets(g foci.Group) [][]foci.Group {
 	switch {
-	case !slices.Contains(c.Groups, g) && !slices.Contains(c.Sources(), g):
+	case !slices.Contains(c.Groups, g) && !slices.Contains(c.Sources(), g) && !slices.Contains(c.From, g):
 		return nil
 	case c.Unsettled() != 0:
 		return [][]foci.Group{c.Sources(), c.Groups}
