@@ -106,7 +106,7 @@ func (c *cluster) runFenceAmbushes(keys []string) {
 	}
 	for _, g := range groups {
 		if c.regroups {
-			all = append(all, c.runStages(time.Second))
+			all = append(all, c.runStages(time.Second, c.drawSet))
 			continue
 		}
 		all = append(all, step{time.Second, func() { c.beginMove(tokenRange, foci.Group(1+g), a.rand.IntN(len(c.nodes)), false) }, func() bool { return c.pushLayout(tokenRange) }})

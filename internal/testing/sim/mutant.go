@@ -135,6 +135,7 @@ const (
 	MergeIgnoresPromises  Mutant = "merge-ignores-promises"  // a serving backend stores merged records without distrusting them
 	RegroupPromisesLeft   Mutant = "regroup-promises-left"   // the stage Inherit omits the promises
 	RegroupDoubtsLeft     Mutant = "regroup-doubts-left"     // the stage Inherit marks no content as in doubt
+	HistoryTrusted        Mutant = "history-trusted"         // the stage Inherit trusts content that a source has only as history
 	RegroupWatermarksLeft Mutant = "regroup-watermarks-left" // a change omits the watermarks
 	RegroupHistoryLeft    Mutant = "regroup-history-left"    // a change omits the records below the base
 	LeftoversKept         Mutant = "leftovers-kept"          // a group that has left never drops its records
@@ -195,7 +196,7 @@ var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadCla
 // RegroupMutants lists the mutants of changes of groups.
 var RegroupMutants = []Mutant{
 	StepUnmerged, StepWhileUnsettled, RefillFromCurrent, HeldByHalf, OldClientTrusted, MergeIgnoresPromises,
-	RegroupPromisesLeft, RegroupDoubtsLeft, RegroupWatermarksLeft, RegroupHistoryLeft,
+	RegroupPromisesLeft, RegroupDoubtsLeft, HistoryTrusted, RegroupWatermarksLeft, RegroupHistoryLeft,
 	LeftoversKept, JoinerUnswept, LeaverSwept, DestroyRegrouping, FreeRegrouping,
 }
 

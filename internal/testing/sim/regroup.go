@@ -124,7 +124,7 @@ func (c *cluster) enterStage(next *layout, e foci.Epoch, state regroup.Change) {
 		c.countStep(&state)
 	}
 	r := &c.regrouping
-	if r.stages++; r.pauseAt > r.stages && state.Unsettled() != 0 && c.Chance(0.25) { // Ambushes prefer unsettled sets.
+	if r.stages++; r.pauseAt > r.stages && stepped && c.Chance(0.3) { // Ambushes prefer the moment after a step.
 		r.pauseAt = r.stages
 	}
 	next.set, next.regroup = state.Groups, &groupChange{Change: state, since: e}

@@ -13,7 +13,8 @@ import (
 //
 //  1. A put is acknowledged, often by a bare quorum.
 //  2. A second write reaches only a minority.
-//  3. A swap collects promises from the other groups, which rule the second write out. The swap's process pauses.
+//  3. A swap collects promises from the other groups, which rule the second write out. The swap's process pauses,
+//     sometimes after its record has reached a minority.
 //  4. A change of groups runs for a few stages, and may copy the second write to a quorum.
 //  5. A disk may be lost or a range may move, and the second write may continue.
 //  6. Clients read the object, the swap resumes, and a client reads again.
@@ -24,8 +25,9 @@ type regroupAmbush struct {
 	minority        []foci.Group // minority lists the groups that the second write reaches.
 	hidden          []foci.Group // hidden lists the groups that receive no requests for the object.
 	writerHeld      bool         // writerHeld reports that the writer's records reach only the minority.
-	swapperHeld     bool         // swapperHeld reports that the swapper's records reach no group.
-	writes, swaps   []func()     // writes and swaps send the messages that were held.
+	swapperHeld     bool         // swapperHeld reports that the swapper's records reach only the groups in early.
+	early           []foci.Group
+	writes, swaps   []func() // writes and swaps send the messages that were held.
 }
 
 // runRegroupAmbushes runs one ambush after another, and then starts the random faults.
@@ -50,10 +52,10 @@ func (c *cluster) runRegroupAmbushes() {
 		a.operation(other, check.Get, nil), // The swap expects the content that this get returns.
 		now(func() { a.hidden, a.writerHeld = nil, true }),
 		a.operation(a.writer, write, &a.writes),
-		now(func() { a.hidden, a.swapperHeld = a.minority, true }),
+		now(a.holdSwapper),
 		a.operation(a.swapper, check.Swap, &a.swaps),
 		now(func() { a.hidden = nil }),
-		c.runStages(1500*time.Millisecond),
+		c.runStages(1500*time.Millisecond, a.drawTarget),
 		step{500 * time.Millisecond, a.replaceBackend, func() bool { return c.pushLayout(rangeOf(a.id)) && c.lostDirectories() == 0 }},
 		step{c.UpTo(100 * time.Millisecond), a.endWriter, nil},
 		a.operation(reader, check.Get, nil),
@@ -99,6 +101,21 @@ func (a *regroupAmbush) drawMinority() (some []foci.Group) {
 	return some
 }
 
+// drawTarget often picks the groups that hold the second write, so that the swap's promises leave with the other groups.
+func (a *regroupAmbush) drawTarget() []foci.Group {
+	if len(a.minority) == 0 || len(a.regrouping.dead) > 0 || a.Chance(0.55) {
+		return a.drawSet()
+	}
+	return slices.Sorted(slices.Values(a.minority))
+}
+
+// holdSwapper hides the second write from the swap, and keeps the swap's record from reaching a quorum.
+func (a *regroupAmbush) holdSwapper() {
+	if a.hidden, a.swapperHeld = a.minority, true; a.Chance(0.4) {
+		a.early = a.drawMinority()
+	}
+}
+
 // replaceBackend sometimes wipes the directory of one of the object's owners, or moves the object's range.
 func (a *regroupAmbush) replaceBackend() {
 	i := a.Rand.IntN(len(a.members()))
@@ -127,7 +144,7 @@ func (a *regroupAmbush) hold(from *client, m wire.Aimed) func(send func()) {
 		return nil
 	}
 	switch _, isStore := m.(*wire.Store); {
-	case isStore && from == a.swapper && a.swapperHeld:
+	case isStore && from == a.swapper && a.swapperHeld && !slices.Contains(a.early, m.Aim().Group):
 		return func(send func()) { a.swaps = append(a.swaps, send) }
 	case isStore && from == a.writer && a.writerHeld && !slices.Contains(a.minority, m.Aim().Group):
 		return func(send func()) { a.writes = append(a.writes, send) }
@@ -139,14 +156,14 @@ func (a *regroupAmbush) hold(from *client, m wire.Aimed) func(send func()) {
 
 // runStages returns a step that takes changes of groups through a few stages. The last stage then pauses, before or
 // after its work, until the ambush ends.
-func (c *cluster) runStages(timeout time.Duration) step {
+func (c *cluster) runStages(timeout time.Duration, drawTarget func() []foci.Group) step {
 	r := &c.regrouping
 	return step{timeout, func() {
-		r.pauseAt, r.pauseWork = r.stages+1+c.Rand.IntN(4+8*c.Rand.IntN(2)), c.Chance(0.4)
+		r.pauseAt, r.pauseWork = r.stages+1+c.Rand.IntN(4+8*c.Rand.IntN(2)), c.Chance(0.5)
 	}, func() bool {
 		reached := c.faultsEnded || r.stages >= r.pauseAt
 		if !reached && c.layouts[c.epoch].regroup == nil {
-			c.changeGroups(c.drawSet(), r.dead)
+			c.changeGroups(drawTarget(), r.dead)
 		}
 		return reached
 	}}

@@ -166,7 +166,10 @@ func (t *regroupTask) inherit() {
 		}
 		t.askSource(func(source *store) {
 			for _, key := range t.keysOf(t.tokenRange) {
-				lacks := func(r record.Record) bool { return !promised.Less(r.Version) && !source.holds(&r) }
+				base := source.replicaState(objectID(key)).Base
+				lacks := func(r record.Record) bool { // A merge may have added any record to the source's history.
+					return !promised.Less(r.Version) && (!source.holds(&r) || r.Version.Less(base) && t.mutant != HistoryTrusted)
+				}
 				if slices.ContainsFunc(ours[key], lacks) && t.mutant != RegroupDoubtsLeft {
 					t.Regroup.Doubted++
 					t.takeover.SourceLacks(objectID(key), new(t.disk.replicaState(objectID(key))), promised)
