@@ -36,6 +36,14 @@
 // From seed [Slots] on, a run is one short race between the owner of a file system's journal, who writes under
 // guessed versions, and two clients that seal the journal.
 //
+// # Changes of groups
+//
+// Adding [Regroups] to a seed runs the same workload, without links or relays, while the bucket moves
+// between sets of one to five groups (core/regroup). Changes are canceled and redirected, and groups die
+// and rejoin. Two of the four clients behave like release 0.4.0. Half of the runs from [Swaps] to [Voids]
+// script ambushes, in which the groups change between a Paxos promise and its write. The backends' work
+// is a model of node/rebalance that pulls each log in one response and saves no checkpoints.
+//
 // # Forwarding
 //
 // Adding [Forwards] to a seed runs the same workload with forwarding. Three of the four clients
