@@ -123,6 +123,22 @@ var caughtBy = map[Mutant]uint64{
 	ForwarderAcks:         Forwards + 2,
 	CopyLossIsRefusal:     Forwards + 17,
 	LostUploadUnsent:      Forwards + 112,
+	StepUnmerged:          Regroups + Swaps,
+	StepWhileUnsettled:    Regroups + Swaps + 15,
+	RefillFromCurrent:     Regroups + Swaps + 282,
+	HeldByHalf:            Regroups + Swaps + 1,
+	OldClientTrusted:      Regroups + Swaps + 16,
+	MergeIgnoresPromises:  Regroups + Swaps + 1,
+	RegroupPromisesLeft:   Regroups + Swaps + 52,
+	RegroupDoubtsLeft:     Regroups + Swaps + 52,
+	HistoryTrusted:        Regroups + Swaps + 1506,
+	RegroupWatermarksLeft: Regroups + Swaps + 40,
+	RegroupHistoryLeft:    Regroups + 1,
+	LeftoversKept:         Regroups + 15,
+	JoinerUnswept:         Regroups + 72,
+	LeaverSwept:           Regroups + Swaps + 1,
+	DestroyRegrouping:     Regroups + 1,
+	FreeRegrouping:        Regroups + Copies + 28,
 }
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -140,7 +156,7 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -167,7 +183,7 @@ func TestMutantsSearch(t *testing.T) {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
 	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -187,6 +203,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Slots
 			case slices.Contains(ForwardMutants, v):
 				first = Forwards
+			case slices.Contains(RegroupMutants, v): // keep the workload of the known seed
+				first = max(Regroups, caughtBy[v]-caughtBy[v]%Swaps)
 			}
 			for seed := first; seed < first+searchSeeds && len(found) < enough; seed++ {
 				if _, err := Run(seed, v); broken(err) {

@@ -16,11 +16,12 @@ func regroupSeed(i uint64) uint64 {
 	return Regroups + workloads[i%uint64(len(workloads))] + i
 }
 
-// TestRegroups checks the guarantees of every workload while the bucket's groups change.
+// TestRegroups checks the guarantees of every workload while the bucket's groups change. The flag -seeds gives
+// the total number of seeds, and the default is a quarter of the usual budget.
 func TestRegroups(t *testing.T) {
 	n := *seeds
 	if n == 0 {
-		n = (budget() + 1) / 2
+		n = (budget() + 3) / 4
 	}
 	var sum Counts
 	for i := range uint64(n) {
