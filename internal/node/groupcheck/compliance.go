@@ -45,11 +45,11 @@ func harmOf(actual, nominal effect) string {
 	return ""
 }
 
-// CheckStep refuses the next step of a change that lowers the redundancy, if one of its buckets has come under
-// compliance retention since the start. The former groups keep their records until the last step.
+// CheckStep keeps a change that lowers the redundancy from removing another group, if one of its buckets has come
+// under compliance retention since the start.
 func CheckStep(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
 	r := l.Regroup
-	if r == nil || next.Regroup != nil && len(without(r.Groups, next.Regroup.Groups)) == 0 {
+	if r == nil || len(without(r.Groups, next.GroupsOf(r.Bucket))) == 0 {
 		return nil
 	}
 	locked := lockedBuckets(l, r.Bucket)
