@@ -38,3 +38,11 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 	text, err := json.Marshal(plan)
 	return &status.Change{Epoch: plan.Epoch, Groups: text}, err
 }
+
+// groupWork describes the progress of this node's backends in a change of groups.
+func (ad *adminService) groupWork() (all []report.GroupWork) {
+	for _, s := range ad.filler.RegroupStatus() {
+		all = append(all, report.GroupWork{Backend: s.Backend, Group: s.Group, Objects: s.Objects, Bytes: s.Bytes, Fraction: s.Fraction, Why: s.Why, Stuck: s.Stuck})
+	}
+	return all
+}

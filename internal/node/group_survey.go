@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // surveyor implements [groupcheck.Cluster].
@@ -34,7 +33,7 @@ func (s surveyor) Survey(ctx context.Context, l *layout.Snapshot, bucket string)
 }
 
 func (s surveyor) Compliance(ctx context.Context, l *layout.Snapshot, bucket string) (all status.Compliance) {
-	for _, c := range askStorageNodes(ctx, s.layoutService, l, wire.Do+status.AskCompliance+bucket, func() status.Compliance { return s.searchCompliance(bucket) }) {
+	for _, c := range askStorageNodes(ctx, s.layoutService, l, status.AskCompliance+bucket, func() status.Compliance { return s.searchCompliance(bucket) }) {
 		all = status.Compliance{Found: all.Found || c.Found, Searching: all.Searching || c.Searching, Clear: append(all.Clear, c.Clear...)}
 	}
 	return all

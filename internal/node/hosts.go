@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -101,6 +102,11 @@ func (h rebalanceHost) Linked(node foci.NodeID) bool { return h.n.peer.Load().Pa
 func (h rebalanceHost) Propose(ctx context.Context, next *layout.Layout) error {
 	if err := h.n.guard.divergence(); err != nil {
 		return err
+	}
+	if l := h.Layout(); l.Epoch == next.Epoch-1 { // Otherwise the keepers refuse the proposal as stale.
+		if err := groupcheck.CheckStep(ctx, surveyor{h.n.layouts}, l, next); err != nil {
+			return err
+		}
 	}
 	return h.n.layouts.keeper.Load().Propose(ctx, next.Epoch-1, next)
 }

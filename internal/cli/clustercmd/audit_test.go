@@ -150,6 +150,7 @@ func TestAuditOfChanges(t *testing.T) {
 	n := serveAudited(t)
 	clitest.MustRun(t, "bucket", "create", "photos")
 	clitest.MustRun(t, "bucket", "set", "photos", "--quota-bytes", "1GiB")
+	clitest.MustRun(t, "bucket", "set", "photos", "--groups", "1")
 	clitest.MustRun(t, "user", "add", "alice", "--secret", "secret")
 	clitest.MustRun(t, "put", "photos/allowed-native", "token")
 	n.send(200, "alice", auditedSecret, "PUT", n.s3+"/photos/allowed-s3", "content")
@@ -172,6 +173,7 @@ func TestAuditOfChanges(t *testing.T) {
 		"process node.start ok",
 		"native bucket.create client/admin photos ok",
 		"native bucket.set client/admin photos ok",
+		"native layout.groups client/admin photos ok",
 		"native user.set client/admin foci.s3 user/alice ok",
 		"s3 CreateBucket client/alice music ok",
 		"s3 PutBucketTagging client/alice music ok",
@@ -194,7 +196,7 @@ func TestAuditOfDenials(t *testing.T) {
 	clitest.MustRun(t, "credential", "reader", "--key", "cluster.key", "--rights", "photos=r", "--out", "reader")
 	clitest.MustRun(t, "credential", "thief", "--key", "cluster.key", "--out", "thief")
 	clitest.MustRun(t, "get", "photos/allowed", "--credential", "reader")
-	for _, args := range []string{"get music/song --credential reader", "scrub --credential reader", "get photos/a --credential thief"} {
+	for _, args := range []string{"get music/song --credential reader", "scrub --credential reader", "layout groups 1 --credential reader", "get photos/a --credential thief"} {
 		if status, _, _ := clitest.Run(t, strings.Fields(args)...); status == command.StatusDone {
 			t.Fatalf("foci %s succeeded", args)
 		}
@@ -214,6 +216,7 @@ func TestAuditOfDenials(t *testing.T) {
 	n.expect("audit/denied.log", []string{
 		"native query client/reader music song",
 		"native status client/reader",
+		"native change client/reader",
 		"native handshake client/thief",
 		"s3 PutObject client/alice photos a b AccessDenied",
 		"s3 GetObject claims client/alice photos wrong SignatureDoesNotMatch",

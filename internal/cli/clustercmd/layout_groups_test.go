@@ -56,7 +56,7 @@ func TestGroupCommandsCheckTheirInput(t *testing.T) {
 		t.Errorf("the plan for %d bytes is %+v", size, p)
 	}
 	c.disk.capacity.Store(size / 2)
-	c.refuses("bucket set single --groups 1,2,3 --yes", "space")
+	c.refuses("bucket set single --groups 1,2,3 --yes", "too little space")
 	c.prints("layout groups --wait", "no change of groups is running")
 }
 
@@ -70,7 +70,7 @@ func TestComplianceRetentionKeepsGroups(t *testing.T) {
 	c.foci("layout groups 1 --dry-run")
 	c.foci("retention vault/report --mode compliance --until 2100-01-01 --bypass-governance")
 	c.refuses("bucket set vault --groups 1,2 --yes", "compliance retention forbids")
-	c.refuses("backend add n1 --group 2 --yes", "compliance retention forbids")
+	c.refuses("backend add n1 --group 2 --yes --dir "+t.TempDir(), "compliance retention forbids")
 
 	c.check(c.Stop(2))
 	// The lost node may have led the keepers, and a request can fail during the election.

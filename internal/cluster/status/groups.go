@@ -8,9 +8,8 @@ import (
 const (
 	// AskSurvey is followed by a bucket's name, or by nothing for the default groups. It returns a [Survey].
 	AskSurvey = "survey "
-	// AskCompliance is followed by a bucket's name, and returns a [Compliance]. It needs the prefix [wire.Do],
-	// because the node reads all lock records of the bucket.
-	AskCompliance = "compliance "
+	// AskCompliance is followed by a bucket's name, and returns a [Compliance].
+	AskCompliance = wire.AskCompliance
 )
 
 // GroupsRequest starts, repeats or cancels a change of groups.

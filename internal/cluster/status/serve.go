@@ -95,7 +95,7 @@ func answer(s Source, what string) (any, error) {
 		name, start := strings.CutPrefix(what, wire.Do)
 		return s.Task(name, start)
 	}
-	if name, start := strings.CutPrefix(what, wire.Do); strings.HasPrefix(name, AskCollect) || start && strings.HasPrefix(name, AskCompliance) {
+	if name, start := strings.CutPrefix(what, wire.Do); strings.HasPrefix(name, AskCollect) || strings.HasPrefix(name, AskCompliance) {
 		return s.Task(name, start)
 	}
 	if strings.HasPrefix(what, AskEvents) || strings.HasPrefix(what, AskSurvey) || strings.HasPrefix(what, wire.AskSharing) || strings.HasPrefix(what, wire.AskKey) {

@@ -22,6 +22,9 @@ const AskSharing = "+"
 // key for that master key. The response is the epoch of a layout that has the data key.
 const AskKey = "="
 
+// AskCompliance, followed by a bucket's name, asks a node to search the bucket's lock records for compliance retention.
+const AskCompliance = "compliance "
+
 // maxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
 const maxAsk = 128
 
@@ -48,7 +51,7 @@ func (a *Ask) needs() Need {
 	case strings.HasPrefix(a.What, AskKey):
 		bucket, _, _ := strings.Cut(a.What[len(AskKey):], "/")
 		return Need{Op: rights.Write, Verb: "write", Bucket: bucket}
-	case strings.HasPrefix(a.What, Do):
+	case strings.HasPrefix(a.What, Do), strings.HasPrefix(a.What, AskCompliance):
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	}
 	return Need{Op: rights.Read, Verb: "see other clients' activity"}
