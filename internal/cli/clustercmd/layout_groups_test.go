@@ -56,7 +56,7 @@ func TestGroupCommandsCheckTheirInput(t *testing.T) {
 		t.Errorf("the plan for %d bytes is %+v", size, p)
 	}
 	c.disk.capacity.Store(size / 2)
-	c.refuses("bucket set single --groups 1,2,3 --yes", "too little space")
+	c.refuses("bucket set single --groups 1,2,3 --yes", "on node n3")
 	c.prints("layout groups --wait", "no change of groups is running")
 }
 
