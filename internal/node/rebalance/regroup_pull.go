@@ -119,6 +119,8 @@ func (m *merger) eachEntry(ctx context.Context, id foci.ID, page *wire.FetchRepl
 
 // sourceLacks reports whether the local content, which starts at base, has a record that the source lacks and
 // has promised to reject. Replicas also differ because of writes in flight, but such writes are newer than the promise.
+//
+// A record below the source's base counts as lacking, because a merge adds history without marking it as in doubt.
 func (m *merger) sourceLacks(ctx context.Context, id foci.ID, base foci.Version) (bool, error) {
 	ours := make(map[foci.Version]bool)
 	for from, more := base, true; more && !m.promised.Less(from); {
@@ -134,12 +136,14 @@ func (m *merger) sourceLacks(ctx context.Context, id foci.ID, base foci.Version)
 	if len(ours) == 0 {
 		return false, nil
 	}
+	replaced := false
 	logs, err := m.outlinesOf(ctx, []foci.ID{id}, base)
 	if err == nil {
 		err = m.eachEntry(ctx, id, &logs[0], func(e *record.Entry) error {
 			delete(ours, e.Version)
+			replaced = replaced || e.Op.IsBase() && base.Less(e.Version)
 			return nil
 		})
 	}
-	return len(ours) > 0, err
+	return len(ours) > 0 || replaced, err
 }

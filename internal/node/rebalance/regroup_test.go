@@ -109,6 +109,18 @@ func TestRemovalOfGroup(t *testing.T) {
 	r.expect(2, "level one", 1, false)
 }
 
+// TestHistoryOfASourceProvesNothing gives a source a record only below an unfinished newer write. The source's promise
+// may have ruled the record out, and the next step may remove the only copy of the newer write.
+func TestHistoryOfASourceProvesNothing(t *testing.T) {
+	r := newRegroupRig(t, []foci.Group{1, 2, 3}, []foci.Group{1, 2})
+	r.runUntil(regroup.Inherit)
+	r.put("ruled out", 2, 2)
+	r.put("ruled out", 1, 1, 2)
+	r.promise("ruled out", 2, 3)
+	r.runUntil(regroup.Finished)
+	r.expect(1, "ruled out", 1, true)
+}
+
 func TestAdditionOfGroup(t *testing.T) {
 	r := newRegroupRig(t, []foci.Group{1, 2, 3}, []foci.Group{1, 2, 3, 4})
 	for at := range int64(2 * maxLogEntries) {
