@@ -139,17 +139,20 @@ func (g *groupNames) add(names []string, markers []wire.BucketMarker, next strin
 func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, startAfter string, deadline time.Duration) (all groupNames, newEpoch foci.Epoch, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	responses := make(chan groupNames, len(l.DefaultGroups))
-	for _, g := range l.DefaultGroups {
+	groups := l.GroupsOf("")
+	responses := make(chan groupNames, len(groups))
+	for _, g := range groups {
 		go func() { responses <- s.namesOf(ctx, l, g, startAfter, deadline) }()
 	}
-	need, got := s.opts.Read.Need(len(l.DefaultGroups)), 0
+	need, got := s.opts.Read.Need(len(groups)), 0
 	var outcomes foci.Replicas
-	for range l.DefaultGroups {
+	for range groups {
 		a := <-responses
 		outcomes = append(outcomes, a.Replica)
 		if a.Err != nil {
-			newEpoch = max(newEpoch, peer.StaleEpoch(a.Err))
+			if newEpoch = peer.StaleEpoch(a.Err); newEpoch != 0 {
+				break // The other groups may be gone for good.
+			}
 			continue
 		}
 		all.add(a.names, a.markers, a.next)

@@ -87,10 +87,11 @@ func (c *content) beginInline(offset, length int64) error {
 
 // beginPages prepares to read from a snapshot.
 func (c *content) beginPages(snapshot *paging.Snapshot, offset, length int64, cached *paging.Listed) {
-	groups := len(c.s.client.layout.Load().GroupsOf(c.name.Bucket))
-	r := snapshot.Reader(offset, length, groups, cached)
+	r := snapshot.Reader(offset, length, c.groups(), cached)
 	c.pages = &r
 }
+
+func (c *content) groups() int { return len(c.s.client.layout.Load().GroupsOf(c.name.Bucket)) }
 
 // advance gets the next part. It fails once the context has ended, even if a part is
 // ready, so that a closed object returns nothing.
@@ -172,6 +173,7 @@ func (c *content) fetchPage() error {
 	if err != nil {
 		return err
 	}
+	c.pages.SetGroups(c.groups())
 	kept, err := c.pages.Add(reply, body)
 	if kept {
 		buffers, c.buffers = c.buffers, buffers

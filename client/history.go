@@ -184,5 +184,9 @@ func (s *Session) survey(ctx context.Context, n foci.Name, groups []foci.Group, 
 	op.Trace, op.Among = traceOf(ctx), groups
 	s.run(ctx, m, op)
 	page, err := m.Result()
+	current := s.client.layout.Load().GroupsOf(n.Bucket)
+	if slices.ContainsFunc(groups, func(g foci.Group) bool { return !slices.Contains(current, g) }) { // The caller starts over.
+		page, err = quorum.Surveyed{}, foci.Errorf(foci.Gone, "the bucket's groups changed while the object's log was being read")
+	}
 	return page, orCanceled(ctx, err)
 }

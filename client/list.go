@@ -276,7 +276,7 @@ func (l *lister) ask(q *wire.List, deadline time.Duration) (newEpoch foci.Epoch,
 	hedge := time.NewTicker(max(pageHedge, cfg.Hedge))
 	defer hedge.Stop()
 	got := 0
-	for len(r.waiting) > 0 {
+	for len(r.waiting) > 0 && r.newEpoch == 0 { // Under a newer layout, the other groups may be gone for good.
 		select {
 		case <-hedge.C:
 			if len(r.unasked) > 0 {

@@ -202,6 +202,9 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 				return nil, err
 			}
 			failed = err // Even NoQuorum is not final, because this replica may be stopping or cut off.
+			if foci.KindOf(err) == foci.StaleLayout {
+				break // The other groups may be gone for good.
+			}
 		}
 		if !errors.Is(failed, foci.StaleLayout) || s.client.peer.AwaitLayout(ctx, cfg.Plan.Epoch+1, cfg.Deadline) != nil {
 			break

@@ -54,6 +54,9 @@ func createFileSystem(ctx context.Context, c *client.Client, name string) error 
 			return err
 		}
 	}
+	if !b.Creating {
+		b.Groups = nil // The bucket keeps its groups, and follows a change of groups that is running.
+	}
 	if err := c.CreateBucket(ctx, name, client.BucketOptions{Groups: b.Groups, FileSystem: true, Why: why}); err != nil {
 		return err
 	}

@@ -144,6 +144,9 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now record.ReplicaState, err error) {
 	o := s.owners(id.Prefix())
 	for i := range o.all {
+		if !slices.Contains(o.layout.GroupsOf(n.Bucket), o.all[i].Group) {
+			continue
+		}
 		m, _, err := ask[wire.QueryReply](ctx, s.reader, &wire.Query{Target: o.target(i), ID: id, Scope: wire.ObjectScope(n), For: wire.ForRead})
 		s.observe(o.all[i].Group, err)
 		if err != nil {

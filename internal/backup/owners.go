@@ -39,7 +39,7 @@ func (r *reader) read(ctx context.Context, describe func() string, f func() erro
 
 // owners is a set of owners of a token range that together have every acknowledged write.
 type owners struct {
-	epoch      foci.Epoch
+	layout     *layout.Snapshot
 	tokenRange ring.TokenRange // object ids that these owners store
 	all        []ring.Member
 	sets       [][]uint32 // for each owner, the sets of groups that it stores; see [layout.Snapshot.SharedSets]
@@ -49,7 +49,7 @@ type owners struct {
 // change of ownership.
 func (r *reader) owners(first uint64) owners {
 	l := r.peer.Layout()
-	o := owners{epoch: l.Epoch, tokenRange: l.Ring.Alike(first)}
+	o := owners{layout: l, tokenRange: l.Ring.Alike(first)}
 	for _, g := range r.chooseGroups(l, first) {
 		b, _ := l.Ring.OwnerAt(g, first)
 		o.all, o.sets = append(o.all, ring.Member{Group: g, Backend: b.Backend}), append(o.sets, l.SharedSets(g, g))
@@ -70,8 +70,11 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 		}
 	}
 	slices.SortFunc(order, func(a, b foci.Group) int { return cmp.Compare(place[a], place[b]) })
-	need := func(set []foci.Group) {
-		n := rangetransfer.Needed(len(set))
+	need := func(bucket string) {
+		sources := l.SourcesOf(bucket)
+		n := rangetransfer.Needed(len(sources))
+		// A source that has just left responds to no query, and the other sources are enough.
+		set := slices.DeleteFunc(slices.Clone(sources), func(g foci.Group) bool { return !slices.Contains(l.GroupsOf(bucket), g) })
 		for _, g := range chosen {
 			if slices.Contains(set, g) {
 				n--
@@ -84,9 +87,9 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 			}
 		}
 	}
-	need(l.DefaultGroups)
-	for _, b := range l.Buckets {
-		need(b.Groups)
+	need("")
+	for name := range l.Buckets {
+		need(name)
 	}
 	return chosen
 }
@@ -99,7 +102,7 @@ func (r *reader) observe(g foci.Group, err error) {
 }
 
 func (o *owners) target(i int) wire.Target {
-	return wire.Target{Epoch: o.epoch, Group: o.all[i].Group, Backend: o.all[i].Backend}
+	return wire.Target{Epoch: o.layout.Epoch, Group: o.all[i].Group, Backend: o.all[i].Backend}
 }
 
 // page holds consecutive IDs of a token range.

@@ -41,7 +41,9 @@ func (ls *layoutService) adopt(s *layout.Snapshot) error {
 func (bs *backendSet) advanceLayout(b *store.Backend, previous, next *layout.Snapshot) {
 	sealed := b.Epoch()
 	bs.adoptLayout(b, next)
-	if current := bs.layout.Load(); current == nil || current.MoveTo(b.ID()) == nil { // otherwise the backend may hold newer objects
+	current := bs.layout.Load()
+	mayBeJoining := current != nil && current.Epoch >= next.Epoch && current.Regroup != nil
+	if current == nil || current.MoveTo(b.ID()) == nil && !mayBeJoining { // otherwise the backend may hold newer objects
 		bucketsetup.ForgetFormer(bs.running, bs.log, b, previous, next, sealed)
 	}
 }

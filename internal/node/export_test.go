@@ -74,3 +74,6 @@ func (n *Node) Collects() (yes bool) {
 	n.backends.eachTrusted(func(*layout.Backend, *store.Backend) { yes = true })
 	return yes
 }
+
+// Awaiting returns the number of requests that wait for an object to change.
+func (n *Node) Awaiting() int { return n.replicas.awaiting.Len() }

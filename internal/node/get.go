@@ -18,7 +18,7 @@ import (
 // content if it is small and was requested.
 func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.quorumBackend(in, &m.Target, &m.ID)
+	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)
 	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
 		return
 	}
@@ -38,6 +38,10 @@ func (rs *replicaService) query(in *mesh.Incoming, m *wire.Query) {
 		return
 	}
 	reply := wire.QueryReply{Epoch: m.Epoch, Clock: rs.cfg.Now(), ReplicaState: replicaState, Promises: b.Promises().Of(m.ID, &replicaState), Encryption: inherited}
+	if err := rs.checkOldDoubt(in, &m.Scope, &reply.Promises, replicaState.Base); err != nil {
+		in.Fail(err)
+		return
+	}
 	if m.Inline == 0 && m.Writes() && !access.MayRead(serve.Requester(in), &m.Scope, m.ID) {
 		reply.ReplicaState.Sum = record.Hash{} // the hash would let a client without the read right confirm a guess of the content
 	}
@@ -76,7 +80,13 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 		return
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)
+	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
 	reply, content, err := b.Open(m)
+	if err == nil && isLeftover(reply) { // Respond as after the sweep. The reader then resolves the object again.
+		_ = content.Close() // never fails
+		in.Reply((&wire.FetchReply{Epoch: m.Epoch}).Append(nil), nil)
+		return
+	}
 	if err == nil {
 		if err = rs.adaptEntries(in, reply.Name.Bucket, reply.Entries); err != nil {
 			_ = content.Close() // never fails
@@ -104,22 +114,27 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 // await responds when the replica has a newer transaction of an object, or when the wait times out.
 func (rs *replicaService) await(in *mesh.Incoming, m *wire.Await) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.quorumBackend(in, &m.Target, &m.ID)
+	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)
 	if b == nil {
 		return
 	}
 	defer rs.backends.holdChannel(in, b).end()
 	epoch, id := m.Epoch, visibleID(in, b, &m.Scope, m.ID)
+	isStale := func() bool { return epoch < rs.layout.Load().OwnedSince(id.Prefix()) }
 	w := rs.awaiting.Add(in.From.Who(), id, m.After, m.Wait, func(newest foci.Version, err error) {
 		if err != nil {
 			in.Fail(err)
+			return
+		}
+		if isStale() {
+			failStale(in, rs.layout.Load())
 			return
 		}
 		reply := wire.Awaited{Epoch: epoch, Newest: newest}
 		in.Reply(reply.Append(nil), nil)
 	})
 	v, err := b.ReplicaState(id) // read after registering, or a change in between would be missed
-	if err != nil || m.After.Less(v.Newest) {
+	if err != nil || m.After.Less(v.Newest) || isStale() {
 		w.End(v.Newest)
 	}
 }
@@ -138,6 +153,9 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 		return
 	}
 	reply, err := b.List(m)
+	if rs.refusesBucket(in, &m.Target, m.Bucket) { // Check afterwards, because a sweep may begin during the listing.
+		return
+	}
 	if err == nil {
 		err = checkListed(in, reply.Keys)
 	}
@@ -154,7 +172,7 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.quorumBackend(in, &m.Target, nil)
-	if b == nil {
+	if b == nil || rs.refusesBucket(in, &m.Target, "") {
 		return
 	}
 	reply, may := wire.BucketsReply{Epoch: m.Epoch}, serve.Requester(in).Rights

@@ -93,15 +93,15 @@ func (hd *hintDelivery) deliverAll(ctx context.Context, o servedBackend, budget 
 	r := round{budget: budget, tokens: make(chan struct{}, maxDeliveries), repairs: make(chan struct{}, maxRepairs), failed: map[foci.BackendID]int{}}
 	defer r.open.Wait()
 	for cursor := (store.Hint{}); ctx.Err() == nil; {
-		page, err := hd.nextHints(b, cursor)
+		page, err := hd.nextHints(b, ownGroup, cursor)
 		if err != nil {
 			hd.log.Warn("cannot read the backend's hints", "backend", b.ID().Short(), "err", err)
 			return false
 		}
 		for _, k := range page {
 			l := hd.layout.Load()
-			if lb := l.Backend(b.ID()); lb != nil && b.Epoch() <= l.Epoch && !l.Needs(lb, k.ID.Prefix()) {
-				// Drop the hint: anti-entropy on the object's current owner repairs the other group.
+			if lb := l.Backend(b.ID()); lb != nil && b.Epoch() <= l.Epoch && (!l.Needs(lb, k.ID.Prefix()) || !shareBuckets(l, ownGroup, k.Group)) {
+				// Drop the hint: anti-entropy on the object's current owner repairs the other group, if necessary.
 				if _, end := b.Hints().BeginDelivery(k.Hint); end != nil {
 					end(true)
 				}
@@ -190,11 +190,12 @@ func (hd *hintDelivery) target(k store.Hint) foci.BackendID {
 }
 
 // nextHints returns the next page of hints for a group that has a reachable node. It seeks past
-// unreachable groups, which can accumulate very many hints over a long time.
-func (hd *hintDelivery) nextHints(b *store.Backend, cursor store.Hint) ([]store.GivenHint, error) {
+// unreachable groups, which can accumulate very many hints over a long time. It does not skip the hints
+// that must be dropped because their group has no bucket in common with ownGroup.
+func (hd *hintDelivery) nextHints(b *store.Backend, ownGroup foci.Group, cursor store.Hint) ([]store.GivenHint, error) {
 	for {
 		page, err := b.Hints().List(cursor, hintPage)
-		if err != nil || len(page) == 0 || hd.peer.Load().GroupReachable(page[0].Group) {
+		if err != nil || len(page) == 0 || hd.peer.Load().GroupReachable(page[0].Group) || !shareBuckets(hd.layout.Load(), ownGroup, page[0].Group) {
 			return page, err
 		}
 		cursor = store.LastHint(page[0].Group)
@@ -209,9 +210,8 @@ func (hd *hintDelivery) deliver(b *store.Backend, ownGroup foci.Group, given sto
 		<-r.tokens
 		return
 	}
-	// A newer layout may have put the bucket in other groups. Drop such a hint, because its group would
-	// reject every delivery.
-	if _, is := hd.isStray(b, &wire.Scope{}, k.ID, k.Group); is {
+	l := hd.layout.Load()
+	if isObsolete(l, b, ownGroup, k) {
 		end(true)
 		<-r.tokens
 		return
@@ -234,7 +234,7 @@ func (hd *hintDelivery) deliver(b *store.Backend, ownGroup foci.Group, given sto
 		r.open.Done()
 	}
 	hd.tasks.Go(func() {
-		if hd.sendRecord(b, k, oldest) == nil {
+		if hd.sendRecord(b, l.Epoch, k, oldest) == nil {
 			ended(nil)
 			return
 		}
@@ -247,6 +247,17 @@ func (hd *hintDelivery) deliver(b *store.Backend, ownGroup foci.Group, given sto
 	})
 }
 
+func shareBuckets(l *layout.Snapshot, a, b foci.Group) bool { return len(l.SharedSets(a, b)) > 0 }
+
+// isObsolete reports whether the bucket of a hint has left the backend's group or the hint's group.
+func isObsolete(l *layout.Snapshot, b *store.Backend, ownGroup foci.Group, k store.Hint) bool {
+	name, err := b.NameOf(k.ID)
+	if name.Bucket == "" {
+		return err == nil && l.Regrouped != 0 // A sweep has dropped the object.
+	}
+	return !usesGroup(l, name.Bucket, ownGroup) || !usesGroup(l, name.Bucket, k.Group)
+}
+
 // sendRecord is the fast path of hint delivery. If this backend has exactly one small record of the
 // object at or after the given version, sendRecord sends that record as the original writer would
 // have. Most hints are for one missed put, and comparing the replicas first would take three more
@@ -254,7 +265,7 @@ func (hd *hintDelivery) deliver(b *store.Backend, ownGroup foci.Group, given sto
 //
 // The request carries no watermark. A group that has destroyed tombstones up to a newer version
 // therefore rejects the record, which may belong to a deleted object.
-func (hd *hintDelivery) sendRecord(b *store.Backend, k store.Hint, oldest foci.Version) error {
+func (hd *hintDelivery) sendRecord(b *store.Backend, epoch foci.Epoch, k store.Hint, oldest foci.Version) error {
 	log, body, err := b.Fetch(&wire.Fetch{ID: k.ID, From: oldest, Limit: 1, MaxBytes: maxDirectBytes}, nil)
 	if err != nil {
 		return err
@@ -267,7 +278,7 @@ func (hd *hintDelivery) sendRecord(b *store.Backend, k store.Hint, oldest foci.V
 	defer cancel()
 	p := hd.peer.Load()
 	_, _, err = p.Call(ctx, &wire.Store{
-		Target: wire.Target{Epoch: hd.layout.Epoch(), Group: k.Group}, Seen: e.Version.Time, Repair: true,
+		Target: wire.Target{Epoch: epoch, Group: k.Group}, Seen: e.Version.Time, Repair: true,
 		Record: record.Record{Entry: e.Entry, ID: k.ID, Name: log.Name, Meta: e.Meta, Payload: body},
 	}, foci.Recovery, p.Now()+directSendTimeout)
 	return err

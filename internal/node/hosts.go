@@ -142,7 +142,11 @@ func (h rollbackHost) Report(ctx context.Context, to foci.NodeID, q *wire.Genera
 // peerHost implements peer.Host.
 type peerHost struct{ n *Node }
 
-func (h peerHost) Changed() { h.n.layoutChanged() }
+func (h peerHost) Changed() {
+	h.n.layoutChanged()
+	h.n.replicas.interruptAwaits()
+	h.n.hints.deliverSoon() // The new layout may make hints obsolete.
+}
 
 func (h peerHost) PeerUp(peer foci.NodeID) {
 	h.n.backends.detector.Met(peer)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -32,6 +33,13 @@ var errOldProtectedBackup = &foci.Error{
 	Kind: foci.Invalid, Msg: "the cluster may use encryption or object lock, which this client's release cannot back up", Fix: "upgrade the client",
 }
 
+// errOldRegroupBackup refuses a backup or restore by a release that cannot change groups. It could read only from
+// groups that lack an acknowledged write.
+var errOldRegroupBackup = &foci.Error{
+	Kind: foci.Invalid, Msg: "a change of groups is running, during which this client's release cannot back up or restore",
+	Fix: "upgrade the client, or wait until the change has finished",
+}
+
 // checkOldBackup fails if the requester's release could not make a complete backup. The layout may be nil.
 func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 	switch {
@@ -41,6 +49,8 @@ func checkOldBackup(in *mesh.Incoming, l *layout.Snapshot) error {
 		return errOldFileSystemBackup
 	case l != nil && l.Allows(feature.Protection) && wire.PredatesProtection(in.From.Protocol):
 		return errOldProtectedBackup
+	case l != nil && l.Regroup != nil && predatesRegroup(in):
+		return errOldRegroupBackup
 	case l != nil && predatesFormat2(in):
 		for bucket := range l.Buckets {
 			if err := checkFileSystemFormat(in, l, bucket); err != nil {
@@ -82,6 +92,35 @@ func (e *env) refusesOldMount(in *mesh.Incoming, s *wire.Scope, id foci.ID) bool
 		in.Fail(err)
 	}
 	return err != nil
+}
+
+// predatesRegroup reports whether the requester's release knows nothing about changes of groups. Such a requester
+// assumes that every proposer has seen a record that half of the groups hold, even while the bucket is unsettled.
+func predatesRegroup(in *mesh.Incoming) bool { return predatesFormat2(in) }
+
+// trustsHeld reports whether the sender of a record can have set [wire.Store.Held] correctly. The group that has just
+// joined trusts every sender: it lacks the record, so the holders are a quorum of the previous groups.
+func trustsHeld(in *mesh.Incoming, l *layout.Snapshot, m *wire.Store) bool {
+	stepped := l.Unsettled(m.Record.Name.Bucket)
+	return stepped == 0 || stepped == m.Group || !predatesRegroup(in)
+}
+
+var errOldDoubt = &foci.Error{
+	Kind: foci.Busy, Msg: "the bucket's groups are changing, and this client's release cannot confirm the object's content until the next step",
+	Fix: "try again, or upgrade the client", RetryAfter: 100 * time.Millisecond,
+}
+
+// checkOldDoubt fails if the content that starts at base is in doubt, and the requester would accept it on the word
+// of too few other replicas.
+func (e *env) checkOldDoubt(in *mesh.Incoming, s *wire.Scope, p *wire.Promises, base foci.Version) error {
+	if !p.IsUnconfirmed(base) || !predatesRegroup(in) {
+		return nil
+	}
+	l := e.layout.Load()
+	if l.Regroup != nil && l.Regroup.Unsettled() != 0 && (!s.Named() || l.RegroupOf(s.UnverifiedBucket()) != nil) {
+		return errOldDoubt
+	}
+	return nil
 }
 
 // isNewOp reports whether release 0.3.0 does not know the operation.

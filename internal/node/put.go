@@ -34,6 +34,7 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 		in.Fail(err)
 		return
 	}
+	m.Held = m.Held && trustsHeld(in, rs.layout.Load(), m)
 	if copies := in.Copies(); copies > 0 && m.Trace.Noted() {
 		rs.traces.Note(m.Trace, "this node is the forwarder; copy requests expected: %d", copies)
 	}
@@ -114,7 +115,7 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func
 // the read right.
 func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.quorumBackend(in, &m.Target, &m.ID)
+	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)
 	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
 		return
 	}
@@ -127,6 +128,9 @@ func (rs *replicaService) prepare(in *mesh.Incoming, m *wire.Prepare) {
 	reply, err := b.Prepare(m, in.From.Who())
 	if err = write.outcome(err); err == nil {
 		err = rs.adaptEntries(in, bucket, reply.Entries) // the first entry is the base
+	}
+	if err == nil && !reply.Outbid {
+		err = rs.checkOldDoubt(in, &m.Scope, &reply.Promises, reply.ReplicaState.Base)
 	}
 	ballotRecord := wire.Store{Target: m.Target, Evidence: m.Evidence, Record: record.Record{ID: m.ID, Name: foci.Name{Bucket: bucket}, Entry: record.Entry{Version: m.Ballot}}}
 	if m.Anchor != "" && rs.layout.Load().Buckets[bucket].FileSystem {
@@ -175,7 +179,7 @@ func invalidIfCorrupt(err error) error {
 // body again.
 func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.quorumBackend(in, &m.Target, &m.ID)
+	b := rs.memberBackend(in, &m.Target, &m.Scope, &m.ID)
 	if b == nil {
 		return
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -25,7 +26,7 @@ const (
 func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.backend(in, &m.Target, &m.ID)
-	if b == nil {
+	if b == nil || rs.refusesObject(in, b, &m.Target, &m.Scope, &m.ID) {
 		return
 	}
 	if err := rs.backends.lost(b.ID()); err != nil {
@@ -94,12 +95,15 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 
 // sums returns a backend's digest sums to a node that is comparing replicas.
 func (rs *replicaService) sums(in *mesh.Incoming, m *wire.Sums) {
-	b := rs.completeBackend(in, &m.Target, m.TokenRanges)
+	b := rs.sweptBackend(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
 	q := digest.Request{From: int(m.From), To: int(m.To), Cells: m.Cells}
 	sums, depth, err := b.Sums(m.Set).Answer(sumKind(&m.Compared), &q, m.TokenRanges)
+	if rs.refusesSets(in, &m.Target, b) {
+		return
+	}
 	if err != nil {
 		in.Fail(err)
 		return
@@ -113,7 +117,7 @@ func (rs *replicaService) sums(in *mesh.Incoming, m *wire.Sums) {
 
 // objects lists the objects in the digest cells that a comparison found to differ.
 func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
-	b := rs.completeBackend(in, &m.Target, m.TokenRanges)
+	b := rs.sweptBackend(in, &m.Target, m.TokenRanges)
 	if b == nil {
 		return
 	}
@@ -129,6 +133,9 @@ func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
 		err = rebalance.Histories(b, m.Set, m.TokenRanges, m.After, add)
 	} else {
 		err = b.Sums(m.Set).Objects(sumKind(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.TokenRanges, m.After, add)
+	}
+	if rs.refusesSets(in, &m.Target, b) {
+		return
 	}
 	if err != nil {
 		in.Fail(err)
@@ -155,7 +162,11 @@ func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
 	if b == nil {
 		return
 	}
+	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
 	reply, body, err := rebalance.Serve(b, m)
+	if err == nil && slices.ContainsFunc(reply.Logs, isLeftover) {
+		err = errSweeping
+	}
 	if err != nil {
 		in.Fail(err)
 		return

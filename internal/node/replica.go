@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -29,6 +30,7 @@ type replicaService struct {
 	quotas    *quotaGuard
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
+	interrupted atomic.Uint64   // interrupted is the epoch of the stage for which interruptAwaits last ended those requests.
 	readRepairs *slots          // one slot per read repair done for a reader
 	lockChecks  *slots          // one slot per operation on lock records
 }
@@ -106,7 +108,7 @@ func (rs *replicaService) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID
 	}
 	switch {
 	case t.Epoch < max(since, 1):
-		in.FailWith(&wire.Error{Kind: foci.StaleLayout, Epoch: s.Epoch, Text: "the request uses an outdated layout: this node has epoch " + strconv.FormatUint(uint64(s.Epoch), 10)})
+		failStale(in, s)
 		return nil
 	case t.Epoch > s.Epoch:
 		if err := rs.home.Refusal(); err != nil { // the newer layout cannot be saved
@@ -125,6 +127,11 @@ func (rs *replicaService) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID
 		which, _, _ = s.Owner(t.Group, *id)
 	}
 	return rs.usableBackend(in, which, t.Group, s)
+}
+
+// failStale makes the requester fetch layout s.
+func failStale(in *mesh.Incoming, s *layout.Snapshot) {
+	in.FailWith(&wire.Error{Kind: foci.StaleLayout, Epoch: s.Epoch, Text: "the request uses an outdated layout: this node has epoch " + strconv.FormatUint(uint64(s.Epoch), 10)})
 }
 
 // usableBackend returns a backend that can serve a request under layout s, or fails the request.

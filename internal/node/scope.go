@@ -42,7 +42,7 @@ var errReferenceRecord = &foci.Error{
 }
 
 // checkPlacement returns an error if a record's bucket is being created, does not use the target
-// group or does not allow the operation. It skips the group check for a sender with a newer layout;
+// group or does not allow the operation. It skips the group check for a sender with a newer or stale layout;
 // storeRecord validates the epoch later.
 func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	s, bucket := rs.layout.Load(), m.Record.Name.Bucket
@@ -52,7 +52,7 @@ func (rs *replicaService) checkPlacement(m *wire.Store) error {
 	if rights.IsReferences(bucket) && !m.Repair && !m.Record.Op.IsBallot() {
 		return errReferenceRecord
 	}
-	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) {
+	if m.Epoch <= s.Epoch && !usesGroup(s, bucket, m.Group) && m.Epoch >= s.OwnedSince(m.Record.ID.Prefix()) {
 		return wrongGroupError(bucket, m.Group)
 	}
 	if m.Record.Encryption != "" && !s.Allows(feature.Protection) && m.Record.HoldsContent() {

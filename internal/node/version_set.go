@@ -10,7 +10,7 @@ import (
 func (rs *replicaService) versionSet(in *mesh.Incoming, m *wire.VersionSet) {
 	rs.traceArrival(in, &m.Target)
 	b := rs.quorumBackend(in, &m.Target, &m.ID)
-	if b == nil {
+	if b == nil || !asksSource(rs.layout.Load(), m) && rs.refusesObject(in, b, &m.Target, &m.Scope, &m.ID) {
 		return
 	}
 	m.ID = visibleID(in, b, &m.Scope, m.ID)

@@ -105,15 +105,25 @@ func (q *Request) groupSets() (sets [][]foci.Group) {
 		}
 	}
 	for _, name := range q.Buckets {
-		add(q.Layout.GroupsOf(name))
+		add(countingGroups(q.Layout, name))
 	}
 	if len(q.Buckets) == 0 {
-		add(q.Layout.DefaultGroups)
+		add(countingGroups(q.Layout, ""))
 		for name := range q.Layout.Buckets {
-			add(q.Layout.GroupsOf(name))
+			add(countingGroups(q.Layout, name))
 		}
 	}
 	return sets
+}
+
+// countingGroups returns a bucket's groups, except a group that has just joined and may lack the latest writes.
+func countingGroups(l *layout.Snapshot, bucket string) []foci.Group {
+	if r := l.RegroupOf(bucket); r != nil {
+		if _, joined := r.Stepped(); joined {
+			return r.Previous
+		}
+	}
+	return l.GroupsOf(bucket)
 }
 
 // ask reads all pages of one backend's counters.
@@ -173,7 +183,7 @@ const minCovered = 1e-6
 // the bucket has responded.
 func (r *Round) Of(bucket string) (Sum, error) {
 	var best *groupSum
-	for _, group := range r.layout.GroupsOf(bucket) {
+	for _, group := range countingGroups(r.layout, bucket) {
 		switch g := r.groups[group]; {
 		case g.exact():
 			return Sum{g.buckets[bucket], true}, nil

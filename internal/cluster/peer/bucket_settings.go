@@ -120,7 +120,12 @@ func (p *Peer) awaitOwners(ctx context.Context, bucket string, epoch foci.Epoch,
 	defer polls.Wait()
 	defer cancel()
 	l := p.Layout()
-	groups := l.GroupsOf(bucket)
+	// Each quorum before and after a step in a change of groups contains a quorum of the sources.
+	sources := l.SourcesOf(bucket)
+	groups := sources
+	if r := l.RegroupOf(bucket); r != nil && all { // A group that has left can still be read, or can return.
+		groups = r.Involved
+	}
 	behind := make(map[foci.NodeID]bool)
 	adopted := make(chan foci.NodeID, len(l.Nodes))
 	for i := range l.Backends {
@@ -133,7 +138,7 @@ func (p *Peer) awaitOwners(ctx context.Context, bucket string, epoch foci.Epoch,
 			})
 		}
 	}
-	for all && len(behind) > 0 || !l.Fenced(groups, func(n foci.NodeID) bool { return !behind[n] }) {
+	for all && len(behind) > 0 || !l.Fenced(sources, func(n foci.NodeID) bool { return !behind[n] }) {
 		select {
 		case n := <-adopted:
 			delete(behind, n)

@@ -21,7 +21,10 @@ var (
 	errChanged   = foci.Errorf(foci.PreconditionFailed, "another request has changed the version's lock")
 	errHoldRight = lockedError("lifting a legal hold requires the admin right", "use the credential of an administrator")
 	errDegraded  = &foci.Error{Kind: foci.NoQuorum, Msg: needsAll, Fix: "run foci nodes to see which nodes are down"}
-	errAltered   = &foci.Error{
+	errStepping  = &foci.Error{
+		Kind: foci.Busy, Msg: needsAll + ", and the bucket's groups are changing", Fix: "wait with foci layout groups --wait", RetryAfter: 100 * time.Millisecond,
+	}
+	errAltered = &foci.Error{
 		Kind: foci.Conflict, Msg: "the version cannot be locked, because its content differs from the content in its lock record", Fix: "copy the version and lock the copy",
 	}
 )
@@ -85,6 +88,7 @@ func changed(l record.Lock, q *wire.ObjectLock) record.Lock {
 //
 // Until the fingerprint is set, single replicas may hold an erasure or other content of the version from
 // before the bucket had object lock. Repair would spread those records later, so pin then asks all groups.
+// It cannot ask a group that is about to join or has just left.
 func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next step) quorum.Out {
 	cfg := m.Config
 	if !s.isBound() && !mutant.On(mutant.AdoptedByQuorum) {
@@ -98,6 +102,8 @@ func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next
 			return m.Fail(foci.Errorf(foci.KindOf(err), "%s: %w", needsAll, err))
 		case err != nil:
 			return m.Fail(err)
+		case !s.isBound() && m.Config.Plan.Stepping:
+			return m.Fail(errStepping)
 		case rec.Op != record.OpVersion:
 			return m.Fail(foci.Errorf(foci.Invalid, "version %v is a delete marker, which cannot be locked", version))
 		}

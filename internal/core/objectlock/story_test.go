@@ -62,6 +62,8 @@ func (p *teller) arrange(words []string) bool {
 		if p.setting = (record.BucketLock{Enabled: true, Pending: words[len(words)-1] == "pending"}); len(words) > 2 {
 			p.setting.Mode, p.setting.Days = record.Compliance, p.Number(words[1])
 		}
+	case "groups": // groups changing|settled
+		p.stepping = words[1] == "changing"
 	case "close":
 		p.setting.Closing = true
 	case "clock": // clock GROUP ERROR

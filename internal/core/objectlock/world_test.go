@@ -29,6 +29,7 @@ type world struct {
 	events   []event // events is sorted by time.
 	replicas [3]replica
 	setting  record.BucketLock
+	stepping bool
 	loss     float64 // loss is the probability that a request or a response is lost.
 	stored   func()  // stored, if not nil, runs after a replica has stored a record.
 }
@@ -85,7 +86,7 @@ func (w *world) config() quorum.Config {
 	groups := []foci.Group{1, 2, 3}
 	w.rand.Shuffle(len(groups), func(i, k int) { groups[i], groups[k] = groups[k], groups[i] })
 	return quorum.Config{
-		Plan: quorum.Plan{Epoch: 1, Groups: groups, Versioning: record.VersioningEnabled, Locked: w.setting.Enabled}, Level: foci.Quorum,
+		Plan: quorum.Plan{Epoch: 1, Groups: groups, Versioning: record.VersioningEnabled, Locked: w.setting.Enabled, Stepping: w.stepping}, Level: foci.Quorum,
 		Hedge: 5 * time.Millisecond, Deadline: w.now + 5*time.Second,
 		Clock: func() int64 { return w.time().UnixNano() }, Nonce: func() uint64 { return w.rand.Uint64()>>1 | 1 },
 	}

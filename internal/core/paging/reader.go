@@ -88,6 +88,9 @@ func (s *Snapshot) Reader(offset, length int64, groups int, cached *Listed) Read
 // Snapshot returns the snapshot that the reader reads.
 func (r *Reader) Snapshot() *Snapshot { return r.snapshot }
 
+// SetGroups updates the number of the bucket's groups, which can change during a long read.
+func (r *Reader) SetGroups(groups int) { r.groups = groups }
+
 // Listed returns the span that was listed last, or nil.
 func (r *Reader) Listed() *Listed { return r.listed }
 

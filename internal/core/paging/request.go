@@ -82,7 +82,8 @@ func (q *Request) Groups(all []foci.Group) []foci.Group {
 	if len(q.holders) == 0 {
 		return Rotate(all, q.demoted)
 	}
-	if !q.anyGroup {
+	hasLeft := func(g foci.Group) bool { return !slices.Contains(all, g) }
+	if !q.anyGroup && !slices.ContainsFunc(q.holders, hasLeft) { // After a change of groups, the holders may all be gone.
 		return q.holders
 	}
 	groups := make([]foci.Group, 0, len(all))

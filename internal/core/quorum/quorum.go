@@ -77,6 +77,7 @@ type Plan struct {
 	Migrating  bool              // Migrating reports that versions of release 0.3.0 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
+	Stepping   bool              // Stepping reports that a change of groups has passed its first copy, so Groups may omit a replica.
 	Unsettled  foci.Group        // Unsettled is a group that has just joined or left, if a promise may be on only half of Groups.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unmarked records, if any.
 }

@@ -73,10 +73,17 @@ func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool)
 
 // recordResult records the result of a comparison in the pair's report.
 func (c *Repairer) recordResult(t *task, d difference, repaired int) {
+	l := c.cfg.Host.Layout()
+	interrupted := t.epoch < l.Regrouped || l.Regroup != nil && t.epoch < l.Regroup.Since
 	c.report(t, func(r *report.ComparisonReport) {
 		r.Ended, r.Error = time.Now(), ""
 		delete(c.failed, t.pair)
 		r.Repaired += uint64(repaired)
+		if d.err != nil && interrupted { // A change of groups is not a fault. Compare the pair again soon.
+			c.failed[t.pair] = foci.Busy
+			delete(c.known, t.pair)
+			return
+		}
 		if d.err != nil {
 			r.Error, c.failed[t.pair] = d.err.Error(), foci.KindOf(d.err)
 			return

@@ -37,7 +37,8 @@ func (c *Repairer) failure(t *task) foci.Kind {
 	return c.failed[t.pair]
 }
 
-// tasks returns the pairs that this node compares under the current layout.
+// tasks returns the pairs that this node compares under the current layout. It leaves out the backends
+// whose index still has the set numbers from before a change of groups.
 func (c *Repairer) tasks() []task {
 	l := c.cfg.Host.Layout()
 	c.mu.Lock()
@@ -47,19 +48,20 @@ func (c *Repairer) tasks() []task {
 		c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) { c.all = append(c.all, tasksOf(l, lb, b)...) })
 		slices.SortStableFunc(c.all, func(a, b task) int { return cmp.Compare(a.other.Group, b.other.Group) })
 	}
-	return c.all
+	return slices.DeleteFunc(slices.Clone(c.all), func(t task) bool { return t.store.Ranges().SweptAt() < l.Regrouped })
 }
 
 func tasksOf(l *layout.Snapshot, lb *layout.Backend, b *store.Backend) (all []task) {
 	own := ring.Member{Group: lb.Group, Backend: lb.ID}
 	for i := range l.Backends {
 		o := &l.Backends[i]
-		if o.Group <= lb.Group {
+		sets := l.SharedSets(lb.Group, o.Group)
+		if o.Group <= lb.Group || len(sets) == 0 {
 			continue
 		}
 		other := ring.Member{Group: o.Group, Backend: o.ID}
 		if ranges := l.Ring.Shared(own, other); len(ranges) > 0 {
-			all = append(all, task{pair: pair{own, other}, store: b, epoch: l.Epoch, ranges: ranges, sets: l.SharedSets(lb.Group, o.Group), node: l.NodeName(o.Node)})
+			all = append(all, task{pair: pair{own, other}, store: b, epoch: l.Epoch, ranges: ranges, sets: sets, node: l.NodeName(o.Node)})
 		}
 	}
 	return all

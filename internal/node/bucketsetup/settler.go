@@ -150,10 +150,11 @@ var errSettled = foci.Errorf(foci.Conflict, "another keeper has already decided 
 // result reports whether enough groups responded to rule out objects elsewhere. Until it finds a
 // key, look waits for all groups, because any group may hold an unacknowledged write.
 func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (found, known bool) {
-	groups := l.GroupsOf(name)
+	groups, sources := l.GroupsOf(name), l.SourcesOf(name)
 	type answer struct {
-		keys int
-		err  error
+		group foci.Group
+		keys  int
+		err   error
 	}
 	answers := make(chan answer, len(groups))
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -161,7 +162,7 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 	for _, g := range groups {
 		go func() {
 			keys, err := s.list(ctx, l, g, name)
-			answers <- answer{keys, err}
+			answers <- answer{g, keys, err}
 		}()
 	}
 	empty := 0
@@ -172,11 +173,11 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 			s.cfg.Log.Debug("a group did not report whether it has objects of a bucket", "bucket", name, "err", a.err)
 		case a.keys > 0:
 			return true, true
-		default:
+		case slices.Contains(sources, a.group):
 			empty++
 		}
 	}
-	return false, empty >= rangetransfer.Needed(len(groups))
+	return false, empty >= rangetransfer.Needed(len(sources))
 }
 
 // list counts the keys of a bucket that a group's backends return, at most one per backend. A count

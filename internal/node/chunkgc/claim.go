@@ -184,6 +184,8 @@ func (c *Collector) Referenced(l *layout.Snapshot, b *store.Backend, m *wire.Ref
 		return nil, errInFlight
 	case m.Epoch != l.Epoch || l.IsMoving(m.Object.Prefix()):
 		return nil, errMoving
+	case mayBeRegrouping(l, b, m.Group, m.Object):
+		return nil, errRegrouping
 	}
 	return &wire.ReferencedReply{Epoch: m.Epoch, Base: ref.Base, Referenced: ref.Referenced}, nil
 }

@@ -155,6 +155,7 @@ func (c *Collector) round(ctx context.Context) {
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		after, last := ring.TokenRange{Last: math.MaxUint64}.IDs()
 		for after != last && ctx.Err() == nil {
+			swept := b.Ranges().SweptAt()
 			heads, next, err := b.Garbage().GCCandidates(after, last, now-int64(c.cfg.Age+grace), now-int64(grace))
 			if err != nil {
 				c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)
@@ -164,7 +165,7 @@ func (c *Collector) round(ctx context.Context) {
 				c.collect(ctx, some, lastRound)
 			}
 			c.destroy(ctx, lb.Group, heads)
-			c.freeStrays(ctx, lb, b, heads)
+			c.freeStrays(ctx, lb, b, swept, heads)
 			after = next
 		}
 	})

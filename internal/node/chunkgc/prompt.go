@@ -193,6 +193,9 @@ func (p *pass) examine(ctx context.Context, id foci.ID, o watched) {
 
 // release releases the given heads of an object, and tries to decide its undecided heads.
 func (p *pass) release(ctx context.Context, id foci.ID, x *store.Expired, lead bool) (err error) {
+	if p.cfg.Host.Layout().RegroupOf(x.Name.Bucket) != nil {
+		return errRegrouping
+	}
 	if err := p.ready(); err != nil {
 		return err
 	}

@@ -184,6 +184,9 @@ func (c *Collector) sweep(ctx context.Context, all []*upload, heldUntil int64, v
 }
 
 func (c *Collector) sweepUpload(ctx context.Context, u *upload, heldUntil int64, verdicts *sync.Map, requested bool) (err error) {
+	if c.cfg.Host.Layout().RegroupOf(u.name.Bucket) != nil {
+		return errRegrouping
+	}
 	key := claims.Upload{Bucket: u.name.Bucket, ID: u.Upload.Upload}
 	dead, known := verdicts.Load(key)
 	if !known {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -14,11 +15,18 @@ import (
 // freeStrays frees a backend's chunks whose bucket does not use the backend's group. The upload of
 // such chunks began before the bucket got its groups, so no object can reference them, and no other
 // collector would free them.
-func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, heads []record.Record) {
+//
+// A change of groups also leaves chunks in such a group, but those chunks are in use. An empty record would
+// replace them everywhere if the group joined the bucket. The swept argument must therefore be the epoch of the
+// backend's last sweep before the chunks were listed.
+func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store.Backend, swept foci.Epoch, heads []record.Record) {
 	l := c.cfg.Host.Layout()
+	if l == nil || swept < l.Regrouped {
+		return
+	}
 	for i := range heads {
 		r := &heads[i]
-		if r.Op != record.OpChunk || l == nil || slices.Contains(l.GroupsOf(r.Name.Bucket), lb.Group) {
+		if !isStray(l, lb.Group, r) {
 			continue
 		}
 		stored := make(chan error, 1)
@@ -37,6 +45,14 @@ func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store
 			return
 		}
 	}
+}
+
+// isStray reports whether a record in group g is a chunk from before its bucket was created on other groups.
+func isStray(l *layout.Snapshot, g foci.Group, r *record.Record) bool {
+	var m record.ChunkMeta
+	bucket := r.Name.Bucket
+	return r.Op == record.OpChunk && l.RegroupOf(bucket) == nil && !slices.Contains(l.GroupsOf(bucket), g) &&
+		codec.Unmarshal(r.Meta, &m) == nil && !l.HasUpload(bucket, m.Upload)
 }
 
 // emptied returns an empty record that supersedes chunk.

@@ -31,7 +31,7 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 	}
 	var all []*tombstone
 	for i := range heads {
-		if r := &heads[i]; r.Op.IsTombstone() && isLeadGroup(l, own, r.Name.Bucket) && !l.IsMoving(r.ID.Prefix()) {
+		if r := &heads[i]; r.Op.IsTombstone() && isLeadGroup(l, own, r.Name.Bucket) && !l.IsMoving(r.ID.Prefix()) && l.RegroupOf(r.Name.Bucket) == nil {
 			all = append(all, &tombstone{wire.Tombstone{Object: r.ID, Version: r.Version}, r.Name})
 		}
 	}
@@ -52,7 +52,8 @@ func (c *Collector) destroy(ctx context.Context, own foci.Group, heads []record.
 // Removed reports which objects have only a tombstone left on b, and destroys those tombstones if
 // m.Destroy is set. It reports false for objects in token ranges that are being transferred, and for
 // all objects if the requesting collector has a different layout. A backend that takes over an object
-// pulls from the old owners one at a time, so the tombstone must stay until the move ends.
+// pulls from the old owners one at a time, so the tombstone must stay until the move ends. The same
+// applies to a bucket whose groups are changing.
 //
 // It fails with the errors of [store.Garbage.Destroy].
 func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Removed) (*wire.Verdicts, error) {
@@ -62,7 +63,7 @@ func (c *Collector) Removed(l *layout.Snapshot, b *store.Backend, m *wire.Remove
 	var at []int
 	for i := range m.Objects {
 		o := &m.Objects[i]
-		if m.Epoch != l.Epoch || l.IsMoving(o.Object.Prefix()) {
+		if m.Epoch != l.Epoch || l.IsMoving(o.Object.Prefix()) || mayBeRegrouping(l, b, m.Group, o.Object) {
 			continue
 		}
 		only, err := b.Garbage().OnlyTombstone(o.Object, o.Version)

@@ -122,16 +122,28 @@ func (l *List) Changed(id foci.ID, v foci.Version) {
 // Len returns the number of waiting requests.
 func (l *List) Len() int { return int(l.count.Load()) }
 
+// EndAll responds to all waiting requests as if their time had passed.
+func (l *List) EndAll() {
+	for _, w := range l.all() {
+		w.End(w.after)
+	}
+}
+
+func (l *List) all() (all []*Waiting) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, waiters := range l.byID {
+		all = append(all, waiters...)
+	}
+	return all
+}
+
 // Close fails all waiting requests, so that they do not delay the node's shutdown.
 func (l *List) Close() {
 	l.mu.Lock()
 	l.closed = true
-	var all []*Waiting
-	for _, waiters := range l.byID {
-		all = append(all, waiters...)
-	}
 	l.mu.Unlock()
-	for _, w := range all {
+	for _, w := range l.all() {
 		if l.remove(w) {
 			w.respond(w.after, foci.Errorf(foci.Closed, "this node is shutting down"))
 		}

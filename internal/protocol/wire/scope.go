@@ -51,6 +51,12 @@ func (s *Scope) Within(id foci.ID) (bucket string, ok bool) {
 	return string(s.Preimage[:end]), true
 }
 
+// UnverifiedBucket returns the bucket that the sender has named, or "". It does not hash the preimage, so the
+// result must not decide about rights.
+func (s *Scope) UnverifiedBucket() string {
+	return string(s.Preimage[:max(bytes.IndexAny(s.Preimage, "\x00\x01"), 0)])
+}
+
 func (s *Scope) appendScope(b []byte) []byte { return codec.AppendBytes(b, s.Preimage) }
 
 // decodeScope reads a scope. Messages of protocol 1 have no scope.

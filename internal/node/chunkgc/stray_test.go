@@ -1,0 +1,43 @@
+package chunkgc
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// TestOnlyStraysAreEmptied offers the collector of group 1 a chunk of a bucket that is on group 2.
+func TestOnlyStraysAreEmptied(t *testing.T) {
+	lb := &layout.Backend{ID: foci.BackendID{1}, Group: 1}
+	b, err := store.Open(store.Options{FS: vfs.NewCrashable(), Dir: "/b", Cluster: "test", ID: lb.ID})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = b.Close() }()
+	for name, tt := range map[string]struct {
+		change func(*layout.Layout, *foci.UploadID)
+		freed  uint64
+	}{
+		"upload older than the bucket": {func(*layout.Layout, *foci.UploadID) {}, 1},
+		"upload of the bucket":         {func(l *layout.Layout, u *foci.UploadID) { l.MarkUpload("books", u) }, 0},
+		"changing bucket":              {func(l *layout.Layout, _ *foci.UploadID) { l.Regroup = &layout.Regroup{Bucket: "books"} }, 0},
+		"sweep is due":                 {func(l *layout.Layout, _ *foci.UploadID) { l.Regrouped = 4 }, 0},
+	} {
+		l := &layout.Layout{Epoch: 4, Regrouped: 3, Buckets: map[string]layout.Bucket{"books": {Groups: []foci.Group{2}, Since: 2}}}
+		place := record.ChunkMeta{Upload: foci.UploadID{1}}
+		tt.change(l, &place.Upload)
+		c := New(Config{Host: &sweepHost{layout: &layout.Snapshot{Layout: l}}, Log: slog.New(slog.DiscardHandler)})
+		c.freeStrays(t.Context(), lb, b, 3, []record.Record{{
+			Entry: record.Entry{Op: record.OpChunk, Version: foci.Version{Time: 1, Nonce: 1}},
+			ID:    foci.ChunkID("books", place.Upload, 0), Name: foci.Name{Bucket: "books", Key: "k"}, Meta: place.Append(nil),
+		}})
+		if c.Freed() != tt.freed {
+			t.Errorf("%s: %d chunks were emptied, want %d", name, c.Freed(), tt.freed)
+		}
+	}
+}
