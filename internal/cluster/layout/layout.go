@@ -45,6 +45,8 @@ type Layout struct {
 	// Regrouped is the last epoch at which a change of groups began or ended. Each backend must then update the set
 	// numbers in its index, and drop the records that it does not retain; see [Layout.Retains].
 	Regrouped foci.Epoch `json:"regrouped,omitempty"`
+	// Renumbered is the last value of Regrouped at which a bucket's set number changed.
+	Renumbered foci.Epoch `json:"renumbered,omitempty"`
 }
 
 // Node is a server process.

@@ -76,3 +76,11 @@ func (l *Layout) placedLike(bucket string) string {
 	}
 	return bucket
 }
+
+// RetainsSet is like [Layout.Retains] for all buckets with the given set number. It may return false for a retained set.
+func (s *Snapshot) RetainsSet(g foci.Group, set uint32) bool {
+	if set == 0 {
+		return s.Retains(g, "")
+	}
+	return set != movingSet && slices.Contains(s.sets.groups[set], g)
+}

@@ -29,7 +29,7 @@ var reductions = [feature.Newest + 1]struct {
 			l.Moves[i].AwaitAll = false
 		}
 		l.editBuckets(func(b *Bucket) { b.FileSystemFormat = 0 })
-		if l.Regrouped = 0; l.Regroup != nil {
+		if l.Regrouped, l.Renumbered = 0, 0; l.Regroup != nil {
 			l.dropRegroup(l.Regroup.Groups)
 		}
 	}},

@@ -37,6 +37,9 @@ func (l *Layout) ChangeGroups(bucket string, target, absent []foci.Group) (*Layo
 		next.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
 	}
 	next.Regroup, next.Regrouped = &Regroup{Bucket: bucket}, next.Epoch
+	if bucket != "" {
+		next.Renumbered = next.Epoch
+	}
 	return next.withStage(regroup.Start(from, target, absent, l.neighbors))
 }
 
@@ -145,6 +148,9 @@ func (l *Layout) enterStage(c regroup.Change) {
 	}
 	r.Change, r.Since, r.Done = c, l.Epoch, nil
 	if c.Stage == regroup.Finished {
+		if r.Bucket != "" || slices.Contains(l.findSets().all, setNumber(c.Groups)) { // Such a set becomes the default set.
+			l.Renumbered = l.Epoch
+		}
 		l.dropRegroup(c.Groups)
 		l.Regrouped = l.Epoch
 	}
@@ -190,7 +196,7 @@ func (l *Layout) neighbors(a, b foci.Group) bool {
 // checkRegroup validates the running change, and checks that the layout will be valid when the change ends.
 func (l *Layout) checkRegroup(groups map[foci.Group]bool) error {
 	r := l.Regroup
-	if l.Regrouped > l.Epoch || l.Regrouped != 0 && !l.Allows(feature.Recovery) {
+	if l.Regrouped > l.Epoch || l.Renumbered > l.Regrouped || l.Regrouped != 0 && !l.Allows(feature.Recovery) {
 		return foci.Errorf(foci.Invalid, "the last change of groups is newer than the layout, or needs a higher feature level")
 	}
 	if r == nil {

@@ -14,10 +14,22 @@ const sweepRetry = 5 * time.Second // sweepRetry is the pause after a failed swe
 // placement implements [store.Placement] for the backends of one group.
 type placement struct {
 	*layout.Snapshot
-	group foci.Group
+	group   foci.Group
+	sweptAt foci.Epoch // sweptAt is the epoch of the backend's previous sweep.
 }
 
 func (p placement) Retains(bucket string) bool { return p.Snapshot.Retains(p.group, bucket) }
+
+func (p placement) Unaffected(set uint32) bool {
+	return p.sweptAt >= p.Renumbered && p.RetainsSet(p.group, set)
+}
+
+func (p placement) Moving() string {
+	if p.Regroup == nil {
+		return ""
+	}
+	return p.Regroup.Bucket
+}
 
 // needsSweep reports whether a change of groups has begun or ended since the backend's last sweep.
 func needsSweep(l *layout.Snapshot, b *store.Backend) bool {
@@ -31,7 +43,8 @@ func (f *Filler) sweep(ctx context.Context, w *filling, l *layout.Snapshot) {
 	w.report(nil, "the backend is updating its index", "")
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	dropped, err := w.to.Ranges().Sweep(ctx, l.Regrouped, placement{l, l.Backend(id).Group}, func(int) {
+	_ = w.to.Adopt(l.Epoch, l.OwnedSince) // Wait for the writes of older layouts. After an error, the seal still applies.
+	dropped, err := w.to.Ranges().Sweep(ctx, l.Regrouped, placement{l, l.Backend(id).Group, w.to.Ranges().SweptAt()}, func(int) {
 		if f.cfg.Host.Layout().Regrouped != l.Regrouped || f.cfg.Host.Own()[id] == nil {
 			cancel()
 		}

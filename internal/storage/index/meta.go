@@ -15,6 +15,7 @@ var (
 	metaEpoch      = []byte{rowMeta, 'e'}
 	metaForgotten  = []byte{rowMeta, 'g'}
 	metaWatermarks = []byte{rowMeta, 'f'}
+	metaSwept      = []byte{rowMeta, 'w'}
 	metaTotals     = []byte{rowMeta, 't'}
 )
 
@@ -74,4 +75,21 @@ func (r *Rows) SetMeta(m *Meta) error {
 		return err
 	}
 	return r.setMeta(metaCursor, le.AppendUint32(le.AppendUint64(buf[:0], m.Cursor.Segment), m.Cursor.Offset))
+}
+
+// SweptAt returns the epoch that [Rows.SetSweptAt] has stored, or 0.
+func (x *Index) SweptAt() (foci.Epoch, error) {
+	row, err := x.get(nil, metaSwept)
+	if err != nil || row == nil {
+		return 0, err
+	}
+	if len(row) != 8 {
+		return 0, badRow("swept")
+	}
+	return foci.Epoch(binary.LittleEndian.Uint64(row)), nil
+}
+
+// SetSweptAt records that the rows reflect the change of groups at the given epoch.
+func (r *Rows) SetSweptAt(e foci.Epoch) error {
+	return r.setMeta(metaSwept, binary.LittleEndian.AppendUint64(nil, uint64(e)))
 }

@@ -108,6 +108,12 @@ func placedOf(key, row []byte) (p Placed, err error) {
 // Objects calls yield for the objects and chunks with from <= id <= to, in order, from one
 // snapshot, until yield returns false. The summary is valid only during the call.
 func (x *Index) Objects(from, to foci.ID, yield func(foci.ID, *Summary) bool) error {
+	return x.NamedObjects(from, to, func(id foci.ID, _ []byte, s *Summary) bool { return yield(id, s) })
+}
+
+// NamedObjects is like Objects, and also passes the name (bucket, NUL, key) if the row has it. Rows of chunks and of
+// objects with long names have none. The name is valid only during the call.
+func (x *Index) NamedObjects(from, to foci.ID, yield func(id foci.ID, name []byte, s *Summary) bool) error {
 	var s Summary
 	return x.each(objectKey(nil, &from), append(objectKey(nil, &to), 0), func(key, row []byte) (bool, error) {
 		rest, named, b, ok := takeIDSuffix(row)
@@ -120,7 +126,10 @@ func (x *Index) Objects(from, to foci.ID, yield func(foci.ID, *Summary) bool) er
 		}
 		var err error
 		s, err = parseSummary(b)
-		return err == nil && yield(id, &s), err
+		if !named {
+			rest = nil
+		}
+		return err == nil && yield(id, rest, &s), err
 	})
 }
 

@@ -17,6 +17,9 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	case it.erase:
 		c.erase(batch, it)
 		return
+	case it.renumberAs != "":
+		c.renumber(batch, it)
+		return
 	case it.prepare != nil:
 		c.promise(batch, it)
 		return
@@ -180,6 +183,11 @@ func (c *committer) admitControl(batch *commitBatch, it *item) {
 		c.watermarks = raised
 	case segment.Hint, segment.Unhint:
 		if err := hintRow(batch.rows, it.rec); err != nil {
+			panic(err) // as in admit
+		}
+	}
+	if it.sweptAt != 0 {
+		if err := batch.rows.SetSweptAt(it.sweptAt); err != nil {
 			panic(err) // as in admit
 		}
 	}

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"cmp"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -34,19 +32,13 @@ func (f *forgetRun) dropVersions(r *record.Record, s *index.Summary) error {
 		if err != nil || len(places) == 0 {
 			return err
 		}
-		ended, sent := make(chan error, len(places)), 0
-		for sent < len(places) && err == nil {
+		drops := make([]item, len(places))
+		for i, at := range places {
 			rec := &segment.Record{Kind: segment.Object}
-			rec.ID, rec.Name, rec.Entry = r.ID, r.Name, places[sent].Entry
-			err = f.send(item{rec: rec, from: places[sent].Loc, drop: true, reserved: true, done: func(_ bool, err error) { ended <- err }})
-			if err == nil {
-				sent++
-			}
+			rec.ID, rec.Name, rec.Entry = r.ID, r.Name, at.Entry
+			drops[i] = item{rec: rec, from: at.Loc, drop: true, reserved: true}
 		}
-		for range sent {
-			err = cmp.Or(err, <-ended)
-		}
-		if err != nil {
+		if err := commitAll(f.send, drops...); err != nil {
 			return err
 		}
 		f.afterStep(0)

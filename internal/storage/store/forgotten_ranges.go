@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -26,11 +27,17 @@ const (
 // cluster has since deleted would reappear.
 type forgottenRanges struct {
 	Times []forgottenEntry `json:"times"`
-	Sum   *uint32          `json:"sum"` // CRC-32C of the encoded Times; absent in the oldest files
+	// Buckets holds the epoch of the last sweep that dropped each bucket. Replay ignores the bucket's older records.
+	Buckets map[string]foci.Epoch `json:"buckets,omitempty"`
+	Sum     *uint32               `json:"sum"` // CRC-32C of the encoded Times and Buckets; absent in the oldest files
 }
 
 func (l *forgottenRanges) sum() uint32 {
 	text, _ := json.Marshal(l.Times) // numbers can always be encoded
+	if len(l.Buckets) > 0 {
+		buckets, _ := json.Marshal(l.Buckets)
+		text = append(text, buckets...)
+	}
 	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
 }
 
@@ -53,6 +60,9 @@ func (l *forgottenRanges) has(prefix uint64, e foci.Epoch) bool {
 
 // tokenRanges returns the token ranges of all entries.
 func (l *forgottenRanges) tokenRanges() (all []ring.TokenRange) {
+	if len(l.Buckets) > 0 {
+		return wholeRing
+	}
 	for i := range l.Times {
 		all = append(all, l.Times[i].tokenRanges()...)
 	}
@@ -78,7 +88,7 @@ func (l *forgottenRanges) with(tokenRanges []ring.TokenRange, before foci.Epoch)
 		}
 	}
 	slices.Reverse(times)
-	return &forgottenRanges{Times: times}
+	return &forgottenRanges{Times: times, Buckets: l.Buckets}
 }
 
 func newForgottenEntry(tokenRanges []ring.TokenRange, before foci.Epoch) forgottenEntry {
@@ -131,7 +141,27 @@ func (r *Ranges) saveForgotten(tokenRanges []ring.TokenRange, cutoffEpoch foci.E
 	if len(tokenRanges) == 0 || exists {
 		return nil
 	}
-	l := previous.with(tokenRanges, cutoffEpoch)
+	return r.writeForgotten(previous.with(tokenRanges, cutoffEpoch))
+}
+
+// saveForgottenBuckets notes in left.json that the buckets' records below cutoffEpoch are about to be deleted.
+func (r *Ranges) saveForgottenBuckets(buckets []string, cutoffEpoch foci.Epoch) error {
+	r.dir.fileMu.Lock()
+	defer r.dir.fileMu.Unlock()
+	previous := cmp.Or(r.forgottenFile.Load(), new(forgottenRanges))
+	if !slices.ContainsFunc(buckets, func(name string) bool { return previous.Buckets[name] < cutoffEpoch }) {
+		return nil
+	}
+	l := &forgottenRanges{Times: previous.Times, Buckets: map[string]foci.Epoch{}}
+	maps.Copy(l.Buckets, previous.Buckets)
+	for _, name := range buckets {
+		l.Buckets[name] = max(l.Buckets[name], cutoffEpoch)
+	}
+	return r.writeForgotten(l)
+}
+
+// writeForgotten replaces left.json. The caller holds fileMu.
+func (r *Ranges) writeForgotten(l *forgottenRanges) error {
 	sum := l.sum()
 	l.Sum = &sum
 	text, err := json.Marshal(l)

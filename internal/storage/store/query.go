@@ -190,3 +190,13 @@ func haveState(same bool, s wire.HaveState) wire.HaveState {
 	}
 	return s
 }
+
+// Holds reports whether the index has a record. Unlike [Backend.Have], it ignores promises and queued writes.
+func (b *Backend) Holds(id foci.ID, v foci.Version) (bool, error) {
+	if err := b.enterUse(); err != nil {
+		return false, err
+	}
+	defer b.leaveUse()
+	_, _, found, err := b.locate(&id, v)
+	return found, err
+}

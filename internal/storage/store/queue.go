@@ -23,6 +23,9 @@ type item struct {
 	bytes   int64           // size in the log and in the queue; set by queue.put
 	cached  cachedRow
 
+	renumberAs string     // give the object the set number of this bucket; the batch writes one Mark record
+	sweptAt    foci.Epoch // set for a Mark record that ends a sweep
+
 	stored     *segment.Record // the stored form of a write that has an encryption mark
 	ciphertext *buffer.Buffer  // the memory of stored's payload, if it is encrypted; done frees it
 

@@ -18,7 +18,8 @@ type Ranges struct {
 	dir        *Directory
 	compaction *Compaction
 	closing    <-chan struct{}
-	sweptAt    atomic.Uint64
+
+	sweptAt atomic.Uint64 // sweptAt is the result of SweptAt.
 
 	forgotten     atomic.Pointer[index.Forgotten]      // ranges that Forget has deleted
 	forgottenFile atomic.Pointer[forgottenRanges]      // content of left.json, for index rebuilds; nil: none

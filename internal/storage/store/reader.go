@@ -97,7 +97,16 @@ func (rd *reader) read(id *foci.ID, loc segment.Loc, lender segment.Lender) (*se
 
 // anyRecord returns the object's row and the head of any of its records. Callers need the head for
 // the object's name. r is nil if there is no such object.
-func (rd *reader) anyRecord(id *foci.ID) (r *record.Record, seen cachedRow, err error) {
+func (rd *reader) anyRecord(id *foci.ID) (*record.Record, cachedRow, error) {
+	r, seen, err := rd.anyLogRecord(id)
+	if r == nil {
+		return nil, seen, err
+	}
+	return &r.Record, seen, err
+}
+
+// anyLogRecord is like anyRecord, but also returns the fields that only the log has.
+func (rd *reader) anyLogRecord(id *foci.ID) (r *segment.Record, seen cachedRow, err error) {
 	if err := rd.enterUse(); err != nil {
 		return nil, seen, err
 	}
@@ -113,20 +122,28 @@ func (rd *reader) anyRecord(id *foci.ID) (r *record.Record, seen cachedRow, err 
 }
 
 // anyHead returns the head of any record of an object. The object must have at least one record.
-func (rd *reader) anyHead(id *foci.ID, s *index.Summary) (r *record.Record, err error) {
+func (rd *reader) anyHead(id *foci.ID, s *index.Summary) (r *segment.Record, err error) {
 	if s.Sole {
-		if r, err = rd.recordHead(id, s.Loc); err == nil || s.Total == 1 {
+		if r, err = rd.logHead(id, s.Loc); err == nil || s.Total == 1 {
 			return r, err
 		}
 	}
 	failed := rd.index.Versions(id, foci.Version{}, func(p index.Placed) bool {
-		r, err = rd.recordHead(id, p.Loc)
+		r, err = rd.logHead(id, p.Loc)
 		return foci.KindOf(err) == foci.Corrupt // try the next record, which may be intact
 	})
 	return r, errors.Join(failed, err)
 }
 
 func (rd *reader) recordHead(id *foci.ID, at segment.Loc) (*record.Record, error) {
+	r, err := rd.logHead(id, at)
+	if err != nil {
+		return nil, err
+	}
+	return &r.Record, nil
+}
+
+func (rd *reader) logHead(id *foci.ID, at segment.Loc) (*segment.Record, error) {
 	f, err := rd.files.Acquire(at.Segment)
 	if err != nil {
 		return nil, err
@@ -139,5 +156,5 @@ func (rd *reader) recordHead(id *foci.ID, at segment.Loc) (*record.Record, error
 	if err != nil {
 		return nil, err
 	}
-	return &h.Record.Record, nil
+	return &h.Record, nil
 }

@@ -35,6 +35,7 @@ type replayer struct {
 	pendingRecords    int
 	meta              index.Meta
 	forgotten         index.Forgotten
+	sweptAt           foci.Epoch
 	skippedForgotten  bool        // records were skipped because of left.json
 	from              segment.Pos // where the replay began
 	chain             *segment.Chain
@@ -60,6 +61,9 @@ func (b *Backend) replay(x *index.Index, chain *segment.Chain, afterFlush func()
 	r.chain, r.afterFlush, r.segments = chain, afterFlush, chain.Len()
 	if r.meta, err = x.Meta(); err == nil {
 		r.forgotten, err = x.Forgotten()
+	}
+	if err == nil {
+		r.sweptAt, err = x.SweptAt()
 	}
 	if err != nil {
 		return nil, segment.Tail{}, err
@@ -162,6 +166,7 @@ func (b *Backend) install(r *replayer, segments int) {
 	b.visible.offset.Store(uint64(r.meta.Cursor.Offset))
 	b.visible.watermarks.Store(&r.meta.Watermarks)
 	b.ranges.forgotten.Store(&r.forgotten)
+	b.ranges.sweptAt.Store(uint64(r.sweptAt))
 	b.visible.epoch.Store(uint64(r.meta.Epoch))
 	b.hints.mu.Lock()
 	b.hints.pool = r.hints
@@ -263,7 +268,7 @@ func (r *replayer) watermark(rec *segment.Record) {
 // acknowledged one and stays, with two exceptions that update the location: the new record is a
 // copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
-	if l := r.ranges.forgottenFile.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
+	if l := r.ranges.forgottenFile.Load(); l.has(rec.ID.Prefix(), rec.Epoch) || l != nil && rec.Epoch < l.Buckets[rec.Name.Bucket] {
 		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}
 		if !r.skippedForgotten {
 			r.skippedForgotten, r.forgotten = true, r.forgotten.With(l.tokenRanges())

@@ -56,18 +56,19 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc, seen cachedRow) 
 		}
 		k.originals.markRemaining(from.Segment)
 	}
-	ended := make(chan error, 1)
 	// Write the record as a compaction copy, so that it replaces the original.
 	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.visible.currentEpoch(), Record: *r}
+	if original, err := g.reader.logHead(&r.ID, from); err == nil {
+		rec.Epoch = original.Epoch // A sweep must still recognize a record from an earlier membership.
+	}
 	ciphertext, err := g.reader.encryptCopy(rec)
 	if err != nil {
 		return err
 	}
 	defer ciphertext.Free()
-	if err := g.queue.put(item{rec: rec, from: from, cached: seen, done: func(_ bool, err error) { ended <- err }}); err != nil {
-		return err
-	}
-	return <-ended
+	// A sweep may have been unable to read the record's bucket.
+	send := func(it item) error { return g.queue.put(it) }
+	return commitAll(send, item{rec: rec, from: from, cached: seen}, renumberItem(r.ID, foci.Name{}, r.Name.Bucket))
 }
 
 // findDamaged returns the location of a transaction's record if the record is damaged. It
