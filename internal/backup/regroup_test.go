@@ -50,7 +50,7 @@ func TestWorkSpansChangeOfGroups(t *testing.T) {
 	must(t, c.CreateBucket(ctx, "books", client.BucketOptions{Groups: []foci.Group{1}}))
 	put(t, s, key("large"), content)
 	put(t, s, key("removed"), content)
-	check[client.Result](t)(s.Remove(ctx, key("removed")))
+	check[foci.Version](t)(s.Remove(ctx, key("removed")))
 	for range 100 { // A backup reads such a long log in several requests.
 		check[client.Result](t)(s.Append(ctx, key("log"), strings.NewReader("line\n"), 5))
 	}
