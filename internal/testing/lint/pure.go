@@ -28,6 +28,7 @@ var clockReaders = map[string]bool{
 var composed = map[string][]string{
 	"internal/core/operation":     {"internal/core/quorum", "internal/core/txn"},
 	"internal/core/mount":         {"internal/core/schedule"},
+	"internal/core/regroup":       {"internal/core/rangetransfer", "internal/core/ring"},
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
 	"internal/core/versioning":    {"internal/core/paxos", "internal/core/quorum"},
 	"internal/core/casrecord":     {"internal/core/paxos", "internal/core/quorum"},
