@@ -181,13 +181,15 @@ func TestOldClientInUnsettledBucket(t *testing.T) {
 	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
 	r.expect(r.old, foci.Outbid, r.heldBelowPromise("photos", "a"))
 	r.expect(r.old, foci.Busy, r.query("photos", "doubted"), r.prepare("photos", "doubted"))
+	r.expect(r.old, foci.Busy, r.repairPage(doubted))
+	r.expect(r.link, nil, r.repairPage(doubted))
 	r.expect(r.old, foci.Invalid, r.objects(), r.pull())
 	r.expect(r.old, nil, r.heldBelowPromise("music", "a"), r.query("photos", "a"))
 	r.expect(r.link, nil, r.heldBelowPromise("photos", "b"), r.query("photos", "doubted"))
 
 	r.advanceUntil(r.isFinished)
 	r.awaitSweep()
-	r.expect(r.old, nil, r.heldBelowPromise("photos", "c"), r.query("photos", "doubted"), r.objects(), r.pull())
+	r.expect(r.old, nil, r.heldBelowPromise("photos", "c"), r.query("photos", "doubted"), r.repairPage(doubted), r.objects(), r.pull())
 }
 
 func TestOldClientRepairsJoinedGroup(t *testing.T) {
@@ -195,6 +197,13 @@ func TestOldClientRepairsJoinedGroup(t *testing.T) {
 	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
 	r.advanceUntil(func() bool { return r.layout.Unsettled("photos") == 1 })
 	r.expect(r.old, nil, r.heldBelowPromise("photos", "a"))
+}
+
+// repairPage returns the request with which read repair lists a stored record.
+func (r *regrouping) repairPage(s *wire.Store) *wire.Fetch {
+	f := r.fetch(s.Record.Name.Bucket, s.Record.Name.Key)
+	f.From, f.To, f.Limit, f.MaxBytes = s.Record.Version, s.Record.Version, wire.MaxFetchEntries, 0
+	return f
 }
 
 // heldBelowPromise makes the replica promise a ballot, and returns a repair with an older version.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/foci-store/foci"
@@ -88,7 +89,7 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 		return
 	}
 	if err == nil {
-		if err = rs.adaptEntries(in, reply.Name.Bucket, reply.Entries); err != nil {
+		if err = cmp.Or(rs.adaptEntries(in, reply.Name.Bucket, reply.Entries), rs.checkOldPage(in, b, m, &reply)); err != nil {
 			_ = content.Close() // never fails
 		}
 	}

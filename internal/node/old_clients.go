@@ -6,10 +6,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -121,6 +123,23 @@ func (e *env) checkOldDoubt(in *mesh.Incoming, s *wire.Scope, p *wire.Promises, 
 		return errOldDoubt
 	}
 	return nil
+}
+
+// checkOldPage fails if the requester's read repair could count a record that a merge has stored against a promise.
+// See [quorum.MayListForced].
+func (e *env) checkOldPage(in *mesh.Incoming, b *store.Backend, m *wire.Fetch, page *wire.FetchReply) error {
+	if !predatesRegroup(in) || len(page.Entries) == 0 || !quorum.IsRepairPage(m) {
+		return nil
+	}
+	// If the request has become stale, a step may have ended while the page was read.
+	if l := e.layout.Load(); l.Regrouped == 0 || !l.InStep(page.Name.Bucket) && m.Epoch >= l.OwnedSince(m.ID.Prefix()) {
+		return nil
+	}
+	state, err := b.ReplicaState(m.ID)
+	if p := b.Promises().Of(m.ID, &state); err == nil && quorum.MayListForced(m.From, state.Base, &p) {
+		return errOldDoubt
+	}
+	return err
 }
 
 // isNewOp reports whether release 0.3.0 does not know the operation.

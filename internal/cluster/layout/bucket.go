@@ -210,7 +210,7 @@ func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quoru
 	b := l.Buckets[bucket]
 	return quorum.Plan{
 		Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem,
-		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption, Unsettled: l.Unsettled(bucket), Stepping: l.isStepping(bucket),
+		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption, Merging: l.InStep(bucket), Unsettled: l.Unsettled(bucket), Stepping: l.isStepping(bucket),
 	}
 }
 

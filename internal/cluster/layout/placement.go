@@ -51,6 +51,12 @@ func (l *Layout) Unsettled(bucket string) foci.Group {
 	return 0
 }
 
+// InStep reports whether a group has joined or left a bucket's groups, and that step is not complete yet.
+func (l *Layout) InStep(bucket string) bool {
+	r := l.RegroupOf(bucket)
+	return r != nil && len(r.Previous) > 0
+}
+
 // Retains reports whether group g keeps the records of a bucket that it stored before the epoch [Layout.Regrouped].
 // If not, those records remain from an earlier membership, and the group's backends must drop them.
 func (l *Layout) Retains(g foci.Group, bucket string) bool {

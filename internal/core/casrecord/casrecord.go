@@ -146,7 +146,7 @@ func (o *Operation) recordConfig() quorum.Config {
 
 // recordPlan converts the plan of the described object's bucket to the plan of a record.
 func recordPlan(p quorum.Plan) quorum.Plan {
-	return quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Unsettled: p.Unsettled}
+	return quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Merging: p.Merging, Unsettled: p.Unsettled}
 }
 
 // unversioned is a stage that works on a record, and so keeps a record's plan when the layout changes.

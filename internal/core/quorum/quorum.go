@@ -78,6 +78,7 @@ type Plan struct {
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
 	Stepping   bool              // Stepping reports that a change of groups has passed its first copy, so Groups may omit a replica.
+	Merging    bool              // Merging reports that replicas may be merging records after a group has joined or left.
 	Unsettled  foci.Group        // Unsettled is a group that has just joined or left, if a promise may be on only half of Groups.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unmarked records, if any.
 }

@@ -64,6 +64,7 @@ type repairTask struct {
 	responder int
 	transfer  *transfer
 	storing   bool
+	unchecked *wire.FetchReply // unchecked is the page that waits for this request; see [reconcile.receivePage].
 }
 
 func newReconcile(o *op, read *Read) *reconcile {
@@ -303,6 +304,8 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	fetched, isFetch := a.Msg.(*wire.FetchReply)
 	stored, isStore := a.Msg.(*wire.StoreReply)
 	switch {
+	case e.unchecked != nil:
+		return r.recheckPage(o, g, e, a)
 	case e.storing && isStore && stored.Epoch == o.cfg.Plan.Epoch:
 		if e.transfer.open--; e.transfer.open == 0 {
 			r.copies--
@@ -312,7 +315,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	case e.storing || !isFetch || fetched.Epoch != o.cfg.Plan.Epoch:
 		return foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T) or is not for layout epoch %d", g, a.Msg, o.cfg.Plan.Epoch)
 	case e.page:
-		return r.takePage(e.responder, fetched)
+		return r.receivePage(o, e.responder, fetched)
 	}
 	return r.storeCopies(o, e.transfer, fetched, a.Body)
 }

@@ -165,6 +165,7 @@ func (c *client) plan() quorum.Plan {
 	for _, i := range c.Rand.Perm(len(l.set)) {
 		p.Groups = append(p.Groups, l.set[i])
 	}
+	p.Merging = l.inStep() && !c.isOld() && c.mutant != ForcedListed
 	if !c.isOld() && c.mutant != HeldByHalf {
 		p.Unsettled = l.unsettled()
 	}

@@ -214,5 +214,5 @@ type unversioned struct{ quorum.Machine }
 
 // Replan implements [quorum.Machine].
 func (u unversioned) Replan(now time.Duration, p quorum.Plan) quorum.Out {
-	return u.Machine.Replan(now, quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Unsettled: p.Unsettled})
+	return u.Machine.Replan(now, quorum.Plan{Epoch: p.Epoch, Groups: p.Groups, Merging: p.Merging, Unsettled: p.Unsettled})
 }

@@ -136,6 +136,7 @@ const (
 	RegroupPromisesLeft   Mutant = "regroup-promises-left"   // the stage Inherit omits the promises
 	RegroupDoubtsLeft     Mutant = "regroup-doubts-left"     // the stage Inherit marks no content as in doubt
 	HistoryTrusted        Mutant = "history-trusted"         // the stage Inherit trusts content that a source has only as history
+	ForcedListed          Mutant = "forced-listed"           // read repair counts a record that a merge forced in after the version query
 	RegroupWatermarksLeft Mutant = "regroup-watermarks-left" // a change omits the watermarks
 	RegroupHistoryLeft    Mutant = "regroup-history-left"    // a change omits the records below the base
 	LeftoversKept         Mutant = "leftovers-kept"          // a group that has left never drops its records
@@ -197,7 +198,7 @@ var CopyMutants = []Mutant{HeadUnadmitted, FlightUnnoticed, QuorumAsked, DeadCla
 var RegroupMutants = []Mutant{
 	StepUnmerged, StepWhileUnsettled, RefillFromCurrent, HeldByHalf, OldClientTrusted, MergeIgnoresPromises,
 	RegroupPromisesLeft, RegroupDoubtsLeft, HistoryTrusted, RegroupWatermarksLeft, RegroupHistoryLeft,
-	LeftoversKept, JoinerUnswept, LeaverSwept, DestroyRegrouping, FreeRegrouping,
+	ForcedListed, LeftoversKept, JoinerUnswept, LeaverSwept, DestroyRegrouping, FreeRegrouping,
 }
 
 // ForwardMutants lists the mutants of forwarding.

@@ -64,6 +64,9 @@ func (l *layout) unsettled() foci.Group {
 	return l.regroup.Unsettled()
 }
 
+// inStep reports whether a group has joined or left, and that step is not complete yet.
+func (l *layout) inStep() bool { return l.regroup != nil && len(l.regroup.Previous) > 0 }
+
 // sources returns the groups of which a quorum must hold each acknowledged write.
 func (l *layout) sources() []foci.Group {
 	if l.regroup == nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/check"
 )
@@ -27,6 +28,7 @@ type regroupAmbush struct {
 	writerHeld      bool         // writerHeld reports that the writer's records reach only the minority.
 	swapperHeld     bool         // swapperHeld reports that the swapper's records reach only the groups in early.
 	early           []foci.Group
+	slowPages       bool     // slowPages reports that read repairs get their pages late.
 	writes, swaps   []func() // writes and swaps send the messages that were held.
 }
 
@@ -38,7 +40,7 @@ func (c *cluster) runRegroupAmbushes() {
 		return
 	}
 	key, who := c.keys[c.Rand.IntN(len(c.keys))], c.Rand.Perm(len(c.clients))
-	a := &regroupAmbush{cluster: c, id: objectID(key), writer: c.clients[who[0]], swapper: c.clients[who[1]]}
+	a := &regroupAmbush{cluster: c, id: objectID(key), writer: c.clients[who[0]], swapper: c.clients[who[1]], slowPages: c.Chance(0.3)}
 	c.ambush.key, c.ambush.quiet, c.regrouping.ambush = key, true, a
 	c.Loss, c.Slow, c.slowSyncRate = 0, 0, 0 // The swap must resume before its deadline.
 	reader, other, write, anySize := c.clients[who[2]], c.clients[who[3]], check.Put, c.Chance(0.2)
@@ -143,11 +145,16 @@ func (a *regroupAmbush) hold(from *client, m wire.Aimed) func(send func()) {
 	if m.About() != a.id || !m.Aim().Backend.IsZero() {
 		return nil
 	}
+	f, isFetch := m.(*wire.Fetch)
+	isPage := isFetch && from.host == nil && quorum.IsRepairPage(f)
 	switch _, isStore := m.(*wire.Store); {
 	case isStore && from == a.swapper && a.swapperHeld && !slices.Contains(a.early, m.Aim().Group):
 		return func(send func()) { a.swaps = append(a.swaps, send) }
 	case isStore && from == a.writer && a.writerHeld && !slices.Contains(a.minority, m.Aim().Group):
 		return func(send func()) { a.writes = append(a.writes, send) }
+	case isPage && a.slowPages && a.stagePaused(): // The paused merge runs between a reader's version query and its repair.
+		a.regrouping.pauseWork = false
+		return func(send func()) { a.After(70*time.Millisecond, send) }
 	case slices.Contains(a.hidden, m.Aim().Group):
 		return func(func()) {}
 	}

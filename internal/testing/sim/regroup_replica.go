@@ -37,6 +37,10 @@ func (c *client) isOld() bool { return c.regroups && c.number%2 == 1 && c.host =
 // handleOld serves a request from a client of release 0.4.0. While the set is unsettled, the replica keeps
 // the client from concluding that every proposer has seen a record which half of the groups hold.
 func (n *node) handleOld(m wire.Aimed, reply func(quorum.Answer)) {
+	if f, ok := m.(*wire.Fetch); ok && n.mayListForced(f) {
+		reply(n.refuseOld())
+		return
+	}
 	stepped := n.layouts[m.Aim().Epoch].unsettled() // If the node's layout differs in this, it refuses the request.
 	if stepped == 0 || n.mutant == OldClientTrusted {
 		n.handle(m, reply)
@@ -47,11 +51,24 @@ func (n *node) handleOld(m wire.Aimed, reply func(quorum.Answer)) {
 	}
 	n.handle(m, func(a quorum.Answer) {
 		if reportsDoubt(&a) {
-			n.Regroup.OldRefused++
-			a = quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "the content is in doubt", RetryAfter: 50 * time.Millisecond}}
+			a = n.refuseOld()
 		}
 		reply(a)
 	})
+}
+
+func (n *node) refuseOld() quorum.Answer {
+	n.Regroup.OldRefused++
+	return quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "the content is in doubt", RetryAfter: 50 * time.Millisecond}}
+}
+
+// mayListForced reports whether the node would serve a read repair a page with a record that a merge has forced in.
+func (n *node) mayListForced(f *wire.Fetch) bool {
+	if !n.up || !n.layouts[f.Epoch].inStep() || !quorum.IsRepairPage(f) || n.mutant == ForcedListed || n.refusal(&f.Target, f.ID) != nil {
+		return false
+	}
+	state, _ := n.query(&wire.Query{ID: f.ID})
+	return quorum.MayListForced(f.From, state.ReplicaState.Base, &state.Promises)
 }
 
 func reportsDoubt(a *quorum.Answer) bool {
