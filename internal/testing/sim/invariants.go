@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -131,6 +132,9 @@ func (n *node) checkNoResurrection(batch []*pending) {
 		tokenRange, log, gone := rangeOf(id), n.disk.log(id), n.destroyedTombstone[id]
 		if p.epoch != 0 || gone.IsZero() || n.directoryLost() || !n.inSync[tokenRange] || !l.isMember(n, tokenRange) || l.isMerging(n.at, tokenRange) {
 			continue
+		}
+		if !slices.Contains(n.members(), l.groupOf(n.at, tokenRange)) {
+			continue // The group has left without knowing it. checkSingleQuorum shows that its layout has no quorum.
 		}
 		for _, r := range log.From(log.ReplicaState().Base) {
 			invariant.Check(r.Op.IsTombstone() || r.Op.IsAnnotation() || gone.Less(r.Version), "node %d serves version %v of %q, although the object was removed at version %v", n.at, r.Version, r.Name.Key, gone)
