@@ -47,6 +47,7 @@ func TestWorkSpansChangeOfGroups(t *testing.T) {
 		}
 	})
 	ctx, s, content := t.Context(), c.Session(client.SessionOptions{}), random(5<<20, 1)
+	put(t, s, foci.Name{Bucket: "other", Key: "key"}, nil) // This put waits until both groups work.
 	must(t, c.CreateBucket(ctx, "books", client.BucketOptions{Groups: []foci.Group{1}}))
 	put(t, s, key("large"), content)
 	put(t, s, key("removed"), content)

@@ -1,0 +1,57 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// TestClientOutlivesItsGroups moves the default groups from 1,2,3 to 4, and stops the former groups.
+func TestClientOutlivesItsGroups(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	ok := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 4, Change: func(i int, cfg *node.Config) {
+		if i == 0 { // The nodes share the layout.
+			cfg.Layout.DefaultGroups = []foci.Group{1, 2, 3}
+		}
+	}})
+	ok(nil, err)
+	defer func() { _ = nodes.Close() }()
+	c, err := Dial(ctx, Config{Remotes: nodes.Addrs[:1], Logger: testcluster.Logger()})
+	ok(nil, err)
+	defer func() { _ = c.Close() }()
+	s, n, first := c.Session(SessionOptions{}), foci.Name{Bucket: "books", Key: "emma"}, c.layout.Load()
+	ok(s.Put(ctx, n, strings.NewReader("text"), 4, PutOptions{}))
+	testwait.True(t, time.Minute, "all backends are ready for the change", func() bool {
+		_, err := c.ChangeGroups(ctx, "", []foci.Group{4}, GroupOptions{AcceptLowerRedundancy: true})
+		return err == nil
+	})
+	testwait.True(t, time.Minute, "the idle client and node 1 know the new groups", func() bool {
+		return c.layout.Load().Retains(4, "") && nodes.Nodes[0].Layout().Retains(4, "") && nodes.Nodes[3].Layout().Retains(4, "")
+	})
+
+	ok(nil, errors.Join(nodes.Stop(1), nodes.Stop(2)))
+	if _, epoch, _ := s.askBuckets(ctx, first, "", c.peer.Now()+time.Hour); epoch <= first.Epoch || ctx.Err() != nil {
+		t.Errorf("a listing under the first layout waited for the stopped groups, and reported epoch %d", epoch)
+	}
+	ok(nil, nodes.Stop(0))
+	ok(s.Stat(ctx, n))
+	if page, err := s.bucketPage(ctx, ""); err != nil || !slices.Equal(page.names, []string{"books"}) {
+		t.Errorf("the buckets are %v (%v)", page.names, err)
+	}
+}
