@@ -67,8 +67,8 @@ type Backend struct {
 	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
 	Dir    string         `json:"dir,omitempty"` // an empty directory at this path becomes this backend when the node first starts
 	Points []Point        `json:"points"`
-	// Birth is the disk generation of the directory that holds this backend. Claim
-	// and FinishMove set it; zero means the original directory.
+	// Birth is the disk generation of the directory that holds this backend. Claim,
+	// FinishMove and RecordGeneration set it; zero means the original directory.
 	Birth foci.Birth `json:"birth,omitzero"`
 }
 

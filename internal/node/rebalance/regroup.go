@@ -24,6 +24,10 @@ type regroupTask struct {
 
 // regroup does a backend's work in the current stage of the layout's change of groups.
 func (f *Filler) regroup(ctx context.Context, w *filling, l *layout.Snapshot, b *layout.Backend) {
+	if dir := w.to.Directory(); dir.IsNew() && l.NeedsGeneration(b) {
+		f.propose(ctx, w, l, func() (*layout.Layout, error) { return l.RecordGeneration(b.ID, dir.Birth()) })
+		return
+	}
 	r := l.Regroup
 	t := &regroupTask{f: f, w: w, change: r, cfg: regroupConfig(l, b), promised: map[foci.BackendID]foci.Version{}}
 	t.machine, t.of = rangetransfer.New(t.cfg), stageOf(&layout.Move{Began: r.Since, Birth: b.Birth}, &t.cfg)
