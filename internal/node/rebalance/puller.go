@@ -222,14 +222,14 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 	if p.merger != nil {
 		return p.merger.pullMissing(ctx, ids)
 	}
-	return p.pullLogs(ctx, ids, foci.Version{}, foci.Version{})
+	return p.pullLogs(ctx, ids, foci.Version{}, nil)
 }
 
-// pullLogs fetches and stores logs. The first log starts at version from. If until is not zero, pullLogs stops
-// after the page that reaches that version.
-func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from, until foci.Version) error {
+// pullLogs fetches and stores logs. The first log starts at version from. If until has a version for an object,
+// pullLogs skips the pages that start at or above that version.
+func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version, until map[foci.ID]foci.Version) error {
 	q := wire.Pull{Target: p.target(), IDs: ids, From: from}
-	for len(q.IDs) > 0 && (until.IsZero() || q.From.Less(until)) {
+	for len(q.IDs) > 0 {
 		reply, body, err := ask[wire.Pulled](ctx, p, &q)
 		if p.skips(err) {
 			q.IDs, q.From = q.IDs[1:], foci.Version{}
@@ -254,6 +254,9 @@ func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from, until foci.V
 			return foci.Errorf(foci.Protocol, "the object's log does not advance to the next page")
 		} else {
 			q.From = last.Entries[n-1].Version.Next()
+			if end, bounded := until[q.IDs[0]]; bounded && !q.From.Less(end) {
+				q.IDs, q.From = q.IDs[1:], foci.Version{}
+			}
 		}
 		if err := p.pace.throttle(ctx, int64(len(body)+headCost*len(reply.Logs)), time.Since(began)); err != nil {
 			return err

@@ -26,6 +26,7 @@ type merger struct {
 // gap describes the records of one object that the source has and the backend lacks.
 type gap struct {
 	base    foci.Version // base is the source's base.
+	newest  foci.Version // newest is the source's newest version.
 	content foci.Version // content is the oldest missing version from the base up, or zero.
 	history foci.Version // history is the oldest missing version below the base, or zero.
 	// entire reports whether the log can be pulled from its start, together with other logs. That wastes few
@@ -37,8 +38,12 @@ type gap struct {
 const maxRepeatedBytes = 4 << 10
 
 // pullMissing pulls the records of the given objects that the backend lacks.
+//
+// A throttled copy leaves the appends that arrive meanwhile to the next stage. Otherwise a fast writer could keep
+// the copy from ending.
 func (m *merger) pullMissing(ctx context.Context, ids []foci.ID) error {
 	var entire []foci.ID
+	until := make(map[foci.ID]foci.Version)
 	for len(ids) > 0 {
 		logs, err := m.outlinesOf(ctx, ids[:min(len(ids), idsPerPull)], foci.Version{})
 		if m.skips(err) {
@@ -47,10 +52,13 @@ func (m *merger) pullMissing(ctx context.Context, ids []foci.ID) error {
 		}
 		for i := 0; i < len(logs) && err == nil; i++ {
 			var g gap
-			if g, err = m.gapOf(ctx, ids[i], &logs[i]); g.entire {
+			if g, err = m.gapOf(ctx, ids[i], &logs[i]); !m.serving && !g.newest.IsZero() {
+				until[ids[i]] = g.newest.Next()
+			}
+			if g.entire {
 				entire = append(entire, ids[i])
 			} else if err == nil {
-				err = m.fill(ctx, ids[i], &g)
+				err = m.fill(ctx, ids[i], &g, until)
 			}
 		}
 		if err != nil {
@@ -58,13 +66,13 @@ func (m *merger) pullMissing(ctx context.Context, ids []foci.ID) error {
 		}
 		ids = ids[len(logs):]
 	}
-	return m.pullLogs(ctx, entire, foci.Version{}, foci.Version{})
+	return m.pullLogs(ctx, entire, foci.Version{}, until)
 }
 
 // fill pulls the missing content of one object, and then its missing history.
-func (m *merger) fill(ctx context.Context, id foci.ID, g *gap) error {
+func (m *merger) fill(ctx context.Context, id foci.ID, g *gap, until map[foci.ID]foci.Version) error {
 	if !g.content.IsZero() {
-		if err := m.pullLogs(ctx, []foci.ID{id}, g.content, foci.Version{}); err != nil {
+		if err := m.pullLogs(ctx, []foci.ID{id}, g.content, until); err != nil {
 			return err
 		}
 	}
@@ -72,7 +80,7 @@ func (m *merger) fill(ctx context.Context, id foci.ID, g *gap) error {
 	if err != nil || g.history.IsZero() || state.Base.Less(g.base) { // The base is missing if the source cannot read it.
 		return err
 	}
-	return m.pullLogs(ctx, []foci.ID{id}, g.history, g.base)
+	return m.pullLogs(ctx, []foci.ID{id}, g.history, map[foci.ID]foci.Version{id: g.base})
 }
 
 // gapOf compares the source's log with the local log. The page argument is the first page of the source's outline.
@@ -80,7 +88,7 @@ func (m *merger) gapOf(ctx context.Context, id foci.ID, page *wire.FetchReply) (
 	var records, total, repeated int
 	baseFits := true
 	err = m.eachEntry(ctx, id, page, func(e *record.Entry) error {
-		records, total = records+1, total+int(e.Length)
+		records, total, g.newest = records+1, total+int(e.Length), e.Version
 		if e.Op.IsBase() {
 			g.base, g.history, g.content = e.Version, cmp.Or(g.history, g.content), foci.Version{}
 			baseFits = records == 1 || records <= maxLogEntries && total <= foci.MaxPayload-targetBodyBytes

@@ -24,6 +24,7 @@ type regroupRig struct {
 	t        *testing.T
 	layout   *layout.Snapshot
 	backends map[foci.Group]*store.Backend
+	onPull   func() // onPull runs before each pull of payloads. It may be nil.
 }
 
 func newRegroupRig(t *testing.T, from, target []foci.Group) *regroupRig {
@@ -55,6 +56,9 @@ func (r *regroupRig) runUntil(stage regroup.Stage) {
 			if q, is := q.(*wire.Have); is {
 				state, err := b.Have(q.ID, q.Version, q.Hash)
 				return &wire.HaveReply{State: state}, nil, err
+			}
+			if q, is := q.(*wire.Pull); is && q.Part == wire.PullAll && r.onPull != nil {
+				r.onPull()
 			}
 			return answer(b, q)
 		},
@@ -151,4 +155,24 @@ func TestSmallPullsInheritDoubts(t *testing.T) {
 	if until := to.Promises().Of(id, new(record.ReplicaState)).Inherited; until != v {
 		t.Errorf("the object is in doubt until %v, want %v", until, v)
 	}
+}
+
+// TestCopyEndsBesideFasterAppends appends a full page for each page that the joining group pulls.
+func TestCopyEndsBesideFasterAppends(t *testing.T) {
+	const limit = 12 * maxLogEntries
+	r, appends := newRegroupRig(t, []foci.Group{1}, []foci.Group{1, 2}), 0
+	r.onPull = func() {
+		for range min(maxLogEntries, limit-appends) {
+			appends++
+			storeIn(t, r.backends[1], "log", record.Record{Entry: record.Entry{Op: record.OpAppend, Version: foci.Version{Time: int64(1 + appends), Nonce: 1}, Size: 1}, Payload: []byte("x")})
+		}
+	}
+	r.put("log", 1, 1)
+	r.runUntil(regroup.Merge)
+	if appends == limit {
+		t.Error("the copy did not end until the appends stopped")
+	}
+	r.onPull = nil
+	r.runUntil(regroup.Finished)
+	r.expect(2, "log", 1+appends, false)
 }
