@@ -8,7 +8,8 @@
 //  2. The Settler lists the bucket in its n former groups, and needs responses from n−q+1 of them,
 //     where q is the quorum size.
 //  3. If those groups hold nothing, the bucket gets its new groups. If any group holds a key or a
-//     tombstone, the creation is undone.
+//     tombstone, the creation is undone. Once any groups have changed in the cluster, the creation also
+//     waits until the bucket's new groups have swept.
 //
 // The responding groups use the creation's layout or a newer one, and they overlap every quorum. So
 // no quorum can still read or write under an older layout, and every acknowledged write is in at

@@ -121,7 +121,7 @@ func (s *Settler) settle(ctx context.Context, name string) {
 		return
 	}
 	found, known := s.look(ctx, l, name)
-	if !found && !known {
+	if !found && (!known || !s.haveSwept(ctx, l, name)) {
 		return
 	}
 	why := ""
@@ -178,6 +178,33 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 		}
 	}
 	return false, empty >= rangetransfer.Needed(len(sources))
+}
+
+// haveSwept reports whether the groups that a bucket gains have swept since the last change of groups. Such a
+// group may have left an earlier bucket of the same name. After the creation, its sweep would keep that bucket's
+// objects, although their tombstones are gone. [ForgetFormer] handles only a few objects, and not in every case.
+func (s *Settler) haveSwept(ctx context.Context, l *layout.Snapshot, name string) bool {
+	if l.Regrouped == 0 {
+		return true
+	}
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(maxConcurrent)
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		if !slices.Contains(l.Buckets[name].Creating.Groups, b.Group) || l.Retains(b.Group, name) {
+			continue
+		}
+		eg.Go(func() error { // A backend refuses even a comparison of no token ranges until it has swept.
+			q := wire.Objects{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Cells: []uint32{0}, History: true}
+			_, err := s.cfg.Host.Call(ctx, &q, requestTimeout)
+			return err
+		})
+	}
+	err := eg.Wait()
+	if err != nil {
+		s.cfg.Log.Debug("a new group of a bucket did not confirm its sweep", "bucket", name, "err", err)
+	}
+	return err == nil
 }
 
 // list counts the keys of a bucket that a group's backends return, at most one per backend. A count

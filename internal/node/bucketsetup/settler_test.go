@@ -1,0 +1,78 @@
+package bucketsetup
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// emptyCluster is a Host whose backends are empty, and in which one group may be down.
+type emptyCluster struct {
+	layout *layout.Snapshot
+	down   foci.Group
+}
+
+func (c *emptyCluster) ID() foci.NodeID          { return c.layout.Nodes[0].ID }
+func (c *emptyCluster) Layout() *layout.Snapshot { return c.layout }
+
+func (c *emptyCluster) Call(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, error) {
+	if q.(wire.Aimed).Aim().Group == c.down {
+		return nil, foci.Errorf(foci.Unreachable, "the node is down")
+	}
+	if _, isList := q.(*wire.List); isList {
+		return new(wire.ListReply), nil
+	}
+	return new(wire.ObjectsReply), nil
+}
+
+func (c *emptyCluster) Change(_ context.Context, _ string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
+	l, err := change(c.layout)
+	if err == nil {
+		c.layout, err = layout.NewSnapshot(l)
+	}
+	return err
+}
+
+func TestCreationWaitsForTheSweepOfNewGroups(t *testing.T) {
+	addr, err := route.ParseAddress("127.0.0.1:1025:2-0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		name      string
+		regrouped foci.Epoch
+		down      foci.Group
+		created   bool
+	}{
+		{"the groups have never changed", 0, 4, true},
+		{"a group that keeps the bucket is down", 1, 3, true},
+		{"a group that may have left the bucket is down", 1, 4, false},
+	} {
+		c := &emptyCluster{down: tc.down}
+		err := c.Change(t.Context(), "", func(*layout.Snapshot) (*layout.Layout, error) {
+			l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{
+				{Name: "a", Addrs: []route.Address{addr}, Backends: []layout.PlanBackend{{Group: 1}, {Group: 2}, {Group: 3}, {Group: 4}}},
+			}}, rand.Reader)
+			if err != nil {
+				return nil, err
+			}
+			l.DefaultGroups, l.Regrouped = []foci.Group{1, 2, 3}, tc.regrouped
+			return l.CreateBucket("books", []foci.Group{2, 3, 4}, nil)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		New(Config{Host: c, Log: slog.New(slog.DiscardHandler)}).settle(t.Context(), "books")
+		if created := c.layout.Retains(4, "books"); created != tc.created {
+			t.Errorf("%s: created = %v, want %v", tc.name, created, tc.created)
+		}
+	}
+}
