@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -32,7 +33,11 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 		return 0
 	}
 	last := r.CommitIndex()
-	step, who := nextMemberChange(have, want, k.queryNodes(k.ctx, want), last, k.c.Node)
+	queried := slices.Clone(want)
+	for _, id := range departing(have, want) {
+		queried = append(queried, id.node)
+	}
+	step, who := nextMemberChange(have, want, k.queryNodes(k.ctx, queried), last, k.c.Node)
 	k.c.Log.Debug("changing the keepers' Raft membership", "step", step, "server", who.String())
 	id, addr := raft.ServerID(who.String()), raft.ServerAddress(who.String())
 	s.changing.Store(true)
@@ -101,11 +106,11 @@ const (
 )
 
 // nextMemberChange returns the next step from the current Raft members toward exactly one
-// voting server per keeper, and the server to which the step applies. views holds the keepers'
-// responses, and committed is the leader's commit index.
+// voting server per keeper, and the server to which the step applies. views holds the responses of
+// the keepers and the departing members, and committed is the leader's commit index.
 func nextMemberChange(members raft.Configuration, keepers []foci.NodeID, views []view, committed uint64, self foci.NodeID) (string, serverID) {
 	for _, v := range views {
-		if v.err != nil || v.generation.IsZero() {
+		if v.err != nil || v.generation.IsZero() || !slices.Contains(keepers, v.node) {
 			continue
 		}
 		server := serverID{v.node, v.generation}
@@ -125,18 +130,26 @@ func nextMemberChange(members raft.Configuration, keepers []foci.NodeID, views [
 	if slices.ContainsFunc(keepers, func(n foci.NodeID) bool { return !isVoter(members, n) }) {
 		return stepNone, serverID{} // keep departing servers until all new ones vote
 	}
-	resign := false
-	for _, s := range members.Servers {
-		switch id, _ := parseServerID(s.ID); {
-		case slices.Contains(keepers, id.node):
+	step, who := stepNone, serverID{}
+	for _, id := range departing(members, keepers) {
+		switch {
 		case id.node == self:
-			resign = true
-		default:
-			return stepRemove, id
+			step = cmp.Or(step, stepResign)
+		case slices.ContainsFunc(views, func(v view) bool { return v.node == id.node && (v.err != nil || v.generation != id.generation) }):
+			return stepRemove, id // Removing a working server before this failed one could cost the majority.
+		case step != stepRemove:
+			step, who = stepRemove, id
 		}
 	}
-	if resign {
-		return stepResign, serverID{}
+	return step, who
+}
+
+// departing returns the Raft servers whose nodes are not keepers.
+func departing(members raft.Configuration, keepers []foci.NodeID) (all []serverID) {
+	for _, s := range members.Servers {
+		if id, _ := parseServerID(s.ID); !slices.Contains(keepers, id.node) {
+			all = append(all, id)
+		}
 	}
-	return stepNone, serverID{}
+	return all
 }
