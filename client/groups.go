@@ -40,6 +40,8 @@ type GroupChange struct {
 // default groups, and moves all buckets that use them. ChangeGroups requires administrator rights and a majority
 // of the keepers. It returns once the change has started; see [Client.WaitForGroups].
 //
+// A removed bucket keeps its groups in use, so ChangeGroups can move such a bucket too.
+//
 // All backends of the given groups must work. Groups that leave may be down. The call is safe to repeat, and a
 // repeated call stops the running change from waiting for groups that have failed since its start.
 //
@@ -47,7 +49,7 @@ type GroupChange struct {
 // PreconditionFailed if the change needs [GroupOptions.AcceptLowerRedundancy]. It fails with Denied if the change
 // would lower the redundancy of a bucket under compliance retention.
 func (c *Client) ChangeGroups(ctx context.Context, bucket string, groups []foci.Group, o GroupOptions) (*GroupPlan, error) {
-	if bucket != "" {
+	if bucket != "" && !c.layout.Load().Buckets[bucket].Removed {
 		if err := validateUserBucket(bucket); err != nil {
 			return nil, err
 		}

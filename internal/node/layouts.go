@@ -181,6 +181,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	}
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		next, err := ls.buildLayout(l, q)
+		if err == nil && len(q.Remove)+len(q.RemoveNodes)+len(q.LostNodes) > 0 {
+			next.AvoidDeadKeepers(l.KeeperIDs(), ls.isUp)
+		}
 		if err == nil && q.Bucket == nil {
 			err = groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
 		}
@@ -292,13 +295,17 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 	}
 }
 
+// isUp reports whether a node is this node or has a working path from it.
+func (ls *layoutService) isUp(id foci.NodeID) bool {
+	return id == ls.self || ls.peer.Load().Paths().IsUp(id)
+}
+
 // maintainMembers removes departing nodes from the layout once they have no backends. The keepers reject
 // the removal while such a node is still a keeper. maintainMembers also adds keepers until there are
 // three. Only the first keeper does this work.
 func (ls *layoutService) maintainMembers(ctx context.Context) {
-	up := func(id foci.NodeID) bool { return id == ls.self || ls.peer.Load().Paths().IsUp(id) }
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
-	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(up) }
+	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(ls.isUp) }
 	ticker := time.NewTicker(maintainEvery)
 	defer ticker.Stop()
 	for {

@@ -24,7 +24,7 @@ func (ls *layoutService) silentNodes(ctx context.Context, nodes []foci.NodeID) (
 	for i, id := range nodes {
 		asking.Go(func() {
 			for ctx.Err() == nil {
-				if id == ls.self || p.Paths().IsUp(id) || p.Ask(ctx, id, status.AskNode, new(report.NodeReport)) == nil {
+				if ls.isUp(id) || p.Ask(ctx, id, status.AskNode, new(report.NodeReport)) == nil {
 					responds[i] = true
 					return
 				}

@@ -32,6 +32,8 @@ type Change struct {
 // their copy phase, and ownership is unchanged. It fails if an affected group
 // already has moves or would be left without a backend. The random argument supplies new IDs
 // and the positions of redrawn points.
+//
+// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once.
 func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 	next := l.next()
 	touched := make(map[foci.Group]bool)
@@ -60,6 +62,9 @@ func (l *Layout) Change(c *Change, random io.Reader) (*Layout, error) {
 		return nil, refuse(foci.Invalid, "change", "the layout change is empty", "specify nodes or backends to add or remove, new weights, or backends to redraw")
 	}
 	if err := next.check(); err != nil {
+		return nil, err
+	}
+	if err := next.removeFromUnusedGroups(leaving, touched); err != nil {
 		return nil, err
 	}
 	for _, g := range slices.Sorted(maps.Keys(touched)) {
@@ -176,7 +181,7 @@ func (l *Layout) moveGroup(g foci.Group, leaving map[foci.BackendID]bool, redraw
 		}
 	}
 	if !anyRemains {
-		return refuse(foci.Invalid, fmt.Sprintf("group %d", g), "the group would lose its last backend", "first add another backend to the group with foci backend add")
+		return l.refuseLastBackend(g, "first add another backend to the group with foci backend add")
 	}
 	if err := ring.Place(after, len(l.Backends)); err != nil {
 		return err

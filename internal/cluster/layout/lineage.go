@@ -149,6 +149,18 @@ func (l *Layout) MoreKeepers(isUp func(foci.NodeID) bool) (*Layout, error) {
 	return next.validated()
 }
 
+// AvoidDeadKeepers chooses other keepers if a removal has appointed a node that is down, or has left such a node as the
+// only keeper. The former keepers could not hand over to that node. The layout must not be in use yet.
+func (l *Layout) AvoidDeadKeepers(former []foci.NodeID, isUp func(foci.NodeID) bool) {
+	keepers := l.KeeperIDs()
+	blocks := func(id foci.NodeID) bool {
+		return !isUp(id) && (len(keepers) < len(former) || !slices.Contains(former, id))
+	}
+	if live := l.liveKeepers(isUp); len(live) > 0 && slices.ContainsFunc(keepers, blocks) {
+		l.Keepers = live
+	}
+}
+
 // liveKeepers returns three keeper candidates that are up, or at most one if fewer
 // than three are up.
 func (l *Layout) liveKeepers(isUp func(foci.NodeID) bool) []foci.NodeID {

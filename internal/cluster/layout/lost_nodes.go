@@ -21,7 +21,7 @@ import (
 //  3. If a switched move has too few old owners left, its loss is accepted, so the move finishes with the
 //     remaining owners.
 //
-// RemoveLostNodes fails if a group would have no backend left.
+// RemoveLostNodes fails if a group that is in use would have no backend left.
 func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 	if !l.Allows(feature.Recovery) {
 		err := feature.Recovery.Refuse("removing lost nodes")
@@ -39,6 +39,9 @@ func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := next.removeFromUnusedGroups(lost, groups); err != nil {
+		return nil, err
+	}
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
 		if err := next.reassignLost(g, lost); err != nil {
 			return nil, err
@@ -52,7 +55,7 @@ func (l *Layout) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 			m.Began, m.Switched = next.Epoch, next.Epoch
 		}
 	}
-	next.recordSwitch([]TokenRange{{}}) // the whole ring
+	next.switchWholeRing()
 	next.dropUnusedBackends()
 	if err := next.acceptBlockedMoves(groups); err != nil {
 		return nil, err
@@ -115,8 +118,7 @@ func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.
 // was moving goes to the surviving end of that move, which may already hold the only copy.
 func (l *Layout) reassignLost(g foci.Group, lost map[foci.BackendID]bool) error {
 	if !slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.Group == g && !lost[b.ID] }) {
-		return refuse(foci.Invalid, fmt.Sprintf("group %d", g), "the group would lose its last backend",
-			fmt.Sprintf("first add a replacement with foci node add --group %d, without --wait", g))
+		return l.refuseLastBackend(g, fmt.Sprintf("first add a replacement with foci node add --group %d, without --wait", g))
 	}
 	gains := make(map[foci.BackendID][]ring.Range)
 	for _, m := range l.Moves {
