@@ -57,6 +57,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: c}
             exp_annotations: {summary: "c is out of quorum for reads and writes. Its clock may be wrong: run foci nodes."}
+  - name: only a change of groups that stays stuck raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_group_change_stuck{instance="a"}', values: '1x20'}
+      - {series: 'foci_backend_group_change_stuck{instance="b"}', values: '0x15 1x5'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: FociGroupChangeStuck
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations: {summary: "A change of groups is stuck on a. Run foci doctor."}
   - name: a hung disk raises one alert, which ends when the disk recovers
     interval: 1m
     input_series:

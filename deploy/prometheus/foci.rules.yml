@@ -102,6 +102,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Nodes are using different layout epochs: at least one node is not receiving layout updates from the others."
+      - alert: FociGroupChangeStuck
+        expr: foci_backend_group_change_stuck == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A change of groups is stuck on {{ $labels.instance }}. Run foci doctor."
       - alert: FociVersionsDiffer
         expr: count(count by (version) (foci_build_info)) > 1
         for: 1d

@@ -16,8 +16,9 @@ import (
 // groupState describes one group of backends.
 type groupState struct {
 	Group    foci.Group
-	Backends int // Backends counts the backends that own a part of the ring.
-	Writable int // Writable counts the backends that own a part of the ring and accept writes.
+	Backends int  // Backends counts the backends that own a part of the ring.
+	Writable int  // Writable counts the backends that own a part of the ring and accept writes.
+	Unused   bool // Unused reports that no bucket uses the group.
 	Nodes    []nodeChip
 	Used     uint64 // Used is the size of the logs of the backends that responded.
 }
@@ -40,12 +41,12 @@ func groupStates(l *layout.Snapshot, nodes []client.NodeStatus) []groupState {
 			owners[o.Backend] = true
 		}
 	}
-	groups := map[foci.Group]groupState{}
+	groups, unused := map[foci.Group]groupState{}, l.UnusedGroups()
 	for i := range l.Backends {
 		b := &l.Backends[i]
 		n := cmp.Or(byID[b.Node], &client.NodeStatus{ID: b.Node, Name: l.NodeName(b.Node)})
 		g := groups[b.Group]
-		g.Group = b.Group
+		g.Group, g.Unused = b.Group, slices.Contains(unused, b.Group)
 		g.add(n, b.ID, owners[b.ID])
 		groups[b.Group] = g
 	}
@@ -95,7 +96,7 @@ func (q *quorumState) refuses() bool { return q.Healthy+q.Partial < q.Quorum }
 // quorumStates returns the state of the default groups, followed by each other set of groups that a
 // bucket uses.
 func quorumStates(l *layout.Snapshot, groups []groupState) []quorumState {
-	sets := []quorumState{{Groups: slices.Sorted(slices.Values(l.DefaultGroups))}}
+	sets := []quorumState{{Groups: slices.Sorted(slices.Values(l.GroupsOf("")))}}
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
 		own := slices.Sorted(slices.Values(l.GroupsOf(name)))
 		switch i := slices.IndexFunc(sets, func(q quorumState) bool { return slices.Equal(q.Groups, own) }); {

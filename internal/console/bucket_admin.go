@@ -121,7 +121,8 @@ func (s *Server) renderBucketSettings(w http.ResponseWriter, r *http.Request, b 
 		settingsForm
 		Was, Groups string
 		Usage       *client.Usage
-	}{s.settingsForm(r.Context(), b, f), bucketFields(b).Encode(), layout.GroupList(b.Groups), s.bucketUsage(r.Context(), b)}})
+		Regroup     *layout.Regroup
+	}{s.settingsForm(r.Context(), b, f), bucketFields(b).Encode(), layout.GroupList(b.Groups), s.bucketUsage(r.Context(), b), s.monitor.peer.Layout().RegroupOf(b.Name)}})
 }
 
 func (s *Server) saveBucket(w http.ResponseWriter, r *http.Request) error {

@@ -32,7 +32,7 @@ func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
 	v := r.URL.Query()
 	if !v.Has("bucket") {
 		v = url.Values{}
-		for _, g := range peer.Of(s.client).Layout().DefaultGroups {
+		for _, g := range peer.Of(s.client).Layout().GroupsOf("") {
 			v.Add("group", strconv.Itoa(int(g)))
 		}
 	}
@@ -112,12 +112,12 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 		return s.renderNewBucket(w, r, f)
 	}
 	c := confirmation{Title: "Create bucket " + b.Name + "?", Button: "Create bucket", Cancel: cancelLink("/buckets/new", r.PostForm)}
-	if n := len(o.Groups); n < 3 && n < len(peer.Of(s.client).Layout().DefaultGroups) {
-		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. The groups cannot change while the bucket contains anything.")
+	if n := len(o.Groups); n < 3 && n < len(peer.Of(s.client).Layout().GroupsOf("")) {
+		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. To add groups later, use foci bucket set --groups.")
 	}
 	if keep := o.Retention; keep != nil {
 		c.Items = append(c.Items, fmt.Sprintf("Without versioning, replaced content is deleted permanently after %v, except for %s of each object. "+
-			"This cannot change while the bucket contains anything.", keep.Age, display.Plural(keep.Versions, "earlier version")))
+			"To change these limits later, use foci bucket set.", keep.Age, display.Plural(keep.Versions, "earlier version")))
 	}
 	if ok, err := s.confirmBucketChange(w, r, b, &change, c); !ok {
 		return err

@@ -116,5 +116,6 @@ func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d dia
 		}
 	}
 	d.Findings = append(d.Findings, doctor.Health(nodes, l, time.Now())...)
+	d.Findings = append(d.Findings, doctor.Groups(s.monitor.peer.Layout(), nodes)...)
 	return d
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -20,6 +21,7 @@ func (s *Server) funcs() template.FuncMap {
 		"text":     func(v any) string { return display.Text(fmt.Sprint(v)) },
 		"size":     func(v any) string { return formatSize(int64(number(v))) },
 		"count":    func(v any) string { return formatCount(int64(number(v))) },
+		"groups":   layout.GroupList,
 		"plural":   func(v any, noun string) string { return display.Plural(int(number(v)), noun) },
 		"percent":  formatPercent,
 		"duration": formatDuration,

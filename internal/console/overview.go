@@ -22,6 +22,7 @@ type overview struct {
 	Health  health
 	Groups  []groupState
 	Moves   int
+	Regroup *layout.Regroup
 
 	Objects, Bytes int64 // Objects and Bytes describe the current objects, counted in the group that has the most.
 	Space          reading[client.Space]
@@ -44,7 +45,7 @@ func (s *Server) overview(ctx context.Context, space *source[client.Space]) *ove
 		s.monitor.layout.demand()
 	}
 	nodes, l := s.monitor.nodes.get(ctx), s.monitor.peer.Layout()
-	o := &overview{Loading: nodes.Loading(), Cluster: l.Cluster, Epoch: l.Epoch, Moves: len(l.Moves)}
+	o := &overview{Loading: nodes.Loading(), Cluster: l.Cluster, Epoch: l.Epoch, Moves: len(l.Moves), Regroup: l.Regroup}
 	if o.Loading {
 		return o
 	}
@@ -88,7 +89,7 @@ func (s *Server) freeSpace(ctx context.Context) (client.Space, error) {
 // write. The bucket need not exist.
 func bucketInDefaultGroups(l *layout.Snapshot, r rights.Rights) (string, bool) {
 	for _, name := range append([]string{"console-free-space"}, r.Named()...) {
-		if slices.Equal(l.GroupsOf(name), l.DefaultGroups) && (r.Allows(rights.Read, name) || r.Allows(rights.Write, name)) {
+		if l.SetOf(name) == 0 && (r.Allows(rights.Read, name) || r.Allows(rights.Write, name)) {
 			return name, true
 		}
 	}

@@ -92,11 +92,7 @@ func obstacles(c *client.GroupChange) (all []string) {
 		}
 	}
 	if stuck {
-		repeat := "foci layout groups "
-		if c.Bucket != "" {
-			repeat = "foci bucket set " + c.Bucket + " --groups "
-		}
-		all = append(all, "the change resumes when the backends respond; if a node is lost, run "+repeat+layout.GroupList(c.Target)+" again, or foci layout groups --cancel")
+		all = append(all, "the change resumes when the backends respond; if a node is lost, run "+layout.GroupsCommand(c.Bucket, layout.GroupList(c.Target))+" again, or foci layout groups --cancel")
 	}
 	return all
 }

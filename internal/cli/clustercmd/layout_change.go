@@ -13,6 +13,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -86,10 +88,33 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	if err != nil {
 		return err
 	}
-	if err := printPlan(a, l, done, "will move in the background"); err != nil || !s.wait {
+	if err := printPlan(a, l, done, "will move in the background"); err != nil {
 		return err
 	}
+	for _, b := range q.AddBackends {
+		if err := warnIfUnused(ctx, a, cl, s.Timeout, done.Epoch, b.Group); err != nil {
+			a.Message("the backend was added; run foci doctor to check that a bucket uses group %d: %v", b.Group, err)
+		}
+	}
+	if !s.wait {
+		return nil
+	}
 	return awaitMoves(ctx, a, cl, s, done, q)
+}
+
+// warnIfUnused says how to use a group if no bucket uses it in the layout of the given epoch.
+func warnIfUnused(ctx context.Context, a *command.App, cl *client.Client, timeout time.Duration, epoch foci.Epoch, g foci.Group) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	p := peer.Of(cl)
+	if err := p.AwaitLayout(ctx, epoch, p.Now()+timeout); err != nil || !slices.Contains(p.Layout().UnusedGroups(), g) {
+		return err
+	}
+	nodes, _ := cl.Nodes(ctx) // Without the reports, the advice assumes that all nodes are up.
+	if f, unused := doctor.Unused(p.Layout(), nodes, g); unused {
+		a.Message("%s: %s\n%s", f.Thing, f.Why, f.Remedy)
+	}
+	return nil
 }
 
 // printPlan prints the transfers of a layout change. verbPhrase is used in the summary line,

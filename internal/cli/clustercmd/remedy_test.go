@@ -56,7 +56,10 @@ var remedyTests = []remedyTest{
 
 // remediesTestedElsewhere maps advice that needs another kind of cluster to the test that runs its command.
 var remediesTestedElsewhere = map[string]func(*testing.T){
-	"issue a new secret with foci user key": TestRestoreWithAnotherClusterKey,
+	"issue a new secret with foci user key":  TestRestoreWithAnotherClusterKey,
+	"create groups with foci backend add":    TestGrowAsAdvised,
+	"\"foci backend remove":                  TestFreeAndRemoveGroup,
+	"end the change with foci layout groups": TestStuckChange,
 }
 
 func loseTwoDisks(c *faultyCluster) {
@@ -154,8 +157,9 @@ func (test remedyTest) run(t *testing.T) {
 	}
 }
 
-// printedCommand matches a command in a remedy. The command ends at the next comma or semicolon.
-var printedCommand = regexp.MustCompile(`\bfoci ([^,;]*)`)
+// printedCommand matches a command in a remedy. The command ends at the next semicolon, or at a comma outside
+// a list of groups.
+var printedCommand = regexp.MustCompile(`\bfoci ((?:[^,;]|,\d)*)`)
 
 // commands returns the distinct command lines that the findings print for the test's advice.
 func (test remedyTest) commands(found []doctor.Finding) (lines []string) {

@@ -2,7 +2,6 @@ package diagcmd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 func doctorCommand(a *command.App) *cobra.Command {
@@ -33,6 +33,9 @@ has one of these kinds:
   clock               a node's clock differs from the others by a second or more
   layout              a node uses an outdated layout, or the layout cannot be changed
   stuck move          a move cannot finish with the backends that respond
+  stuck change        a change of groups cannot finish with the backends that work
+  unused group        no bucket stores a replica in a group
+  redundancy          a bucket loses its quorum with one node, although three storage nodes are up
   disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or an S3 secret needs a missing key
@@ -54,15 +57,10 @@ The exit status is 1 if there are any findings.
 // schedulesTimeout keeps a file system without a quorum from delaying the other findings.
 const schedulesTimeout = 5 * time.Second
 
-func failingSchedules(ctx context.Context, a *command.App, cl *client.Client, status *client.LayoutStatus) []doctor.Finding {
+func failingSchedules(ctx context.Context, a *command.App, cl *client.Client, l *layout.Layout) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, schedulesTimeout)
 	defer cancel()
-	var l layout.Layout
-	var failing map[string]string
-	err := json.Unmarshal(status.Text, &l)
-	if err == nil {
-		failing, err = fsadmin.FailingSchedules(ctx, cl, &l)
-	}
+	failing, err := fsadmin.FailingSchedules(ctx, cl, l)
 	if err != nil {
 		a.Message("not all snapshot schedules were checked: %v", err)
 	}
@@ -87,9 +85,14 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	if err != nil {
 		return err
 	}
+	snapshot, err := topology.Snapshot(l)
+	if err != nil {
+		return err
+	}
 	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
+	found = append(found, doctor.Groups(snapshot, nodes)...)
 	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
-	found = append(found, failingSchedules(ctx, a, cl, l)...)
+	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.WithNodeNames(f.Why)

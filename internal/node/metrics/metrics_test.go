@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -52,6 +54,29 @@ func TestScrape(t *testing.T) {
 	for _, want := range []string{"go_goroutines ", "process_resident_memory_bytes ", `foci_mesh_link_up{peer="b"} 1`, `foci_node_info{id="`} {
 		if !strings.Contains(text, "\n"+want) {
 			t.Errorf("no line begins with %s", want)
+		}
+	}
+}
+
+// changingGroups is a node whose first backend is stuck in a change of groups.
+type changingGroups struct{ Source }
+
+func (c changingGroups) Status() report.NodeReport {
+	s := c.Source.Status()
+	s.GroupWork = []report.GroupWork{{Backend: foci.BackendID{1}}, {Backend: s.Backends[0].ID, Objects: 7, Bytes: 900, Fraction: 0.25, Stuck: true}}
+	return s
+}
+
+func TestGroupChange(t *testing.T) {
+	s, err := Serve("127.0.0.1:0", nil, changingGroups{pair(t)}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	text := scrape(t, s)
+	for name, want := range map[string]string{"active": "1", "progress": "0.25", "objects": "7", "bytes": "900", "stuck": "1"} {
+		if !regexp.MustCompile("foci_backend_group_change_" + name + "{.*} " + want + "\n").MatchString(text) {
+			t.Errorf("the metric for %s is not %s", name, want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -110,6 +111,12 @@ var (
 	backendHung     = gauge("backend_disk_hung", "1 while a backend is out of quorum because its disk does not respond.", "backend", "group")
 	backendMoving   = gauge("backend_moving", "Rebalance state of a backend: 0 idle, 1 copying a token range that it will take over, 2 owning the range but still out of quorum for it.", "backend", "group")
 	backendMoved    = gauge("backend_moved_objects", "Objects that the backend has copied in the current range transfer. The count resets when the node restarts.", "backend", "group")
+
+	groupWorking  = gauge("backend_group_change_active", "1 if the backend takes part in the current stage of a change of groups. Otherwise the backend's other group change metrics are 0 too.", "backend", "group")
+	groupProgress = gauge("backend_group_change_progress", "Fraction of the current stage of a change of groups that the backend has completed, from 0 to 1.", "backend", "group")
+	groupObjects  = gauge("backend_group_change_objects", "Objects that the backend has copied in the running change of groups. The count resets when the node restarts.", "backend", "group")
+	groupBytes    = gauge("backend_group_change_bytes", "Bytes that the backend has copied in the running change of groups. The count resets when the node restarts.", "backend", "group")
+	groupStuck    = gauge("backend_group_change_stuck", "1 if the backend cannot finish the current stage of a change of groups with the sources that respond.", "backend", "group")
 )
 
 func (c collector) node(out chan<- prometheus.Metric) {
@@ -158,6 +165,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		state, moved := moveOf(s.Moves, b.ID)
 		backendMoving.emit(out, state, labels...)
 		backendMoved.emit(out, moved, labels...)
+		emitGroupWork(out, s.GroupWork, b.ID, labels)
 	}
 }
 
@@ -169,6 +177,19 @@ func emitUsage(out chan<- prometheus.Metric, b *report.BackendReport, labels []s
 	backendChunks.emit(out, float64(b.ChunkBytes), labels...)
 	backendHeads.emit(out, float64(b.HeadBytes), labels...)
 	backendGarbage.emit(out, float64(b.GarbageBytes), labels...)
+}
+
+func emitGroupWork(out chan<- prometheus.Metric, work []report.GroupWork, id foci.BackendID, labels []string) {
+	var w report.GroupWork
+	i := slices.IndexFunc(work, func(w report.GroupWork) bool { return w.Backend == id })
+	if i >= 0 {
+		w = work[i]
+	}
+	groupWorking.emit(out, number(i >= 0), labels...)
+	groupProgress.emit(out, w.Fraction, labels...)
+	groupObjects.emit(out, float64(w.Objects), labels...)
+	groupBytes.emit(out, float64(w.Bytes), labels...)
+	groupStuck.emit(out, number(w.Stuck), labels...)
 }
 
 func moveOf(moves []report.MoveReport, to foci.BackendID) (state, objects float64) {

@@ -1,6 +1,6 @@
 // Package doctor diagnoses problems with the route tables and nodes of a cluster and suggests
-// remedies. The caller collects the reports of the nodes and passes them to [Examine] and
-// [Health], which are pure functions.
+// remedies. The caller collects the reports of the nodes and passes them to [Examine],
+// [Health] and [Groups], which are pure functions.
 package doctor
 
 import (

@@ -39,6 +39,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.files(n)
 	}
 	e.stuckMoves(nodes, l)
+	e.stuckChange(l.GroupChange)
 	e.retention(nodes)
 	e.versions(nodes)
 	return e.found

@@ -5,7 +5,17 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 )
+
+// Snapshot returns the complete layout that a status describes.
+func Snapshot(l *client.LayoutStatus) (*layout.Snapshot, error) {
+	parsed, err := layout.Parse(l.Text)
+	if err != nil {
+		return nil, err
+	}
+	return layout.NewSnapshot(parsed)
+}
 
 // BackendStatus combines a backend's layout entry with its node's report.
 type BackendStatus struct {

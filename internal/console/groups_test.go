@@ -1,0 +1,37 @@
+package console
+
+import (
+	"bytes"
+	"net/http"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+func TestGroupChange(t *testing.T) {
+	t.Parallel()
+	check := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(2), Groups: 2, Change: func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, 1 }})
+	f := c.console(t, "admin")
+	check(f.client.ChangeGroups(t.Context(), "", []foci.Group{1}, client.GroupOptions{AcceptLowerRedundancy: true}))
+	f.await(t, "/", "unused group", "foci layout groups 1,2 --wait")
+
+	// The copy of this object cannot finish at the configured rate.
+	check(f.client.Session(client.SessionOptions{}).Put(t.Context(), foci.Name{Bucket: "docs", Key: "large"}, bytes.NewReader(make([]byte, 9<<20)), 9<<20, client.PutOptions{}))
+	check(f.client.ChangeGroups(t.Context(), "", []foci.Group{1, 2}, client.GroupOptions{}))
+	f.await(t, "/", "changing groups from 1 to 1,2").wantNot(t, "unused group")
+	f.get(t, "/buckets/settings?bucket=docs").want(t, http.StatusOK, "changing to 1,2")
+	f.await(t, "/nodes", "Changing the default groups from 1 to 1,2", "stage copy", "of this stage")
+
+	check(nil, c.Stop(1))
+	f.await(t, "/nodes/repair", "Stuck", "the node does not respond")
+	f.await(t, "/", "stuck change", "foci layout groups --cancel")
+}

@@ -1,0 +1,194 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// The kinds of findings about groups.
+const (
+	UnusedGroup Kind = "unused group" // no bucket stores a replica in a group
+	Redundancy  Kind = "redundancy"   // a bucket needlessly loses its quorum with one node
+	StuckChange Kind = "stuck change" // a change of groups cannot finish with the backends that work
+)
+
+// safeGroups is the smallest number of groups whose quorum survives a failure.
+const safeGroups = 3
+
+// Groups finds unused groups, and buckets that depend on one node although the cluster has enough nodes to avoid
+// that. The remedies do not rely on nodes that are reported as down.
+func Groups(l *layout.Snapshot, nodes []client.NodeStatus) (found []Finding) {
+	p := newPlacement(l, nodes)
+	for _, g := range p.unused {
+		found = append(found, p.unusedGroup(g))
+	}
+	return append(found, p.fragileBuckets()...)
+}
+
+// Unused returns the finding for group g, and reports whether the group is unused.
+func Unused(l *layout.Snapshot, nodes []client.NodeStatus, g foci.Group) (Finding, bool) {
+	if p := newPlacement(l, nodes); slices.Contains(p.unused, g) {
+		return p.unusedGroup(g), true
+	}
+	return Finding{}, false
+}
+
+// placement describes how the groups are spread over the nodes.
+type placement struct {
+	*layout.Snapshot
+	nodesOf map[foci.Group][]foci.NodeID
+	working map[foci.NodeID]bool // working holds the storage nodes that are up and not leaving.
+	unused  []foci.Group
+}
+
+func newPlacement(l *layout.Snapshot, nodes []client.NodeStatus) *placement {
+	p := &placement{Snapshot: l, nodesOf: map[foci.Group][]foci.NodeID{}, working: map[foci.NodeID]bool{}, unused: l.UnusedGroups()}
+	for _, b := range l.Backends {
+		if !slices.Contains(p.nodesOf[b.Group], b.Node) {
+			p.nodesOf[b.Group] = append(p.nodesOf[b.Group], b.Node)
+		}
+		if !l.Node(b.Node).Leaving {
+			p.working[b.Node] = true
+		}
+	}
+	for i := range nodes {
+		if nodes[i].Node == nil {
+			delete(p.working, nodes[i].ID)
+		}
+	}
+	return p
+}
+
+func (p *placement) isDown(g foci.Group) bool {
+	return slices.ContainsFunc(p.nodesOf[g], func(n foci.NodeID) bool { return !p.working[n] })
+}
+
+// extend adds candidates to the chosen groups until there are n groups. Each added group is up and shares no node
+// with the others. Earlier candidates are preferred. The result is sorted, or nil if no such choice exists.
+func (p *placement) extend(chosen, candidates []foci.Group, n int) []foci.Group {
+	if len(chosen) == n {
+		return slices.Sorted(slices.Values(chosen))
+	}
+	for i, g := range candidates {
+		if !p.fits(g, chosen) {
+			continue
+		}
+		if all := p.extend(append(slices.Clip(chosen), g), candidates[i+1:], n); all != nil {
+			return all
+		}
+	}
+	return nil
+}
+
+// fits reports whether group g is up and shares no node with the other groups.
+func (p *placement) fits(g foci.Group, others []foci.Group) bool {
+	return !p.isDown(g) && !slices.ContainsFunc(others, func(other foci.Group) bool {
+		return slices.ContainsFunc(p.nodesOf[g], func(n foci.NodeID) bool { return slices.Contains(p.nodesOf[other], n) })
+	})
+}
+
+func (p *placement) unusedGroup(g foci.Group) Finding {
+	var removals []string
+	for _, b := range p.Backends {
+		if b.Group == g {
+			removals = append(removals, "foci backend remove "+b.ID.Short())
+		}
+	}
+	use := "start the group's nodes"
+	if !p.isDown(g) {
+		use = p.adviseUse(g)
+	}
+	return Finding{
+		UnusedGroup, fmt.Sprintf("group %d", g), "no bucket uses the group, so it stores no replicas",
+		use + "; if the group is not needed, run " + strings.Join(removals, ", then "),
+	}
+}
+
+// adviseUse says how to put an unused group to use. It prefers an odd number of groups on separate nodes.
+func (p *placement) adviseUse(g foci.Group) string {
+	defaults, own := p.GroupsOf(""), []foci.Group{g}
+	if r := p.RegroupOf(""); r != nil {
+		defaults = r.Target
+	}
+	replicate := func(groups []foci.Group) string {
+		return "replicate to the group with " + layout.GroupsCommand("", layout.GroupList(slices.Sorted(slices.Values(groups))))
+	}
+	up := slices.DeleteFunc(slices.Clone(defaults), p.isDown)
+	if odd := (len(up) + 1) | 1; len(up) > 0 && odd <= foci.MaxGroups && p.fits(g, up) {
+		if groups := p.extend(slices.Concat(up, own), p.unused, odd); groups != nil {
+			return replicate(groups)
+		}
+		return replicate(slices.Concat(up, own)) +
+			fmt.Sprintf("; preferably add one more group first, because %d groups tolerate no more outages than %d", len(up)+1, len(up))
+	}
+	if groups := p.extend(own, slices.Concat(p.unused, up), safeGroups); groups != nil {
+		own = groups
+	} else if len(up) == 1 { // A second disk of the same node still protects against a disk failure.
+		return replicate(slices.Concat(up, own))
+	}
+	return "move a bucket to the group with " + layout.GroupsCommand("NAME", layout.GroupList(own))
+}
+
+// fragileBuckets returns a finding for each set of groups that loses its quorum with one node. It skips the buckets
+// whose placement is changing.
+func (p *placement) fragileBuckets() (found []Finding) {
+	if len(p.working) < safeGroups {
+		return nil
+	}
+	buckets := map[uint32][]string{0: {""}}
+	for _, name := range slices.Sorted(maps.Keys(p.Buckets)) {
+		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil {
+			buckets[set] = append(buckets[set], name)
+		}
+	}
+	for _, names := range slices.SortedFunc(maps.Values(buckets), slices.Compare) {
+		groups := p.GroupsOf(names[0])
+		moving := slices.ContainsFunc(p.Moves, func(m layout.Move) bool { return slices.Contains(groups, m.Group) })
+		if moving || p.RegroupOf(names[0]) != nil {
+			continue
+		}
+		if t := p.Tolerance(groups, layout.Health{}); t.Nodes == 0 {
+			found = append(found, p.fragile(names, t))
+		}
+	}
+	return found
+}
+
+// fragile returns the finding for buckets that have the same groups. The remedy moves the first bucket.
+func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
+	groups, all := p.GroupsOf(names[0]), slices.Sorted(maps.Keys(p.nodesOf))
+	f := Finding{Kind: Redundancy, Thing: layout.RegroupSubject(names[0]), Why: "with groups " + layout.GroupList(groups) + ", the outage of one node stops reads and writes"}
+	if t.DataNodes == 0 {
+		f.Why += ", and the loss of that node loses objects"
+	}
+	if len(names) > 1 {
+		f.Thing += fmt.Sprintf(" and %d more on the same groups", len(names)-1)
+	}
+	if better := p.extend(nil, slices.Concat(groups, p.GroupsOf(""), all), safeGroups); better != nil {
+		f.Remedy = "spread the replicas over three nodes with " + layout.GroupsCommand(names[0], layout.GroupList(better))
+	} else {
+		f.Remedy = fmt.Sprintf("until three groups share no node, create groups with foci backend add NODE --group %d --dir DIR; then run %s",
+			all[len(all)-1]+1, layout.GroupsCommand(names[0], "GROUPS"))
+	}
+	return f
+}
+
+// stuckChange reports the first backend that blocks the running change of groups.
+func (e *examination) stuckChange(c *client.GroupChange) {
+	if c == nil {
+		return
+	}
+	if i := slices.IndexFunc(c.Backends, func(w client.GroupWork) bool { return w.Stuck }); i >= 0 {
+		w, target := &c.Backends[i], layout.GroupList(c.Target)
+		e.add(StuckChange, layout.RegroupSubject(c.Bucket),
+			fmt.Sprintf("the change to groups %s waits for backend %s of node %s in group %d: %s", target, w.Backend.Short(), w.Node, w.Group, w.Why),
+			"bring back the failed nodes or disks; if a group that already serves is lost, continue without it by repeating "+layout.GroupsCommand(c.Bucket, target)+
+				"; otherwise end the change with foci layout groups --cancel")
+	}
+}
