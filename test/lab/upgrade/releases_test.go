@@ -62,6 +62,7 @@ func TestReleases(t *testing.T) {
 		if old.has >= protection {
 			run("downgrade", func(t *testing.T) { opensUnfinalizedData(t, old, tree) })
 			run("rolling", func(t *testing.T) { rollsBackAndFinalizes(t, old, current) })
+			run("groups", func(t *testing.T) { followsGroupChanges(t, old, current) })
 		}
 		if old.has == protection {
 			run("format 2", func(t *testing.T) { upgradesFileSystems(t, old, current) })

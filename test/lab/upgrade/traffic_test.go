@@ -35,7 +35,10 @@ var trafficBuckets = []string{"busy-versioned", "busy-locked", "busy-encrypted"}
 type traffic struct {
 	c              *cluster
 	stop           func()
+	add            func(name string, round roundFunc) // add starts another writer.
+	oldGateway     string                             // oldGateway is the address of the old release's gateway.
 	writers        []*writer
+	smallOnly      atomic.Bool  // smallOnly keeps the writers from storing more large objects.
 	running        sync.RWMutex // running is held for reading during each round of a writer.
 	gatewayRestart window       // gatewayRestart is open while the first node, which serves S3, restarts.
 	oldNodeStop    window       // oldNodeStop is open while a node of the old release stops.
@@ -64,7 +67,7 @@ func startTraffic(c *cluster, u user, old, current string) *traffic {
 		_, err := c.succeed(gateway, u, "GET", "/busy-locked", nil)
 		return err
 	})
-	w := &traffic{c: c, objects: map[string]bool{}, files: map[string]string{}}
+	w := &traffic{c: c, oldGateway: gateway, objects: map[string]bool{}, files: map[string]string{}}
 	rounds := map[string]roundFunc{
 		"old-command": w.byCommand(old), "new-command": w.byCommand(current),
 		"old-gateway": w.byS3(gateway, u), "node-gateway": w.byS3(c.s3, u),
@@ -74,10 +77,13 @@ func startTraffic(c *cluster, u user, old, current string) *traffic {
 	var all sync.WaitGroup
 	w.stop = func() { cancel(); all.Wait() }
 	c.t.Cleanup(w.stop)
-	for name, round := range rounds {
+	w.add = func(name string, round roundFunc) {
 		one := &writer{name: name}
 		w.writers = append(w.writers, one)
 		all.Go(func() { w.run(ctx, one, round) })
+	}
+	for name, round := range rounds {
+		w.add(name, round)
 	}
 	w.progress()
 	return w
@@ -89,7 +95,7 @@ type roundFunc func(n foci.Name, content []byte) error
 func (w *traffic) run(ctx context.Context, one *writer, round roundFunc) {
 	for i := 0; ctx.Err() == nil; i++ {
 		size := 100 + i
-		if i%8 == 1 {
+		if i%8 == 1 && !w.smallOnly.Load() {
 			size += large
 		}
 		w.running.RLock()
