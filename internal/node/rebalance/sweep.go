@@ -24,6 +24,8 @@ func (p placement) Unaffected(set uint32) bool {
 	return p.sweptAt >= p.Renumbered && p.RetainsSet(p.group, set)
 }
 
+func (p placement) MayReceive(bucket string) bool { return p.RegroupOf(bucket) != nil }
+
 func (p placement) Moving() string {
 	if p.Regroup == nil {
 		return ""

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -180,7 +179,7 @@ func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
 	case !s.live(loc.Segment): // its rows are being deleted
 	case found:
 		s.reportDangling(&row{h.ID, placed})
-	case !s.dropped(&h.ID, &h.Entry, loc):
+	case !s.dropped(&h.Record, loc):
 		s.damaged(foci.Errorf(foci.Corrupt, "the index has no row for version %v of %s at offset %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
 	}
 	return nil
@@ -197,8 +196,8 @@ func (s *Scrubber) isServed(h *segment.Head, loc segment.Loc) bool {
 }
 
 // dropped reports whether a record that is left in the log needs no row.
-func (s *Scrubber) dropped(id *foci.ID, e *record.Entry, at segment.Loc) bool {
-	dropped, err := s.cfg.Source.Dropped(id, e, at)
+func (s *Scrubber) dropped(rec *segment.Record, at segment.Loc) bool {
+	dropped, err := s.cfg.Source.Dropped(rec, at)
 	if errors.Is(err, index.ErrDamaged) {
 		s.damaged(err)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -53,7 +52,7 @@ type Source interface {
 	IndexDamaged(err error)
 	// Dropped reports whether the log record at loc may lack an index row on purpose, because its
 	// transaction was dropped by compaction, forgotten or destroyed.
-	Dropped(id *foci.ID, e *record.Entry, loc segment.Loc) (bool, error)
+	Dropped(rec *segment.Record, loc segment.Loc) (bool, error)
 }
 
 // Scrubber scrubs one backend.

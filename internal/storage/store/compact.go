@@ -27,7 +27,6 @@ type sweep struct {
 	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
-	omittedUnhint    bool // the sweep did not rewrite an Unhint record, so the index must be flushed to make that hint's deletion durable
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.
@@ -52,7 +51,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 	if errors.Is(err, errTooLittleGarbage) {
 		return nil
 	}
-	if err == nil && w.omittedUnhint { // the segment will not be replayed, so the hint deletion must be durable in the index
+	if err == nil { // A replay cannot repeat the erasure of an object, or a hint deletion that was not rewritten.
 		err = k.health.flushIndex()
 	}
 	if err == nil {

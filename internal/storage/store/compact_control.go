@@ -159,7 +159,6 @@ func (w *sweep) tryRewriteHint(k Hint) (done bool, err error) {
 	}
 	row, err := w.k.reader.index.Hint(k.Group, &k.ID)
 	if err != nil || row == nil && w.beginsLog() {
-		w.omittedUnhint = true
 		w.k.hints.endDeletion(k, m, err)
 		return true, err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -106,32 +105,36 @@ func (r *Ranges) idsAfter(startID, endID foci.ID) (ids []foci.ID, err error) {
 
 // step deletes the given objects, waits for the result, and returns the number deleted.
 func (f *forgetRun) step(ids []foci.ID) (n int, err error) {
+	var items []item
+	for i := range ids {
+		switch r, seen, err := f.ranges.reader.anyRecord(&ids[i]); {
+		case foci.KindOf(err) == foci.Corrupt:
+			f.firstErr = cmp.Or(f.firstErr, err)
+		case err != nil:
+			return 0, err
+		case r != nil: // otherwise the object is already gone
+			items = append(items, eraseItem(r, seen, nil))
+		}
+	}
+	return f.erase(items)
+}
+
+// erase commits erase items, and returns the number of deleted objects.
+func (f *forgetRun) erase(items []item) (n int, err error) {
 	type outcome struct {
 		stays bool
 		err   error
 	}
-	ended := make(chan outcome, len(ids))
+	ended := make(chan outcome, len(items))
 	sent := 0
-	for i := range ids {
-		var r *record.Record
-		var seen cachedRow
-		r, seen, err = f.ranges.reader.anyRecord(&ids[i])
-		if foci.KindOf(err) == foci.Corrupt {
-			f.firstErr, err = cmp.Or(f.firstErr, err), nil
-			continue
-		}
-		if err != nil {
-			break
-		}
-		if r == nil { // the object is already gone
-			continue
-		}
-		if seen.sum.Total > maxErasedRecords && seen.sum.HasVersions() {
-			if seen, err = f.shrink(r, &seen.sum); err != nil {
+	for _, it := range items {
+		if sum := &it.cached.sum; sum.Total > maxErasedRecords && sum.HasVersions() {
+			if it.cached, err = f.shrink(&it.rec.Record, sum); err != nil {
 				break
 			}
 		}
-		if err = f.send(eraseItem(r, seen, func(stays bool, err error) { ended <- outcome{stays, err} })); err != nil {
+		it.done = func(stays bool, err error) { ended <- outcome{stays, err} }
+		if err = f.send(it); err != nil {
 			break
 		}
 		sent++

@@ -11,14 +11,15 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 const (
 	leftFile            = "left.json"
-	maxLeftBytes        = 16 << 20
-	maxForgottenEntries = 64      // most entries in left.json; older entries are discarded
-	maxForgottenRanges  = 1 << 18 // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
+	maxLeftBytes        = 64 << 20 // enough for the most token ranges and buckets
+	maxForgottenEntries = 64       // most entries in left.json; older entries are discarded
+	maxForgottenRanges  = 1 << 18  // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
 )
 
 // forgottenRanges is the content of left.json: the token ranges that Forget has deleted. The index has the
@@ -58,11 +59,13 @@ func (l *forgottenRanges) has(prefix uint64, e foci.Epoch) bool {
 	})
 }
 
+// swept reports whether a sweep has dropped a record, or has begun to drop the record's bucket.
+func (l *forgottenRanges) swept(rec *segment.Record) bool {
+	return l != nil && rec.Epoch < l.Buckets[rec.Name.Bucket]
+}
+
 // tokenRanges returns the token ranges of all entries.
 func (l *forgottenRanges) tokenRanges() (all []ring.TokenRange) {
-	if len(l.Buckets) > 0 {
-		return wholeRing
-	}
 	for i := range l.Times {
 		all = append(all, l.Times[i].tokenRanges()...)
 	}

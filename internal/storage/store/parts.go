@@ -18,7 +18,7 @@ func (b *Backend) connectParts() {
 	b.seals = sealer{queue: b.queue, health: h}
 	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h}
 	b.garbage = Garbage{reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction, heads: heads, listings: new(headListings)}
-	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, closing: b.closing}
+	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, heads: heads, closing: b.closing}
 
 	// These parts may already hold state, so they are not replaced.
 	b.promises.opts = &b.opts

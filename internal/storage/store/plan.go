@@ -134,8 +134,8 @@ func (p *plan) find(o *pendingObject, id *foci.ID, v foci.Version) (at placed, o
 	}
 	for i := len(o.entries) - 1; i >= 0; i-- {
 		switch e := &o.entries[i]; {
-		case e.erased: // the index rows are about to be erased
-			return at, false, nil
+		case e.erased: // the index rows are about to be erased; compaction must wait for that batch
+			return placed{batch: e.batch}, false, nil
 		case e.Entry.Version == v:
 			return *e, !e.dropped, nil
 		}

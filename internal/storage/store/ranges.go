@@ -17,9 +17,11 @@ type Ranges struct {
 	queue      *queue
 	dir        *Directory
 	compaction *Compaction
+	heads      *headTracker
 	closing    <-chan struct{}
 
-	sweptAt atomic.Uint64 // sweptAt is the result of SweptAt.
+	sweptAt           atomic.Uint64 // sweptAt is the result of SweptAt.
+	hasUnflushedDrops atomic.Bool   // hasUnflushedDrops reports that a crash could undo deletions of a sweep.
 
 	forgotten     atomic.Pointer[index.Forgotten]      // ranges that Forget has deleted
 	forgottenFile atomic.Pointer[forgottenRanges]      // content of left.json, for index rebuilds; nil: none

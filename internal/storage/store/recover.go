@@ -268,14 +268,16 @@ func (r *replayer) watermark(rec *segment.Record) {
 // acknowledged one and stays, with two exceptions that update the location: the new record is a
 // copy, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
-	if l := r.ranges.forgottenFile.Load(); l.has(rec.ID.Prefix(), rec.Epoch) || l != nil && rec.Epoch < l.Buckets[rec.Name.Bucket] {
+	if l := r.ranges.forgottenFile.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}
 		if !r.skippedForgotten {
 			r.skippedForgotten, r.forgotten = true, r.forgotten.With(l.tokenRanges())
 		}
 		return nil
 	}
-	if rec.Op == record.OpErase {
+	// An interrupted sweep leaves rows behind, and those rows must follow the copies of their records.
+	swept := r.ranges.forgottenFile.Load().swept(rec)
+	if rec.Op == record.OpErase && !swept {
 		if err := r.raiseFloorInSteps(&rec.Record); err != nil {
 			return err
 		}
@@ -298,6 +300,9 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 			}
 			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Place(&rec.Record, loc), live: live})
 		}
+		return nil
+	}
+	if swept {
 		return nil
 	}
 	r.addedTransactions = true

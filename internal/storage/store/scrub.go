@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/scrubber"
@@ -125,6 +124,9 @@ func (s *scrubSource) IndexDamaged(err error) {
 	s.reader.index.Distrust(s.indexOptions)
 }
 
-func (s *scrubSource) Dropped(id *foci.ID, e *record.Entry, loc segment.Loc) (bool, error) {
-	return s.history.mayLackRow(id, e, loc)
+func (s *scrubSource) Dropped(rec *segment.Record, loc segment.Loc) (bool, error) {
+	if s.history.ranges.forgottenFile.Load().swept(rec) {
+		return true, nil
+	}
+	return s.history.mayLackRow(&rec.ID, &rec.Entry, loc)
 }

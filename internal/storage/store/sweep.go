@@ -3,13 +3,13 @@ package store
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -20,6 +20,8 @@ type Placement interface {
 	Retains(bucket string) bool
 	// Unaffected reports whether all rows with this set number are certainly correct and retained.
 	Unaffected(set uint32) bool
+	// MayReceive reports whether the backend may hold new copies of a bucket that it does not retain.
+	MayReceive(bucket string) bool
 	// Moving returns the bucket that is changing its groups alone, or "".
 	Moving() string
 }
@@ -32,38 +34,52 @@ func (r *Ranges) SweptAt() foci.Epoch { return foci.Epoch(r.sweptAt.Load()) }
 // Neither a restart nor an index rebuild brings those objects back.
 //
 // The backend and [Options.Buckets] must have reached the epoch. Sweep calls afterStep as [Ranges.Forget] does. It needs
-// a writable disk only if it changes a row.
+// a writable disk only if it changes a row. Only one sweep may run at a time.
 //
 // Kinds of errors: Canceled, Busy, ReadOnly, NotReady, Closed.
 func (r *Ranges) Sweep(ctx context.Context, epoch foci.Epoch, p Placement, afterStep func(objects int)) (dropped int, err error) {
-	s := &sweepRun{forgetRun: forgetRun{ranges: r, ctx: ctx, afterStep: afterStep}, epoch: epoch, placement: p}
-	for after := (foci.ID{}); ; {
-		rows, err := s.rowsAfter(after)
-		if err == nil && len(rows) == 0 {
-			break
-		}
-		if err == nil {
-			err = s.sweepRows(rows)
-		}
-		if err != nil {
+	s := &sweepRun{forgetRun: forgetRun{ranges: r, ctx: ctx, afterStep: afterStep}, epoch: epoch, placement: p, nameless: map[foci.ID]sweptRow{}}
+	isAffected := func(set uint32) bool { return !p.Unaffected(set) }
+	if isAffected(0) || slices.ContainsFunc(r.opts.Buckets().Sets(), isAffected) {
+		if err := s.scan(); err != nil {
 			return s.objects, err
 		}
-		after = rows[len(rows)-1].id
 	}
 	// If the note is lost, the next start repeats the sweep.
 	_ = commitControl(r.queue, r.health, item{rec: &segment.Record{Kind: segment.Mark}, sweptAt: epoch, reserved: true})
-	if l := r.forgottenFile.Load(); l != nil && slices.Contains(slices.Collect(maps.Values(l.Buckets)), epoch) {
-		if err := r.reader.enterUse(); err != nil {
-			return s.objects, err
-		}
-		defer r.reader.leaveUse()
-		if err := r.health.flushIndex(); err != nil { // Otherwise a crash could mix the dropped rows with newly copied records.
-			return s.objects, err
-		}
-		r.compaction.wake()
+	if err := r.flushDrops(); err != nil {
+		return s.objects, err
 	}
 	r.sweptAt.Store(uint64(epoch))
 	return s.objects, nil
+}
+
+// flushDrops makes the deletions of this sweep and of interrupted sweeps durable. Otherwise a crash could mix
+// the dropped rows with newly copied records.
+func (r *Ranges) flushDrops() error {
+	if !r.hasUnflushedDrops.Load() {
+		return nil
+	}
+	if err := r.reader.enterUse(); err != nil {
+		return err
+	}
+	defer r.reader.leaveUse()
+	if err := r.health.flushIndex(); err != nil {
+		return err
+	}
+	r.hasUnflushedDrops.Store(false)
+	r.heads.freedSince.CompareAndSwap(0, r.opts.Now())
+	r.compaction.wake()
+	return nil
+}
+
+// awaitAdmitted waits until the index has all writes that were admitted earlier. It needs no disk space.
+func (r *Ranges) awaitAdmitted() error {
+	err := commitControl(r.queue, r.health, epochItem(sealOf(0))) // Every log has reached epoch 0.
+	if r.queue.len() == 0 && r.heads.late.Load() == 0 {
+		return nil
+	}
+	return err
 }
 
 // sweepRun is one run of Sweep.
@@ -71,6 +87,60 @@ type sweepRun struct {
 	forgetRun
 	epoch     foci.Epoch
 	placement Placement
+	nameless  map[foci.ID]sweptRow // nameless holds the unreadable objects whose rows have no name.
+}
+
+// scan sweeps all rows of the index.
+func (s *sweepRun) scan() error {
+	if err := s.ranges.awaitAdmitted(); err != nil {
+		return err
+	}
+	for after := (foci.ID{}); ; {
+		rows, err := s.rowsAfter(after)
+		if err != nil {
+			return err
+		}
+		if len(rows) == 0 {
+			return s.sweepNameless()
+		}
+		if err := s.sweepRows(rows); err != nil {
+			return err
+		}
+		after = rows[len(rows)-1].id
+	}
+}
+
+// sweepNameless searches the listing rows for the names of s.nameless, and sweeps those objects again.
+func (s *sweepRun) sweepNameless() error {
+	if len(s.nameless) == 0 {
+		return nil
+	}
+	rows, err := s.findNames()
+	for some := range slices.Chunk(rows, forgetStep) {
+		if err == nil {
+			err = s.sweepRows(some)
+		}
+	}
+	return err
+}
+
+func (s *sweepRun) findNames() (rows []sweptRow, err error) {
+	if err := s.ranges.reader.enterUse(); err != nil {
+		return nil, err
+	}
+	defer s.ranges.reader.leaveUse()
+	x := s.ranges.reader.index
+	failed := x.Buckets("", func(bucket string) bool {
+		err = x.Keys(index.Range{Bucket: bucket}, func(l *index.Listing) index.Step {
+			name := foci.Name{Bucket: bucket, Key: l.Key}
+			if row, ok := s.nameless[foci.ObjectID(name)]; ok {
+				rows = append(rows, sweptRow{row.id, name, row.set})
+			}
+			return index.Next
+		})
+		return err == nil
+	})
+	return rows, cmp.Or(failed, err)
 }
 
 // sweptRow is the part of an index row that a sweep needs. The name is zero if only the log has it.
@@ -102,52 +172,74 @@ var wholeRing = []ring.TokenRange{{Last: math.MaxUint64}}
 
 // sweepRows deletes or renumbers the given rows as needed.
 func (s *sweepRun) sweepRows(rows []sweptRow) error {
-	var surplus []foci.ID
-	var buckets []string
-	var renumber []item
+	var erase, renumber []item
 	for _, row := range rows {
 		if s.placement.Unaffected(row.set) {
 			continue
 		}
-		switch bucket, isSurplus, err := s.classify(&row); {
+		switch bucket, surplus, err := s.classify(&row); {
 		case err != nil:
 			return err
-		case isSurplus:
-			surplus, buckets = append(surplus, row.id), append(buckets, bucket)
+		case surplus != nil:
+			erase = append(erase, *surplus)
 		case bucket != "" && s.ranges.opts.Buckets().SetOf(bucket) != row.set:
 			renumber = append(renumber, renumberItem(row.id, row.name, bucket))
 		}
 	}
-	if err := commitAll(s.send, renumber...); err != nil || len(surplus) == 0 {
-		s.afterStep(0)
+	if err := commitAll(s.send, renumber...); err != nil {
 		return err
 	}
-	if err := s.ranges.saveForgottenBuckets(buckets, s.epoch); err != nil {
-		return err
-	}
-	s.ranges.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(wholeRing) })
-	n, err := s.step(surplus)
-	if s.objects += n; err == nil && n < len(surplus) {
-		err = foci.Errorf(foci.Busy, "an object changed while it was being dropped")
-	}
+	n, err := s.drop(erase)
+	s.objects += n
 	s.afterStep(n)
 	return err
 }
 
-// classify returns a row's bucket, and whether its object must be deleted. The bucket is "" if it is unknown.
+// drop notes the buckets of the given erase items in left.json, and then commits the items.
+func (s *sweepRun) drop(items []item) (n int, err error) {
+	if len(items) == 0 {
+		return 0, nil
+	}
+	buckets := make([]string, len(items))
+	for i := range items {
+		buckets[i] = items[i].rec.Name.Bucket
+	}
+	if err := s.ranges.saveForgottenBuckets(buckets, s.epoch); err != nil {
+		return 0, err
+	}
+	s.ranges.hasUnflushedDrops.Store(true)
+	if n, err = s.erase(items); err == nil && n < len(items) {
+		err = foci.Errorf(foci.Busy, "an object changed while it was being dropped")
+	}
+	return n, err
+}
+
+// classify returns a row's bucket, or "" if the bucket is unknown. If the object must be deleted, classify also
+// returns the erase item.
 //
-// An unreadable object stays. If its bucket is unknown, it is assigned to the moving bucket. A pull of that bucket then
-// reports the damage and uses another source, instead of missing the object. A repair corrects the set number.
-func (s *sweepRun) classify(row *sweptRow) (bucket string, isSurplus bool, err error) {
+// An unreadable object has no known epoch, so it stays if it may be a new copy. An unreadable chunk has no known bucket,
+// and is assigned to the moving bucket. A pull of that bucket then reports the damage and uses another source, instead
+// of missing the chunk. A repair corrects the set number.
+func (s *sweepRun) classify(row *sweptRow) (bucket string, surplus *item, err error) {
 	if bucket = row.name.Bucket; bucket != "" && s.placement.Retains(bucket) {
-		return bucket, false, nil
+		return bucket, nil, nil
 	}
-	head, _, err := s.ranges.reader.anyLogRecord(&row.id)
-	switch {
-	case foci.KindOf(err) == foci.Corrupt:
-		return cmp.Or(bucket, s.placement.Moving()), false, nil
+	head, seen, err := s.ranges.reader.anyLogRecord(&row.id)
+	switch unreadable := foci.KindOf(err) == foci.Corrupt && seen.known; {
+	case unreadable && seen.sum.ReplicaState.BaseOp == record.OpChunk:
+		return s.placement.Moving(), nil, nil
+	case unreadable && bucket == "":
+		s.nameless[row.id] = *row
+		return "", nil, nil
+	case unreadable && s.placement.MayReceive(bucket):
+		return bucket, nil, nil
+	case unreadable:
+		head = &segment.Record{Record: record.Record{ID: row.id, Name: row.name}}
 	case err != nil || head == nil:
-		return "", false, err
+		return "", nil, err
+	case head.Epoch >= s.epoch || s.placement.Retains(head.Name.Bucket):
+		return head.Name.Bucket, nil, nil
 	}
-	return head.Name.Bucket, head.Epoch < s.epoch && !s.placement.Retains(head.Name.Bucket), nil
+	it := eraseItem(&head.Record, seen, nil)
+	return head.Name.Bucket, &it, nil
 }

@@ -17,13 +17,16 @@ type regrouping struct {
 	defaultBuckets
 	set   uint32
 	drops bool
+
+	receives, unaffected bool
 }
 
-func (r regrouping) SetOf(string) uint32  { return r.set }
-func (regrouping) Sets() []uint32         { return []uint32{7} }
-func (r regrouping) Retains(string) bool  { return !r.drops }
-func (regrouping) Unaffected(uint32) bool { return false }
-func (regrouping) Moving() string         { return "" }
+func (r regrouping) SetOf(string) uint32    { return r.set }
+func (regrouping) Sets() []uint32           { return []uint32{7} }
+func (r regrouping) Retains(string) bool    { return !r.drops }
+func (r regrouping) Unaffected(uint32) bool { return r.unaffected }
+func (r regrouping) MayReceive(string) bool { return r.receives }
+func (regrouping) Moving() string           { return "" }
 
 func mustSweep(t *testing.T, b *Backend, epoch foci.Epoch, p regrouping, wantDropped int) {
 	t.Helper()
