@@ -20,6 +20,8 @@ type cluster struct {
 	*process.Cluster
 	t   *testing.T
 	dir string
+	// credential is the file that commands use, or empty if the cluster has no key.
+	credential string
 }
 
 // quickReclaim makes the nodes free the space of deleted objects within seconds.
@@ -63,7 +65,7 @@ func startCluster(t *testing.T) *cluster {
 // command returns a foci command that uses this cluster, and none of the user's configuration.
 func (c *cluster) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
-	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(c.dir, "config"), "FOCI_CONTEXT=", "FOCI_CREDENTIAL=",
+	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+filepath.Join(c.dir, "config"), "FOCI_CONTEXT=", "FOCI_CREDENTIAL="+c.credential,
 		"FOCI_CLUSTER=test", "FOCI_REMOTE="+strings.Join(c.Remotes(), ","))
 	return cmd
 }

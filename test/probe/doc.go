@@ -1,0 +1,2 @@
+// Package probe has the client requests with which system tests check a cluster of real processes.
+package probe
