@@ -48,11 +48,7 @@ func TestTutorial(t *testing.T) {
 		case step.command == "foci serve --config foci-data/n2/foci.toml":
 			err = c.serve("n2")
 		default:
-			cmd := exec.Command("sh", "-c", step.command)
-			cmd.Dir = dir
-			cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+home, "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
-				"FOCI_REMOTE=", "FOCI_CONTEXT=", "FOCI_CREDENTIAL=", "FOCI_CLUSTER=", "COLUMNS=")
-			got, err = cmd.CombinedOutput()
+			got, err = readerShell(dir, home, step.command).CombinedOutput()
 		}
 		if err != nil {
 			t.Fatalf("$ %s\n%s%v", step.command, got, err)
@@ -61,6 +57,15 @@ func TestTutorial(t *testing.T) {
 			t.Errorf("$ %s\nprinted:\n%sthe tutorial shows:\n%s", step.command, got, step.output)
 		}
 	}
+}
+
+// readerShell prepares a command of a guide. The command runs in dir and keeps its contexts in home.
+func readerShell(dir, home, command string) *exec.Cmd {
+	cmd := exec.Command("sh", "-c", command)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+home, "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"),
+		"FOCI_REMOTE=", "FOCI_CONTEXT=", "FOCI_CREDENTIAL=", "FOCI_CLUSTER=", "COLUMNS=")
+	return cmd
 }
 
 // tutorialSteps returns the commands in the console blocks of page.

@@ -17,17 +17,18 @@ type Server struct {
 
 // Serve runs foci serve with a configuration file and returns when it is ready.
 func Serve(binary, config string, stderr io.Writer, timeout time.Duration) (*Server, error) {
-	return start(exec.Command(binary, "serve", "--json", "--config", config), stderr, timeout)
+	return Start(exec.Command(binary, "serve", "--json", "--config", config), stderr, timeout)
 }
 
 // Up runs foci up with a directory, its first port and further flags, and returns when
 // all nodes are ready.
 func Up(binary, dir string, port int, stderr io.Writer, timeout time.Duration, flags ...string) (*Server, error) {
 	args := append([]string{"up", "--json", "--dir", dir, "--port", strconv.Itoa(port)}, flags...)
-	return start(exec.Command(binary, args...), stderr, timeout)
+	return Start(exec.Command(binary, args...), stderr, timeout)
 }
 
-func start(cmd *exec.Cmd, stderr io.Writer, timeout time.Duration) (*Server, error) {
+// Start runs a prepared foci serve or foci up command with the flag --json, and returns when it is ready.
+func Start(cmd *exec.Cmd, stderr io.Writer, timeout time.Duration) (*Server, error) {
 	s := &Server{cmd: cmd, ended: make(chan struct{})}
 	s.cmd.Stderr = stderr
 	stdout, err := s.cmd.StdoutPipe()
