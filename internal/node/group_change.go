@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"slices"
+	"sync"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -22,6 +25,7 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 	}
 	var plan *report.GroupPlan
 	_, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
+		ls.awaitOpenBackends(ctx, l, q.Groups.Target)
 		switch next, plan, err = groupcheck.Plan(ctx, surveyor{ls}, l, q.Groups); {
 		case err != nil:
 			return nil, err
@@ -45,4 +49,34 @@ func (ad *adminService) groupWork() (all []report.GroupWork) {
 		all = append(all, report.GroupWork{Backend: s.Backend, Group: s.Group, Objects: s.Objects, Bytes: s.Bytes, Fraction: s.Fraction, Why: s.Why, Stuck: s.Stuck})
 	}
 	return all
+}
+
+// awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added.
+// It does not wait for nodes that are down or for backends that have failed. The plan reports those.
+func (ls *layoutService) awaitOpenBackends(ctx context.Context, l *layout.Snapshot, groups []foci.Group) {
+	const limit, pollEvery = 8 * time.Second, 50 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	isOpening := func(b *layout.Backend) bool {
+		var survey status.Survey
+		if b.Node == ls.self {
+			survey = ls.surveyBackends("")
+		} else if len(ls.silentNodes(ctx, []foci.NodeID{b.Node})) > 0 || ls.peer.Load().Ask(ctx, b.Node, status.AskSurvey, &survey) != nil {
+			return false
+		}
+		_, known := survey[b.ID]
+		return !known
+	}
+	var waiting sync.WaitGroup
+	unused := l.UnusedGroups() // In other groups, a new backend has a move, which prevents the change.
+	for i := range l.Backends {
+		if b := &l.Backends[i]; slices.Contains(groups, b.Group) && slices.Contains(unused, b.Group) {
+			waiting.Go(func() {
+				for ctx.Err() == nil && isOpening(b) {
+					time.Sleep(pollEvery)
+				}
+			})
+		}
+	}
+	waiting.Wait()
 }
