@@ -20,7 +20,7 @@ func TestGroupChange(t *testing.T) {
 		}
 	}
 	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(2), Groups: 2, Change: func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, 1 }})
-	f := c.console(t, "admin")
+	f := c.console(t, "*=rw,admin")
 	check(f.client.ChangeGroups(t.Context(), "", []foci.Group{1}, client.GroupOptions{AcceptLowerRedundancy: true}))
 	f.await(t, "/", "unused group", "foci layout groups 1,2 --wait")
 
