@@ -48,8 +48,8 @@ type Retention struct {
 	Age      time.Duration `json:"age_ns"`   // Age is the minimum time for which replaced content is kept.
 }
 
-// BucketOptions are the options for creating a bucket. A bucket's groups and retention cannot
-// change while it holds data.
+// BucketOptions are the options for creating a bucket. To change them later, use
+// [Client.ChangeGroups] and [Client.SetBucketHistory].
 type BucketOptions struct {
 	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
 	Retention *Retention   // Retention defaults to each node's configuration.

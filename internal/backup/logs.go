@@ -14,7 +14,8 @@ import (
 type log struct {
 	id       foci.ID
 	records  []record.Record
-	complete bool // the log is complete, and no other queried owner has more
+	since    foci.Version // since is the version below which the history has expired.
+	complete bool         // the log is complete, and no other queried owner has more
 }
 
 // isReferences reports whether the log is that of an upload's reference record. A backup leaves these
@@ -51,7 +52,7 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 	all := make([]log, len(m.Logs))
 	for i := range m.Logs {
 		l := &m.Logs[i]
-		all[i] = log{id: ids[i], complete: !l.More}
+		all[i] = log{id: ids[i], since: l.Since, complete: !l.More}
 		for k := range l.Entries {
 			e := &l.Entries[k]
 			if int(e.Length) > len(body) {

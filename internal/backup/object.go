@@ -21,6 +21,7 @@ type outline struct {
 	name    foci.Name
 	entries []outlineEntry // in version order
 	more    bool
+	since   foci.Version // since is the version below which the history has expired on any owner.
 }
 
 // outlineEntry is a record and the groups that have it.
@@ -71,6 +72,8 @@ type pass struct {
 	// from is the version where the reading continues.
 	from   foci.Version
 	newest foci.Version
+	// since is the version below which the history has expired.
+	since foci.Version
 	// listings counts the parts of the log that were listed.
 	listings int
 	// versioned reports that the object's base was a versioned record when the pass started.
@@ -118,6 +121,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 			p.newest = foci.Version{} // see log.isReferences and log.isLock
 			return nil
 		}
+		p.noteExpired(&o)
 		next, err := s.records(ctx, p, &o)
 		if !next.IsZero() {
 			p.from, lost = next, 0
@@ -233,6 +237,9 @@ func mergeLogs(o *owners, logs []*wire.FetchReply) (u outline) {
 			continue
 		}
 		u.name = l.Name
+		if u.since.Less(l.Since) {
+			u.since = l.Since
+		}
 		for k := range entries {
 			e := &entries[k].Entry
 			at, found := slices.BinarySearchFunc(u.entries, e.Version, func(a outlineEntry, v foci.Version) int { return a.Version.Compare(v) })
@@ -280,7 +287,7 @@ func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Ver
 // writeUnlessFreed writes a record, or skips it if its content was replaced or deleted and its chunks
 // have been freed. Replicas list such a record until compaction drops it.
 func (s *saver) writeUnlessFreed(ctx context.Context, p *pass, r *record.Record) error {
-	if s.skipping = s.skipping && !r.Op.IsBase(); s.skipping && r.Op == record.OpAppend {
+	if s.skipping = s.skipping && !r.Op.IsBase(); s.skipping && r.Op == record.OpAppend || isExpired(r, p.since) {
 		return nil
 	}
 	err := s.write(ctx, r)

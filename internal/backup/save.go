@@ -270,8 +270,9 @@ func (s *saver) log(ctx context.Context, l *log) error {
 	if !l.complete {
 		return s.object(ctx, l.id, foci.Version{})
 	}
-	for i := range l.records {
-		r := &l.records[i]
+	records := l.unexpired()
+	for i := range records {
+		r := &records[i]
 		err := s.write(ctx, r)
 		if foci.KindOf(err) == foci.NotFound && err != nil {
 			return s.object(ctx, l.id, r.Version)

@@ -48,6 +48,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if text, is := strings.CutPrefix(name, status.AskCollect); is {
 		return ad.collect(text, start)
 	}
+	if name == status.AskRetention {
+		return ad.layouts.describeRetention(), nil
+	}
 	if bucket, is := strings.CutPrefix(name, status.AskSurvey); is {
 		return ad.layouts.surveyBackends(bucket), nil
 	}

@@ -115,7 +115,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		return
 	}
 	if q.Conditional != nil {
-		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Why: q.Why}
+		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, Why: q.Why}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
 		in.Fail(err)
@@ -147,6 +147,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	defer cancel()
 	if q.Groups != nil {
 		return ls.changeGroups(ctx, q, commit)
+	}
+	if q.Retention != nil {
+		return ls.setRetention(ctx, q, commit)
 	}
 	if q.Recover != nil {
 		return ls.recoverKeepers(ctx, q, commit)
@@ -302,7 +305,7 @@ func (ls *layoutService) isUp(id foci.NodeID) bool {
 
 // maintainMembers removes departing nodes from the layout once they have no backends. The keepers reject
 // the removal while such a node is still a keeper. maintainMembers also adds keepers until there are
-// three. Only the first keeper does this work.
+// three, and resumes changes of retention. Only the first keeper does this work.
 func (ls *layoutService) maintainMembers(ctx context.Context) {
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
 	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(ls.isUp) }
@@ -318,6 +321,7 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 		if l == nil || l.KeeperIDs()[0] != ls.self {
 			continue
 		}
+		ls.resumeRetentions(ctx, l)
 		change, why := drop, "nodes that were to leave have left"
 		if _, err := drop(l); err != nil {
 			change, why = addKeepers, "more nodes are keepers"

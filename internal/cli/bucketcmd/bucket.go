@@ -36,11 +36,11 @@ create a bucket explicitly only to choose its groups or its history retention.
 }
 
 const bucketCreateHelp = `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
---age override [retention] in the nodes' foci.toml. The groups and the retention cannot change while
-the bucket contains anything.
+--age override [retention] in the nodes' foci.toml. To change the groups or the retention
+later, use foci bucket set.
 
 The command fails if the bucket already has objects. Removals are remembered for a day, so a bucket
-that you have emptied cannot get different groups or retention until that day has passed.
+that you have emptied cannot be created with other groups or retention during that day.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 

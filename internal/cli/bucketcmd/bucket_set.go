@@ -31,6 +31,10 @@ written afterwards. Nobody can delete a version under compliance retention befor
 With --groups, the bucket moves to other groups while reads and writes continue. This flag cannot
 be combined with other settings. See foci help layout groups.
 
+--versions and --age change how much replaced content the bucket keeps, and cannot be combined with
+other settings. Lower limits delete history and need confirmation. Higher limits, and a bucket's
+first limits, need all of its nodes to be up. S3 versions and object locks are not affected.
+
 This command needs an administrator credential. A setting may raise the feature level of an upgraded
 cluster, which needs every node to be up and cannot be undone; see foci upgrade status.
 
@@ -44,6 +48,8 @@ cluster, which needs every node to be up and cannot be undone; see foci upgrade 
   foci bucket set photos --encrypt=payroll
   # Move a bucket to other groups
   foci bucket set archive --groups 4,5,6 --wait
+  # Keep replaced content for 30 days
+  foci bucket set papers --age 720h
   # Remove the limit on the size
   foci bucket set photos --quota-bytes 0`
 
@@ -51,7 +57,7 @@ func bucketSet(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "set BUCKET",
-		Short: "Change a bucket's groups, versioning, quota, encryption or object lock",
+		Short: "Change a bucket's groups, history, versioning, quota, encryption or object lock",
 		Long:  bucketSetHelp,
 		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
@@ -86,7 +92,7 @@ func bucketSet(a *command.App) *cobra.Command {
 		case *objects < 0:
 			return command.Usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
 		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.change == bucketadmin.LockChange{}:
-			return command.Usagef("nothing to change: give --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
+			return command.Usagef("nothing to change: give --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
@@ -98,6 +104,7 @@ func bucketSet(a *command.App) *cobra.Command {
 		})
 	}
 	move.extendBucketSet(c, a, &r)
+	addHistoryFlags(c, a, &r, &move)
 	r.Add(a, c)
 	return c
 }

@@ -119,7 +119,7 @@ func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *comm
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		switch other := slices.IndexFunc(others, f.Changed); {
 		case !f.Changed("groups") && (q.Wait || q.DryRun):
-			return command.Usagef("--wait and --dry-run need --groups")
+			return command.Usagef("--wait and --dry-run need --groups; --dry-run also works with --versions and --age")
 		case !f.Changed("groups"):
 			return setOthers(c, args)
 		case other >= 0:

@@ -24,8 +24,9 @@ const MaxCreating = 64
 type Bucket struct {
 	Groups    []foci.Group `json:"groups"`
 	Retention *Retention   `json:"retention,omitempty"` // nil: each node applies its own setting
-	// Since is the epoch at which the groups and retention took effect, or 0 if
-	// they have never changed.
+	// PastRetention is nil unless the retention has grown or has replaced the nodes' settings.
+	PastRetention *PastRetention `json:"past_retention,omitempty"`
+	// Since is the epoch at which the bucket was created with its own groups or retention, or 0.
 	Since foci.Epoch `json:"since,omitempty"`
 	// Removed hides the bucket from listings unless it has objects. A removed
 	// bucket keeps its groups, so that late records and tombstones can still be
@@ -113,7 +114,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 		groups = have
 	}
 	groups = slices.Sorted(slices.Values(groups))
-	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, Since: existing.Since}
+	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since}
 	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) {
 		if len(next.CreatingBuckets()) >= MaxCreating {
 			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
@@ -283,7 +284,7 @@ func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
 			}
 		}
 		if err == nil {
-			err = cmp.Or(l.checkSettings(name, &b), l.checkObjectLock(name, &b))
+			err = cmp.Or(l.checkSettings(name, &b), l.checkObjectLock(name, &b), l.checkPastRetention(name, &b))
 		}
 		if err == nil && b.Since > l.Epoch {
 			err = foci.Errorf(foci.Invalid, "bucket %s: created at epoch %d, but the layout has epoch %d", name, b.Since, l.Epoch)

@@ -22,6 +22,8 @@ type fileBucket struct {
 	ObjectLock record.BucketLock `json:"object_lock"`
 
 	FileSystemFormat uint8 `json:"file_system_format"`
+
+	PastRetention *PastRetention `json:"past_retention"`
 }
 
 type fileCreating struct {
@@ -37,6 +39,7 @@ func (f *fileBucket) bucket() Bucket {
 	b.FileSystem = f.FileSystem
 	b.ObjectLock = f.ObjectLock
 	b.FileSystemFormat = f.FileSystemFormat
+	b.PastRetention = f.PastRetention
 	b.Encryption = f.Encryption
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem}

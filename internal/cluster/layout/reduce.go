@@ -28,7 +28,7 @@ var reductions = [feature.Newest + 1]struct {
 		for i := range l.Moves {
 			l.Moves[i].AwaitAll = false
 		}
-		l.editBuckets(func(b *Bucket) { b.FileSystemFormat = 0 })
+		l.editBuckets(func(b *Bucket) { b.FileSystemFormat, b.PastRetention = 0, nil })
 		if l.Regrouped, l.Renumbered = 0, 0; l.Regroup != nil {
 			l.dropRegroup(l.Regroup.Groups)
 		}

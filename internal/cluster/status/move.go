@@ -50,6 +50,9 @@ type ChangeRequest struct {
 	// Groups may be combined only with Why. An older node refuses this request as empty.
 	Groups *GroupsRequest `json:"change_groups,omitempty"`
 
+	// Retention may be combined only with Why. An older node refuses this request as empty.
+	Retention *RetentionRequest `json:"set_retention,omitempty"`
+
 	// Finalize raises the feature level. It may be combined only with Why.
 	Finalize *Finalize `json:"finalize,omitempty"`
 
@@ -115,6 +118,7 @@ type Recovery struct {
 type Change struct {
 	Epoch     foci.Epoch        `json:"epoch"` // the epoch of the layout that contains the change
 	Transfers []layout.Transfer `json:"transfers"`
+	Retention *RetentionPlan    `json:"retention,omitempty"`
 	Recovery  *Recovery         `json:"recovery,omitempty"`
 	Groups    json.RawMessage   `json:"groups,omitempty"` // Groups is a report.GroupPlan.
 }

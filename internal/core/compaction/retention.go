@@ -11,8 +11,8 @@ import (
 // Retention specifies how much of an object's history is kept. History consists of the records
 // that a newer base has replaced.
 type Retention struct {
-	Versions int           // Versions is the number of earlier bases to keep, each with its appends.
-	Age      time.Duration // Age is how long history is kept, measured from the timestamp of the base that replaced it.
+	Versions int           `json:"versions"` // Versions is the number of earlier bases to keep, each with its appends.
+	Age      time.Duration `json:"age_ns"`   // Age is how long history is kept, measured from the timestamp of the base that replaced it.
 }
 
 // DefaultAge is the Age that applies unless another is configured.
@@ -27,6 +27,7 @@ type Cut struct {
 	until int64          // until is the latest timestamp of a base whose history is old enough to drop.
 	keep  int            // keep is the number of bases to keep, including the current base.
 	bases []foci.Version // bases holds the newest bases, oldest first. Its length is at most Cut.keep.
+	last  int64          // last is the latest timestamp of a base that counts, or 0 for no limit.
 	at    foci.Version
 	// counted is the oldest base that would be kept if the object's versions were deleted. It is zero unless
 	// the retention counts bases and the object has versions.
@@ -53,6 +54,9 @@ func (c *Cut) Add(e *record.Entry) {
 	}
 	if e.Op == record.OpChunk { // earlier records of a chunk are never read
 		c.at = e.Version
+		return
+	}
+	if c.last != 0 && e.Version.Time > c.last {
 		return
 	}
 	if e.Op.IsVersioned() && c.keep > 1 && len(c.bases) > 0 && c.counted.IsZero() {

@@ -16,10 +16,12 @@ type Buckets interface {
 	SetOf(bucket string) uint32
 	// Sets returns the numbers of all sets except 0.
 	Sets() []uint32
-	// Retentions returns the per-bucket overrides of HistoryVersions and HistoryAge. A bucket's
-	// retention never changes while the bucket has objects. The backend does not modify the
-	// map.
+	// Retentions returns the per-bucket overrides of HistoryVersions and HistoryAge. The backend does
+	// not modify the map.
 	Retentions() map[string]compaction.Retention
+	// FormerRetentions returns the earlier retentions of a bucket that has an override. Together with the
+	// override, they cover all history of the bucket that any backend may have dropped.
+	FormerRetentions(bucket string) []compaction.Former
 	// VersioningOf returns the versioning state of a bucket.
 	VersioningOf(bucket string) record.Versioning
 	// IsLocked reports whether a bucket has object lock.
@@ -33,6 +35,7 @@ func (defaultBuckets) AsOf() foci.Epoch                            { return math
 func (defaultBuckets) SetOf(string) uint32                         { return 0 }
 func (defaultBuckets) Sets() []uint32                              { return nil }
 func (defaultBuckets) Retentions() map[string]compaction.Retention { return nil }
+func (defaultBuckets) FormerRetentions(string) []compaction.Former { return nil }
 func (defaultBuckets) VersioningOf(string) record.Versioning       { return record.VersioningOff }
 func (defaultBuckets) IsLocked(string) bool                        { return false }
 

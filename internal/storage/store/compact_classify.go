@@ -44,7 +44,7 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 	s := &seen.sum
 	history := s.Total > 1 && r.Version.Less(s.ReplicaState.Base)
 	if history && r.ID != j.id && !inVersionSet(r.Op) {
-		if err := j.loadHistory(&r.ID, r.Name.Bucket, s.ReplicaState.Base); err != nil {
+		if err := j.loadHistory(&r.ID, r.Name.Bucket, s); err != nil {
 			return unknown, err
 		}
 	}
@@ -88,18 +88,22 @@ func (j *classifier) findInHistory(r *record.Record) (p index.Placed, found bool
 
 // loadHistory loads an object's history and computes which part may be dropped. It reads the index a
 // second time only if the history exceeds maxHistory.
-func (j *classifier) loadHistory(id *foci.ID, bucket string, base foci.Version) error {
-	cut := j.policy.retentionOf(bucket).Cut(j.now)
+func (j *classifier) loadHistory(id *foci.ID, bucket string, s *index.Summary) error {
+	cuts := []compaction.Cut{j.policy.retentionOf(bucket).Cut(j.now)}
+	cuts = appendFormerCuts(cuts, j.policy.opts.Buckets().FormerRetentions(bucket), s, j.now, expiredHistory)
 	j.id, j.history = *id, j.history[:0]
 	all := true
 	var scan historyScan
 	err := j.ids.rows.Versions(id, foci.Version{}, func(p index.Placed) bool {
-		cut.Add(&p.Entry)
+		for i := range cuts {
+			cuts[i].Add(&p.Entry)
+		}
 		if all = len(j.history) < maxHistory; all {
 			j.history = append(j.history, p)
 		}
-		return p.Entry.Version.Less(base) && scan.continues(&p.Entry)
+		return p.Entry.Version.Less(s.ReplicaState.Base) && scan.continues(&p.Entry)
 	})
+	cut := compaction.Newest(cuts)
 	j.reach = cut.Reach()
 	add := func(p index.Placed) bool {
 		if !inVersionSet(p.Entry.Op) { // appends never belong to such a record

@@ -180,6 +180,7 @@ func (k *compactor) work() {
 	defer close(k.ended)
 	every := time.NewTicker(compactEvery)
 	defer every.Stop()
+	var retentions retentionWatch
 	for {
 		var result chan<- error
 		requested := false
@@ -193,6 +194,9 @@ func (k *compactor) work() {
 			k.chooser.Reconsider()
 		case <-k.wakeup:
 		case <-every.C:
+		}
+		if retentions.changed(k.opts.Buckets()) {
+			k.chooser.Reconsider()
 		}
 		if requested && k.thorough.Swap(false) {
 			// The pass leaves out later segments. With so low a threshold, it would not end under load.

@@ -33,6 +33,7 @@ type headTracker struct {
 	changed  map[foci.ID]struct{}
 	overflow bool // changed lacks some objects
 	released map[headID]struct{}
+	watch    retentionWatch
 }
 
 // headID identifies a head by the prefix of its object's ID and its version.
@@ -134,7 +135,7 @@ func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {
 	t := g.heads
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ids, complete = slices.Collect(maps.Keys(t.changed)), !t.overflow
+	ids, complete = slices.Collect(maps.Keys(t.changed)), !t.watch.changed(t.opts.Buckets()) && !t.overflow
 	t.changed, t.overflow = nil, false
 	return ids, complete
 }

@@ -77,7 +77,7 @@ func (g *Garbage) findExpired(id *foci.ID, x *Expired) error {
 		return err
 	}
 	now := g.history.opts.Now() // before the cutoff, so that a head that expires in between is due
-	cutoff, err := g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+	cutoff, err := g.history.cutoff(id, foci.Version{}, expiredHistory)
 	if err != nil {
 		return err
 	}

@@ -75,7 +75,7 @@ func (g *Garbage) reference(id *foci.ID, upload foci.UploadID, withHistory bool)
 		}
 		cutoff := ref.Base
 		if withHistory {
-			cutoff, err = g.history.cutoff(id, foci.Version{}, g.history.currentCutoffs)
+			cutoff, err = g.history.cutoff(id, foci.Version{}, expiredHistory)
 		}
 		for i := len(versions) - 1; i >= 0 && err == nil && !ref.Referenced; i-- {
 			ref.Referenced, err = g.isKept(id, versions[i], cutoff)

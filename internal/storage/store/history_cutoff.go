@@ -13,7 +13,7 @@ import (
 // the object. It returns zero if the log is complete or f requests no history. Call it after
 // reading the log. The result does not apply to versioned records and facts.
 func (hp *historyPolicy) droppedBelow(f *wire.Fetch) (foci.Version, error) {
-	return hp.cutoff(&f.ID, f.From, func() []compaction.Cut { return append(hp.pastCutoffs(), hp.currentCutoffs()...) })
+	return hp.cutoff(&f.ID, f.From, unreliableHistory)
 }
 
 // mayLackRow reports whether a record may legitimately have no index row, because compaction,
@@ -26,7 +26,7 @@ func (hp *historyPolicy) mayLackRow(id *foci.ID, e *record.Entry, at segment.Loc
 		s, _, err := hp.reader.index.Object(id)
 		return e.Version.Less(s.ReplicaState.Base) || !hp.reader.visible.watermark(*id).Version.Less(e.Version), err
 	}
-	cut, err := hp.cutoff(id, e.Version, hp.pastCutoffs)
+	cut, err := hp.cutoff(id, e.Version, droppedHistory)
 	return e.Version.Less(cut), err
 }
 
@@ -42,24 +42,16 @@ func (hp *historyPolicy) pastCutoffs() (cuts []compaction.Cut) {
 }
 
 // cutoff returns the version below which an object's history may be dropped. Each rule from
-// defaultCutoffs selects one version, and the newest of those versions is the result. If the
-// object's bucket has its own retention, only that retention is used, because it has applied since
-// the object's first record. The result is zero unless startVersion is older than the object's
-// base.
-func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, defaultCutoffs func() []compaction.Cut) (newest foci.Version, err error) {
+// [historyPolicy.cutsOf] selects one version, and the newest of those versions is the result. The result
+// is zero unless startVersion is older than the object's base.
+func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, kind cutoffKind) (newest foci.Version, err error) {
 	s, ok, err := hp.reader.index.Object(id)
 	if err != nil || !ok || !startVersion.Less(s.ReplicaState.Base) {
 		return newest, err
 	}
-	r, own, err := hp.bucketRetention(id, &s)
-	if err != nil {
+	cuts, err := hp.cutsOf(id, &s, kind)
+	if err != nil || len(cuts) == 0 {
 		return newest, err
-	}
-	var cuts []compaction.Cut
-	if own {
-		cuts = []compaction.Cut{r.Cut(hp.opts.Now())}
-	} else {
-		cuts = defaultCutoffs()
 	}
 	var scan historyScan
 	add := func(p index.Placed) bool {
@@ -75,12 +67,7 @@ func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, defaultC
 	} else {
 		err = hp.reader.index.Versions(id, foci.Version{}, add)
 	}
-	for i := range cuts {
-		if v := cuts[i].Version(); newest.Less(v) {
-			newest = v
-		}
-	}
-	return newest, err
+	return compaction.Newest(cuts).Version(), err
 }
 
 // markRemoving records in the manifest that the segment is being removed, along with the

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"maps"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
@@ -43,22 +45,85 @@ func (hp *historyPolicy) retentionOf(bucket string) compaction.Retention {
 	return hp.retention()
 }
 
-// currentCutoffs returns the retention rule that a compaction would apply at this moment.
-func (hp *historyPolicy) currentCutoffs() []compaction.Cut {
-	return []compaction.Cut{hp.retention().Cut(hp.opts.Now())}
+// cutoffKind selects the rules that determine an object's cutoff.
+type cutoffKind uint8
+
+const (
+	expiredHistory    cutoffKind = iota // history that may be dropped at this moment
+	droppedHistory                      // history that this backend may have dropped
+	unreliableHistory                   // history that readers must not use
+)
+
+// cutsOf returns the rules for an object. It reads the bucket name from the log only if some bucket has its own
+// retention.
+func (hp *historyPolicy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) (cuts []compaction.Cut, err error) {
+	now := hp.opts.Now() // before the layout is read, so that no retention applies after its end
+	if all := hp.opts.Buckets(); len(all.Retentions()) > 0 {
+		h, err := hp.reader.anyHead(id, s)
+		if err != nil {
+			return nil, err
+		}
+		if h != nil {
+			if r, own := all.Retentions()[h.Name.Bucket]; own {
+				return appendFormerCuts(append(cuts, r.Cut(now)), all.FormerRetentions(h.Name.Bucket), s, now, kind), nil
+			}
+		}
+	}
+	if kind != expiredHistory {
+		cuts = hp.pastCutoffs()
+	}
+	if kind != droppedHistory {
+		cuts = append(cuts, hp.retention().Cut(now))
+	}
+	return cuts, nil
 }
 
-// bucketRetention returns the retention of an object's bucket, if the bucket overrides the
-// default. It reads the bucket name from the log only if some bucket has an override.
-func (hp *historyPolicy) bucketRetention(id *foci.ID, s *index.Summary) (r compaction.Retention, overridden bool, err error) {
-	all := hp.opts.Buckets().Retentions()
-	if len(all) == 0 {
-		return r, false, nil
+// appendFormerCuts appends the rules of former retentions for the object with row s. A retention without an
+// end makes nothing expire, because a newer layout may already have given it an end in the past.
+func appendFormerCuts(cuts []compaction.Cut, all []compaction.Former, s *index.Summary, now int64, kind cutoffKind) []compaction.Cut {
+	for _, f := range all {
+		if f.Ended != 0 || kind != expiredHistory {
+			cuts = append(cuts, f.Cut(now, s.ReplicaState.BaseOp.IsVersioned()))
+		}
 	}
-	h, err := hp.reader.anyHead(id, s)
-	if err != nil || h == nil {
-		return r, false, err
+	return cuts
+}
+
+// expiredUntil returns the time up to which the superseded versioned records of a bucket have expired.
+func (hp *historyPolicy) expiredUntil(bucket string, now int64) int64 {
+	until := now - int64(hp.retentionOf(bucket).Age)
+	for _, f := range hp.opts.Buckets().FormerRetentions(bucket) {
+		if f.Ended != 0 {
+			until = max(until, f.Until())
+		}
 	}
-	r, overridden = all[h.Name.Bucket]
-	return r, overridden, nil
+	return until
+}
+
+// DefaultRetentions returns the retention of the buckets without their own, followed by retentions that cover
+// the history that compaction dropped under earlier, shorter settings.
+func (g *Garbage) DefaultRetentions() []compaction.Retention {
+	all := []compaction.Retention{g.history.retention()}
+	if dropped := g.history.dropped.Load(); dropped != nil {
+		now := g.history.opts.Now()
+		for _, h := range *dropped {
+			if r := (compaction.Retention{Versions: h.Keep, Age: time.Duration(max(now-h.Until, 0))}); h.Until > 0 && !r.Keeps(all[0]) {
+				all = append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+// retentionWatch detects changes of the buckets' retentions, after which history can expire without a write.
+type retentionWatch struct {
+	epoch foci.Epoch
+	seen  map[string]compaction.Retention
+}
+
+// changed reports whether a retention has changed since the previous call.
+func (w *retentionWatch) changed(all Buckets) bool {
+	previous := *w
+	*w = retentionWatch{all.AsOf(), all.Retentions()}
+	return previous.epoch != 0 && previous.epoch != w.epoch && !maps.Equal(previous.seen, w.seen)
 }

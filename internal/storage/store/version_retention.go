@@ -27,7 +27,7 @@ func (hp *historyPolicy) keepsVersioned(r *record.Record, s *index.Summary, now 
 		return need != versionset.Dead, err
 	}
 	replaced, err := log.replacedAt(r)
-	return replaced > now-int64(hp.retentionOf(r.Name.Bucket).Age), err
+	return replaced > hp.expiredUntil(r.Name.Bucket, now), err
 }
 
 // classify decides whether a versioned record or a fact is still needed.

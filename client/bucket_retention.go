@@ -1,0 +1,58 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// HistoryChange is a change to a bucket's [Retention]. A nil limit stays as it is.
+type HistoryChange struct {
+	Versions *int
+	Age      *time.Duration
+	// AcceptDeletion confirms a change for which [HistoryPlan.Deletes] is true. Without AcceptDeletion, such a
+	// change fails with PreconditionFailed.
+	AcceptDeletion bool
+	DryRun         bool   // DryRun returns the plan and changes nothing.
+	Why            string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
+}
+
+// HistoryPlan is the effect of a [HistoryChange].
+type HistoryPlan struct {
+	Bucket string    `json:"bucket"`
+	From   Retention `json:"from"`
+	To     Retention `json:"to"`
+	// Inherited reports that the bucket had no retention. From then has the highest limits of the bucket's nodes.
+	Inherited bool `json:"inherited"`
+	// Uneven reports that those nodes have different limits. History that has expired on any node is deleted.
+	Uneven bool `json:"uneven"`
+	// Deletes reports that the change lets retained history expire.
+	Deletes bool `json:"deletes"`
+}
+
+// SetBucketHistory changes the retention of an existing bucket, which may have objects. Current content, the
+// versions of a versioned bucket and object locks are not affected. A longer retention does not bring back
+// expired history.
+//
+// SetBucketHistory needs administrator rights and feature level 3. A longer retention, and the first retention
+// of a bucket, also need all of the bucket's nodes to be up. After OutcomeUnknown, repeat the call.
+func (c *Client) SetBucketHistory(ctx context.Context, name string, h HistoryChange) (*HistoryPlan, error) {
+	if err := validateUserBucket(name); err != nil {
+		return nil, err
+	}
+	if h.Versions == nil && h.Age == nil {
+		return nil, foci.Errorf(foci.Invalid, "bucket %s: nothing to change: specify a number of versions or an age", name)
+	}
+	if err := c.Session(SessionOptions{}).requireBucket(ctx, name); err != nil {
+		return nil, err
+	}
+	q := status.RetentionRequest{Bucket: name, Versions: h.Versions, Age: h.Age, AcceptDeletion: h.AcceptDeletion}
+	p, err := c.peer.SetRetention(ctx, &q, cmp.Or(h.Why, "a client in Go"), h.DryRun)
+	if err != nil {
+		return nil, err
+	}
+	return &HistoryPlan{Bucket: name, From: Retention(p.From), To: Retention(p.To), Inherited: p.Inherited, Uneven: p.Uneven, Deletes: p.Deletes()}, nil
+}

@@ -1,0 +1,44 @@
+package backup
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
+)
+
+func TestRestoreRevivesNoExpiredHistory(t *testing.T) {
+	t.Parallel()
+	_, from := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge, cfg.HistoryVersions, cfg.NoCompaction = -1, 1, true })
+	s, dir := from.Session(client.SessionOptions{}), t.TempDir()
+	sizes := map[string]int{"short": 1, "longer than a response": 1 << 20}
+	for name, size := range sizes {
+		for range 6 {
+			if _, err := s.Append(t.Context(), key(name), bytes.NewReader(make([]byte, size)), int64(size)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		put(t, s, key(name), []byte("retained"))
+		put(t, s, key(name), []byte("current"))
+	}
+	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
+		t.Fatal(err)
+	}
+	_, to := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge = time.Hour })
+	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
+		t.Fatal(err)
+	}
+	for name := range sizes {
+		entries := 0
+		for _, err := range to.Session(client.SessionOptions{}).History(t.Context(), key(name)) {
+			if entries++; err != nil {
+				t.Fatal(err)
+			}
+		}
+		if entries != 2 {
+			t.Errorf("%s: the history has %d entries, want 2", name, entries)
+		}
+	}
+}

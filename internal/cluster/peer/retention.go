@@ -1,0 +1,35 @@
+package peer
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// SetRetention changes the retention of a bucket, or only plans the change. It may be repeated after any error.
+func (p *Peer) SetRetention(ctx context.Context, q *status.RetentionRequest, why string, dryRun bool) (plan *status.RetentionPlan, err error) {
+	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
+	defer cancel()
+	if err := p.Layout().CheckRetentionChange(q.Bucket); err != nil { // An old node would not understand the request.
+		return nil, err
+	}
+	epoch, err := p.changeIdempotently(ctx, func(ctx context.Context, n foci.NodeID) (foci.Epoch, error) {
+		done, err := p.ChangeLayout(ctx, n, &status.ChangeRequest{Retention: q, Why: why}, dryRun)
+		if err != nil {
+			return 0, err
+		}
+		if plan = done.Retention; plan == nil {
+			return 0, foci.Errorf(foci.Protocol, "the response does not describe the retention")
+		}
+		return done.Epoch, nil
+	})
+	if err != nil || dryRun {
+		return plan, err
+	}
+	if err := p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout); err != nil {
+		return nil, errNotInEffect(q.Bucket, "this client has not received the new layout", err)
+	}
+	p.AwaitConnected(ctx, epoch)
+	return plan, nil
+}
