@@ -24,8 +24,9 @@ const (
 
 // complianceSearch is a search of one bucket's lock records on this node.
 type complianceSearch struct {
-	done   chan struct{} // done is closed when result is set.
-	result status.Compliance
+	done chan struct{} // done is closed when locked is set.
+	// locked reports, for each backend that was searched, whether it has a compliance lock.
+	locked map[*store.Backend]bool
 }
 
 // searchCompliance reports whether this node's backends know a version of the bucket under compliance retention.
@@ -39,7 +40,7 @@ func (ls *layoutService) searchCompliance(bucket string) status.Compliance {
 	if !running {
 		ls.tasks.Go(func() {
 			defer close(s.done)
-			if s.result = ls.readLockRecords(bucket); time.Since(began) < searchPatience {
+			if s.locked = ls.readLockRecords(bucket); time.Since(began) < searchPatience {
 				ls.searches.Delete(bucket)
 			} else {
 				time.AfterFunc(searchKept, func() { ls.searches.Delete(bucket) })
@@ -48,27 +49,45 @@ func (ls *layoutService) searchCompliance(bucket string) status.Compliance {
 	}
 	select {
 	case <-s.done:
-		return s.result
+		return ls.currentCompliance(bucket, s.locked)
 	case <-time.After(searchPatience):
 		return status.Compliance{Searching: true}
 	}
 }
 
-func (ls *layoutService) readLockRecords(bucket string) (result status.Compliance) {
+// currentCompliance combines the result of a search with the locks that were stored since the search began.
+// A backend that has failed or was reopened since then does not count as clear.
+func (ls *layoutService) currentCompliance(bucket string, locked map[*store.Backend]bool) (result status.Compliance) {
 	for id, b := range ls.backends.list() {
-		if cmp.Or(ls.failureOf(b), ls.backends.detector.Refusal(id)) != nil {
-			continue
-		}
-		switch found, err := holdsComplianceLock(ls.running, b.Backend, bucket, time.Now()); {
-		case found:
+		switch found, searched := locked[b.Backend]; {
+		case found, b.RecentCompliance(bucket).After(time.Now()):
 			return status.Compliance{Found: true}
-		case err != nil:
-			ls.log.Warn("cannot search a backend for compliance retention", "backend", id.Short(), "bucket", bucket, "err", err)
-		default:
+		case searched && ls.isSearchable(b):
 			result.Clear = append(result.Clear, id)
 		}
 	}
 	return result
+}
+
+func (ls *layoutService) isSearchable(b servedBackend) bool {
+	return cmp.Or(ls.failureOf(b), ls.backends.detector.Refusal(b.ID())) == nil
+}
+
+// readLockRecords searches the backends until it finds a compliance lock.
+func (ls *layoutService) readLockRecords(bucket string) map[*store.Backend]bool {
+	locked := make(map[*store.Backend]bool)
+	for id, b := range ls.backends.list() {
+		if !ls.isSearchable(b) {
+			continue
+		}
+		found, err := holdsComplianceLock(ls.running, b.Backend, bucket, time.Now())
+		if err != nil {
+			ls.log.Warn("cannot search a backend for compliance retention", "backend", id.Short(), "bucket", bucket, "err", err)
+		} else if locked[b.Backend] = found; found {
+			break
+		}
+	}
+	return locked
 }
 
 // holdsComplianceLock reports whether a backend has a lock record whose compliance retention has not ended.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 	"sync"
 
 	"github.com/foci-store/foci"
@@ -10,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // surveyor implements [groupcheck.Cluster].
@@ -37,6 +39,30 @@ func (s surveyor) Compliance(ctx context.Context, l *layout.Snapshot, bucket str
 		all = status.Compliance{Found: all.Found || c.Found, Searching: all.Searching || c.Searching, Clear: append(all.Clear, c.Clear...)}
 	}
 	return all
+}
+
+// NewDisks knows only this node's directories. Clients send the request for a new backend to the backend's node.
+func (s surveyor) NewDisks(next *layout.Layout) map[foci.BackendID]uint64 {
+	disks, taken, now := make(map[foci.BackendID]uint64), make(map[string]bool), s.layout.Load()
+	for _, dir := range s.backends.dirs() {
+		taken[dir] = true
+	}
+	for i := range next.Backends {
+		if b := &next.Backends[i]; b.Node == s.self && now.Backend(b.ID) == nil {
+			dir := s.backends.freeDir(next, b, taken)
+			disks[b.ID], taken[dir] = futureDisk(s.cfg.FS, dir), true
+		}
+	}
+	return disks
+}
+
+// futureDisk returns the disk of a directory that may not exist yet, or 0.
+func futureDisk(fs vfs.FS, dir string) uint64 {
+	for ; ; dir = filepath.Dir(dir) {
+		if id, err := vfs.DiskID(fs, dir); err == nil || dir == filepath.Dir(dir) {
+			return id
+		}
+	}
 }
 
 // askStorageNodes sends a status request to all nodes with backends, and returns the responses. The function

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
@@ -93,6 +94,17 @@ func (l *Layout) ToleranceAfterMoves(groups []foci.Group, h Health) (Tolerance, 
 		return Tolerance{}, err
 	}
 	return (&Snapshot{Layout: final, Ring: r}).Tolerance(groups, h), nil
+}
+
+// RemainingSets returns the current and all later quorum sets of the running change of groups.
+func (l *Layout) RemainingSets() (sets [][]foci.Group) {
+	if l.Regroup == nil {
+		return nil
+	}
+	for c := l.Regroup.Change; c.Stage != regroup.Finished; c = c.Advance(l.neighbors) {
+		sets = append(sets, c.Groups)
+	}
+	return slices.CompactFunc(sets, slices.Equal)
 }
 
 // MovesWith reports whether a bucket moves when the subject's groups change. The subject is the name of a bucket,

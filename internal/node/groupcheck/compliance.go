@@ -3,6 +3,7 @@ package groupcheck
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"maps"
 	"slices"
 
@@ -16,8 +17,11 @@ import (
 // Two rules apply to a bucket under compliance retention:
 //
 //  1. No change may lower the number of failures that the bucket survives with the backends that work.
-//  2. No change may gather the replicas on one node or backend, even if the other replicas have failed. A node
+//  2. No change may gather the replicas on one node or disk, even if the other replicas have failed. A node
 //     that was stopped on purpose looks lost, so rule 1 alone would allow dropping one group after another.
+//
+// The sets between the steps of a change must keep the replicas on as many nodes and disks. They may lose their
+// quorum sooner, because a move between the disks of the same nodes cannot avoid that.
 
 const (
 	fewerFailures  = "the bucket would survive fewer node or disk failures"
@@ -45,9 +49,40 @@ func harmOf(actual, nominal effect) string {
 	return ""
 }
 
-// CheckStep keeps a change that lowers the redundancy from removing another group, if one of its buckets has come
-// under compliance retention since the start.
+// nominalHealth assumes that all backends work, and that nodes share no disks. A node that is down does not report
+// its disks, so in a cluster on one machine it would otherwise seem to have the only separate disk.
+func nominalHealth(l *layout.Layout, h layout.Health) layout.Health {
+	disks := make(map[foci.BackendID]uint64)
+	for _, b := range l.Backends {
+		if id := h.Disks[b.ID]; id != 0 {
+			disks[b.ID] = id ^ binary.BigEndian.Uint64(b.Node[8:])
+		}
+	}
+	return layout.Health{Disks: disks}
+}
+
+// harmOnTheWay describes the first of the sets that has its replicas in fewer places than the floor, or returns "".
+func harmOnTheWay(l *layout.Snapshot, floor layout.Tolerance, h layout.Health, sets ...[]foci.Group) string {
+	for _, groups := range sets {
+		if t := l.Tolerance(groups, h); t.DataNodes < floor.DataNodes || t.DataDisks < floor.DataDisks {
+			return "the bucket would pass through groups " + layout.GroupList(groups) + ", which have fewer working nodes or disks"
+		}
+	}
+	return ""
+}
+
+// CheckStep applies the compliance rules to a layout that continues a range move or a change of groups. Versions
+// may have been locked, and backends may have failed, since the start.
 func CheckStep(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
+	if err := checkSwitch(ctx, c, l, next, lazyHealth(ctx, c, l, next)); err != nil {
+		return err
+	}
+	return checkRemoval(ctx, c, l, next)
+}
+
+// checkRemoval applies the compliance rules when a running change removes a group. A return to the original groups
+// is exempt, because it is the remedy for a refused step.
+func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
 	r := l.Regroup
 	if r == nil || len(without(r.Groups, next.GroupsOf(r.Bucket))) == 0 {
 		return nil
@@ -57,59 +92,15 @@ func CheckStep(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.
 		return nil
 	}
 	health, lost := healthOf(c.Survey(ctx, l, r.Bucket)), without(r.Absent, r.Target)
+	ofStep := harmOnTheWay(l, l.Tolerance(r.From, health).Min(l.Tolerance(r.Groups, health)), health, next.GroupsOf(r.Bucket))
 	for _, b := range l.Backends {
 		health.Failed[b.ID] = slices.Contains(lost, b.Group) || health.Failed[b.ID] && !slices.Contains(r.Target, b.Group)
 	}
-	if harm := harmOf(compare(l, r.From, r.Target, health), compare(l, r.From, r.Target, layout.Health{})); harm != "" {
+	ofTarget := harmOf(compare(l, r.From, r.Target, health), compare(l, r.From, r.Target, nominalHealth(l.Layout, health)))
+	if harm := cmp.Or(ofTarget, ofStep); harm != "" {
 		return refuseUnderCompliance(ctx, c, l, locked, harm, "cancel the change with foci layout groups --cancel")
 	}
 	return nil
-}
-
-// CheckBackends applies the compliance rules to a change of nodes, backends or weights. Such a change can put
-// several groups on one node.
-func CheckBackends(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
-	harms := make(map[string]string) // The key is a list of groups.
-	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
-		if !l.IsLocked(name) {
-			continue
-		}
-		sets := [][]foci.Group{l.GroupsOf(name)}
-		if r := l.RegroupOf(name); r != nil {
-			sets = append(sets, r.Target)
-		}
-		for _, groups := range sets {
-			var err error
-			key := layout.GroupList(groups)
-			if _, known := harms[key]; !known {
-				harms[key], err = harmOfMoves(ctx, c, l, next, groups)
-			}
-			if harms[key] != "" {
-				err = refuseUnderCompliance(ctx, c, l, []string{name}, harms[key], "keep the backends of the bucket's groups on separate nodes")
-			}
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func harmOfMoves(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout, groups []foci.Group) (string, error) {
-	measure := func(h layout.Health) (effect, error) {
-		planned, errPlanned := l.ToleranceAfterMoves(groups, h)
-		after, err := next.ToleranceAfterMoves(groups, h)
-		return effect{planned.Min(l.Tolerance(groups, h)), after}, cmp.Or(errPlanned, err)
-	}
-	nominal, err := measure(layout.Health{})
-	if err != nil || !nominal.lowers() {
-		return "", err
-	}
-	actual, err := measure(healthOf(c.Survey(ctx, l, "")))
-	if err != nil {
-		return "", err
-	}
-	return harmOf(actual, nominal), nil
 }
 
 // lockedBuckets returns the buckets with object lock that a change of the subject's groups moves.

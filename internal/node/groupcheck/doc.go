@@ -7,6 +7,7 @@ package groupcheck
 import (
 	"context"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 )
@@ -17,4 +18,6 @@ type Cluster interface {
 	Survey(ctx context.Context, l *layout.Snapshot, bucket string) status.Survey
 	// Compliance combines the results of the nodes that respond.
 	Compliance(ctx context.Context, l *layout.Snapshot, bucket string) status.Compliance
+	// NewDisks returns the disks of the backends that the next layout adds, as far as they are known.
+	NewDisks(next *layout.Layout) map[foci.BackendID]uint64
 }

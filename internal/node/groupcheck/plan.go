@@ -41,18 +41,30 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 		return nil, p, nil // A new layout would restart the current stage.
 	}
 	p.Epoch = next.Epoch
-	actual, nominal, replicas := compare(l, p.From, p.Target, health), compare(l, p.From, p.Target, layout.Health{}), len(p.From)
+	intact := nominalHealth(l.Layout, health)
+	actual, nominal, replicas := compare(l, p.From, p.Target, health), compare(l, p.From, p.Target, intact), len(p.From)
 	if r != nil { // A replacement has a surplus group between its steps, which leaves in any case.
 		actual.before = actual.before.Min(l.Tolerance(r.Target, layout.Health{Disks: health.Disks}))
-		nominal.before = nominal.before.Min(l.Tolerance(r.Target, layout.Health{}))
+		nominal.before = nominal.before.Min(l.Tolerance(r.Target, intact))
 		replicas = min(replicas, len(r.Target))
 	}
 	if !p.Running {
 		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas
 		addCopies(l, p, survey)
 	}
-	if harm := harmOf(actual, nominal); harm != "" {
-		err = refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, keepRedundancy)
+	harm, fix := harmOf(actual, nominal), keepRedundancy
+	switch {
+	case q.Cancel:
+		fix = "let the change finish; if it waits for a lost node, replace the node: see foci help node remove"
+	case p.Running:
+		fix = "start or replace the nodes that are down, or cancel the change with foci layout groups --cancel"
+	case harm == "":
+		harm, fix = harmOnTheWay(l, actual.before, health, next.RemainingSets()...), "replace one group at a time"
+	}
+	if harm != "" {
+		err = refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, fix)
+	} else if p.Running && !q.Cancel { // A stage ends at once if all of its workers are absent.
+		err = checkRemoval(ctx, c, l, next)
 	}
 	return next, p, err
 }

@@ -25,6 +25,8 @@ type cluster struct {
 	random *rand.ChaCha8
 	survey status.Survey
 	search *status.Compliance // If search is nil, no working backend finds compliance retention.
+
+	newDisks map[foci.BackendID]uint64
 }
 
 // groups parses one digit per group.
@@ -56,6 +58,8 @@ func newCluster(t *testing.T, nodes, defaults string) *cluster {
 }
 
 func (c *cluster) Survey(context.Context, *layout.Snapshot, string) status.Survey { return c.survey }
+
+func (c *cluster) NewDisks(*layout.Layout) map[foci.BackendID]uint64 { return c.newDisks }
 
 func (c *cluster) Compliance(_ context.Context, l *layout.Snapshot, _ string) (result status.Compliance) {
 	if c.search != nil {

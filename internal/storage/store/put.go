@@ -24,7 +24,7 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 		err = checkShape(s)
 	}
 	if err == nil {
-		err = b.accept(s, done)
+		err = b.accept(s, b.compliance.watch(&s.Record, done))
 	}
 	if err != nil {
 		done(false, err)

@@ -44,6 +44,7 @@ type Backend struct {
 	ranges     Ranges
 	compaction Compaction
 	integrity  Integrity
+	compliance complianceDates
 
 	sums    *sums.Sets
 	syncs   latency.Histogram

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/objectlock"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// complianceDates holds, for each bucket of lock records, the latest end of a compliance retention that the
+// backend has stored since it was opened.
+type complianceDates struct {
+	mu    sync.Mutex
+	until map[string]time.Time
+}
+
+// watch wraps the callback of a write, so that a compliance retention is noted before it is acknowledged.
+func (d *complianceDates) watch(r *record.Record, done func(bool, error)) func(bool, error) {
+	if !rights.IsLocks(r.Name.Bucket) {
+		return done
+	}
+	var decoded objectlock.Record
+	if decoded.Decode(codec.NewReader(r.Payload)); decoded.Lock.Mode != record.Compliance {
+		return done
+	}
+	bucket, date := strings.Clone(r.Name.Bucket), decoded.Lock.Date()
+	return func(dup bool, err error) {
+		if err == nil {
+			d.raise(bucket, date)
+		}
+		done(dup, err)
+	}
+}
+
+func (d *complianceDates) raise(bucket string, date time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.until == nil {
+		d.until = make(map[string]time.Time)
+	}
+	if date.After(d.until[bucket]) {
+		d.until[bucket] = date
+	}
+}
+
+// RecentCompliance returns the latest end of the compliance retentions that the backend has stored for a
+// bucket's versions since it was opened. It covers the locks that an earlier scan of the backend has missed.
+func (b *Backend) RecentCompliance(bucket string) time.Time {
+	b.compliance.mu.Lock()
+	defer b.compliance.mu.Unlock()
+	return b.compliance.until[rights.LocksOf(bucket)]
+}
