@@ -77,3 +77,9 @@ func (n *Node) Collects() (yes bool) {
 
 // Awaiting returns the number of requests that wait for an object to change.
 func (n *Node) Awaiting() int { return n.replicas.awaiting.Len() }
+
+// SearchLocks searches a bucket's lock records once. The returned function responds from that search.
+func (n *Node) SearchLocks(bucket string) (found func() bool) {
+	locked := n.layouts.readLockRecords(bucket)
+	return func() bool { return n.layouts.currentCompliance(bucket, locked).Found }
+}

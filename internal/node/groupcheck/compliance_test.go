@@ -76,4 +76,9 @@ func TestRefusedRepeatSuggestsCancel(t *testing.T) {
 	c.want(c.advance(""), "--cancel")
 	c.stop("3")
 	c.request(status.GroupsRequest{Target: groups("123")}, "--cancel")
+
+	c = newCluster(t, "1 2 3 4", "123")
+	c.change("124", "")
+	c.stop("4")
+	c.change("124", "--cancel")
 }

@@ -3,6 +3,7 @@ package groupcheck
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
+
+const replaceOrCancel = "start or replace the nodes that are down, or cancel the change with foci layout groups --cancel"
 
 // Plan returns the layout that a request leads to, and describes the change. The layout is nil if the request
 // changes nothing. Before it commits the layout, the caller must call [Admit].
@@ -57,7 +60,7 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 	case q.Cancel:
 		fix = "let the change finish; if it waits for a lost node, replace the node: see foci help node remove"
 	case p.Running:
-		fix = "start or replace the nodes that are down, or cancel the change with foci layout groups --cancel"
+		fix = replaceOrCancel
 	case harm == "":
 		harm, fix = harmOnTheWay(l, actual.before, health, next.RemainingSets()...), "replace one group at a time"
 	}
@@ -123,6 +126,10 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, p *report.GroupPlan, sur
 		return next, nil
 	}
 	next, err := l.ChangeGroups(p.Bucket, q.Target, p.Absent)
+	var blocked *foci.Error
+	if l.Regroup != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
+		blocked.Fix = replaceOrCancel // A running change cannot get other groups.
+	}
 	if err == nil && l.Regroup == nil {
 		err = requireWorking(l, p, survey)
 	}
