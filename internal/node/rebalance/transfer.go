@@ -127,6 +127,9 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 	if err != nil {
 		why := "cannot commit the next layout: " + err.Error()
 		w.why.Store(&why)
+		if foci.KindOf(err) == foci.Denied && w.regrouping.Load() != nil { // Compliance retention forbids the next step.
+			w.regrouping.Store(&RegroupProgress{Fraction: 1, Stuck: true})
+		}
 		f.cfg.Log.Debug("cannot commit the next layout of a move yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
 		w.pause(ctx, proposeRetry)
 	}
