@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 )
 
-// HistoryChange is a change to a bucket's [Retention]. A nil limit stays as it is.
+// HistoryChange is a change to a bucket's [Retention]. A nil field leaves that limit unchanged.
 type HistoryChange struct {
 	Versions *int
 	Age      *time.Duration

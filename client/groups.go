@@ -122,7 +122,7 @@ func (c *Client) WaitForGroups(ctx context.Context, p *GroupPlan, progress func(
 	}
 }
 
-// confirmGroups returns the outcome of a change that does not run in l.
+// confirmGroups returns the outcome of a change that has ended by layout l.
 func (c *Client) confirmGroups(ctx context.Context, l *layout.Snapshot, p *GroupPlan) error {
 	groups := l.GroupsOf(p.Bucket)
 	if r := l.RegroupOf(p.Bucket); r != nil && l.Regrouped > p.Epoch {

@@ -23,7 +23,7 @@ func (l *log) unexpired() []record.Record {
 	return slices.DeleteFunc(slices.Clone(l.records), func(r record.Record) bool { return isExpired(&r, l.since) })
 }
 
-// noteExpired advances p.since to that of a page. It ignores a version beyond the end of the listed log,
+// noteExpired advances p.since to o.since. It ignores a version beyond the end of the listed log,
 // because the pass would then save no content.
 func (p *pass) noteExpired(o *outline) {
 	if n := len(o.entries); n > 0 && !p.versioned && p.since.Less(o.since) && (o.more || !o.entries[n-1].Version.Less(o.since)) {

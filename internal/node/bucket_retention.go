@@ -116,7 +116,7 @@ func (ls *layoutService) resumeRetentions(ctx context.Context, l *layout.Snapsho
 	}
 }
 
-// retentionSurvey summarizes the own settings of a bucket's nodes.
+// retentionSurvey summarizes the retention settings of a bucket's nodes.
 type retentionSurvey struct {
 	now     int64                  // now is the latest time of any node.
 	longest compaction.Retention   // longest has the highest limits of any backend.

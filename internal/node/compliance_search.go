@@ -91,7 +91,7 @@ func (ls *layoutService) readLockRecords(bucket string) map[*store.Backend]bool 
 }
 
 // holdsComplianceLock reports whether a backend has a lock record whose compliance retention has not ended.
-// Such a retention is never shortened, so even an outdated replica is right about it.
+// Such a retention is never shortened, so even an outdated lock record proves that the version is locked.
 func holdsComplianceLock(ctx context.Context, b *store.Backend, bucket string, now time.Time) (bool, error) {
 	for q := (wire.List{Bucket: rights.LocksOf(bucket)}); ctx.Err() == nil; {
 		page, err := b.List(&q)

@@ -35,8 +35,8 @@ var errOldProtectedBackup = &foci.Error{
 	Kind: foci.Invalid, Msg: "the cluster may use encryption or object lock, which this client's release cannot back up", Fix: "upgrade the client",
 }
 
-// errOldRegroupBackup refuses a backup or restore by a release that cannot change groups. It could read only from
-// groups that lack an acknowledged write.
+// errOldRegroupBackup refuses a backup or restore by a release that cannot change groups. That release might choose
+// source groups that all lack an acknowledged write.
 var errOldRegroupBackup = &foci.Error{
 	Kind: foci.Invalid, Msg: "a change of groups is running, during which this client's release cannot back up or restore",
 	Fix: "upgrade the client, or wait until the change has finished",
@@ -112,8 +112,8 @@ var errOldDoubt = &foci.Error{
 	Fix: "try again, or upgrade the client", RetryAfter: 100 * time.Millisecond,
 }
 
-// checkOldDoubt fails if the content that starts at base is in doubt, and the requester would accept it on the word
-// of too few other replicas.
+// checkOldDoubt fails if the content that starts at base is in doubt, and the requester would accept the content
+// after too few other replicas have confirmed it.
 func (e *env) checkOldDoubt(in *mesh.Incoming, s *wire.Scope, p *wire.Promises, base foci.Version) error {
 	if !p.IsUnconfirmed(base) || !predatesRegroup(in) {
 		return nil

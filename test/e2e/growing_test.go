@@ -18,7 +18,7 @@ import (
 )
 
 // TestGrowingGuide runs the guide that grows a cluster from one machine to three. It destroys the first
-// node where the guide supposes its loss.
+// node at the point where the guide says that the node is lost.
 func TestGrowingGuide(t *testing.T) {
 	const a, b, c, d = 0, 1, 2, 3
 	g := &growingGuide{t: t, dir: t.TempDir(), home: t.TempDir(), port: testports.Reserve(t, 2*guideMachines)}
@@ -46,7 +46,7 @@ const guideMachines = 4
 type growingGuide struct {
 	t         *testing.T
 	dir, home string
-	port      int // port is the first of the nodes' ports, which the S3 ports follow.
+	port      int // port is the first node's port. The S3 ports follow the nodes' ports.
 	nodes     []*process.Server
 }
 

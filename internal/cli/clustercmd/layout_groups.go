@@ -26,7 +26,7 @@ retention. One change runs at a time. This command needs an administrator creden
   foci layout groups 1,2,3 --dry-run
   # Grow to three replicas
   foci layout groups 1,2,3 --wait
-  # Wait for the running change, also for that of a single bucket
+  # Wait for the running change, even if it moves only one bucket
   foci layout groups --wait
   # Return to the groups from which the running change started
   foci layout groups --cancel`

@@ -62,7 +62,8 @@ func TestFreeAndRemoveGroup(t *testing.T) {
 	awaitFindings(t, "no findings", noFindings, "-R", c.Addrs[0])
 }
 
-// TestRemoveDeadGroup loses a group with a keeper, the node that would succeed that keeper, and a move between them.
+// TestRemoveDeadGroup loses both nodes of a group during a move between them. One node is a keeper, and the other
+// would be its successor.
 func TestRemoveDeadGroup(t *testing.T) {
 	clitest.WithoutContexts(t)
 	c := newFaultyCluster(t)

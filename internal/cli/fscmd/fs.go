@@ -44,7 +44,7 @@ belongs to the user who runs this command. If the command is interrupted, run it
 The lease TTL is how long the other mounts wait for a mount that has died. A mount that cannot reach
 the cluster for that long may lose the changes that it has not synced. The trash grace period is
 how long a deleted file keeps using space, and stays readable on other hosts that have it open.
-These two settings and the groups cannot be changed later. Change the quota with foci bucket set.
+These two settings cannot be changed later. Change the quota or the groups with foci bucket set.
 
 This command needs an administrator credential. Every node must support file systems.
 

@@ -148,7 +148,7 @@ func (l *Layout) enterStage(c regroup.Change) {
 	}
 	r.Change, r.Since, r.Done = c, l.Epoch, nil
 	if c.Stage == regroup.Finished {
-		if r.Bucket != "" || slices.Contains(l.findSets().all, setNumber(c.Groups)) { // Such a set becomes the default set.
+		if r.Bucket != "" || slices.Contains(l.findSets().all, setNumber(c.Groups)) { // A bucket that was already on these groups gets number 0.
 			l.Renumbered = l.Epoch
 		}
 		l.dropRegroup(c.Groups)

@@ -23,7 +23,8 @@ func (l *Layout) NeedsGeneration(b *Backend) bool {
 
 // RecordGeneration records the disk generation of a backend whose group is about to get its first data. Without
 // the record, a new directory stays out of quorum until every node has confirmed that it replaces no earlier
-// directory, which a lost node never does. Here an earlier directory cannot have held anything that is needed.
+// directory, which a lost node never does. Skipping that confirmation is safe, because no quorum depends on the group
+// yet.
 func (l *Layout) RecordGeneration(id foci.BackendID, generation foci.Birth) (*Layout, error) {
 	next := l.next()
 	b, err := next.backend(id)

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// A shorter retention takes one layout change, because it covers everything that a replica with an older
-// layout drops. A longer retention takes two:
+// A shorter retention takes one layout change, because a replica with an older layout drops only history that has
+// also expired under the new retention. A longer retention takes two:
 //
 //  1. SetRetention installs the new retention and lists the old one as a former retention without an end.
 //     Compaction follows the new retention, but readers still follow the old one.

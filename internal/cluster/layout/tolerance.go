@@ -57,8 +57,8 @@ func (s *Snapshot) Tolerance(groups []foci.Group, h Health) Tolerance {
 	return worst
 }
 
-// spare returns how many places can fail in the worst order and still leave the needed number of replicas.
-// The list has the place of each replica.
+// spare returns how many nodes or disks can fail, in the worst case, and still leave the needed number of replicas.
+// The places argument lists the node or disk of each replica.
 func spare[T comparable](places []T, needed int) int {
 	replicas := append(make([]int, 0, foci.MaxGroups), make([]int, len(places))...)
 	for _, p := range places {

@@ -16,7 +16,7 @@ const (
 type GroupsRequest struct {
 	Bucket string       `json:"bucket,omitempty"` // Bucket is empty for the default groups.
 	Target []foci.Group `json:"target,omitempty"`
-	Cancel bool         `json:"cancel,omitempty"` // Cancel excludes Bucket and Target.
+	Cancel bool         `json:"cancel,omitempty"` // Cancel cannot be combined with Bucket or Target.
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
 	// MinEpoch is the requester's epoch. A node with an older layout responds with NotReady.

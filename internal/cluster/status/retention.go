@@ -10,7 +10,7 @@ import (
 // AskRetention returns a [NodeRetention].
 const AskRetention = "retention"
 
-// RetentionRequest changes the retention of a bucket. A nil limit stays as it is.
+// RetentionRequest changes the retention of a bucket. A nil field leaves that limit unchanged.
 type RetentionRequest struct {
 	Bucket         string         `json:"bucket"`
 	Versions       *int           `json:"versions,omitempty"`

@@ -88,7 +88,7 @@ func changed(l record.Lock, q *wire.ObjectLock) record.Lock {
 //
 // Until the fingerprint is set, single replicas may hold an erasure or other content of the version from
 // before the bucket had object lock. Repair would spread those records later, so pin then asks all groups.
-// It cannot ask a group that is about to join or has just left.
+// However, pin cannot ask a group that is about to join or has just left.
 func (m *Machine) pin(now time.Duration, version foci.Version, s *snapshot, next step) quorum.Out {
 	cfg := m.Config
 	if !s.isBound() && !mutant.On(mutant.AdoptedByQuorum) {

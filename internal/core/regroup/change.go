@@ -17,8 +17,8 @@ const (
 	CatchUp Stage = "catch-up"
 	// Merge follows each step. The workers serve requests, and pull the records that they lack.
 	Merge Stage = "merge"
-	// Inherit follows the merge of an unsettled set. The workers adopt their sources' promises, and mark
-	// the content that such a promise may have ruled out as in doubt.
+	// Inherit follows the merge of an unsettled set. The workers adopt their sources' promises, and mark content as in
+	// doubt if such a promise may have ruled it out.
 	Inherit Stage = "inherit"
 	// Finished means that the bucket uses the target groups. This stage is never stored.
 	Finished Stage = "finished"

@@ -62,8 +62,8 @@ func (c Change) Advance(near Neighbors) Change {
 	return c
 }
 
-// nextStep begins the next step. A group joins before the group that it replaces leaves, so that the bucket
-// never has fewer replicas than both the original set and the target.
+// nextStep begins the next step. A group joins before the group that it replaces leaves, so that the number of
+// replicas never falls below the size of the original set or of the target, whichever is smaller.
 func (c Change) nextStep(near Neighbors) Change {
 	c.Previous = nil
 	joining, leaving := without(c.Target, c.Groups), without(c.Groups, c.Target)

@@ -20,8 +20,8 @@ import (
 //  2. No change may gather the replicas on one node or disk, even if the other replicas have failed. A node
 //     that was stopped on purpose looks lost, so rule 1 alone would allow dropping one group after another.
 //
-// The sets between the steps of a change must keep the replicas on as many nodes and disks. They may lose their
-// quorum sooner, because a move between the disks of the same nodes cannot avoid that.
+// No intermediate step may leave the replicas on fewer nodes or disks. An intermediate set may lose its quorum after
+// fewer failures, because a move between the disks of the same nodes cannot avoid that.
 
 const (
 	fewerFailures  = "the bucket would survive fewer node or disk failures"
@@ -61,7 +61,8 @@ func nominalHealth(l *layout.Layout, h layout.Health) layout.Health {
 	return layout.Health{Disks: disks}
 }
 
-// harmOnTheWay describes the first of the sets that has its replicas in fewer places than the floor, or returns "".
+// harmOnTheWay describes the first set whose data survives fewer node or disk failures than floor requires, or
+// returns "".
 func harmOnTheWay(l *layout.Snapshot, floor layout.Tolerance, h layout.Health, sets ...[]foci.Group) string {
 	for _, groups := range sets {
 		if t := l.Tolerance(groups, h); t.DataNodes < floor.DataNodes || t.DataDisks < floor.DataDisks {

@@ -58,7 +58,7 @@ func checkSwitch(ctx context.Context, c Cluster, l *layout.Snapshot, next *layou
 	})
 }
 
-// harmOfMoves is like [harmOf], but accepts all moves that keep the replicas as far apart as they are.
+// harmOfMoves is like [harmOf], but accepts moves that would not lower the tolerance if all backends worked.
 func harmOfMoves(l *layout.Layout, h layout.Health, measure func(layout.Health) effect) string {
 	nominal := measure(nominalHealth(l, h))
 	if !nominal.lowers() && !measure(layout.Health{Disks: h.Disks}).lowers() {

@@ -46,7 +46,7 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 	p.Epoch = next.Epoch
 	intact := nominalHealth(l.Layout, health)
 	actual, nominal, replicas := compare(l, p.From, p.Target, health), compare(l, p.From, p.Target, intact), len(p.From)
-	if r != nil { // A replacement has a surplus group between its steps, which leaves in any case.
+	if r != nil { // Do not count the extra group that a replacement adds temporarily.
 		actual.before = actual.before.Min(l.Tolerance(r.Target, layout.Health{Disks: health.Disks}))
 		nominal.before = nominal.before.Min(l.Tolerance(r.Target, intact))
 		replicas = min(replicas, len(r.Target))

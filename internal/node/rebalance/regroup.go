@@ -88,7 +88,7 @@ func (t *regroupTask) complete(_ context.Context, l *layout.Snapshot) (*layout.L
 	return l.FinishRegroupWork(t.w.to.ID())
 }
 
-// inherit adopts a source's promises, and marks the local content that they may have ruled out as in doubt.
+// inherit adopts a source's promises, and marks local content as in doubt if a promise may have ruled it out.
 //
 // An inherited promise applies to all objects, and makes the backend refuse the writes that are in flight. Only
 // the promises from before the step matter, so the backend keeps to the first promise that a source reports.

@@ -29,12 +29,12 @@ type gap struct {
 	newest  foci.Version // newest is the source's newest version.
 	content foci.Version // content is the oldest missing version from the base up, or zero.
 	history foci.Version // history is the oldest missing version below the base, or zero.
-	// entire reports whether the log can be pulled from its start, together with other logs. That wastes few
-	// bytes, and the first response reaches the base.
+	// entire reports whether the log can be pulled from its start, together with other logs. It is set if such a pull
+	// repeats few bytes and its first response includes the base.
 	entire bool
 }
 
-// maxRepeatedBytes is how much payload that the backend already has may be pulled again to save a request.
+// maxRepeatedBytes limits the duplicate payload that a backend pulls in order to save a request.
 const maxRepeatedBytes = 4 << 10
 
 // pullMissing pulls the records of the given objects that the backend lacks.

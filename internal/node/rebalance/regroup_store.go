@@ -32,7 +32,7 @@ func (m *merger) storeLogs(ctx context.Context, logs [][]*wire.Store) error {
 }
 
 // storeServing stores records on a backend that is in quorum. A compare-and-set may have ruled out any of them,
-// so each record takes the first of these ways that is possible:
+// so storeServing tries these options in order for each record:
 //
 //  1. The backend accepts the record as it would accept a delayed write.
 //  2. A quorum acknowledges the record, which proves that no compare-and-set has ruled it out.

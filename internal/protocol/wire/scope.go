@@ -52,7 +52,7 @@ func (s *Scope) Within(id foci.ID) (bucket string, ok bool) {
 }
 
 // UnverifiedBucket returns the bucket that the sender has named, or "". It does not hash the preimage, so the
-// result must not decide about rights.
+// result must not be used for authorization.
 func (s *Scope) UnverifiedBucket() string {
 	return string(s.Preimage[:max(bytes.IndexAny(s.Preimage, "\x00\x01"), 0)])
 }

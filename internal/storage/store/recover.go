@@ -275,7 +275,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 		}
 		return nil
 	}
-	// An interrupted sweep leaves rows behind, and those rows must follow the copies of their records.
+	// An interrupted sweep leaves rows behind, and replay must update those rows if their records have been copied.
 	swept := r.ranges.forgottenFile.Load().swept(rec)
 	if rec.Op == record.OpErase && !swept {
 		if err := r.raiseFloorInSteps(&rec.Record); err != nil {

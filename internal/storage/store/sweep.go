@@ -45,7 +45,7 @@ func (r *Ranges) Sweep(ctx context.Context, epoch foci.Epoch, p Placement, after
 			return s.objects, err
 		}
 	}
-	// If the note is lost, the next start repeats the sweep.
+	// If this Mark record is lost, the backend repeats the sweep after a restart.
 	_ = commitControl(r.queue, r.health, item{rec: &segment.Record{Kind: segment.Mark}, sweptAt: epoch, reserved: true})
 	if err := r.flushDrops(); err != nil {
 		return s.objects, err

@@ -60,7 +60,7 @@ func TestSweepRenumbers(t *testing.T) {
 	compare(t, b, model)
 }
 
-// TestSweepDrops drops a bucket and copies a part of it again, as a group does that leaves and joins. Only that
+// TestSweepDrops drops a bucket and copies a part of it again, like a group that leaves and rejoins. Only that
 // part may remain after a crash, an index rebuild, a compaction and another sweep.
 func TestSweepDrops(t *testing.T) {
 	all := manyObjects(600)

@@ -41,7 +41,7 @@ func (n *node) handleOld(m wire.Aimed, reply func(quorum.Answer)) {
 		reply(n.refuseOld())
 		return
 	}
-	stepped := n.layouts[m.Aim().Epoch].unsettled() // If the node's layout differs in this, it refuses the request.
+	stepped := n.layouts[m.Aim().Epoch].unsettled() // A node whose layout has another value refuses the request.
 	if stepped == 0 || n.mutant == OldClientTrusted {
 		n.handle(m, reply)
 		return

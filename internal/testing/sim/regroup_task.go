@@ -157,7 +157,7 @@ func (t *regroupTask) askSource(read func(*store), then func()) {
 	})
 }
 
-// inherit adopts the source's promises, and marks the local content that they may have ruled out as in doubt.
+// inherit adopts the source's promises, and marks local content as in doubt if a promise may have ruled it out.
 func (t *regroupTask) inherit() {
 	t.inheritState(false, func(promised foci.Version) {
 		ours := map[string][]record.Record{}

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// followsGroupChanges replaces all default groups and shrinks a bucket to one group, while commands, gateways
-// and a mount of a release work. No request may fail.
+// followsGroupChanges replaces all default groups and shrinks a bucket to one group, while an old release runs
+// commands, gateways and a mount. No request may fail.
 func followsGroupChanges(t *testing.T, old release, current string) {
 	c := startRelease(t, release{has: old.has, binary: current})
 	c.stop()

@@ -93,7 +93,7 @@ func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) 
 	if !isContent && !t.Taken.Less(v) {
 		return Update{}, nil
 	}
-	t.Taken = later(t.Taken, later(v, lastOf(now))) // The present time also covers the records that follow.
+	t.Taken = later(t.Taken, later(v, lastOf(now))) // Advancing to the present saves updates for later records.
 	if isContent {
 		t.Doubts = join(append(slices.Clone(t.Doubts), unconfirmedObject(id, v)), wire.MaxUnconfirmed)
 	}
