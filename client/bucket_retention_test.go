@@ -3,12 +3,16 @@ package client_test
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -64,15 +68,7 @@ func TestBucketHistoryShrinksAndGrows(t *testing.T) {
 	checked(set(keepFor(0, true)))(t)
 	wantKind(t, foci.Unreachable, failed(set(keepFor(time.Hour, false))))
 	c.start(2)
-	testwait.True(t, time.Minute, "the expired chunks are freed", func() bool {
-		nodes, _ := s.Client().Nodes(ctx)
-		for _, n := range nodes {
-			if n.Node != nil && n.Node.Freed > 0 {
-				return true
-			}
-		}
-		return false
-	})
+	awaitFreed(t, s)
 	testwait.True(t, time.Minute, "all nodes accept a longer retention", func() bool { return failed(set(keepFor(time.Hour, false))) == nil })
 	c.stop(1)
 	c.start(1)
@@ -101,4 +97,103 @@ func TestBucketHistoryNeedsLevel3(t *testing.T) {
 	putPaper(t, s, 1)
 	wantKind(t, foci.KindOf(feature.Recovery.Refuse("")), failed(s.Client().SetBucketHistory(t.Context(), paper.Bucket, keepFor(time.Hour, true))))
 	wantLevel(t, s, feature.Protection)
+}
+
+// expireHistory lets all history of the bucket expire, and then keeps new history for an hour.
+func expireHistory(t *testing.T, s *client.Session) {
+	t.Helper()
+	checked(s.Client().SetBucketHistory(t.Context(), paper.Bucket, keepFor(0, true)))(t)
+	checked(s.Client().SetBucketHistory(t.Context(), paper.Bucket, keepFor(time.Hour, false)))(t)
+}
+
+func TestBucketHistorySurvivesIndexRebuild(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 1)
+	s := c.dial(client.SessionOptions{})
+	all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 2)}
+	expireHistory(t, s)
+	all = append(all, putPaper(t, s, 3))
+	c.stop(0)
+	index := filepath.Join(c.segments(0)[0], "..", "..", "index")
+	checked(os.Stat(index))(t)
+	checked(0, os.RemoveAll(index))(t)
+	c.start(0)
+	wantPapers(t, c.dial(client.SessionOptions{}), all, 1)
+}
+
+// awaitFreed waits until a node has freed chunks.
+func awaitFreed(t *testing.T, s *client.Session) {
+	t.Helper()
+	testwait.True(t, time.Minute, "the expired chunks are freed", func() bool {
+		nodes, _ := s.Client().Nodes(t.Context())
+		for _, n := range nodes {
+			if n.Node != nil && n.Node.Freed > 0 {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func TestBucketHistorySparesLocksAndUploads(t *testing.T) {
+	t.Parallel()
+	const size = 5 << 20
+	s, ctx := newCluster(t, 1, 1).dial(client.SessionOptions{}), t.Context()
+	putPaper(t, s, size)
+	all := []foci.Version{putPaper(t, s, 1)}
+	lock := client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{Mode: client.Compliance, Days: 1}}
+	checked(0, s.Client().SetBucket(ctx, paper.Bucket, lock))(t)
+	all = append(all, putPaper(t, s, size), putPaper(t, s, 2))
+	upload := checked(s.Upload(paper))(t)
+	part := checked(upload.Part(ctx, 1, bytes.NewReader(make([]byte, size)), size))(t)
+
+	expireHistory(t, s)
+	awaitFreed(t, s)
+	all = append(all, checked(upload.Complete(ctx, []client.Part{part}, client.PutOptions{}))(t).Version)
+	wantPapers(t, s, all, 0)
+	if got := checked(s.ObjectLock(ctx, paper, client.VersionID(all[1].String())))(t); got.Mode != client.Compliance {
+		t.Errorf("the lock is %+v, want compliance retention", got)
+	}
+}
+
+// The cluster starts with the layout that a crash between the two steps of a change leaves.
+func TestInterruptedBucketHistoryResumes(t *testing.T) {
+	t.Parallel()
+	s := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) {
+		nc.Layout.Buckets = map[string]layout.Bucket{paper.Bucket: {
+			Groups: nc.Layout.DefaultGroups, Retention: &layout.Retention{Age: time.Hour},
+			PastRetention: &layout.PastRetention{Former: []compaction.Former{{}}, Pending: nc.Layout.Epoch},
+		}}
+	}).dial(client.SessionOptions{})
+	testwait.True(t, time.Minute, "replaced content stays readable", func() bool {
+		replaced := putPaper(t, s, 1)
+		putPaper(t, s, 2)
+		r, err := s.Get(t.Context(), paper, client.GetOptions{Version: replaced})
+		return err == nil && r.Close() == nil
+	})
+}
+
+func TestBucketHistoryDuringChangeOfGroups(t *testing.T) {
+	t.Parallel()
+	rate := int64(1) // The copy cannot end at this rate.
+	c, ctx := newClusterWith(t, 3, 3, func(_ int, nc *node.Config) { nc.FillRate = rate }), t.Context()
+	s := c.dial(client.SessionOptions{})
+	admin := s.Client()
+	checked(0, admin.CreateBucket(ctx, paper.Bucket, client.BucketOptions{Groups: []foci.Group{1}}))(t)
+	all := []foci.Version{putPaper(t, s, 1), putPaper(t, s, 9<<20)}
+	plan := checked(admin.ChangeGroups(ctx, paper.Bucket, []foci.Group{2}, client.GroupOptions{AcceptLowerRedundancy: true}))(t)
+	expireHistory(t, s)
+	all = append(all, putPaper(t, s, 3))
+	if admin.BucketGroupChange(ctx, paper.Bucket) == nil {
+		t.Fatal("the change of groups has already ended")
+	}
+	wantPapers(t, s, all, 1)
+
+	rate = 0
+	for i := range 2 {
+		c.stop(i)
+		c.start(i)
+	}
+	checked(0, admin.WaitForGroups(ctx, plan, nil))(t)
+	wantPapers(t, s, all, 1)
 }

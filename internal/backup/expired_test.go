@@ -42,3 +42,36 @@ func TestRestoreRevivesNoExpiredHistory(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupWithoutHistoryKeepsFencesAndVoids(t *testing.T) {
+	t.Parallel()
+	_, from := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge, cfg.NoCompaction = -1, true })
+	s, ctx, dir, n := from.Session(client.SessionOptions{}), t.Context(), t.TempDir(), key("k")
+	putFenced := func(token uint64) error {
+		_, err := s.Put(ctx, n, bytes.NewReader(nil), 0, client.PutOptions{Fence: client.Fence{Lock: "a", Token: token}})
+		return err
+	}
+	voided := put(t, s, n, []byte("voided")).Version
+	_, err := s.Void(ctx, n, voided)
+	must(t, err)
+	put(t, s, n, []byte("expired"))
+	must(t, putFenced(5))
+	put(t, s, n, []byte("current"))
+	_, err = Save(ctx, from, dir, Options{})
+	must(t, err)
+	_, to := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge = time.Hour })
+	_, err = Restore(ctx, to, dir, Options{})
+	must(t, err)
+
+	s = to.Session(client.SessionOptions{})
+	if putFenced(4) == nil {
+		t.Error("the restored object accepted a stale fencing token")
+	}
+	must(t, putFenced(6))
+	for e, err := range s.History(ctx, n) {
+		if must(t, err); e.Voids != nil && *e.Voids == voided {
+			return
+		}
+	}
+	t.Error("the restored history lacks the void")
+}

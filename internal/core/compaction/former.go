@@ -26,8 +26,15 @@ func (f Former) Cut(now int64, versioned bool) Cut {
 	if f.Ended == 0 || f.Versioned && versioned {
 		return f.Retention.Cut(max(now, f.Ended))
 	}
-	c := f.Retention.Cut(f.Ended)
-	c.last = f.Ended + int64(foci.MaxClockAhead)
+	return f.Droppable(f.Ended)
+}
+
+// Droppable returns the Cut below which a replica may drop records and free chunks. Unlike [Retention.Cut], it does
+// not count bases that are far ahead of the clock. If the retention ended, [Former.Cut] would take such bases for
+// later writes, and readers would trust the history that those bases had pushed out.
+func (r Retention) Droppable(now int64) Cut {
+	c := r.Cut(now)
+	c.last = now + int64(foci.MaxClockAhead)
 	return c
 }
 

@@ -89,7 +89,7 @@ func (j *classifier) findInHistory(r *record.Record) (p index.Placed, found bool
 // loadHistory loads an object's history and computes which part may be dropped. It reads the index a
 // second time only if the history exceeds maxHistory.
 func (j *classifier) loadHistory(id *foci.ID, bucket string, s *index.Summary) error {
-	cuts := []compaction.Cut{j.policy.retentionOf(bucket).Cut(j.now)}
+	cuts := []compaction.Cut{j.policy.retentionOf(bucket).Droppable(j.now)}
 	cuts = appendFormerCuts(cuts, j.policy.opts.Buckets().FormerRetentions(bucket), s, j.now, expiredHistory)
 	j.id, j.history = *id, j.history[:0]
 	all := true

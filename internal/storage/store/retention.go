@@ -54,6 +54,14 @@ const (
 	unreliableHistory                   // history that readers must not use
 )
 
+// cut returns the rule of a current retention.
+func (k cutoffKind) cut(r compaction.Retention, now int64) compaction.Cut {
+	if k == expiredHistory {
+		return r.Droppable(now)
+	}
+	return r.Cut(now)
+}
+
 // cutsOf returns the rules for an object. It reads the bucket name from the log only if some bucket has its own
 // retention.
 func (hp *historyPolicy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) (cuts []compaction.Cut, err error) {
@@ -65,7 +73,7 @@ func (hp *historyPolicy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) 
 		}
 		if h != nil {
 			if r, own := all.Retentions()[h.Name.Bucket]; own {
-				return appendFormerCuts(append(cuts, r.Cut(now)), all.FormerRetentions(h.Name.Bucket), s, now, kind), nil
+				return appendFormerCuts(append(cuts, kind.cut(r, now)), all.FormerRetentions(h.Name.Bucket), s, now, kind), nil
 			}
 		}
 	}
@@ -73,7 +81,7 @@ func (hp *historyPolicy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) 
 		cuts = hp.pastCutoffs()
 	}
 	if kind != droppedHistory {
-		cuts = append(cuts, hp.retention().Cut(now))
+		cuts = append(cuts, kind.cut(hp.retention(), now))
 	}
 	return cuts, nil
 }

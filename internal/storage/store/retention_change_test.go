@@ -1,8 +1,10 @@
 package store
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
@@ -50,5 +52,49 @@ func TestFormerRetentionLimitsHistory(t *testing.T) {
 		if err != nil || rep.Since != want.since || len(rep.Entries) != want.records {
 			t.Errorf("%d records since %v, %v; want %+v", len(rep.Entries), rep.Since, err, want)
 		}
+	}
+}
+
+// raisedVersions has a bucket that keeps one earlier version until the time in ended, if that time is not 0.
+type raisedVersions struct{ lengthened }
+
+func (r raisedVersions) Retentions() map[string]compaction.Retention {
+	if r.ended == 0 {
+		return map[string]compaction.Retention{r.bucket: {Versions: 1}}
+	}
+	return r.lengthened.Retentions()
+}
+
+func (r raisedVersions) FormerRetentions(string) []compaction.Former {
+	if r.ended == 0 {
+		return nil
+	}
+	return []compaction.Former{{Retention: compaction.Retention{Versions: 1}, Ended: r.ended}}
+}
+
+// A put that is far ahead of the clock looks as if it had been written after the retention grew.
+func TestRaisedVersionsExposeNoGapBelowFuturePut(t *testing.T) {
+	const future = storetest.Now + int64(time.Hour)
+	var log []record.Record
+	for _, at := range []int64{1, 2, 3, future} {
+		log = append(log, storetest.Record(record.OpPut, "k", at, make([]byte, 9000), nil))
+	}
+	var now, ended atomic.Int64
+	now.Store(future)
+	o := compactOptions(vfs.NewCrashable())
+	o.Now = now.Load
+	o.Buckets = func() Buckets { return raisedVersions{lengthened{bucket: log[0].Name.Bucket, ended: ended.Load()}} }
+	b := open(t, o)
+	defer func() { closeIt(t, b) }()
+	for _, r := range slices.Backward(log) {
+		stores(t, b, storetest.NewModel(), r)
+		now.Store(storetest.Now)
+	}
+	stores(t, b, storetest.NewModel(), newRecord(0, 9000))
+	compactNow(t, b)
+	ended.Store(storetest.Now)
+	rep, _, err := b.Fetch(&wire.Fetch{ID: log[0].ID}, nil)
+	if err != nil || rep.Since != log[1].Version || len(rep.Entries) != 3 {
+		t.Errorf("%d records since %v, %v; want 3 since %v", len(rep.Entries), rep.Since, err, log[1].Version)
 	}
 }
