@@ -7,11 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// isExpired reports whether a backup omits a record of an unversioned object whose history is complete only
-// from the given version. Compaction may have dropped some of the earlier appends, so a cluster with a longer
-// retention would serve the remaining records as content that never existed.
-func isExpired(r *record.Record, since foci.Version) bool {
-	return r.Version.Less(since) && (r.Op == record.OpPut || r.Op == record.OpAppend)
+// expiry selects the expired records that a backup omits from an unversioned object. Compaction may have dropped some
+// of the expired appends, so a cluster with a longer retention would serve the rest as content that never existed.
+type expiry struct {
+	since foci.Version // since is the version below which the history has expired.
+	ended bool         // ended reports that expired content was saved. Omitting a later record would then leave a gap.
+}
+
+// omits must be called for the records in version order. Voids and records with fencing tokens are always saved.
+func (e *expiry) omits(r record.Record) bool {
+	e.ended = e.ended || r.Op.IsFenced() || r.Op == record.OpRestore
+	return !e.ended && r.Version.Less(e.since) && !r.Op.IsReplicatedHistory()
 }
 
 // unexpired returns the records of a complete log that a backup saves.
@@ -20,7 +26,7 @@ func (l *log) unexpired() []record.Record {
 	if !hasSince || slices.ContainsFunc(l.records, func(r record.Record) bool { return r.Op.IsVersioned() }) {
 		return l.records
 	}
-	return slices.DeleteFunc(slices.Clone(l.records), func(r record.Record) bool { return isExpired(&r, l.since) })
+	return slices.DeleteFunc(slices.Clone(l.records), (&expiry{since: l.since}).omits)
 }
 
 // noteExpired advances p.since to o.since. It ignores a version beyond the end of the listed log,

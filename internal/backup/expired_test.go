@@ -15,6 +15,9 @@ func TestRestoreRevivesNoExpiredHistory(t *testing.T) {
 	s, dir := from.Session(client.SessionOptions{}), t.TempDir()
 	sizes := map[string]int{"short": 1, "longer than a response": 1 << 20}
 	for name, size := range sizes {
+		if _, err := s.Put(t.Context(), key(name), bytes.NewReader(nil), 0, client.PutOptions{IfAbsent: true}); err != nil {
+			t.Fatal(err)
+		}
 		for range 6 {
 			if _, err := s.Append(t.Context(), key(name), bytes.NewReader(make([]byte, size)), int64(size)); err != nil {
 				t.Fatal(err)

@@ -72,8 +72,7 @@ type pass struct {
 	// from is the version where the reading continues.
 	from   foci.Version
 	newest foci.Version
-	// since is the version below which the history has expired.
-	since foci.Version
+	expiry
 	// listings counts the parts of the log that were listed.
 	listings int
 	// versioned reports that the object's base was a versioned record when the pass started.
@@ -287,7 +286,7 @@ func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Ver
 // writeUnlessFreed writes a record, or skips it if its content was replaced or deleted and its chunks
 // have been freed. Replicas list such a record until compaction drops it.
 func (s *saver) writeUnlessFreed(ctx context.Context, p *pass, r *record.Record) error {
-	if s.skipping = s.skipping && !r.Op.IsBase(); s.skipping && r.Op == record.OpAppend || isExpired(r, p.since) {
+	if s.skipping = s.skipping && !r.Op.IsBase(); s.skipping && r.Op == record.OpAppend || p.omits(*r) {
 		return nil
 	}
 	err := s.write(ctx, r)

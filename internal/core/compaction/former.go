@@ -22,7 +22,7 @@ type Former struct {
 // Cut returns a Cut that covers all of an object's history that the retention can have dropped. The
 // versioned argument reports whether the object's base is a versioned record.
 func (f Former) Cut(now int64, versioned bool) Cut {
-	// If the base at a fixed cut were a version, deleting that version would move the cut back for good.
+	// A versioned object cannot use a fixed cut: deleting the version at the cut would move the cut back permanently.
 	if f.Ended == 0 || f.Versioned && versioned {
 		return f.Retention.Cut(max(now, f.Ended))
 	}
@@ -38,7 +38,7 @@ func (r Retention) Droppable(now int64) Cut {
 	return c
 }
 
-// Until returns the latest time at which content that the retention let expire was replaced.
+// Until returns the retention's final age cutoff. Content that was replaced later did not expire under the retention.
 func (f Former) Until() int64 { return f.Ended - int64(f.Age) }
 
 // covers reports whether all history that expired under g also expired under f. Both must have ended.

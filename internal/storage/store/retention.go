@@ -86,8 +86,8 @@ func (hp *historyPolicy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) 
 	return cuts, nil
 }
 
-// appendFormerCuts appends the rules of former retentions for the object with row s. A retention without an
-// end makes nothing expire, because a newer layout may already have given it an end in the past.
+// appendFormerCuts appends the rules of former retentions for the object with row s. For expiredHistory, it skips
+// retentions that have no end time, because a newer layout may show that they have already ended.
 func appendFormerCuts(cuts []compaction.Cut, all []compaction.Former, s *index.Summary, now int64, kind cutoffKind) []compaction.Cut {
 	for _, f := range all {
 		if f.Ended != 0 || kind != expiredHistory {
