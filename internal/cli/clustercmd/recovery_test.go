@@ -92,7 +92,7 @@ func TestRefillKeepsDamagedFiles(t *testing.T) {
 		t.Errorf("the refill has kept %d of %d segments", len(kept), segments)
 	}
 	c.check(errors.Join(c.Stop(2), c.Start(2)))
-	awaitFindings(t, "a healthy cluster after a restart", noFindings, "-R", c.Addrs[0])
+	awaitFindings(t, "only the single replica after a restart", onlyFinding(doctor.Redundancy, "bucket single"), "-R", c.Addrs[0])
 }
 
 // onlyFinding returns a condition that accepts exactly one finding.
