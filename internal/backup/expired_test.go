@@ -15,16 +15,16 @@ func TestRestoreRevivesNoExpiredHistory(t *testing.T) {
 	s, dir := from.Session(client.SessionOptions{}), t.TempDir()
 	sizes := map[string]int{"short": 1, "longer than a response": 1 << 20}
 	for name, size := range sizes {
-		if _, err := s.Put(t.Context(), key(name), bytes.NewReader(nil), 0, client.PutOptions{IfAbsent: true}); err != nil {
+		if _, err := s.Put(t.Context(), key("%s", name), bytes.NewReader(nil), 0, client.PutOptions{IfAbsent: true}); err != nil {
 			t.Fatal(err)
 		}
 		for range 6 {
-			if _, err := s.Append(t.Context(), key(name), bytes.NewReader(make([]byte, size)), int64(size)); err != nil {
+			if _, err := s.Append(t.Context(), key("%s", name), bytes.NewReader(make([]byte, size)), int64(size)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		put(t, s, key(name), []byte("retained"))
-		put(t, s, key(name), []byte("current"))
+		put(t, s, key("%s", name), []byte("retained"))
+		put(t, s, key("%s", name), []byte("current"))
 	}
 	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
 		t.Fatal(err)
@@ -35,7 +35,7 @@ func TestRestoreRevivesNoExpiredHistory(t *testing.T) {
 	}
 	for name := range sizes {
 		entries := 0
-		for _, err := range to.Session(client.SessionOptions{}).History(t.Context(), key(name)) {
+		for _, err := range to.Session(client.SessionOptions{}).History(t.Context(), key("%s", name)) {
 			if entries++; err != nil {
 				t.Fatal(err)
 			}
