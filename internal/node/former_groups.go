@@ -110,7 +110,7 @@ func (rs *replicaService) refusesSets(in *mesh.Incoming, t *wire.Target, b *stor
 	case t.Epoch < l.Regrouped:
 		failStale(in, l)
 	case b.Epoch() > l.Epoch:
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is adopting a newer layout", RetryAfter: 50 * time.Millisecond})
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is adopting a newer layout", RetryAfter: adoptionRetry})
 	case isSweepDue(l, b):
 		in.Fail(errSweeping)
 	default:

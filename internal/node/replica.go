@@ -58,6 +58,10 @@ func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *f
 	return b
 }
 
+// adoptionRetry is the first delay for a request that arrives while the node adopts a layout. An adoption takes a
+// few fsyncs, and a change of groups causes many adoptions. The requester backs off further by itself.
+const adoptionRetry = 5 * time.Millisecond
+
 var allTokens = []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
 
 // errMerging is the error of a new owner that has not received all of its token range yet. Either the
@@ -116,7 +120,7 @@ func (rs *replicaService) backend(in *mesh.Incoming, t *wire.Target, id *foci.ID
 			return nil
 		}
 		rs.fetchLayout()
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is fetching the newer layout", RetryAfter: 50 * time.Millisecond})
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node is fetching the newer layout", RetryAfter: adoptionRetry})
 		return nil
 	case id != nil && s.Merging(t.Group, id.Prefix()):
 		in.Fail(errMerging)
@@ -149,7 +153,7 @@ func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID,
 		// The node is adopting a newer layout, or it adopted one earlier and has since lost it.
 		rs.fetchLayout()
 		in.Fail(&foci.Error{
-			Kind: foci.Busy, Where: "backend " + which.Short(), RetryAfter: 50 * time.Millisecond,
+			Kind: foci.Busy, Where: "backend " + which.Short(), RetryAfter: adoptionRetry,
 			Msg: fmt.Sprintf("the backend uses the layout of epoch %d, but this node has the layout of epoch %d", e, s.Epoch), Fix: "start a node that has the newer layout, so that this node can fetch the layout",
 		})
 		return nil
