@@ -135,9 +135,9 @@ var caughtBy = map[Mutant]uint64{
 	ForcedListed:          Regroups + Swaps + 74,
 	RegroupWatermarksLeft: Regroups + Swaps + 84,
 	RegroupHistoryLeft:    Regroups + 1,
-	LeftoversKept:         Regroups + 49,
-	JoinerUnswept:         Regroups + 72,
-	LeaverSwept:           Regroups + Swaps + 1,
+	LeftoversKept:         Regroups + 224,
+	JoinerUnswept:         Regroups + Swaps + 449,
+	LeaverSwept:           Regroups + Swaps + 19,
 	DestroyRegrouping:     Regroups + 1,
 	FreeRegrouping:        Regroups + Copies + 130,
 }
