@@ -43,14 +43,6 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 	return &status.Change{Epoch: plan.Epoch, Groups: text}, err
 }
 
-// groupWork describes the progress of this node's backends in a change of groups.
-func (ad *adminService) groupWork() (all []report.GroupWork) {
-	for _, s := range ad.filler.RegroupStatus() {
-		all = append(all, report.GroupWork{Backend: s.Backend, Group: s.Group, Objects: s.Objects, Bytes: s.Bytes, Fraction: s.Fraction, Why: s.Why, Stuck: s.Stuck})
-	}
-	return all
-}
-
 // awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added.
 // It does not wait for nodes that are down or for backends that have failed. The plan reports those.
 func (ls *layoutService) awaitOpenBackends(ctx context.Context, l *layout.Snapshot, groups []foci.Group) {

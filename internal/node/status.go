@@ -38,7 +38,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 		s.DirHung = err.Error()
 	}
 	ad.keyFile.report().AddTo(s)
-	s.Moves, s.GroupWork = ad.moves(), ad.groupWork()
+	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()

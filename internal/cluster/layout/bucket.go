@@ -121,7 +121,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 		}
 		b.Removed = existing.Removed
 		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
-		next.recordSwitch([]TokenRange{{}}) // the whole ring
+		next.switchWholeRing()
 	}
 	next.setBucket(name, b)
 	return next.validated()
@@ -156,7 +156,7 @@ func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	next := l.next()
 	b, known := next.Buckets[name]
 	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" {
-		next.recordSwitch([]TokenRange{{}}) // clients plan their writes by these settings
+		next.switchWholeRing() // clients plan their writes by these settings
 	}
 	b.clearSettings()
 	switch {

@@ -83,7 +83,7 @@ func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
 	b := c.apply(old)
 	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
 		b.FileSystemFormat != old.FileSystemFormat {
-		next.recordSwitch([]TokenRange{{}}) // the whole ring
+		next.switchWholeRing()
 	}
 	next.raise(c.Level())
 	next.setBucket(c.Name, b)

@@ -29,7 +29,7 @@ func (l *Layout) CreateFileSystem(name string, groups []foci.Group) (*Layout, er
 		b.Creating.FileSystem = true
 	} else {
 		b.FileSystem = true
-		next.recordSwitch([]TokenRange{{}}) // the whole ring
+		next.switchWholeRing()
 	}
 	if len(next.Buckets) > MaxBuckets-2 { // Reduced needs two entries
 		return nil, refuse(foci.TooLarge, "bucket "+name, "the layout has "+strconv.Itoa(len(l.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")

@@ -49,7 +49,7 @@ func (s *Snapshot) EncryptionOf(bucket string) string { return s.Buckets[bucket]
 func (l *Layout) PutKeys(keys []keyring.DataKey) (*Layout, error) {
 	next := l.next()
 	next.putKeys(keys)
-	next.recordSwitch([]TokenRange{{}}) // the whole ring
+	next.switchWholeRing()
 	return next.validated()
 }
 

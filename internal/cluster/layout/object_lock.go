@@ -51,7 +51,7 @@ func (l *Layout) editObjectLock(name string, edit func(*record.BucketLock)) (*La
 	}
 	edit(&b.ObjectLock)
 	next.Buckets[name] = b
-	next.recordSwitch([]TokenRange{{}}) // the whole ring
+	next.switchWholeRing()
 	return next.validated()
 }
 

@@ -26,12 +26,19 @@ func (l *Layout) configuredGroups(bucket string) []foci.Group {
 
 // RegroupOf returns the running change of a bucket's groups, or nil.
 func (l *Layout) RegroupOf(bucket string) *Regroup {
-	switch r := l.Regroup; {
-	case r == nil:
-	case r.Bucket == "" && sameGroups(l.configuredGroups(bucket), l.DefaultGroups), r.Bucket != "" && r.Bucket == l.placedLike(bucket):
+	if r := l.Regroup; r != nil && l.MovesWith(bucket, r.Bucket) {
 		return r
 	}
 	return nil
+}
+
+// MovesWith reports whether a bucket moves when the subject's groups change. The subject is the name of a bucket,
+// or empty for the default groups.
+func (l *Layout) MovesWith(bucket, subject string) bool {
+	if subject == "" {
+		return sameGroups(l.configuredGroups(bucket), l.DefaultGroups)
+	}
+	return l.placedLike(bucket) == subject
 }
 
 // SourcesOf returns n groups of which any n−q+1 together hold every acknowledged write of a bucket. Code that relies

@@ -156,14 +156,6 @@ func (l *Layout) enterStage(c regroup.Change) {
 	}
 }
 
-// switchWholeRing makes every request with an older epoch stale. The layout may already have a switch for its epoch.
-func (l *Layout) switchWholeRing() {
-	l.Recent = slices.DeleteFunc(l.Recent, func(s Switch) bool { return s.Epoch == l.Epoch })
-	if l.Since < l.Epoch {
-		l.recordSwitch([]TokenRange{{}})
-	}
-}
-
 // dropRegroup removes the running change from the layout, and gives its buckets the given groups.
 func (l *Layout) dropRegroup(groups []foci.Group) {
 	for name, b := range l.Buckets {

@@ -74,6 +74,14 @@ func (l *Layout) recordSwitch(tokenRanges []TokenRange) {
 	}
 }
 
+// switchWholeRing makes every request with an older epoch stale. The layout may already have a switch for its epoch.
+func (l *Layout) switchWholeRing() {
+	l.Recent = slices.DeleteFunc(l.Recent, func(s Switch) bool { return s.Epoch == l.Epoch })
+	if l.Since < l.Epoch {
+		l.recordSwitch([]TokenRange{{}})
+	}
+}
+
 // FinishMove ends a switched move: the backend has caught up with the old
 // owners and joins quorums. The generation argument is the disk generation of the directory that reports
 // completion. That generation becomes the backend's Birth, so any other directory counts as lost.

@@ -106,12 +106,3 @@ func (l *Layout) RemainingSets() (sets [][]foci.Group) {
 	}
 	return slices.CompactFunc(sets, slices.Equal)
 }
-
-// MovesWith reports whether a bucket moves when the subject's groups change. The subject is the name of a bucket,
-// or empty for the default groups.
-func (l *Layout) MovesWith(bucket, subject string) bool {
-	if subject == "" {
-		return sameGroups(l.configuredGroups(bucket), l.DefaultGroups)
-	}
-	return l.placedLike(bucket) == subject
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -74,7 +75,7 @@ type filling struct {
 	stuck atomic.Pointer[layout.Move] // stuck is the move for which too few old owners are usable, or nil.
 
 	copied     *copied
-	regrouping atomic.Pointer[RegroupProgress] // regrouping is nil unless the backend works on a change of groups.
+	regrouping atomic.Pointer[report.GroupWork] // regrouping is nil unless the backend works on a change of groups.
 }
 
 // paceOf returns the throttle for a move's current stage, or nil for full speed. The merge stage

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // regroupTask is one backend's work in one stage of a change of groups. See package regroup.
@@ -56,7 +57,7 @@ func (t *regroupTask) isCurrent(l *layout.Snapshot) bool {
 func (t *regroupTask) report(m *rangetransfer.Machine, waiting string) {
 	stuck := m.Stuck()
 	t.w.report(nil, waiting, stuck)
-	t.w.regrouping.Store(&RegroupProgress{Fraction: m.Fraction(), Stuck: stuck != ""})
+	t.w.regrouping.Store(&report.GroupWork{Fraction: m.Fraction(), Stuck: stuck != ""})
 }
 
 func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {

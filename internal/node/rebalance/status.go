@@ -57,18 +57,8 @@ type copied struct {
 	objects, bytes atomic.Int64
 }
 
-// RegroupProgress is one backend's progress in a change of groups.
-type RegroupProgress struct {
-	Backend        foci.BackendID
-	Group          foci.Group
-	Objects, Bytes int64   // Objects and Bytes count what the backend has copied since the node started.
-	Fraction       float64 // Fraction is the completed part of the current stage.
-	Why            string  // Why says what the backend is waiting for.
-	Stuck          bool    // Stuck reports that the stage cannot finish with the sources that respond.
-}
-
 // RegroupStatus describes this node's backends that are workers in the current stage of a change of groups.
-func (f *Filler) RegroupStatus() (all []RegroupProgress) {
+func (f *Filler) RegroupStatus() (all []report.GroupWork) {
 	l := f.cfg.Host.Layout()
 	if l == nil || l.Regroup == nil {
 		return nil
@@ -81,7 +71,7 @@ func (f *Filler) RegroupStatus() (all []RegroupProgress) {
 		if c == nil || c.change != l.Regrouped || !slices.Contains(l.Regroup.Workers(), b.Group) {
 			continue
 		}
-		var s RegroupProgress
+		var s report.GroupWork
 		if w := f.filling[b.ID]; !l.HasRegroupWork(b) {
 			s.Fraction = 1
 		} else if w != nil {

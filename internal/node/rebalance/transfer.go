@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 // task is one stage of a range move or of a change of groups. [Filler.transfer] runs it.
@@ -128,7 +129,7 @@ func (f *Filler) propose(ctx context.Context, w *filling, now *layout.Snapshot, 
 		why := "cannot commit the next layout: " + err.Error()
 		w.why.Store(&why)
 		if foci.KindOf(err) == foci.Denied && w.regrouping.Load() != nil { // Compliance retention forbids the next step.
-			w.regrouping.Store(&RegroupProgress{Fraction: 1, Stuck: true})
+			w.regrouping.Store(&report.GroupWork{Fraction: 1, Stuck: true})
 		}
 		f.cfg.Log.Debug("cannot commit the next layout of a move yet", "backend", w.to.ID().Short(), "epoch", now.Epoch, "err", err)
 		w.pause(ctx, proposeRetry)
