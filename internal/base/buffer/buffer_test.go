@@ -40,8 +40,8 @@ func TestLongBuffersAreUsedAgain(t *testing.T) {
 	}
 	now = now.Add(trimEvery / 2)
 	largeBuffers.trim(now) // too early
-	if largeBuffers.bytes != 1<<20 {
-		t.Errorf("%d bytes are free, want 1 MiB", largeBuffers.bytes)
+	if largeBuffers.bytes != int64(cap(v.B)) {
+		t.Errorf("%d bytes are free, want %d", largeBuffers.bytes, cap(v.B))
 	}
 	largeBuffers.trim(now.Add(trimEvery)) // not needed since the last one
 	if v = New(1 << 20); &v.B[0] == first || largeBuffers.bytes != 0 {

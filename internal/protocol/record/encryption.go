@@ -79,10 +79,10 @@ func (m *Encryption) Decode(r *codec.Reader) {
 	}
 }
 
-// Same reports whether two entries describe the same record. It ignores the encryption marks, because
-// an entry that comes from an index has none.
+// Same reports whether two entries describe the same record. It ignores the forms. It also ignores the
+// encryption marks, because an entry that comes from an index has none.
 func (e *Entry) Same(o *Entry) bool {
-	a, b := *e, *o
+	a, b := e.Full(), o.Full()
 	a.Encryption, b.Encryption = "", ""
 	return a == b
 }

@@ -13,6 +13,7 @@ type Entry struct {
 	Version  foci.Version
 	Op       Op
 	Manifest bool   // the payload is a manifest of chunks, not content
+	Shard    Shard  `json:"-"` // Shard is the form in which a replica holds the payload. Length is that form's length.
 	Size     uint64 // content size in bytes, including content stored in chunks
 	Length   uint32 // bytes of payload
 	Hash     Hash   // Hash covers the operation, manifest flag, metadata and payload. It may be hidden by a [Salt].
@@ -26,10 +27,11 @@ type Entry struct {
 const EntrySize = 16 + 1 + 1 + 8 + 4 + 16
 
 // The flags of an encoded Entry. Releases without encryption reject flagEncryption as malformed, so
-// they cannot lose a mark or mistake ciphertext for content.
+// they cannot lose a mark or mistake ciphertext for content. The same holds for flagShard.
 const (
 	flagManifest   = 1
 	flagEncryption = 2 // the mark follows the hash
+	flagShard      = 4 // the form comes last
 )
 
 // Sum returns the entry's contribution to [ReplicaState.Sum]: a hash of its version,
@@ -53,9 +55,15 @@ func (e *Entry) Append(b []byte) []byte {
 	if e.Encryption != "" {
 		flags |= flagEncryption
 	}
+	if !e.Shard.IsFull() {
+		flags |= flagShard
+	}
 	b = codec.AppendU32(codec.AppendU64(append(b, byte(e.Op), flags), e.Size), e.Length)
 	if b = append(b, e.Hash[:]...); e.Encryption != "" {
 		b = e.Encryption.Append(b)
+	}
+	if !e.Shard.IsFull() {
+		b = e.Shard.Append(b)
 	}
 	return b
 }
@@ -82,7 +90,12 @@ func (e *Entry) decode(r *codec.Reader) {
 			r.Fail()
 		}
 	}
-	if flags > flagManifest|flagEncryption || e.Length > foci.MaxPayload || e.Size > 1<<62 {
+	if e.Shard = (Shard{}); flags&flagShard != 0 {
+		if e.Shard.Decode(r); e.Shard.IsFull() || !e.HasValidLength() {
+			r.Fail()
+		}
+	}
+	if flags > flagManifest|flagEncryption|flagShard || e.Length > foci.MaxPayload || e.Size > 1<<62 {
 		r.Fail()
 	}
 }

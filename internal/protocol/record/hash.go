@@ -51,11 +51,19 @@ func ContentHash(op Op, manifest bool, meta, payload []byte) Hash {
 	if len(meta) == 0 && !manifest {
 		return hash128(xxh3.Hash128Seed(payload, uint64(op)))
 	}
-	h := xxh3.NewSeed(uint64(op))
-	_, _ = h.Write(contentHead(manifest, meta))
-	_, _ = h.Write(meta)
+	h := newContentHasher(op, manifest, meta)
 	_, _ = h.Write(payload)
 	return hash128(h.Sum128())
+}
+
+// newContentHasher returns a hasher whose sum is the content hash, once the payload has been written to it.
+func newContentHasher(op Op, manifest bool, meta []byte) *xxh3.Hasher {
+	h := xxh3.NewSeed(uint64(op))
+	if len(meta) > 0 || manifest {
+		_, _ = h.Write(contentHead(manifest, meta))
+		_, _ = h.Write(meta)
+	}
+	return h
 }
 
 // contentHead returns the bytes that are hashed before the metadata and payload.

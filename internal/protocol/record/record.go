@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"io"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 )
@@ -23,11 +21,7 @@ type Record struct {
 // read from r, without keeping the payload. scratch is the read buffer and may
 // be nil.
 func (c *Record) SealFrom(r io.Reader, size int64, scratch []byte) error {
-	h := xxh3.NewSeed(uint64(c.Op))
-	if len(c.Meta) > 0 || c.Manifest {
-		_, _ = h.Write(contentHead(c.Manifest, c.Meta))
-		_, _ = h.Write(c.Meta)
-	}
+	h := newContentHasher(c.Op, c.Manifest, c.Meta)
 	if n, err := io.CopyBuffer(h, io.LimitReader(r, size), scratch); n < size {
 		return cmp.Or(err, io.EOF)
 	}
@@ -53,7 +47,7 @@ func (c *Record) Check() error {
 		return foci.Errorf(foci.Invalid, "record of %v: no version", c.Name)
 	case c.Op == OpRemove && c.Length != 0:
 		return foci.Errorf(foci.Invalid, "record %v of %v: a remove must not have a payload", c.Version, c.Name)
-	case !c.Manifest && c.Size != uint64(c.Length):
+	case !c.HasValidLength():
 		return foci.Errorf(foci.Invalid, "record %v of %v: size %d differs from its length %d", c.Version, c.Name, c.Size, c.Length)
 	case !c.placed():
 		return foci.Errorf(foci.Invalid, "record %v of %v: the ID does not match the name", c.Version, c.Name)

@@ -67,9 +67,21 @@ func (m Encryption) hide(content Hash) Hash {
 }
 
 // Matches reports whether the entry's hash is that of the given metadata and payload. The entry must have
-// its mark.
+// its mark. For a shard or stub, Matches verifies the checksum instead.
 func (e *Entry) Matches(meta, payload []byte) bool {
+	if !e.Shard.IsFull() {
+		return e.matchesShard(meta, payload)
+	}
 	return e.Hash == e.Encryption.hide(ContentHash(e.Op, e.Manifest, meta, payload))
+}
+
+// MatchesFragments is like [Entry.Matches] for a full copy whose payload consists of several fragments.
+func (e *Entry) MatchesFragments(meta []byte, payload [][]byte) bool {
+	h := newContentHasher(e.Op, e.Manifest, meta)
+	for _, fragment := range payload {
+		_, _ = h.Write(fragment)
+	}
+	return e.Hash == e.Encryption.hide(hash128(h.Sum128()))
 }
 
 // setHash sets the record's hash from its content hash. Length must be set. A record without content

@@ -40,6 +40,10 @@ func (u Usage) Scaled(factor float64) Usage {
 // over all backends, so the result is meaningful only for the sum of a whole group.
 func (u Usage) UploadBytes() int64 { return max(0, u.ChunkBytes-u.HeadBytes) }
 
+// ContentBytes returns the size of all inline content and chunks. A chunk that several objects share counts
+// once. The result is too low while the retained history includes heads of chunked objects.
+func (u Usage) ContentBytes() int64 { return max(0, u.Bytes+u.VersionBytes-u.HeadBytes) + u.ChunkBytes }
+
 // Append appends the binary encoding to b.
 func (u *Usage) Append(b []byte) []byte {
 	for _, f := range u.fields() {

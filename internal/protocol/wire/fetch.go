@@ -22,13 +22,37 @@ type Fetch struct {
 	Offset   uint32       // Offset is where to start in the first entry's payload.
 	MaxBytes uint32       // MaxBytes limits the payload returned. It is at most foci.MaxPayload.
 	Scope
+	// Mode says what a replica returns if it holds the first record as a shard or stub. The fields Mode and
+	// Derive are omitted from the encoding if Mode is zero.
+	Mode FetchMode
+	// Derive asks a replica that has a full copy to return only this shard. It needs the mode FetchStored.
+	Derive record.Shard
 }
+
+// FetchMode says how a [Fetch] treats shards and stubs.
+type FetchMode uint8
+
+// The modes of a fetch. In the first two modes, the response describes every record as a full copy.
+const (
+	// FetchContent returns content. The replica's node decodes it from the other replicas if necessary. The payloads end
+	// before any later record that is a shard or stub.
+	FetchContent FetchMode = iota
+	// FetchLocal is like FetchContent, but fails with NotFound if the replica does not hold the requested range itself.
+	FetchLocal
+	// FetchStored returns the records in the forms that the replica holds. If the target names a backend, that backend
+	// may be a former owner of the ID.
+	FetchStored
+)
 
 // Append appends the binary encoding to b.
 func (f *Fetch) Append(b []byte) []byte {
 	b = append(f.append(b), f.ID[:]...)
 	b = codec.AppendVersion(codec.AppendVersion(b, f.From), f.To)
-	return f.appendScope(codec.AppendU32(codec.AppendU32(codec.AppendU32(b, f.Limit), f.Offset), f.MaxBytes))
+	b = f.appendScope(codec.AppendU32(codec.AppendU32(codec.AppendU32(b, f.Limit), f.Offset), f.MaxBytes))
+	if f.Mode != FetchContent {
+		b = f.Derive.Append(append(b, byte(f.Mode)))
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -41,11 +65,22 @@ func (f *Fetch) Decode(r *codec.Reader) {
 	f.Offset = r.U32()
 	f.MaxBytes = r.U32()
 	f.decodeScope(r)
+	if f.Mode, f.Derive = FetchContent, (record.Shard{}); r.More() {
+		f.decodeMode(r)
+	}
 	if f.Limit == 0 || f.Limit > MaxFetchEntries {
 		f.Limit = MaxFetchEntries
 	}
 	if f.Offset > foci.MaxPayload || f.MaxBytes > foci.MaxPayload {
 		r.Fail()
+	}
+}
+
+// decodeMode reads the optional fields. An unknown mode means FetchContent, whose response cannot be misread.
+func (f *Fetch) decodeMode(r *codec.Reader) {
+	if mode := FetchMode(r.U8()); mode == FetchLocal || mode == FetchStored {
+		f.Mode = mode
+		f.Derive.Decode(r)
 	}
 }
 

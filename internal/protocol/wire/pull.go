@@ -15,6 +15,9 @@ type Pull struct {
 	From foci.Version // first version to return of the first object; the requester already has the older records
 	IDs  []foci.ID
 	Part PullPart
+	// For is the group of the backend that will store the records. The response may then hold shards and stubs for that
+	// group. If For is zero, it is omitted from the encoding, and the response holds only full copies.
+	For foci.Group
 }
 
 // PullPart says which part of the logs is wanted.
@@ -34,7 +37,10 @@ func (p *Pull) Append(b []byte) []byte {
 	for i := range p.IDs {
 		b = append(b, p.IDs[i][:]...)
 	}
-	return append(b, byte(p.Part))
+	if b = append(b, byte(p.Part)); p.For != 0 {
+		b = codec.AppendU32(codec.AppendBool(b, true), uint32(p.For))
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -47,6 +53,9 @@ func (p *Pull) Decode(r *codec.Reader) {
 	}
 	if p.Part = PullAll; r.More() {
 		p.Part = PullPart(r.U8())
+	}
+	if p.For = 0; readOptional(r) {
+		p.For = foci.Group(r.U32())
 	}
 	if p.Part > PullOutline {
 		r.Fail()

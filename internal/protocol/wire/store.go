@@ -36,6 +36,10 @@ type Store struct {
 	// Guessed marks a put or remove whose version was chosen without a version query. The replica refuses the record
 	// unless it becomes the object's newest record. The field needs feature level 3, and is omitted when false.
 	Guessed bool
+	// Spread asks the replica's node to store a chunk in all groups of a coded bucket. The node acknowledges when every group
+	// has its shard, or when as many groups have a full copy as Level requires. Both fields are omitted if Spread is false.
+	Spread bool
+	Level  foci.Level
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
 
@@ -51,6 +55,10 @@ type Store struct {
 	// Inherited reports that the record comes from a previous owner in a range
 	// transfer. It is not encoded.
 	Inherited bool
+	// Reform replaces the form of a stored record, even by a form that holds less. The replica stores nothing unless it
+	// holds the record in the form From. Neither field is encoded.
+	Reform bool
+	From   record.Shard
 }
 
 // Append appends the binary encoding to b.
@@ -58,15 +66,18 @@ func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
-	locks := s.LockOptions != LockOptions{} || s.Guessed
+	locks := s.LockOptions != LockOptions{} || s.Guessed || s.Spread
 	if s.Access != AccessObject || locks {
 		b = append(b, byte(s.Access))
 	}
 	if locks {
 		b = codec.AppendBool(s.Lock.Append(append(b, 1)), s.Bypass)
 	}
-	if s.Guessed {
-		b = codec.AppendBool(b, true)
+	if s.Guessed || s.Spread {
+		b = codec.AppendBool(b, s.Guessed)
+	}
+	if s.Spread {
+		b = append(codec.AppendBool(b, true), byte(s.Level))
 	}
 	return b
 }
@@ -86,12 +97,17 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
-	if s.LockOptions, s.Guessed = (LockOptions{}), false; r.More() && r.U8() == 1 {
+	if s.LockOptions, s.Guessed, s.Spread, s.Level = (LockOptions{}), false, false, 0; r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
-		s.Guessed = r.More() && r.U8() == 1
+		s.Guessed = readOptional(r)
+		if s.Spread = readOptional(r); s.Spread {
+			if s.Level = foci.Level(r.U8()); s.Level > foci.All {
+				r.Fail()
+			}
+		}
 	}
-	s.Checked, s.Inherited = false, false
+	s.Checked, s.Inherited, s.Reform = false, false, false
 }
 
 // Access says whether a write comes from a file system, and which priority it has when space is short.
@@ -109,7 +125,8 @@ const (
 // but only for a repair or a chunk.
 const AccessCopy Access = 4
 
-// StoreReply acknowledges that the record is fsynced and visible.
+// StoreReply acknowledges that the record is fsynced and visible, in a form that satisfies the form that was
+// sent; see [record.Shard.Satisfies].
 type StoreReply struct {
 	Epoch foci.Epoch
 	Clock int64
@@ -142,12 +159,19 @@ type Have struct {
 	Version foci.Version
 	Hash    record.Hash
 	Scope
+	// Shard is the form that the sender would store. The replica reports the record only if its own form satisfies
+	// that form. The field is omitted from the encoding for a full copy.
+	Shard record.Shard
 }
 
 // Append appends the binary encoding to b.
 func (h *Have) Append(b []byte) []byte {
 	b = append(h.append(b), h.ID[:]...)
-	return h.appendScope(append(codec.AppendVersion(b, h.Version), h.Hash[:]...))
+	b = h.appendScope(append(codec.AppendVersion(b, h.Version), h.Hash[:]...))
+	if !h.Shard.IsFull() {
+		b = h.Shard.Append(codec.AppendBool(b, true))
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -157,6 +181,9 @@ func (h *Have) Decode(r *codec.Reader) {
 	h.Version = r.Version()
 	r.Fixed(h.Hash[:])
 	h.decodeScope(r)
+	if h.Shard = (record.Shard{}); readOptional(r) {
+		h.Shard.Decode(r)
+	}
 }
 
 // HaveState is the state of a record, as reported in response to Have.

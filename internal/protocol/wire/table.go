@@ -41,6 +41,8 @@ var (
 
 	MethodObjectLock = define[ObjectLock, ObjectLockReply](44, "lock", data, ByRights, relayed)
 
+	MethodInspect = define[Inspect, Inspected](58, "inspect", data, ByRights, relayed, slow)
+
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
 	MethodSums        = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -13,6 +15,8 @@ type Usage struct {
 	// is empty, the request selects all buckets on which the requester has a right.
 	Buckets []string
 	After   string // if Buckets is empty, the name after which the page begins
+	// Forms also asks for [BucketUsage.Forms] and [UsageReply.Damaged]. It is omitted from the encoding when false.
+	Forms bool
 }
 
 // Append appends the binary encoding to b.
@@ -21,7 +25,10 @@ func (q *Usage) Append(b []byte) []byte {
 	for _, name := range q.Buckets {
 		b = codec.AppendString(b, name)
 	}
-	return codec.AppendString(b, q.After)
+	if b = codec.AppendString(b, q.After); q.Forms {
+		b = codec.AppendBool(b, true)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -32,6 +39,7 @@ func (q *Usage) Decode(r *codec.Reader) {
 		q.Buckets[i] = r.String(foci.MaxBucketLen)
 	}
 	q.After = r.String(foci.MaxBucketLen)
+	q.Forms = readOptional(r)
 }
 
 // About returns zero, because the request addresses a whole backend.
@@ -41,6 +49,35 @@ func (q *Usage) About() foci.ID { return foci.ID{} }
 type BucketUsage struct {
 	Bucket string
 	Usage  record.Usage
+	Forms  Forms // Forms is zero unless it was requested.
+}
+
+// Forms counts the records of a bucket that a backend holds as shards or stubs, or has yet to convert.
+type Forms struct {
+	CodedSize    int64 // CodedSize is the content size of the records that are shards or stubs.
+	ShardBytes   int64 // ShardBytes is the size of the stored shards.
+	Missing      int64 // Missing counts the shards that the backend has to rebuild.
+	Lost         int64 // Lost counts the records that are needed and cannot be decoded at the moment.
+	WaitingBytes int64 // WaitingBytes is the content size of the records that wait for conversion.
+	Scanning     bool  // Scanning reports that Lost and WaitingBytes are incomplete.
+}
+
+func (f *Forms) counters() [5]*int64 {
+	return [...]*int64{&f.CodedSize, &f.ShardBytes, &f.Missing, &f.Lost, &f.WaitingBytes}
+}
+
+func (f *Forms) append(b []byte) []byte {
+	for _, n := range f.counters() {
+		b = codec.AppendU64(b, uint64(*n))
+	}
+	return codec.AppendBool(b, f.Scanning)
+}
+
+func (f *Forms) decode(r *codec.Reader) {
+	for _, n := range f.counters() {
+		*n = r.I64()
+	}
+	f.Scanning = r.Bool()
 }
 
 // UsageReply is the response to Usage. It omits buckets whose counters are all zero.
@@ -51,6 +88,9 @@ type UsageReply struct {
 	// Disk describes the backend's disk. It is zero if the backend cannot measure its disk or runs an
 	// older release.
 	Disk DiskSpace
+	// Damaged reports that the backend has damaged records in some bucket. Damaged and the buckets' Forms are omitted from
+	// the encoding if all of them are zero.
+	Damaged bool
 }
 
 // DiskSpace is the size of a disk in bytes, without the backend's reserve.
@@ -66,7 +106,14 @@ func (a *UsageReply) Append(b []byte) []byte {
 		b = a.Buckets[i].Usage.Append(codec.AppendString(b, a.Buckets[i].Bucket))
 	}
 	b = codec.AppendString(b, a.Next)
-	return codec.AppendU64(codec.AppendU64(codec.AppendU64(b, a.Disk.ID), a.Disk.Total), a.Disk.Free)
+	b = codec.AppendU64(codec.AppendU64(codec.AppendU64(b, a.Disk.ID), a.Disk.Total), a.Disk.Free)
+	if a.Damaged || slices.ContainsFunc(a.Buckets, func(u BucketUsage) bool { return u.Forms != Forms{} }) {
+		b = codec.AppendBool(codec.AppendBool(b, true), a.Damaged)
+		for i := range a.Buckets {
+			b = a.Buckets[i].Forms.append(b)
+		}
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -80,5 +127,11 @@ func (a *UsageReply) Decode(r *codec.Reader) {
 	a.Next = r.String(foci.MaxBucketLen)
 	if a.Disk = (DiskSpace{}); r.More() {
 		a.Disk = DiskSpace{ID: r.U64(), Total: r.U64(), Free: r.U64()}
+	}
+	if a.Damaged = false; readOptional(r) {
+		a.Damaged = r.Bool()
+		for i := range a.Buckets {
+			a.Buckets[i].Forms.decode(r)
+		}
 	}
 }

@@ -17,6 +17,9 @@ import (
 func FuzzRows(f *testing.F) {
 	e := record.Entry{Version: foci.Version{Time: 7, Nonce: 9}, Op: record.OpPut, Size: 5, Length: 5}
 	addRowSeeds(f, e)
+	e.Shard = record.Shard{Form: record.FormShard, Code: record.Code{Data: 2, Parity: 1}}
+	addRowSeeds(f, e)
+	f.Add(make([]byte, 7*8))
 	f.Fuzz(func(t *testing.T, row []byte) {
 		if s, err := parseSummary(row); err == nil {
 			again, err := parseSummary(s.append(nil))
@@ -38,6 +41,9 @@ func FuzzRows(f *testing.F) {
 		}
 		if r, err := parseSetRow(row); err == nil && r.Erased != r.At.IsZero() {
 			t.Errorf("set row %+v must either be erased or name a record", r)
+		}
+		if err := new(FormUsage).addRow(row); err == nil && row != nil && len(row) < 7*8 {
+			t.Errorf("%d bytes are accepted as counters", len(row))
 		}
 		var l, again Listing
 		if err := l.parse(row); err == nil {

@@ -187,12 +187,13 @@ func (x *Index) walk(lower, upper []byte, yield func(key, row []byte) (seek []by
 }
 
 // Dump returns all rows as text, for tests that compare indexes. It omits the cursor, which may
-// be before or after records that change no row.
+// be before or after records that change no row, and the rows of replaced forms, which may outlast
+// their segments.
 func (x *Index) Dump() ([]byte, error) {
 	var out []byte
 	for _, kind := range []byte(rowKinds) {
 		err := x.each([]byte{kind}, []byte{kind + 1}, func(key, row []byte) (bool, error) {
-			if !bytes.Equal(key, metaCursor) {
+			if !bytes.Equal(key, metaCursor) && !bytes.HasPrefix(key, metaReplaced) {
 				out = fmt.Appendf(out, "%q %x\n", key, row)
 			}
 			return true, nil

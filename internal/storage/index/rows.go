@@ -16,6 +16,7 @@ type Rows struct {
 	changes []change
 
 	usage    []usageChange          // changes of the buckets' counters, which Commit turns into rows
+	forms    []formChange           // changes of the buckets' counters of shards and stubs
 	usageRow [record.UsageSize]byte // buffer for reading a row of counters
 }
 
@@ -42,7 +43,7 @@ func (x *Index) NewRows() *Rows {
 func (r *Rows) Close() error {
 	if cap(r.memory) <= maxRetainedBytes {
 		r.x, r.memory, r.changes = nil, r.memory[:0], r.changes[:0]
-		r.usage = r.usage[:0]
+		r.usage, r.forms = r.usage[:0], r.forms[:0]
 		spareRows.Put(r)
 	}
 	return nil
@@ -52,6 +53,9 @@ func (r *Rows) Close() error {
 // when the disk is full. It fails with [ErrGone] if the index has failed.
 func (r *Rows) Commit() error {
 	if err := r.writeUsage(); err != nil {
+		return err
+	}
+	if err := r.writeFormUsage(); err != nil {
 		return err
 	}
 	return r.x.commit(r)

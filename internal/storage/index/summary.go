@@ -184,6 +184,7 @@ func readVersion(r *codec.Reader) foci.Version {
 const (
 	entryManifest = 1 << 7
 	entryLength   = 1 << 6 // the payload length differs from the content size and is stored separately
+	entryShard    = 1 << 5 // the record is a shard or stub, whose form follows the lengths
 )
 
 // appendPlaced encodes a version row: an entry without its version, and the entry's location.
@@ -199,9 +200,15 @@ func appendPlaced(b []byte, p *Placed) []byte {
 	if uint64(e.Length) != e.Size {
 		op |= entryLength
 	}
+	if !e.Shard.IsFull() {
+		op |= entryShard
+	}
 	b = binary.AppendUvarint(append(b, op), e.Size)
 	if op&entryLength != 0 {
 		b = binary.AppendUvarint(b, uint64(e.Length))
+	}
+	if op&entryShard != 0 {
+		b = e.Shard.Append(b)
 	}
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Head)), l.Segment)
 	b = append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
@@ -214,11 +221,16 @@ func appendPlaced(b []byte, p *Placed) []byte {
 // readPlaced reads what appendPlaced wrote.
 func readPlaced(r *codec.Reader) (p Placed) {
 	e, op := &p.Entry, r.U8()
-	e.Op, e.Manifest = record.Op(op&^(entryManifest|entryLength)), op&entryManifest != 0
+	e.Op, e.Manifest = record.Op(op&^(entryManifest|entryLength|entryShard)), op&entryManifest != 0
 	e.Size = r.Uvarint()
 	length := e.Size
 	if op&entryLength != 0 {
 		length = r.Uvarint()
+	}
+	if op&entryShard != 0 {
+		if e.Shard.Decode(r); e.Shard.IsFull() {
+			r.Fail()
+		}
 	}
 	head, number, offset := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	if max(length, head, offset) > math.MaxUint32 || !e.Op.Valid() {

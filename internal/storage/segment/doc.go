@@ -4,8 +4,8 @@
 //
 // A record consists of a head (kind, identity, lengths, checksums) and a payload. The payload
 // has a CRC32C for every 64 KiB block, so any range can be verified on its own. A payload of
-// one block is verified by its content hash instead, unless the record is encrypted. The package
-// therefore verifies and copies encrypted records without a key.
+// one block is verified by its content hash instead, unless the record is encrypted or is a shard
+// or stub. The package therefore verifies and copies encrypted records without a key.
 //
 // # Detecting damage
 //

@@ -24,7 +24,9 @@ func FuzzRecovery(f *testing.F) {
 	chunk.Op = record.OpChunk
 	moved.Copy, moved.Epoch, moved.Extension = true, 7, []byte("extension")
 	chunk.Encrypted, chunk.Extension = true, []byte("envelope")
-	write(f, w, true, chunk, moved)
+	stub := object(5, 100)
+	stub.Record = stub.InForm(record.Shard{Form: record.FormMissing, Code: record.Code{Data: 2, Parity: 1}}, make([]byte, record.ShardSumSize))
+	write(f, w, true, chunk, moved, stub)
 	write(f, w, true, &Record{Kind: Mark})
 	whole, err := vfs.ReadFile(fs, dir+"/"+fileName(1), MaxSize)
 	must(f, err)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -118,14 +119,27 @@ func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	if flags&flagMore != 0 {
 		meta, ext = number(), number()
 	}
+	if ok && b[12]&15 == shardObject {
+		rest, ok = h.parseShard(rest, uint32(payload))
+	}
 	if !ok || max(key, payload, meta, ext) > foci.MaxPayload || len(rest) < 16+len(h.Hash) {
 		return s, false
 	}
-	s.key, s.payload, s.meta, s.ext, s.crcs = int(key), uint32(payload), int(meta), int(ext), crcs(uint32(payload), h.Encrypted)
+	s.key, s.payload, s.meta, s.ext, s.crcs = int(key), uint32(payload), int(meta), int(ext), h.Record.crcs(uint32(payload))
 	h.Version = foci.Version{Time: int64(binary.LittleEndian.Uint64(rest)), Nonce: binary.LittleEndian.Uint64(rest[8:])}
 	copy(h.Hash[:], rest[16:])
 	s.fixed = len(b) - len(rest) + 16 + len(h.Hash)
 	return s, s.valid()
+}
+
+// parseShard decodes the form of a shard or stub from the start of b, and returns the bytes that follow.
+func (h *Head) parseShard(b []byte, payload uint32) (rest []byte, ok bool) {
+	if len(b) < record.ShardSize {
+		return nil, false
+	}
+	h.Shard.Decode(codec.NewReader(b))
+	h.Length = payload
+	return b[record.ShardSize:], !h.Shard.IsFull() && h.HasValidLength()
 }
 
 // parts decodes the variable-length fields.

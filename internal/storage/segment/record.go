@@ -42,18 +42,28 @@ const (
 // A program that does not know these operations rejects the kind, whereas it would ignore a flag.
 const highObject = 9
 
-// kindByte encodes a record's kind and operation.
-func kindByte(k Kind, op record.Op) byte {
-	if k == Object && op >= 16 {
-		return highObject | byte(op-16)<<4
+// shardObject is stored as the kind of a shard or stub, whose head includes a [record.Shard]. All
+// operations with content fit into four bits.
+const shardObject = 10
+
+// kindByte encodes the record's kind and operation.
+func (r *Record) kindByte() byte {
+	switch {
+	case !r.Shard.IsFull():
+		return shardObject | byte(r.Op)<<4
+	case r.Kind == Object && r.Op >= 16:
+		return highObject | byte(r.Op-16)<<4
 	}
-	return byte(k) | byte(op)<<4
+	return byte(r.Kind) | byte(r.Op)<<4
 }
 
 // parseKindByte decodes the result of kindByte.
 func parseKindByte(b byte) (Kind, record.Op) {
-	if b&15 == highObject {
+	switch b & 15 {
+	case highObject:
 		return Object, record.Op(16 + b>>4)
+	case shardObject:
+		return Object, record.Op(b >> 4)
 	}
 	return Kind(b & 15), record.Op(b >> 4)
 }
@@ -87,9 +97,9 @@ func (s *shape) valid() bool {
 }
 
 // crcs returns the number of payload checksums in a head. A single-block payload has none, because
-// the content hash covers it, unless the record is encrypted.
-func crcs(length uint32, encrypted bool) uint32 {
-	if length <= Block && !encrypted {
+// the content hash covers it, unless the record is encrypted or is a shard or stub.
+func (r *Record) crcs(length uint32) uint32 {
+	if length <= Block && !r.Encrypted && r.Shard.IsFull() {
 		return 0
 	}
 	return blocks(length)
@@ -97,7 +107,7 @@ func crcs(length uint32, encrypted bool) uint32 {
 
 func (r *Record) shape() shape {
 	s := shape{
-		fixed: fixedSize, id: r.storesID(), payload: uint32(len(r.Payload)), crcs: crcs(uint32(len(r.Payload)), r.Encrypted),
+		fixed: fixedSize, id: r.storesID(), payload: uint32(len(r.Payload)), crcs: r.crcs(uint32(len(r.Payload))),
 		bucket: len(r.Name.Bucket), key: len(r.Name.Key), meta: len(r.Meta), ext: len(r.Extension),
 	}
 	s.fixed += varintLen(uint64(s.key)) + varintLen(uint64(s.payload)) + varintLen(uint64(r.Epoch))
@@ -106,6 +116,9 @@ func (r *Record) shape() shape {
 	}
 	if r.storesMore() {
 		s.fixed += varintLen(uint64(s.meta)) + varintLen(uint64(s.ext))
+	}
+	if !r.Shard.IsFull() {
+		s.fixed += record.ShardSize
 	}
 	return s
 }
@@ -141,7 +154,7 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	b = le.AppendUint32(b, 0) // placeholder for the checksum, which is set below
 	b = le.AppendUint32(b, synced)
 	flags := r.flags()
-	b = append(b, kindByte(r.Kind, r.Op), flags, uint8(len(r.Name.Bucket)))
+	b = append(b, r.kindByte(), flags, uint8(len(r.Name.Bucket)))
 	b = binary.AppendUvarint(b, uint64(len(r.Name.Key)))
 	b = binary.AppendUvarint(b, uint64(len(r.Payload)))
 	b = binary.AppendUvarint(b, uint64(r.Epoch))
@@ -151,6 +164,9 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	if flags&flagMore != 0 {
 		b = binary.AppendUvarint(b, uint64(len(r.Meta)))
 		b = binary.AppendUvarint(b, uint64(len(r.Extension)))
+	}
+	if !r.Shard.IsFull() {
+		b = r.Shard.Append(b)
 	}
 	b = le.AppendUint64(b, uint64(r.Version.Time))
 	b = le.AppendUint64(b, r.Version.Nonce)
@@ -162,7 +178,7 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	b = append(b, r.Name.Key...)
 	b = append(b, r.Meta...)
 	b = append(b, r.Extension...)
-	for i := range int(crcs(uint32(len(r.Payload)), r.Encrypted)) {
+	for i := range int(r.crcs(uint32(len(r.Payload)))) {
 		b = le.AppendUint32(b, r.blockSum(i))
 	}
 	le.PutUint32(b[start+crcAt:], headChecksum(b[start:], offset))

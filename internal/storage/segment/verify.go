@@ -22,10 +22,11 @@ func (s *File) VerifyPayload(h *Head, buf []byte) ([]byte, error) {
 // that is unknown. Bulk readers use it to evict only the pages that they loaded.
 func (s *File) Cached(at uint32) bool { return vfs.Cached(s.f, int64(at)) }
 
-// ReadAhead asks the kernel to prefetch n payload bytes at off. Without it, reading a long
+// ReadAhead asks the kernel to prefetch the blocks that hold n payload bytes at off. Without it, reading a long
 // payload block by block would wait for the disk on every block.
 func (s *File) ReadAhead(h *Head, off, n uint32) {
-	_ = s.f.Prefetch(int64(h.Offset+h.Len+off), int64(n))
+	from, to := off/Block*Block, min((off+n+Block-1)/Block*Block, h.Length)
+	_ = s.f.Prefetch(int64(h.Offset+h.Len+from), int64(to-from))
 }
 
 // DropCache drops a range from the page cache.

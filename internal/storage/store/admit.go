@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -33,6 +34,11 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.admitControl(batch, it)
 		return
 	}
+	c.admitWrite(batch, it)
+}
+
+// admitWrite is [committer.admit] for an item from [Backend.Put].
+func (c *committer) admitWrite(batch *commitBatch, it *item) {
 	r := &it.store.Record
 	if err := c.checkEpoch(it.store); err != nil {
 		c.refuse(it, err)
@@ -46,7 +52,7 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 	at, found, err := c.plan.find(o, &r.ID, r.Version)
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)
-		if err == nil && !it.store.Held && !isExempt(it.store, &o.sum.ReplicaState) {
+		if err == nil && !it.store.Held && !it.store.Reform && !isExempt(it.store, &o.sum.ReplicaState) {
 			err = c.promises.checkAcknowledgeable(r.ID, r.Op, r.Version)
 		}
 	}
@@ -54,7 +60,11 @@ func (c *committer) admit(batch *commitBatch, it *item) {
 		c.refuse(it, err)
 		return
 	}
-	if found {
+	if found && erasure.Replaces(at.Entry.Shard, it.store) {
+		c.replaceForm(batch, o, it, &at.Placed)
+		return
+	}
+	if found || it.store.Reform {
 		c.reportDuplicate(it, at.batch)
 		return
 	}
@@ -136,7 +146,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		err = c.plan.remove(batch.rows, o, r, at, &batch.totals)
 	} else {
 		loc := c.log.Append(it.rec)
-		err = c.plan.move(batch.rows, o, r, at.Loc, placed{Placed: index.Place(r, loc), batch: batch, live: at.live})
+		err = c.plan.move(batch.rows, o, r, &at.Placed, placed{Placed: index.Place(r, loc), batch: batch, live: at.live}, &batch.totals)
 	}
 	if err != nil {
 		panic(err) // as in admit

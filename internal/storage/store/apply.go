@@ -15,6 +15,7 @@ type applier struct {
 	sums    *sums.Sets
 	dir     *Directory
 	heads   *headTracker
+	forms   *Forms
 }
 
 // apply applies a batch to the index, which makes it visible. It blocks while the disk is full,
@@ -72,15 +73,25 @@ func (a *applier) answer(batch *commitBatch, err error) {
 		return
 	}
 	for i := range batch.items {
-		if batch.items[i].store != nil {
-			a.heads.stored(&batch.items[i])
+		it := &batch.items[i]
+		if it.store != nil {
+			a.heads.stored(it)
 		}
-		if s := batch.items[i].store; s != nil && err == nil && a.opts.Changed != nil {
-			a.opts.Changed(s.Record.ID, s.Record.Version)
+		if it.store != nil && err == nil {
+			a.announce(it)
 		}
-		batch.items[i].done(false, err)
+		it.done(false, err)
 	}
 	for i := range batch.duplicates {
 		batch.duplicates[i].done(err == nil, err)
 	}
+}
+
+// announce reports a write that has become visible to the backend's observers.
+func (a *applier) announce(it *item) {
+	r := &it.store.Record
+	if a.opts.Changed != nil && !it.replacesForm {
+		a.opts.Changed(r.ID, r.Version)
+	}
+	a.forms.notify(r)
 }

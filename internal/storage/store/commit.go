@@ -160,6 +160,9 @@ func (c *committer) prepare(batch *commitBatch) error {
 	if err := c.applier.dir.markEncrypted(batch.taken); err != nil {
 		return err
 	}
+	if err := c.applier.dir.markShards(batch.taken); err != nil {
+		return err
+	}
 	if c.writer != nil && c.writer.Len() > segment.HeaderSize && (c.writer.Len()+need > c.opts.SegmentBytes || wantsNewSegment(batch.taken)) {
 		c.sealSegment()
 		c.compaction.wake()

@@ -15,7 +15,7 @@ const (
 )
 
 // sealIfFreed seals the open segment if it has enough garbage. It acts only in a thorough compaction, or
-// after a chunk or a file system's object was freed. Only sealed segments are compacted, and on an idle
+// after a chunk, a replaced form or a file system's object was freed. Only sealed segments are compacted, and on an idle
 // backend the open segment would never reach its size.
 func (k *compactor) sealIfFreed(requested bool) error {
 	freedSince := &k.history.heads.freedSince

@@ -137,9 +137,11 @@ func (o *originals) any() bool {
 	return len(o.remaining) > 0
 }
 
+func (o *originals) isRemoved(number uint64) bool { return isRemoved(o.manifest, number) }
+
 // isRemoved reports whether a segment is excluded from replay.
-func (o *originals) isRemoved(number uint64) bool {
-	all := o.manifest.Entries()
+func isRemoved(m *segment.Manifest, number uint64) bool {
+	all := m.Entries()
 	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.Number == number })
 	return i < 0 || all[i].State == segment.Removing
 }

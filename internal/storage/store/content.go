@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/envelope"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -23,6 +24,8 @@ type Content struct {
 	parts  []payloadPart
 	size   int64
 
+	needsDecoding bool
+
 	at       int64            // offset of the next byte to return
 	part     int              // index of the current part
 	done     uint32           // bytes of the current part that have been loaded
@@ -40,12 +43,23 @@ const readAheadThreshold = 4 * segment.Block
 // payloadPart is a range of one record's payload.
 type payloadPart struct {
 	version foci.Version
-	loc     segment.Loc // where the record was; compaction may have moved it since
+	loc     segment.Loc  // where the record was; compaction may have moved it since
+	shard   record.Shard // the form to which off and n apply
 	off, n  uint32
+}
+
+// isPrefetched reports whether the part's blocks are requested from the disk at once. Reading two blocks of a longer
+// payload one by one would start the kernel's own read-ahead, which loads more than the part needs.
+func (p *payloadPart) isPrefetched(payloadLength uint32) bool {
+	return p.n > readAheadThreshold || p.n < payloadLength && p.off%segment.Block+p.n > segment.Block
 }
 
 // Size returns the length of the content in bytes.
 func (c *Content) Size() int64 { return c.size }
+
+// NeedsDecoding reports that the content is empty because the replica lacks the requested bytes of the
+// response's first record. The caller must decode those bytes from the shards of several replicas.
+func (c *Content) NeedsDecoding() bool { return c.needsDecoding }
 
 // Held estimates the memory that c uses, excluding one block.
 func (c *Content) Held() int64 { return int64(len(c.parts))*56 + segment.MaxHead }
@@ -59,7 +73,7 @@ func (c *Content) add(p *index.Placed, h *segment.Head, cipher *envelope.Cipher,
 	if len(c.parts) == 0 {
 		c.head, c.cipher = h, cipher
 	}
-	c.parts = append(c.parts, payloadPart{p.Entry.Version, p.Loc, off, n})
+	c.parts = append(c.parts, payloadPart{p.Entry.Version, p.Loc, p.Entry.Shard, off, n})
 	c.size += int64(n)
 }
 
@@ -136,11 +150,15 @@ func (c *Content) load(p []byte) error {
 	})
 }
 
-// follow finds the new location of a record that compaction has moved.
+// follow finds the new location of a record that compaction has moved. If the record has another form
+// there, the error wraps [segment.ErrRemoved], so that [Backend.Open] starts again.
 func (c *Content) follow(part *payloadPart) error {
 	p, _, found, err := c.reader.locate(&c.id, part.version)
 	if err == nil && !found {
 		err = foci.Errorf(foci.Gone, "version %v was replaced by a newer version and reclaimed during the read; read the object again", part.version)
+	}
+	if err == nil && p.Entry.Shard != part.shard {
+		return foci.Errorf(foci.NotReady, "version %v changed its form during the read; read it again: %w", part.version, segment.ErrRemoved)
 	}
 	part.loc, c.head = p.Loc, nil
 	return err
@@ -165,7 +183,7 @@ func (c *Content) loadPart(p []byte) error {
 			return err
 		}
 	}
-	if c.done == 0 && part.n > readAheadThreshold {
+	if c.done == 0 && part.isPrefetched(c.head.Length) {
 		r.ReadAhead(c.head, part.off, part.n)
 	}
 	from := part.off + c.done
@@ -202,10 +220,11 @@ func (c *Content) loadPlain(f *segment.File, p []byte, from, n uint32) (err erro
 }
 
 // Open is like [Backend.Fetch], but the caller reads the payload from the returned Content. Open
-// has already read and verified the first block.
+// has already read and verified the first block. Instead of failing with [ErrCoded], it returns the complete
+// response with an empty Content; see [Content.NeedsDecoding].
 //
 // Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
-// reclaimed meanwhile), Closed.
+// reclaimed meanwhile), NotFound (see [wire.FetchLocal]), Closed.
 func (b *Backend) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err error) {
 	c = &Content{reader: &b.reader, id: f.ID}
 	if err := b.enterUse(); err != nil {
@@ -228,7 +247,9 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 	rep.More = more
 	rep.Entries = make([]wire.FetchedEntry, len(places))
 	for i := range places {
-		rep.Entries[i].Entry = places[i].Entry
+		if rep.Entries[i].Entry = places[i].Entry; f.Mode != wire.FetchStored {
+			rep.Entries[i].Entry = places[i].Entry.Full()
+		}
 	}
 	a := fetchBuilder{reader: &b.reader, f: f, rep: &rep, content: c}
 	proceed := true

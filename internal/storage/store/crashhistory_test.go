@@ -46,7 +46,7 @@ func (h *history) kept(b *Backend) error {
 	m := storetest.NewModel()
 	for i := range h.sent {
 		r := &h.sent[i]
-		state, err := b.Have(r.ID, r.Version, r.Hash)
+		state, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{})
 		if err != nil {
 			return err
 		}

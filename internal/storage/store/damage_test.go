@@ -64,7 +64,7 @@ func TestRotInSyncedDataStopsABackend(t *testing.T) {
 	r := storetest.Record(record.OpPut, "key", 5, nil, nil)
 	_, _, err := b.Query(r.ID, 0)
 	wantKind(t, err, foci.NotReady)
-	_, err = b.Have(r.ID, r.Version, r.Hash)
+	_, err = b.Have(r.ID, r.Version, r.Hash, record.Shard{})
 	wantKind(t, err, foci.NotReady)
 	_, _, err = b.Fetch(&wire.Fetch{ID: r.ID}, nil)
 	wantKind(t, err, foci.NotReady)
@@ -97,7 +97,7 @@ func TestRebuildGoesOnBehindDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		b := open(t, testOptions(disk))
-		_, err := b.Have(r.ID, r.Version, r.Hash)
+		_, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{})
 		wantKind(t, err, foci.NotReady)
 		if s := b.Stats(); s.Records != 9 || s.Damaged != 1 || !strings.Contains(s.NotReady, "segment 2") {
 			t.Errorf("start %d: %+v", i, s)

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -23,7 +24,7 @@ type Garbage struct {
 
 // onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
 // tombstone with fencing tokens is never destroyed. The log may still hold other records of the
-// object; see [originals].
+// object; see [originals] and [noteReplaced].
 //
 // An object without versions may also have the erasures that still apply. Any other fact must be
 // dropped first, because an index rebuild could bring that fact back without its erasure.
@@ -48,11 +49,17 @@ func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	}
 	defer g.reader.leaveUse()
 	seen, err := g.reader.lookupRow(&id, false)
-	if s := &seen.sum; s.Total > 0 {
-		k := g.compaction.running.Load()
-		return onlyTombstone(s) && s.ReplicaState.Base == v && k != nil && !k.originals.any(), err
+	s, k := &seen.sum, g.compaction.running.Load()
+	switch {
+	case s.Total == 0:
+		return !g.reader.visible.watermark(id).Version.Less(v), err
+	case !onlyTombstone(s) || s.ReplicaState.Base != v || k == nil || k.originals.any():
+		return false, nil
+	case !g.history.dir.identity.Load().Shards:
+		return true, nil
 	}
-	return !g.reader.visible.watermark(id).Version.Less(v), err
+	replaced, err := g.reader.index.Replaced(&id)
+	return err == nil && !slices.ContainsFunc(replaced, func(number uint64) bool { return !isRemoved(k.manifest, number) }), err
 }
 
 // maxWatermarkRanges is the number of watermark ranges at which Destroy stops creating new ones. Every

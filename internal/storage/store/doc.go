@@ -18,6 +18,9 @@
 // A record with an encryption mark is encrypted before it is queued and decrypted when it is served
 // (package envelope). Recovery, compaction, scrubbing and garbage collection need no key.
 //
+// A large record may be stored as a shard or stub; see [record.Form]. A write can replace one form by
+// another; see [committer.replaceForm]. Only [Forms], [Backend.Inspect] and [wire.FetchStored] show forms.
+//
 // Two types from other packages appear throughout: a [record.ReplicaState] summarizes this replica's
 // records of one object, and a [ring.TokenRange] is an interval of object id prefixes.
 //
@@ -36,6 +39,7 @@
 //   - [Garbage] finds garbage collection candidates and destroys tombstones.
 //   - [Compaction] controls the compactor, which reclaims disk space.
 //   - [Integrity] controls the scrubber, lists damaged records and repairs them.
+//   - [Forms] lists and reads the shards, stubs and full copies of buckets with erasure coding.
 //
 // The other parts are internal:
 //

@@ -94,6 +94,9 @@ func (rd *reader) encrypt(rec *segment.Record, mark record.Encryption) (*buffer.
 func (b *Backend) encryptWrite(it *item) error {
 	r := &it.store.Record
 	mark, err := b.markOfWrite(it.store)
+	if err == nil && mark == "" {
+		mark = b.markOfReplaced(r)
+	}
 	if err != nil || mark == "" {
 		return err
 	}
@@ -120,6 +123,20 @@ func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
 		err = cmp.Or(r.CheckChunks(content, b.keys.DefaultOf(r.Name.Bucket)), r.Inherit(content))
 	}
 	return b.markOf(&r), err
+}
+
+// markOfReplaced returns the mark of the stored form that an unmarked record may replace, so that a
+// replacement never turns ciphertext into plain text. The record may come from a replica that stored it
+// while the bucket had no default key.
+func (b *Backend) markOfReplaced(r *record.Record) (mark record.Encryption) {
+	if id := b.dir.identity.Load(); !id.Encrypted || !r.IsCodable() || !id.Shards && r.Shard.IsFull() {
+		return ""
+	}
+	_ = retryIfMoved(func() (err error) { // a damaged form must remain replaceable
+		mark, err = b.markAt(&r.ID, r.Version)
+		return err
+	})
+	return mark
 }
 
 // AppendState is like [Backend.ReplicaState], but also returns the encryption mark that an append to the

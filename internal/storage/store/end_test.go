@@ -326,7 +326,7 @@ func TestCrashBeforeEveryOperation(t *testing.T) {
 				t.Fatalf("crash before operation %d is taken for damage: %v", k, b.notReady)
 			}
 			for _, r := range records[:acked] {
-				if s, err := b.Have(r.ID, r.Version, r.Hash); s != wire.HaveStored || err != nil {
+				if s, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); s != wire.HaveStored || err != nil {
 					t.Fatalf("crash before operation %d: %v of %d acknowledged is lost: %v, %v", k, r.Version, acked, s, err)
 				}
 			}

@@ -21,7 +21,11 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 		c.reportDuplicate(it, nil)
 		return
 	}
-	if err := c.plan.collectAll(o, &r.ID); err != nil {
+	err := c.plan.collectAll(o, &r.ID)
+	if err == nil {
+		err = c.forgetReplaced(batch.rows, r, func(uint64) bool { return true })
+	}
+	if err != nil {
 		c.refuse(it, err)
 		return
 	}
@@ -53,7 +57,7 @@ func (p *plan) collectAll(o *pendingObject, id *foci.ID) (err error) {
 	c, e := &p.setChange, setEditor{p: p, o: o, id: id, err: err}
 	for i := range p.stale {
 		if at := &p.stale[i]; !at.Entry.Version.Less(o.sum.ReplicaState.Base) || e.refersTo(at) {
-			c.lost = append(c.lost, at.Loc)
+			c.lost = append(c.lost, *at)
 		}
 	}
 	if o.sum.HasVersions() {
@@ -78,7 +82,7 @@ func (p *plan) erase(batch *commitBatch, o *pendingObject, r *record.Record) err
 		}
 	}
 	countErased(rows, r.Name.Bucket, before)
-	if err := p.applySetChange(rows, &r.ID, foci.Version{}); err != nil {
+	if err := p.applySetChange(rows, r, foci.Version{}); err != nil {
 		return err
 	}
 	batch.totals.Objects--

@@ -165,7 +165,7 @@ func (d *faultDir) open() (*Backend, string) {
 		if b.notReady != nil {
 			break
 		}
-		if state, err := b.Have(r.ID, r.Version, r.Hash); err == nil && state == wire.HaveStored {
+		if state, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); err == nil && state == wire.HaveStored {
 			if _, err := d.m.Add(r); err != nil {
 				d.t.Fatal(err)
 			}
@@ -194,7 +194,7 @@ func (d *faultDir) served(b *Backend) string {
 		v, _, err := b.Query(id, wire.MaxInline)
 		classifier("query", v == log.ReplicaState(), err)
 		for _, r := range log.From(foci.Version{}) {
-			state, err := b.Have(id, r.Version, r.Hash)
+			state, err := b.Have(id, r.Version, r.Hash, record.Shard{})
 			classifier("have", state == wire.HaveStored, err)
 			rep, body, err := b.Fetch(&wire.Fetch{ID: id, From: r.Version, To: r.Version, MaxBytes: foci.MaxPayload}, nil)
 			classifier("fetch", len(rep.Entries) == 1 && bytes.Equal(body, r.Payload), err)

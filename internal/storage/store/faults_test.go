@@ -219,7 +219,7 @@ func TestEveryOperationFails(t *testing.T) {
 		}
 		for _, r := range m.Logs {
 			for _, rec := range r.From(foci.Version{}) {
-				if s, err := b.Have(rec.ID, rec.Version, rec.Hash); s != wire.HaveStored || err != nil {
+				if s, err := b.Have(rec.ID, rec.Version, rec.Hash, record.Shard{}); s != wire.HaveStored || err != nil {
 					t.Fatalf("operation %d failed and %v was lost: %v, %v", k, rec.Version, s, err)
 				}
 			}
@@ -317,7 +317,7 @@ func TestTooMuchWaiting(t *testing.T) {
 	_, err := storetest.Put(b, newRecord(9, 10))
 	wantKind(t, err, foci.Busy)
 	r := newRecord(1, 10)
-	if s, err := b.Have(r.ID, r.Version, r.Hash); s != wire.HaveInProgress || err != nil {
+	if s, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); s != wire.HaveInProgress || err != nil {
 		t.Errorf("have: %v, %v, want in progress", s, err)
 	}
 	if v, rec, err := b.Query(r.ID, wire.MaxInline); err != nil || rec != nil || v.Count != 0 {

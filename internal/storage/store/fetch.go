@@ -20,20 +20,26 @@ const maxFetchedMeta = 1 * mib
 // its entries has a version header.
 const maxTotalMeta = maxFetchedMeta * 3 / 2
 
+// ErrCoded reports that the content must be decoded from several replicas. [Backend.Fetch] wraps ErrCoded in its error.
+var ErrCoded = errors.New("the replica does not hold a full copy")
+
 var errMisplaced = errors.New("the index row points to a record of another object")
 
 // Fetch reads an object's log and content as specified by [wire.Fetch]. It appends the content to
 // dst[:0]. If the object has no transactions in the range, the response has no entries and there is
 // no error. The caller sets rep.Epoch.
 //
-// Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
-// reclaimed meanwhile), Closed.
+// Kinds of errors: NotReady (including [ErrCoded]), Corrupt (stored bytes are damaged), Gone (the version was
+// reclaimed meanwhile), NotFound (see [wire.FetchLocal]), Closed.
 func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []byte, err error) {
 	rep, c, err := b.Open(f)
 	if err != nil {
 		return wire.FetchReply{}, dst[:0], err
 	}
 	defer c.Close()
+	if c.NeedsDecoding() {
+		return wire.FetchReply{}, dst[:0], foci.Errorf(foci.NotReady, "version %v of %s: %w", rep.Entries[0].Version, f.ID.Short(), ErrCoded)
+	}
 	body, err = c.all(dst[:0])
 	if err != nil {
 		return wire.FetchReply{}, dst[:0], err
@@ -114,16 +120,22 @@ type fetchBuilder struct {
 // add adds the payload of entry i if it fits, and reports whether another entry may follow. The
 // head of the first entry is always read, because it has the object's name.
 func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
-	off, left := uint32(0), c.f.MaxBytes-uint32(c.content.size)
+	off, left, shown := uint32(0), c.f.MaxBytes-uint32(c.content.size), &c.rep.Entries[i].Entry
 	if i == 0 {
-		off = min(c.f.Offset, p.Entry.Length)
+		off = min(c.f.Offset, shown.Length)
 	}
-	n := p.Entry.Length - off
-	if n > left {
-		if i > 0 {
-			return false, nil
-		}
-		n = left
+	n, isCoded := shown.Length-off, shown.Shard != p.Entry.Shard
+	if i > 0 && (n > left || isCoded) {
+		return false, nil
+	}
+	n = min(n, left)
+	storedOff := off
+	if isCoded && n > 0 {
+		from, to := p.Entry.Shard.Span(p.Entry.Size)
+		storedOff, c.content.needsDecoding = off-from, off < from || off+n > to
+	}
+	if c.content.needsDecoding && c.f.Mode == wire.FetchLocal {
+		return false, foci.Errorf(foci.NotFound, "version %v of %s: the replica does not hold the requested bytes", shown.Version, c.f.ID.Short())
 	}
 	h, err := c.head(p)
 	if err != nil {
@@ -136,16 +148,18 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	if i == 0 {
 		c.rep.Name = h.Name
 	}
-	complete := n == p.Entry.Length && c.f.MaxBytes > 0
+	complete := n == shown.Length && c.f.MaxBytes > 0
 	if c.meta += len(h.Meta) + len(h.Encryption); complete && c.meta > maxFetchedMeta {
 		return false, nil
 	}
-	c.content.add(p, h, cipher, off, n)
+	if !c.content.needsDecoding {
+		c.content.add(p, h, cipher, storedOff, n)
+	}
 	c.rep.Entries[i].Bytes, c.rep.Entries[i].Encryption = n, h.Encryption
 	if complete || i == 0 {
 		c.rep.Entries[i].Meta = bytes.Clone(h.Meta)
 	}
-	return off+n == p.Entry.Length && c.f.MaxBytes > 0, nil
+	return off+n == shown.Length && c.f.MaxBytes > 0 && !c.content.needsDecoding, nil
 }
 
 // addVoidMeta adds the metadata of void, ballot and fact entries that have none yet. A void's metadata

@@ -136,7 +136,7 @@ func (r *replayer) raiseFloor(erasure *record.Record, v foci.Version) error {
 	}
 	o.sum.Versions, r.addedTransactions = e.set, true
 	r.rows.AddUsage(erasure.Name.Bucket, o.sum.Usage().Minus(before))
-	if err := p.applySetChange(r.rows, id, v); err != nil {
+	if err := p.applySetChange(r.rows, erasure, v); err != nil {
 		return err
 	}
 	return setObject(r.rows, erasure, &o.sum)

@@ -231,7 +231,7 @@ func TestMigrationSurvivesEveryCrash(t *testing.T) {
 			}
 			wantIdentity(t, crashed, `"keep_history":true`)
 			r := storetest.Record(record.OpPut, "new", 100, nil, nil)
-			state, err := b.Have(r.ID, r.Version, r.Hash)
+			state, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,3 +16,17 @@ func (d *Directory) markVersions(items []item) error {
 		return nil
 	})
 }
+
+// markShards is like [Directory.markVersions] for the first shard or stub.
+func (d *Directory) markShards(items []item) error {
+	for i := range items {
+		if s := items[i].store; s != nil && !s.Record.Shard.IsFull() && !d.identity.Load().Shards {
+			return d.updateIdentity(func(id *identity) error {
+				id.Shards = true
+				*id = id.withKeepHistory(id.KeepHistory)
+				return nil
+			})
+		}
+	}
+	return nil
+}

@@ -38,6 +38,7 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 	})
 	for i := range places {
 		if h, err := g.reader.recordHead(&ids[i], places[i].Loc); err == nil {
+			h.Entry = h.Full()
 			found = append(found, *h)
 		}
 	}

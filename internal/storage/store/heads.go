@@ -26,7 +26,7 @@ type headTracker struct {
 
 	writes      [headStripes]atomic.Uint64 // number of heads stored, by the last byte of the object's ID
 	lastRemoval atomic.Int64               // newest timestamp of a removal
-	freedSince  atomic.Int64               // time of the first chunk or file system object that was freed since the open segment was examined; 0: none
+	freedSince  atomic.Int64               // time of the first chunk, form or file system object that was freed since the open segment was examined; 0: none
 	late        atomic.Int64               // number of batches whose callers got an error, but that will still be indexed
 
 	mu       sync.Mutex // guards the fields below
@@ -71,7 +71,7 @@ func (t *headTracker) stored(it *item) {
 	switch {
 	case r.Manifest:
 		t.writesOf(&r.ID).Add(1)
-	case r.Op == record.OpChunk && r.Size == 0:
+	case r.Op == record.OpChunk && r.Size == 0, it.replacesForm:
 		t.freedSince.CompareAndSwap(0, t.opts.Now())
 	case r.Op.IsTombstone() && t.lastRemoval.Load() < r.Version.Time:
 		t.lastRemoval.Store(r.Version.Time)

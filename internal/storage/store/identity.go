@@ -26,6 +26,7 @@ const (
 	keepHistoryFormat = 3 // dirFormat with KeepHistory set
 	versionsFormat    = 4 // dirFormat with Versions set, and possibly KeepHistory
 	encryptedFormat   = 5 // dirFormat with Encrypted set, and possibly the fields of earlier formats
+	shardsFormat      = 6 // dirFormat with Shards set, and possibly the fields of earlier formats
 	maxIdentityBytes  = 4 << 10
 )
 
@@ -43,6 +44,8 @@ type identity struct {
 	Versions bool `json:"versions,omitempty"`
 	// Encrypted reports that the log may hold records with an encryption envelope. It is never cleared.
 	Encrypted bool `json:"encrypted,omitempty"`
+	// Shards reports that the log may hold shards and stubs. It is never cleared.
+	Shards bool `json:"shards,omitempty"`
 }
 
 // lock creates the directory if needed and locks it against other processes.

@@ -58,6 +58,9 @@ func (id identity) withKeepHistory(history bool) identity {
 	if id.Encrypted {
 		id.Format = encryptedFormat
 	}
+	if id.Shards {
+		id.Format = shardsFormat
+	}
 	return id
 }
 

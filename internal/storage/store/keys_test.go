@@ -57,7 +57,7 @@ func TestManyKeys(t *testing.T) {
 	start := time.Since(began)
 	for i := 0; i < keys; i += 1 + keys/1000 {
 		r := manyRecord(i)
-		if state, err := s.Have(r.ID, r.Version, r.Hash); state != wire.HaveStored || err != nil {
+		if state, err := s.Have(r.ID, r.Version, r.Hash, record.Shard{}); state != wire.HaveStored || err != nil {
 			t.Fatalf("key %d: %v, %v", i, state, err)
 		}
 	}

@@ -100,11 +100,24 @@ func (s *sharedLive) clone() map[uint64]index.Live {
 	return maps.Clone(s.bySegment)
 }
 
-// move changes a transaction's location from oldLoc to moved.Loc. moved.live must be set.
-func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, oldLoc segment.Loc, moved placed) error {
+// gain adds a record that becomes live to the counts of its segment and its bucket.
+func (p *plan) gain(rows *index.Rows, bucket string, at *index.Placed) {
+	p.live.add(at.Loc)
+	rows.CountForm(bucket, &at.Entry, 1)
+}
+
+// lose undoes [plan.gain].
+func (p *plan) lose(rows *index.Rows, bucket string, at *index.Placed) {
+	p.live.subtract(at.Loc)
+	rows.CountForm(bucket, &at.Entry, -1)
+}
+
+// move changes a transaction's location and form from old to moved. moved.live must be set.
+func (p *plan) move(rows *index.Rows, o *pendingObject, r *record.Record, old *index.Placed, moved placed, t *index.Totals) error {
+	t.Bytes += uint64(moved.Entry.Length) - uint64(old.Entry.Length)
 	if moved.live {
-		p.live.subtract(oldLoc)
-		p.live.add(moved.Loc)
+		p.lose(rows, r.Name.Bucket, old)
+		p.gain(rows, r.Name.Bucket, &moved.Placed)
 	}
 	o.entries = append(o.entries, moved)
 	if o.first.Entry.Version == r.Version {

@@ -118,7 +118,7 @@ func takes(t *testing.T, b *Backend, m *storetest.Model, r record.Record) {
 func resolve(t *testing.T, b *Backend, m *storetest.Model, unsure []record.Record) {
 	t.Helper()
 	for _, r := range unsure {
-		state, err := b.Have(r.ID, r.Version, r.Hash)
+		state, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -409,7 +409,7 @@ func TestTailIsSyncedBeforeItIsShown(t *testing.T) {
 	closeIt(t, b)
 	full := fillingFrom(0)
 	b = open(t, fullOptions(full.on(disk)))
-	shown, err := b.Have(r.ID, r.Version, r.Hash)
+	shown, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{})
 	if err != nil || shown != wire.HaveStored {
 		t.Fatalf("%v, %v: the tail is not shown", shown, err)
 	}
@@ -418,7 +418,7 @@ func TestTailIsSyncedBeforeItIsShown(t *testing.T) {
 	takes(t, b, m, small(3))
 	closeIt(t, b)
 	b = open(t, testOptions(power))
-	if s, err := b.Have(r.ID, r.Version, r.Hash); err != nil || s != wire.HaveStored {
+	if s, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); err != nil || s != wire.HaveStored {
 		t.Fatalf("after a loss of power: %v, %v; it had been shown", s, err)
 	}
 	closeIt(t, b)

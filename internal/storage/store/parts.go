@@ -26,7 +26,8 @@ func (b *Backend) connectParts() {
 	b.dir.health, b.dir.opts, b.dir.log = h, &b.opts, b.log
 	b.compaction.id, b.compaction.reader, b.compaction.health = b.id, rd, h
 	b.integrity.id, b.integrity.reader, b.integrity.health = b.id, rd, h
-	b.integrity.queue, b.integrity.compaction = b.queue, &b.compaction
+	b.integrity.queue, b.integrity.compaction, b.integrity.forms = b.queue, &b.compaction, &b.forms
+	b.forms.opts, b.forms.reader, b.forms.dir, b.forms.bad = &b.opts, rd, &b.dir, &b.integrity.bad
 }
 
 // newCommitter returns a committer that is connected to the other parts but has no log to write yet.
@@ -34,7 +35,7 @@ func (b *Backend) newCommitter() *committer {
 	return &committer{
 		opts: &b.opts, id: b.id, queue: b.queue, reader: &b.reader, health: &b.health, promises: &b.promises,
 		seals: &b.seals, ranges: &b.ranges, compaction: &b.compaction, syncs: &b.syncs, ended: b.ended,
-		applier:  &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir, heads: b.history.heads},
+		applier:  &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir, heads: b.history.heads, forms: &b.forms},
 		returned: make(chan *commitBatch, pipelineDepth),
 	}
 }
@@ -43,7 +44,7 @@ func (b *Backend) newCommitter() *committer {
 func (b *Backend) newReplayer(x *index.Index, p *plan) *replayer {
 	return &replayer{
 		opts: &b.opts, indexOptions: b.indexOptions(), log: b.log, files: b.files, ranges: &b.ranges,
-		damage: &b.integrity.bad, closing: b.closing, index: x, plan: p,
+		damage: &b.integrity.bad, closing: b.closing, index: x, plan: p, hasShards: b.forms.HasShards(),
 	}
 }
 
@@ -67,6 +68,9 @@ func (b *Backend) Ranges() *Ranges { return &b.ranges }
 
 // Compaction returns the controls of the backend's compactor.
 func (b *Backend) Compaction() *Compaction { return &b.compaction }
+
+// Forms returns the part that lists and reads records in their stored forms.
+func (b *Backend) Forms() *Forms { return &b.forms }
 
 // Integrity returns the part that finds and repairs damaged records.
 func (b *Backend) Integrity() *Integrity { return &b.integrity }

@@ -259,14 +259,14 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated
 	t.Records++
 	t.Bytes += uint64(r.Length)
 	if !r.Version.Less(updated.ReplicaState.Base) || p.setChange.live {
-		p.live.add(at.Loc)
+		p.gain(rows, r.Name.Bucket, &at.Placed)
 	}
 	at.setsRow, at.row = p.setChange.row != versionset.Row{}, p.setChange.row
-	if err := p.applySetChange(rows, &r.ID, at.About); err != nil {
+	if err := p.applySetChange(rows, r, at.About); err != nil {
 		return err
 	}
 	for i := range p.stale {
-		p.live.subtract(p.stale[i].Loc)
+		p.lose(rows, r.Name.Bucket, &p.stale[i])
 	}
 	switch {
 	case before.Total == 0, updated.ReplicaState.Count == 1 && (updated.ReplicaState.Base == r.Version || before.ReplicaState.Count == 0):

@@ -26,8 +26,8 @@ type setChange struct {
 	row     versionset.Row // the new row of the record's version ID; zero if the row does not change
 	live    bool           // the set refers to the new record
 	deleted []foci.Version // the IDs whose rows are deleted
-	gained  []segment.Loc  // older records that become live
-	lost    []segment.Loc  // older records that stop being live
+	gained  []index.Placed // older records that become live
+	lost    []index.Placed // older records that stop being live
 }
 
 // setEditor reads an object's version set, including the pending records, and computes changes to
@@ -188,8 +188,8 @@ func (e *setEditor) countNoncurrent(holder *index.Placed, sign int64) {
 }
 
 // countRow looks up the record that a row names, and calls count. If that record is below the base,
-// countRow appends the record's location to locs.
-func (e *setEditor) countRow(v foci.Version, row versionset.Row, sign int64, locs *[]segment.Loc) {
+// countRow appends the record to changed.
+func (e *setEditor) countRow(v foci.Version, row versionset.Row, sign int64, changed *[]index.Placed) {
 	at, present := e.holder(v, row)
 	if !present {
 		e.count(v, row, nil, sign)
@@ -197,7 +197,7 @@ func (e *setEditor) countRow(v foci.Version, row versionset.Row, sign int64, loc
 	}
 	e.count(v, row, &at, sign)
 	if row.At.Less(e.o.sum.ReplicaState.Base) {
-		*locs = append(*locs, at.Loc)
+		*changed = append(*changed, at)
 	}
 }
 
@@ -212,7 +212,7 @@ func (e *setEditor) retire(v foci.Version, row versionset.Row) {
 // retireFact removes the fact with version v from the live counts, if the fact is below the base.
 func (e *setEditor) retireFact(v foci.Version) {
 	if at, ok := e.find(v); ok && v.Less(e.o.sum.ReplicaState.Base) {
-		e.p.setChange.lost = append(e.p.setChange.lost, at.Loc)
+		e.p.setChange.lost = append(e.p.setChange.lost, at)
 	}
 }
 
@@ -300,14 +300,14 @@ func (p *plan) nextVersions(o *pendingObject, r *record.Record, updated *index.S
 	return e.err
 }
 
-// applySetChange writes p.setChange. v is the version ID of the record that causes the change.
-func (p *plan) applySetChange(rows *index.Rows, id *foci.ID, v foci.Version) error {
-	c := &p.setChange
-	for _, loc := range c.gained {
-		p.live.add(loc)
+// applySetChange writes p.setChange. r is the record that causes the change, and v is its version ID.
+func (p *plan) applySetChange(rows *index.Rows, r *record.Record, v foci.Version) error {
+	c, id := &p.setChange, &r.ID
+	for i := range c.gained {
+		p.gain(rows, r.Name.Bucket, &c.gained[i])
 	}
-	for _, loc := range c.lost {
-		p.live.subtract(loc)
+	for i := range c.lost {
+		p.lose(rows, r.Name.Bucket, &c.lost[i])
 	}
 	for _, old := range c.deleted {
 		if err := rows.DeleteSetRow(id, old); err != nil {
@@ -329,7 +329,7 @@ func (p *plan) applySetChange(rows *index.Rows, id *foci.ID, v foci.Version) err
 func (p *plan) dropReferenced(rows *index.Rows, o *pendingObject, r *record.Record, at *index.Placed) error {
 	id := &r.ID
 	before, e := o.sum, p.editSet(o, id)
-	p.setChange = setChange{lost: []segment.Loc{at.Loc}}
+	p.setChange = setChange{lost: []index.Placed{*at}}
 	if c := &p.setChange; at.Entry.Op.HoldsVersion() {
 		row := versionset.Row{At: at.Entry.Version}
 		e.count(at.About, row, at, -1)
@@ -343,5 +343,5 @@ func (p *plan) dropReferenced(rows *index.Rows, o *pendingObject, r *record.Reco
 	if p.changes != nil {
 		*p.changes = p.change(*p.changes, id, &before, &o.sum)
 	}
-	return p.applySetChange(rows, id, at.About)
+	return p.applySetChange(rows, r, at.About)
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/core/share"
@@ -101,7 +103,7 @@ func TestTakenOver(t *testing.T) {
 		if err := putPlain(b, old); foci.KindOf(err) != foci.Outbid {
 			t.Errorf("it is sent again: %v", err)
 		}
-		if s, err := b.Have(old.ID, old.Version, old.Hash); s != wire.HaveNo || err != nil {
+		if s, err := b.Have(old.ID, old.Version, old.Hash, record.Shard{}); s != wire.HaveNo || err != nil {
 			t.Errorf("it is asked for: %v, %v", s, err)
 		}
 		if p := b.Promises().Of(old.ID, new(record.ReplicaState)); p.Inherited != promised || p.Promised.Less(promised) {
@@ -134,6 +136,9 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 		o := testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
+			if op.Path == endNote && op.Kind == errorfs.OpFileSyncData { // The length note is synced at intervals of time.
+				return nil
+			}
 			if inSegments(op) || strings.Contains(op.Path, promisesFile) { // the index has work of its own
 				c.ops[fmt.Sprint(op.Kind)]++
 			}

@@ -13,6 +13,9 @@ import (
 // Put reads the index and may block on the disk. The caller must have validated the record with
 // [record.Record.Check]. Setting s.Checked saves Put from recomputing the id.
 //
+// The record may be a shard or stub. If its version is stored in another form, [erasure.Replaces] decides
+// between a replacement and a duplicate. A Reform write of an absent record is a duplicate too.
+//
 // Put encrypts a record that has an encryption mark, or whose bucket has a default key. If the key is
 // unavailable, Put stores nothing; see [ErrNoKey].
 //
@@ -75,6 +78,8 @@ func checkShape(s *wire.Store) error {
 	case len(r.Payload) > foci.MaxPayload || len(r.Meta) > foci.MaxMetaLen:
 		return foci.Errorf(foci.TooLarge, "record %v of %v: payload of %d and metadata of %d bytes, at most %d and %d are allowed",
 			r.Version, r.Name, len(r.Payload), len(r.Meta), foci.MaxPayload, foci.MaxMetaLen)
+	case !r.Shard.IsFull() && !(r.HasValidLength() && r.IsCodable()):
+		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %d bytes cannot be stored as this shard or stub", r.Version, r.Name, r.Op, r.Size)
 	case r.Op != record.OpChunk && !placed && r.ID != foci.ObjectID(r.Name):
 		return foci.Errorf(foci.Invalid, "record %v of %v: the object id does not match the name", r.Version, r.Name)
 	}

@@ -12,7 +12,7 @@ import (
 
 // Query returns this replica's state of an object. If the content is a single put or restore whose
 // payload size does not exceed maxInline, Query also returns that record. If maxInline is 0, rec is
-// always nil, even for empty content.
+// always nil, even for empty content. It is also nil if the record is stored as a shard or stub.
 //
 // Kinds of errors: NotReady, Corrupt, Closed. If the error is [ErrNoKey], v is valid.
 func (b *Backend) Query(id foci.ID, maxInline uint32) (v record.ReplicaState, rec *record.Record, err error) {
@@ -55,7 +55,7 @@ func (rd *reader) query(id foci.ID, maxInline uint32, lender segment.Lender) (v 
 	if err != nil || maxInline == 0 {
 		return v, nil, err
 	}
-	if !s.Sole || s.ReplicaState.BaseOp == 0 || s.ReplicaState.BaseOp.IsTombstone() || s.Loc.Length > maxInline {
+	if !s.Sole || s.ReplicaState.BaseOp == 0 || s.ReplicaState.BaseOp.IsTombstone() || s.Loc.Length > maxInline || !s.Entry.Shard.IsFull() {
 		return v, nil, nil
 	}
 	h, err := rd.read(&id, s.Loc, lender)
@@ -95,7 +95,7 @@ func (b *Backend) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, e
 			return err
 		}
 		if _, err = b.decryptHead(h); err == nil {
-			rec = &h.Record.Record
+			h.Entry, rec = h.Full(), &h.Record.Record
 		}
 		return err
 	})
@@ -146,10 +146,11 @@ func sameObject(h *segment.Head, id *foci.ID) error {
 	return nil
 }
 
-// Have reports whether the backend has a version of an object.
+// Have reports whether the backend has a version of an object in a form that satisfies the form sent; see
+// [record.Shard.Satisfies].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveState, error) {
+func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash, sent record.Shard) (wire.HaveState, error) {
 	if err := b.enterUse(); err != nil {
 		return wire.HaveNo, err
 	}
@@ -163,9 +164,9 @@ func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveStat
 		return wire.HaveNo, err
 	case found && b.promises.checkAcknowledgeable(id, has.Entry.Op, v) != nil:
 		return wire.HaveNo, nil
-	case found:
+	case found && (has.Entry.Hash != h || has.Entry.Shard.Satisfies(sent)):
 		return haveState(has.Entry.Hash == h, wire.HaveStored), nil
-	case waits:
+	case waits && (w.hash != h || w.shard.Satisfies(sent)):
 		return haveState(w.hash == h, wire.HaveInProgress), nil
 	default:
 		return wire.HaveNo, nil

@@ -29,10 +29,11 @@ type item struct {
 	stored     *segment.Record // the stored form of a write that has an encryption mark
 	ciphertext *buffer.Buffer  // the memory of stored's payload, if it is encrypted; done frees it
 
-	mayExpire  bool // storing the record may make a head expire; set by the committer
-	newSegment bool // the item's batch begins a new segment
-	reserved   bool // may use the reserved disk space, because the item helps to free space
-	done       func(dup bool, err error)
+	mayExpire    bool // storing the record may make a head expire; set by the committer
+	replacesForm bool // the record replaces another form of itself; set by the committer
+	newSegment   bool // the item's batch begins a new segment
+	reserved     bool // may use the reserved disk space, because the item helps to free space
+	done         func(dup bool, err error)
 }
 
 // cachedRow is a cached object row that reflects all batches up to at least its batch number. It
@@ -76,6 +77,7 @@ type queuedKey struct {
 type queuedRecord struct {
 	hash   record.Hash
 	op     record.Op
+	shard  record.Shard
 	copies int
 }
 
@@ -133,7 +135,7 @@ func (q *queue) count(r *record.Record, n int) {
 	k := queuedKey{r.ID, r.Version}
 	w := q.waiting[k]
 	if w.copies == 0 {
-		w.hash, w.op = r.Hash, r.Op
+		w.hash, w.op, w.shard = r.Hash, r.Op, r.Shard
 	}
 	if w.copies += n; w.copies == 0 {
 		delete(q.waiting, k)

@@ -28,6 +28,7 @@ type replayer struct {
 	ranges       *Ranges
 	damage       *damage.List
 	closing      <-chan struct{}
+	hasShards    bool // the result of [Forms.HasShards]
 
 	index             *index.Index
 	plan              *plan
@@ -265,8 +266,8 @@ func (r *replayer) watermark(rec *segment.Record) {
 }
 
 // object indexes a record. If the version is already indexed, the earlier record was the
-// acknowledged one and stays, with two exceptions that update the location: the new record is a
-// copy, or the earlier record was dropped with a segment that is being removed.
+// acknowledged one and stays, with three exceptions that update the location: the new record is a
+// copy, it has another form, or the earlier record was dropped with a segment that is being removed.
 func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if l := r.ranges.forgottenFile.Load(); l.has(rec.ID.Prefix(), rec.Epoch) {
 		r.forgotten = index.Forgotten{Until: loc.End(), TokenRanges: r.forgotten.TokenRanges}
@@ -293,12 +294,8 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if found {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
 			r.log.Error("the log has two different records for one version; using the first record", "id", rec.ID.Short(), "err", err)
-		} else if rec.Copy || r.chain.Removing(at.Loc.Segment) {
-			live, err := r.plan.isLive(o, &rec.ID, &at.Placed)
-			if err != nil {
-				return err
-			}
-			return r.plan.move(r.rows, o, &rec.Record, at.Loc, placed{Placed: index.Place(&rec.Record, loc), live: live})
+		} else if rec.Copy || rec.Shard != at.Entry.Shard || r.chain.Removing(at.Loc.Segment) {
+			return r.move(o, &rec.Record, &at.Placed, loc)
 		}
 		return nil
 	}
@@ -311,6 +308,19 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 		return err
 	}
 	return r.plan.add(r.rows, o, &rec.Record, after, placed{Placed: index.Place(&rec.Record, loc)}, &r.meta.Totals)
+}
+
+// move points a transaction's row at a later record.
+func (r *replayer) move(o *pendingObject, rec *record.Record, old *index.Placed, to segment.Loc) error {
+	live, err := r.plan.isLive(o, &rec.ID, old)
+	// Even if both records have the same form, a third form may have come between them and been compacted away.
+	if err == nil && r.hasShards && rec.IsCodable() {
+		err = noteReplaced(r.rows, rec, old.Loc)
+	}
+	if err != nil {
+		return err
+	}
+	return r.plan.move(r.rows, o, rec, old, placed{Placed: index.Place(rec, to), live: live}, &r.meta.Totals)
 }
 
 // flush commits the added rows and the cursor to the index.

@@ -24,7 +24,8 @@ func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 
 // Repair repairs a damaged record with r, a copy from another group, and returns when the repair
 // is durable. It writes nothing if the transaction has an intact record or no longer exists. On
-// success, the record is removed from the damage list.
+// success, the record is removed from the damage list. r must be a full copy, even if the damaged record
+// is a shard or stub.
 //
 // Kinds of errors: Conflict (r differs from the stored transaction), Invalid, ReadOnly,
 // NotReady, Busy, Closed.
@@ -32,24 +33,28 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 	if r.ID != bad.ID || r.Version != bad.Version {
 		return foci.Errorf(foci.Invalid, "the copy for the repair is version %v of %s, but the damaged record is version %v of %s", r.Version, r.ID.Short(), bad.Version, bad.ID.Short())
 	}
+	if !r.Shard.IsFull() {
+		return foci.Errorf(foci.Invalid, "the copy for the repair of version %v of %s is not a full copy", r.Version, r.ID.Short())
+	}
 	if err := r.Check(); err != nil {
 		return err
 	}
-	from, seen, err := g.findDamaged(r)
+	from, err := g.findDamaged(r)
 	if err != nil {
 		return err
 	}
 	if from != (segment.Loc{}) {
-		if err := g.replace(r, from, seen); err != nil {
+		if err := g.replace(r, from); err != nil {
 			return err
 		}
+		g.forms.notify(r)
 	}
 	g.bad.Repaired(bad.Segment, bad.Offset)
 	return nil
 }
 
 // replace stores a transaction again, replacing its record at the given location.
-func (g *Integrity) replace(r *record.Record, from segment.Loc, seen cachedRow) error {
+func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
 	if k := g.compaction.running.Load(); k != nil {
 		if err := k.originals.addSource(from.Segment); err != nil {
 			return err
@@ -68,33 +73,37 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc, seen cachedRow) 
 	defer ciphertext.Free()
 	// A sweep may have been unable to read the record's bucket.
 	send := func(it item) error { return g.queue.put(it) }
-	return commitAll(send, item{rec: rec, from: from, cached: seen}, renumberItem(r.ID, foci.Name{}, r.Name.Bucket))
+	return commitAll(send, item{rec: rec, from: from}, renumberItem(r.ID, foci.Name{}, r.Name.Bucket))
 }
 
 // findDamaged returns the location of a transaction's record if the record is damaged. It
 // returns zero if the record is intact or absent.
-func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, seen cachedRow, err error) {
+func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 	if err := g.health.writeRefusal(); err != nil {
-		return at, seen, err
+		return at, err
 	}
 	if err := g.reader.enterUse(); err != nil {
-		return at, seen, err
+		return at, err
 	}
 	defer g.reader.leaveUse()
-	p, seen, found, err := g.reader.locate(&r.ID, r.Version)
+	p, _, found, err := g.reader.locate(&r.ID, r.Version)
 	if err != nil || !found {
-		return at, seen, err
+		return at, err
 	}
 	if err := object.SameContent(&p.Entry, &r.Entry); err != nil {
-		return at, seen, err
+		return at, err
 	}
 	file, err := g.reader.files.Acquire(p.Loc.Segment)
 	if err != nil {
-		return at, seen, err
+		return at, err
 	}
 	defer file.Done()
-	if _, err := file.Read(p.Loc); foci.KindOf(err) == foci.Corrupt {
-		return p.Loc, seen, nil
+	h, err := file.Read(p.Loc)
+	if err == nil && !h.Shard.IsFull() {
+		err = g.reader.openForm(h)
 	}
-	return at, seen, err
+	if foci.KindOf(err) == foci.Corrupt {
+		return p.Loc, nil
+	}
+	return at, nil
 }

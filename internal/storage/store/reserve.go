@@ -14,7 +14,8 @@ import (
 //   - File content that a file system has already accepted may use a quarter of the reserve.
 //   - Copies that a read or a delete depends on may use three eighths of the reserve.
 //   - Large records that a deletion needs may use half of the reserve. This includes a file system's
-//     metadata, because deleting a file changes the metadata first.
+//     metadata, because deleting a file changes the metadata first. A form that replaces a larger form
+//     has the same limit.
 //   - Small metadata records of a file system may use three quarters of the reserve.
 //   - Small records that a deletion needs may use seven eighths of the reserve.
 //   - Items with the reserved flag have no limit here. They write almost nothing or, like compaction,
@@ -30,6 +31,8 @@ const smallRecordBytes = 16 << 10
 func (i *item) spaceToLeave(reserve int64) int64 {
 	deletes := i.store == nil || helpsDeleting(&i.store.Record)
 	switch {
+	case !deletes && shrinks(i.store):
+		return reserve / 2
 	case !deletes && i.store.Access < wire.AccessAccepted:
 		return reserve
 	case !deletes && i.store.Access == wire.AccessAccepted:
@@ -43,6 +46,9 @@ func (i *item) spaceToLeave(reserve int64) int64 {
 	}
 	return reserve / 8 // this includes hints and watermarks
 }
+
+// shrinks reports whether a write can only replace a form of its record by a smaller form.
+func shrinks(s *wire.Store) bool { return s.Reform && s.Record.Length < s.From.Length(s.Record.Size) }
 
 // helpsDeleting reports whether a deletion or garbage collection may depend on the record.
 func helpsDeleting(r *record.Record) bool {

@@ -20,6 +20,7 @@ type Integrity struct {
 	health     *health
 	queue      *queue
 	compaction *Compaction
+	forms      *Forms
 
 	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
 	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it

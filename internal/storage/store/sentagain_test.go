@@ -36,7 +36,7 @@ func TestSentAgainAfterDrop(t *testing.T) {
 	closeIt(t, b)
 	b = open(t, compactOptions(killed))
 	defer closeIt(t, b)
-	if state, err := b.Have(old.ID, old.Version, old.Hash); state != wire.HaveStored || err != nil {
+	if state, err := b.Have(old.ID, old.Version, old.Hash, record.Shard{}); state != wire.HaveStored || err != nil {
 		t.Fatalf("the record that was sent again: %v, %v", state, err)
 	}
 	compare(t, b, m)

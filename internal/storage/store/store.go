@@ -44,6 +44,7 @@ type Backend struct {
 	ranges     Ranges
 	compaction Compaction
 	integrity  Integrity
+	forms      Forms
 	compliance complianceDates
 
 	sums    *sums.Sets

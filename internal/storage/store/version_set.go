@@ -96,7 +96,7 @@ func (rd *reader) describeVersion(id *foci.ID, row *wire.VersionRow) error {
 		_, err = rd.decryptHead(h)
 	}
 	if err == nil {
-		row.Present, row.Entry, row.Meta = true, at.Entry, bytes.Clone(h.Meta)
+		row.Present, row.Entry, row.Meta = true, at.Entry.Full(), bytes.Clone(h.Meta)
 		row.Entry.Encryption = h.Encryption
 	}
 	return err

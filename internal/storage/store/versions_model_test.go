@@ -144,8 +144,11 @@ func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
 // TestVersionSetModel stores versioned records and facts in random order, between compactions, crashes
 // and index rebuilds. The backend must always agree with [versionset.Set].
 func TestVersionSetModel(t *testing.T) {
-	dropped := uint64(0)
-	for seed := range uint64(12) {
+	dropped, seeds := uint64(0), uint64(12)
+	if testing.Short() {
+		seeds = 4 // one for each batch size
+	}
+	for seed := range seeds {
 		rng, disk, m := rand.New(rand.NewPCG(seed, 1)), vfs.NewCrashable(), versionModel{}
 		o := compactOptions(disk)
 		o.MaxBatchRecords = 1 + int(seed%4)

@@ -113,7 +113,7 @@ func compareLog(s Store, m *Model, id foci.ID, got []wire.FetchedEntry, body []b
 		if err := same(&r, &want[i]); err != nil {
 			return fmt.Errorf("fetch of %s: %w", id.Short(), err)
 		}
-		state, err := s.Have(id, want[i].Version, want[i].Hash)
+		state, err := s.Have(id, want[i].Version, want[i].Hash, record.Shard{})
 		if err != nil || state != wire.HaveStored && !m.old(id, want[i].Version) {
 			return fmt.Errorf("have %s %v: %v, %w", id.Short(), want[i].Version, state, err)
 		}

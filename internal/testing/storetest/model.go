@@ -77,7 +77,7 @@ func testManyWriters(t *testing.T, open func(t testing.TB) Store) {
 					t.Error(err)
 					return
 				}
-				if state, err := s.Have(r.ID, r.Version, r.Hash); state != wire.HaveStored || err != nil {
+				if state, err := s.Have(r.ID, r.Version, r.Hash, record.Shard{}); state != wire.HaveStored || err != nil {
 					t.Errorf("the put was acknowledged, but Have returned %v, %v", state, err)
 				}
 				if _, err := m.Add(r); err != nil {

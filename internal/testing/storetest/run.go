@@ -75,7 +75,7 @@ func testEmpty(t *testing.T, s Store) {
 	if err != nil || rec != nil || v != (record.ReplicaState{}) {
 		t.Fatalf("query: %+v %v %v", v, rec, err)
 	}
-	state, err := s.Have(r.ID, r.Version, r.Hash)
+	state, err := s.Have(r.ID, r.Version, r.Hash, record.Shard{})
 	if err != nil || state != wire.HaveNo {
 		t.Fatalf("have: %v %v", state, err)
 	}
@@ -105,7 +105,7 @@ func testRepeat(t *testing.T, s Store) {
 	other := Record(record.OpPut, "k", 5, []byte("b"), nil)
 	_, err := Put(s, other)
 	wantKind(t, err, foci.Conflict)
-	if state, err := s.Have(other.ID, other.Version, other.Hash); state != wire.HaveConflict || err != nil {
+	if state, err := s.Have(other.ID, other.Version, other.Hash, record.Shard{}); state != wire.HaveConflict || err != nil {
 		t.Fatalf("have: %v %v", state, err)
 	}
 	b := Record(record.OpPut, "k", 6, []byte("b"), nil)

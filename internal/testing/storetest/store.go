@@ -18,7 +18,7 @@ import (
 type Store interface {
 	Put(s *wire.Store, done func(dup bool, err error))
 	Query(id foci.ID, inline uint32) (record.ReplicaState, *record.Record, error)
-	Have(id foci.ID, v foci.Version, h record.Hash) (wire.HaveState, error)
+	Have(id foci.ID, v foci.Version, h record.Hash, sent record.Shard) (wire.HaveState, error)
 	Fetch(f *wire.Fetch, dst []byte) (wire.FetchReply, []byte, error)
 	List(l *wire.List) (wire.ListReply, error)
 	Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error

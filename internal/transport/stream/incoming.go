@@ -48,6 +48,7 @@ type Incoming struct {
 	lent         *buffer.Buffer
 	stream       *Body
 	ticket       *share.Ticket // set by CollectFor
+	leftIntake   atomic.Bool   // leftIntake reports that the ticket has been returned.
 	distribution *distribution // set by Distribute
 	answered     atomic.Bool
 	canceled     atomic.Bool
@@ -116,10 +117,10 @@ func (in *Incoming) sendResponse(a response) {
 		return
 	}
 	in.ch.reply(in, a)
-	if in.distribution != nil { // before leaveIntake, so that the next admission sees the retained body
+	if in.distribution != nil { // before LeaveIntake, so that the next admission sees the retained body
 		in.ch.cfg.Shares.forwarder.endUpload(in, a.flags&frame.FlagError == 0)
 	}
-	in.leaveIntake()
+	in.LeaveIntake()
 }
 
 // ReplySource answers with a body that is read while it is sent.

@@ -70,10 +70,11 @@ func (in *Incoming) CollectFor(backend foci.BackendID, done func(error)) {
 	}
 }
 
-// leaveIntake removes a finished request from the admission queue's accounting, so that queued
-// bodies can use its space.
-func (in *Incoming) leaveIntake() {
-	if in.ticket == nil {
+// LeaveIntake removes a request from the admission queue's accounting, so that queued bodies can use
+// its space. Sending the response has the same effect. A handler calls LeaveIntake after the body has arrived, if its
+// response depends on other admissions.
+func (in *Incoming) LeaveIntake() {
+	if in.ticket == nil || in.leftIntake.Swap(true) {
 		return
 	}
 	shares := in.ch.cfg.Shares

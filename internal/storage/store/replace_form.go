@@ -1,0 +1,69 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// replaceForm adds a write to the batch. The write replaces old, which is the record's stored form. The new form is
+// written as a compaction copy, and the record's row moves to it. These invariants make that crash-safe:
+//
+//  1. The row always points to the last form in the log, during a replay too.
+//  2. Compaction copies a record only if the row points to it in log order, so an older form never
+//     overtakes a newer form.
+//  3. Compaction treats the old form as garbage only after the row has moved, and thus after the new
+//     form was synced.
+func (c *committer) replaceForm(batch *commitBatch, o *pendingObject, it *item, old *index.Placed) {
+	rec := it.record()
+	r := &rec.Record
+	live, err := c.plan.isLive(o, &r.ID, old)
+	if !old.Entry.Same(&r.Entry) || old.About != index.Place(r, segment.Loc{}).About {
+		err = foci.Errorf(foci.Conflict, "version %v is stored with another size or version ID", r.Version)
+	}
+	if err == nil {
+		err = c.forgetReplaced(batch.rows, r, func(number uint64) bool { return isRemoved(c.manifest, number) })
+	}
+	if err == nil {
+		err = noteReplaced(batch.rows, r, old.Loc)
+	}
+	if err != nil {
+		c.refuse(it, err)
+		return
+	}
+	rec.Copy, it.replacesForm = true, true
+	moved := placed{Placed: index.Place(r, c.log.Append(rec)), batch: batch, live: live}
+	if err := c.plan.move(batch.rows, o, r, old, moved, &batch.totals); err != nil {
+		panic(err) // as in appendRecord
+	}
+	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
+}
+
+// noteReplaced records in the index that a replaced form of r remains in the log. If compaction drops r
+// but not the replaced form, an index rebuild restores that form. The object's tombstone must therefore
+// outlast the form's segment. Listing the segment in [originals] would hold back the tombstones of all
+// objects, and a coded bucket replaces forms all the time.
+//
+// A chunk needs no such row, because the empty chunk that frees it is never destroyed.
+func noteReplaced(rows *index.Rows, r *record.Record, at segment.Loc) error {
+	if r.Op == record.OpChunk {
+		return nil
+	}
+	return rows.SetReplaced(&r.ID, at.Segment)
+}
+
+// forgetReplaced deletes the rows that [noteReplaced] has written for r's object, if isObsolete reports
+// true for their segments.
+func (c *committer) forgetReplaced(rows *index.Rows, r *record.Record, isObsolete func(number uint64) bool) error {
+	if r.Op == record.OpChunk || !c.applier.forms.HasShards() {
+		return nil
+	}
+	segments, err := c.plan.index.Replaced(&r.ID)
+	for _, number := range segments {
+		if err == nil && isObsolete(number) {
+			err = rows.DeleteReplaced(&r.ID, number)
+		}
+	}
+	return err
+}
