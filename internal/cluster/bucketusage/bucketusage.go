@@ -1,13 +1,14 @@
 // Package bucketusage adds up the counters that backends keep for each bucket.
 //
-// Every group of a bucket holds a complete replica, so the usage of a bucket is the sum over the
+// Every group of a bucket counts every record with its full size, so the usage of a bucket is the sum over the
 // backends of one group. A group is exact if all of its backends have responded and none of its token
 // ranges is moving. If no group is exact, the result is extrapolated from the backends that hold
 // complete token ranges, which works because object IDs are hashes.
 //
-// [Measure] uses the same requests to estimate the free space of a bucket's groups.
+// [Measure] uses the same requests to estimate the free space of a bucket's groups, and [TakeInventory] uses
+// them to find a bucket's real size on the disks and the number of failures that it survives.
 //
-// [Collect] and [Measure] start one goroutine for each backend, and cancel them before they return.
+// These functions start one goroutine for each backend, and cancel or await them before they return.
 package bucketusage
 
 import (
@@ -43,7 +44,7 @@ type Sum struct {
 // Round holds the responses to one round of requests.
 type Round struct {
 	layout  *layout.Snapshot
-	replies map[foci.BackendID]map[string]record.Usage
+	replies map[foci.BackendID]map[string]wire.BucketUsage
 	groups  map[foci.Group]*groupSum
 	err     error // the most useful error of a backend
 }
@@ -58,10 +59,17 @@ type groupSum struct {
 
 func (g *groupSum) exact() bool { return g != nil && g.missing == 0 && !g.moving }
 
+// counters holds all pages of one backend's response.
+type counters struct {
+	buckets map[string]wire.BucketUsage
+	disk    wire.DiskSpace
+	damaged bool
+}
+
 type response struct {
 	backend *layout.Backend
-	buckets map[string]record.Usage
-	err     error
+	counters
+	err error
 }
 
 // Collect asks the backends for their counters. It returns as soon as each bucket has an exact group,
@@ -70,7 +78,7 @@ func Collect(ctx context.Context, q Request) *Round {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l, sets := q.Layout, q.groupSets()
-	r := &Round{layout: l, replies: map[foci.BackendID]map[string]record.Usage{}, groups: map[foci.Group]*groupSum{}}
+	r := &Round{layout: l, replies: map[foci.BackendID]map[string]wire.BucketUsage{}, groups: map[foci.Group]*groupSum{}}
 	responses, open := make(chan response, len(l.Backends)), 0
 	for i := range l.Backends {
 		b := &l.Backends[i]
@@ -86,10 +94,7 @@ func Collect(ctx context.Context, q Request) *Round {
 			continue
 		}
 		open++
-		go func() {
-			buckets, err := q.ask(ctx, b)
-			responses <- response{b, buckets, err}
-		}()
+		go func() { responses <- q.ask(ctx, b, false) }()
 	}
 	for ; open > 0 && !r.exact(sets); open-- {
 		r.add(<-responses)
@@ -127,31 +132,37 @@ func countingGroups(l *layout.Snapshot, bucket string) []foci.Group {
 }
 
 // ask reads all pages of one backend's counters.
-func (q *Request) ask(ctx context.Context, b *layout.Backend) (map[string]record.Usage, error) {
-	buckets := map[string]record.Usage{}
+func (q *Request) ask(ctx context.Context, b *layout.Backend, forms bool) response {
+	buckets := map[string]wire.BucketUsage{}
 	for after := ""; ; {
-		m, err := q.Call(ctx, &wire.Usage{Target: wire.Target{Epoch: q.Layout.Epoch, Group: b.Group, Backend: b.ID}, Buckets: q.Buckets, After: after})
+		m, err := q.Call(ctx, &wire.Usage{Target: wire.Target{Epoch: q.Layout.Epoch, Group: b.Group, Backend: b.ID}, Buckets: q.Buckets, After: after, Forms: forms})
 		if err != nil {
-			return nil, err
+			return response{err: err}
 		}
 		reply, ok := m.(*wire.UsageReply)
 		if !ok || reply.Next != "" && reply.Next <= after {
-			return nil, foci.Errorf(foci.Protocol, "backend %s returned an invalid page of usage counters", b.ID.Short())
+			return response{err: foci.Errorf(foci.Protocol, "backend %s returned an invalid page of usage counters", b.ID.Short())}
 		}
 		for _, u := range reply.Buckets {
-			buckets[u.Bucket] = u.Usage
+			buckets[u.Bucket] = u
 		}
 		if after = reply.Next; after == "" {
-			return buckets, nil
+			return response{backend: b, counters: counters{buckets, reply.Disk, reply.Damaged}}
 		}
 	}
 }
 
+// moreUseful returns second if first is nil or if second is StaleLayout or Denied. Otherwise it returns first.
+func moreUseful(first, second error) error {
+	if k := foci.KindOf(second); first == nil || k == foci.StaleLayout || k == foci.Denied {
+		return second
+	}
+	return first
+}
+
 func (r *Round) add(a response) {
 	if a.err != nil {
-		if k := foci.KindOf(a.err); r.err == nil || k == foci.StaleLayout || k == foci.Denied {
-			r.err = a.err
-		}
+		r.err = moreUseful(r.err, a.err)
 		return
 	}
 	g := r.groups[a.backend.Group]
@@ -162,7 +173,7 @@ func (r *Round) add(a response) {
 		g.covered -= (float64(left.Last-left.First) + 1) / math.MaxUint64
 	}
 	for name, u := range a.buckets {
-		g.buckets[name] = g.buckets[name].Plus(u)
+		g.buckets[name] = g.buckets[name].Plus(u.Usage)
 	}
 }
 
@@ -191,22 +202,27 @@ func (r *Round) Of(bucket string) (Sum, error) {
 			best = g
 		}
 	}
-	switch {
-	case best != nil:
-		return Sum{Usage: best.buckets[bucket].Scaled(1 / best.covered)}, nil
-	case foci.KindOf(r.err) == foci.Denied:
-		return Sum{}, r.err
+	if best == nil {
+		return Sum{}, noCounters(r.err)
 	}
-	return Sum{}, &foci.Error{
+	return Sum{Usage: best.buckets[bucket].Scaled(1 / best.covered)}, nil
+}
+
+// noCounters returns the error for a bucket of which no backend has responded.
+func noCounters(cause error) error {
+	if foci.KindOf(cause) == foci.Denied {
+		return cause
+	}
+	return &foci.Error{
 		Kind: foci.NoQuorum, Msg: "no backend reported its counters", Fix: "run foci nodes to see which nodes are down or not upgraded",
-		Err: cmp.Or(r.err, error(foci.Errorf(foci.Busy, "all backends are receiving token ranges"))),
+		Err: cmp.Or(cause, error(foci.Errorf(foci.Busy, "all backends are receiving token ranges"))),
 	}
 }
 
 // Part returns one backend's counters of a bucket, or false if the backend has not responded.
 func (r *Round) Part(b foci.BackendID, bucket string) (record.Usage, bool) {
 	buckets, ok := r.replies[b]
-	return buckets[bucket], ok
+	return buckets[bucket].Usage, ok
 }
 
 // Names returns the sorted names of the buckets for which some backend has reported counters.

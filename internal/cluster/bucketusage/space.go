@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -71,7 +72,8 @@ func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) 
 }
 
 func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket string, call Call) diskReport {
-	m, err := call(ctx, &wire.Usage{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Buckets: []string{bucket}})
+	scheme := l.SchemeOf(bucket)
+	m, err := call(ctx, &wire.Usage{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Buckets: []string{bucket}, Forms: scheme.IsCoding()})
 	if err != nil {
 		return diskReport{err: err}
 	}
@@ -86,7 +88,25 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 	if share < minCovered {
 		share = 0
 	}
+	if scheme.IsCoding() {
+		share *= codedShare(scheme.Code, reply.Buckets)
+	}
 	return diskReport{disk: reply.Disk, share: share}
+}
+
+// assumedCoded is the number of bytes of coded content that [codedShare] adds to a backend's real content.
+// Without these bytes, a few small objects in a new bucket would dominate the estimate.
+const assumedCoded = 64 << 20
+
+// codedShare predicts the bytes that a backend stores for each byte of new content in a coded bucket. Small records are
+// full copies, so the result is between 1/k and 1, and follows the bucket's present mix. The counters slice is empty, or has the entry of one bucket.
+func codedShare(c record.Code, counters []wire.BucketUsage) float64 {
+	content, coded := float64(assumedCoded), float64(assumedCoded)
+	for i := range counters {
+		u := &counters[i]
+		content, coded = content+float64(contentBytes(u)), coded+float64(u.Forms.CodedSize+u.Forms.WaitingBytes)
+	}
+	return 1 - min(1, coded/content)*(1-1/float64(c.Data))
 }
 
 // estimate returns the space of the disk that fills up first. A disk fills at a rate that is the sum of its

@@ -54,6 +54,9 @@ type Bucket struct {
 
 	// ObjectLock stays enabled until the bucket is removed.
 	ObjectLock record.BucketLock `json:"object_lock,omitzero"`
+
+	// Erasure is nil in a replicated bucket.
+	Erasure *Erasure `json:"erasure,omitempty"`
 }
 
 // Retention is how much history of each object of a bucket is kept.
@@ -69,6 +72,8 @@ type Creating struct {
 	Retention *Retention   `json:"retention,omitempty"`
 
 	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
+
+	Erasure record.Code `json:"erasure,omitzero"` // Erasure is zero for a replicated bucket.
 }
 
 func (b Bucket) clone() Bucket {
@@ -114,7 +119,7 @@ func (l *Layout) CreateBucket(name string, groups []foci.Group, r *Retention) (*
 		groups = have
 	}
 	groups = slices.Sorted(slices.Values(groups))
-	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since}
+	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since, Erasure: existing.Erasure}
 	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) {
 		if len(next.CreatingBuckets()) >= MaxCreating {
 			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
@@ -139,6 +144,15 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
 	case empty:
 		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem}
+		if p := (Placement{c.Erasure, c.Groups}); p.IsCoded() {
+			scheme, err := l.newScheme(p)
+			if err != nil {
+				return nil, err
+			}
+			next.setScheme(name, scheme)
+		} else if b.Erasure != nil {
+			next.switchWholeRing()
+		}
 	case b.Removed:
 		b.Creating = nil
 		next.Buckets[name] = b
@@ -151,7 +165,8 @@ func (l *Layout) DecideBucket(name string, empty bool) (*Layout, error) {
 // RemoveBucket removes a bucket from the list of created buckets, or cancels
 // its creation. The caller has checked that the bucket is empty. An object
 // written in the meantime is kept, and the bucket then stays listed. The bucket
-// loses its versioning state, its quota, its default encryption and its file system mark.
+// loses its versioning state, its quota, its default encryption and its file system mark. It keeps its
+// erasure coding, because such an object may be stored as shards.
 func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 	next := l.next()
 	b, known := next.Buckets[name]
@@ -166,7 +181,7 @@ func (l *Layout) RemoveBucket(name string) (*Layout, error) {
 		return nil, l.Regroup.refusal("bucket " + foci.Clip(name))
 	case !known || b.Removed:
 		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
-	case b.Since == 0 && b.Retention == nil && sameGroups(b.Groups, l.DefaultGroups):
+	case b.Since == 0 && b.Retention == nil && b.Erasure == nil && sameGroups(b.Groups, l.DefaultGroups):
 		delete(next.Buckets, name) // the bucket has only default settings
 	default:
 		b.Removed = true
@@ -212,6 +227,7 @@ func (l *Layout) PlanFor(bucket string, e foci.Epoch, groups []foci.Group) quoru
 	return quorum.Plan{
 		Epoch: e, Groups: groups, Versioning: b.Versioning, Migrating: b.Migrating, FileSystem: b.FileSystem,
 		Locked: b.ObjectLock.Enabled, DefaultKey: b.Encryption, Merging: l.InStep(bucket), Unsettled: l.Unsettled(bucket), Stepping: l.isStepping(bucket),
+		Erasure: l.SchemeOf(bucket),
 	}
 }
 
@@ -284,7 +300,7 @@ func (l *Layout) checkBuckets(groups map[foci.Group]bool) error {
 			}
 		}
 		if err == nil {
-			err = cmp.Or(l.checkSettings(name, &b), l.checkObjectLock(name, &b), l.checkPastRetention(name, &b))
+			err = cmp.Or(l.checkSettings(name, &b), l.checkObjectLock(name, &b), l.checkPastRetention(name, &b), l.checkErasure(name, &b))
 		}
 		if err == nil && b.Since > l.Epoch {
 			err = foci.Errorf(foci.Invalid, "bucket %s: created at epoch %d, but the layout has epoch %d", name, b.Since, l.Epoch)

@@ -60,7 +60,7 @@ func Parse(b []byte) (*Layout, error) {
 		Nodes: make([]Node, len(f.Nodes)), Backends: make([]Backend, len(f.Backends)), Buckets: f.Buckets,
 		Keepers: f.Keepers, Moves: f.Moves, Since: f.Since, Recent: f.Recent,
 		Lineage: f.Lineage, Ended: f.Ended, History: f.History, StoredLevel: f.StoredLevel, DataKeys: f.DataKeys,
-		Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered,
+		Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered, DefaultErasure: f.DefaultErasure.placement(),
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -97,6 +97,8 @@ type file struct {
 	Regroup    *fileRegroup `json:"regroup"`
 	Regrouped  foci.Epoch   `json:"regrouped"`
 	Renumbered foci.Epoch   `json:"renumbered"`
+
+	DefaultErasure *filePlacement `json:"default_erasure"`
 }
 
 type fileNode struct {

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -24,6 +25,28 @@ type fileBucket struct {
 	FileSystemFormat uint8 `json:"file_system_format"`
 
 	PastRetention *PastRetention `json:"past_retention"`
+
+	Erasure *fileErasure `json:"erasure"`
+}
+
+type fileErasure struct {
+	filePlacement
+	State erasure.State `json:"state"`
+	Keep  groupList     `json:"keep"`
+	Since foci.Epoch    `json:"since"`
+	Done  backendIDList `json:"done"`
+}
+
+type filePlacement struct {
+	Code   record.Code `json:"code"`
+	Groups groupList   `json:"groups"`
+}
+
+func (f *filePlacement) placement() *Placement {
+	if f == nil {
+		return nil
+	}
+	return &Placement{Code: f.Code, Groups: f.Groups}
 }
 
 type fileCreating struct {
@@ -32,6 +55,8 @@ type fileCreating struct {
 	Retention *Retention `json:"retention"`
 
 	FileSystem bool `json:"needs_release_with_file_systems"`
+
+	Erasure record.Code `json:"erasure"`
 }
 
 func (f *fileBucket) bucket() Bucket {
@@ -41,8 +66,11 @@ func (f *fileBucket) bucket() Bucket {
 	b.FileSystemFormat = f.FileSystemFormat
 	b.PastRetention = f.PastRetention
 	b.Encryption = f.Encryption
+	if e := f.Erasure; e != nil {
+		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep}, Since: e.Since, Done: e.Done}
+	}
 	if c := f.Creating; c != nil {
-		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem}
+		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem, Erasure: c.Erasure}
 	}
 	return b
 }

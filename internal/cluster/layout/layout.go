@@ -47,6 +47,9 @@ type Layout struct {
 	Regrouped foci.Epoch `json:"regrouped,omitempty"`
 	// Renumbered is the last value of Regrouped at which a bucket's set number changed.
 	Renumbered foci.Epoch `json:"renumbered,omitempty"`
+
+	// DefaultErasure is the code of new buckets, with its groups. It is nil if new buckets are replicated.
+	DefaultErasure *Placement `json:"default_erasure,omitempty"`
 }
 
 // Node is a server process.

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -377,7 +378,9 @@ func FuzzParse(f *testing.F) {
 		f.Fatal(err)
 	}
 	again.Record(time.Unix(1, 0), "a recovery")
-	for _, l := range []*Layout{moving(f), again} {
+	coded := slices.CompactFunc(conversionHistory(f), func(a, b *Layout) bool { return stateOf(a) == stateOf(b) })
+	preset := must(f)(coded[0].SetDefaultErasure(Placement{code42, groupsOf("123456")}))
+	for _, l := range append(coded, moving(f), again, must(f)(preset.Create(&NewBucket{Name: "new"}))) {
 		b, err := l.Marshal()
 		if err != nil {
 			f.Fatal(err)

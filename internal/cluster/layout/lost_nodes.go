@@ -94,19 +94,30 @@ func (s *Snapshot) blockedMoves() map[foci.BackendID]*Move {
 	}
 }
 
-// HasEnoughSources reports whether a move can merge its replicated buckets without a loss. It counts only
-// the old owners for which usable returns true.
+// HasEnoughSources reports whether a move can merge its buckets without a loss. It counts only the old owners for which
+// usable returns true. Without the old owner in its own group, the move also needs enough shards to decode.
 func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.TokenRange) bool) bool {
-	sets := s.SetsWith(m.Group)
+	var sets []Placement
+	for _, groups := range s.SetsWith(m.Group) {
+		sets = append(sets, Placement{Groups: groups})
+	}
+	for _, name := range s.CodedBuckets() {
+		if p := (Placement{s.CodeOf(name), s.GroupsOf(name)}); p.IsCoded() && slices.Contains(p.Groups, m.Group) && !slices.ContainsFunc(sets, p.Equal) {
+			sets = append(sets, p)
+		}
+	}
 	for _, f := range s.Fragments(m) {
 		for _, set := range sets {
-			sources := 0
+			sources, toDecode := 0, int(set.Code.Data)
 			for _, o := range f.Owners {
-				if slices.Contains(set, o.Group) && usable(o.Backend, f.TokenRanges) {
-					sources++
+				if !slices.Contains(set.Groups, o.Group) || !usable(o.Backend, f.TokenRanges) {
+					continue
+				}
+				if sources++; o.Group == m.Group {
+					toDecode = 0
 				}
 			}
-			if len(set) > 1 && sources < rangetransfer.Needed(len(set)) {
+			if n := len(set.Groups); n > 1 && sources < max(toDecode, rangetransfer.Needed(n)) {
 				return false
 			}
 		}

@@ -28,7 +28,12 @@ var reductions = [feature.Newest + 1]struct {
 		for i := range l.Moves {
 			l.Moves[i].AwaitAll = false
 		}
-		l.editBuckets(func(b *Bucket) { b.FileSystemFormat, b.PastRetention = 0, nil })
+		l.DefaultErasure = nil
+		l.editBuckets(func(b *Bucket) {
+			if b.FileSystemFormat, b.PastRetention, b.Erasure = 0, nil, nil; b.Creating != nil {
+				b.Creating.Erasure = record.Code{}
+			}
+		})
 		if l.Regrouped, l.Renumbered = 0, 0; l.Regroup != nil {
 			l.dropRegroup(l.Regroup.Groups)
 		}

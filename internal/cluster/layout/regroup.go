@@ -24,23 +24,28 @@ type Regroup struct {
 
 // ChangeGroups begins to move a bucket to the target groups. An empty bucket name stands for the default
 // groups. The change does not wait for the absent groups. If the same change is already running,
-// ChangeGroups only replaces its absent groups.
+// ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move.
 func (l *Layout) ChangeGroups(bucket string, target, absent []foci.Group) (*Layout, error) {
 	if r := l.Regroup; r != nil && r.Bucket == bucket && sameGroups(r.Target, target) {
 		return l.next().withStage(r.Redirect(target, absent, l.neighbors))
 	}
-	if err := l.checkNewGroups(bucket, target, absent); err != nil {
+	if err := cmp.Or(l.checkNewGroups(bucket, target, absent), l.refuseMovingShards(bucket)); err != nil {
 		return nil, err
 	}
-	next, from := l.next(), l.GroupsOf(bucket)
-	if _, known := next.Buckets[bucket]; !known && bucket != "" {
-		next.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
+	return l.next().startRegroup(bucket, target, absent)
+}
+
+// startRegroup begins a change of groups that has passed [Layout.checkNewGroups]. The layout must not be in use yet.
+func (l *Layout) startRegroup(bucket string, target, absent []foci.Group) (*Layout, error) {
+	from := l.GroupsOf(bucket)
+	if _, known := l.Buckets[bucket]; !known && bucket != "" {
+		l.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
 	}
-	next.Regroup, next.Regrouped = &Regroup{Bucket: bucket}, next.Epoch
+	l.Regroup, l.Regrouped = &Regroup{Bucket: bucket}, l.Epoch
 	if bucket != "" {
-		next.Renumbered = next.Epoch
+		l.Renumbered = l.Epoch
 	}
-	return next.withStage(regroup.Start(from, target, absent, l.neighbors))
+	return l.withStage(regroup.Start(from, target, absent, l.neighbors))
 }
 
 // checkNewGroups returns the reason why a change of groups cannot begin.
@@ -89,7 +94,8 @@ func RegroupSubject(bucket string) string {
 // CancelRegroup makes the running change return to its original groups. See [regroup.Change.Cancel].
 func (l *Layout) CancelRegroup(absent []foci.Group) (*Layout, error) {
 	if l.Regroup == nil {
-		return nil, refuse(foci.NotFound, "layout", "no change of groups is running", "to reverse a finished change, change the groups again")
+		return nil, refuse(foci.NotFound, "layout", "no change of groups is running",
+			"to reverse a finished change, change the groups again; to reverse a conversion, use foci bucket set --erasure")
 	}
 	return l.next().withStage(l.Regroup.Cancel(absent, l.neighbors))
 }

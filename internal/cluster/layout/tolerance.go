@@ -1,18 +1,21 @@
 package layout
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Tolerance is the number of further failures that a set of groups survives in its weakest token range.
 // A value of -1 means that too many backends have already failed.
 type Tolerance struct {
 	Nodes, Disks         int // Nodes and Disks count the failures that leave a quorum.
-	DataNodes, DataDisks int // DataNodes and DataDisks count the failures that leave one replica.
+	DataNodes, DataDisks int // DataNodes and DataDisks count the failures that leave one replica, or enough shards.
 }
 
 // Min returns the lower value of each field.
@@ -29,13 +32,58 @@ type Health struct {
 	Disks  map[foci.BackendID]uint64 // Disks has the same nonzero value for the backends that share a disk.
 }
 
-// Tolerance returns how many failures a bucket on the given groups survives.
+// Tolerance returns how many failures a replicated bucket on the given groups survives.
 func (s *Snapshot) Tolerance(groups []foci.Group, h Health) Tolerance {
+	return s.CodedTolerance(groups, record.Code{}, h)
+}
+
+// CodedTolerance is like [Snapshot.Tolerance] for a bucket with an erasure code. The zero code means replication.
+func (s *Snapshot) CodedTolerance(groups []foci.Group, code record.Code, h Health) Tolerance {
+	return s.toleranceFor(groups, foci.Quorum.Need(len(groups)), max(1, int(code.Data)), h)
+}
+
+// BucketTolerance returns how many more failures every object of a bucket survives. A read needs a quorum of the
+// groups for small objects and heads, and enough shards or one full copy for the content. The result is a lower bound.
+//
+// The incomplete backends work, but lack some of the bucket's shards or copies. Each of these backends may lack
+// different records, so incomplete backends never make a tolerance negative.
+func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.BackendID) Tolerance {
+	holders, needed := s.contentHolders(bucket)
+	working := s.toleranceFor(holders, needed, needed, h)
+	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks}
+	maps.Copy(lacking.Failed, h.Failed)
+	for _, id := range incomplete {
+		lacking.Failed[id] = true
+	}
+	complete := s.toleranceFor(holders, needed, needed, lacking)
+	nodes, disks := max(0, complete.Nodes), max(0, complete.Disks)
+	return s.Tolerance(s.GroupsOf(bucket), h).Min(working).Min(Tolerance{nodes, disks, nodes, disks})
+}
+
+// contentHolders returns the groups on which the content of a bucket's large records depends, and how many of them a read needs.
+func (s *Snapshot) contentHolders(bucket string) (groups []foci.Group, needed int) {
+	current, scheme := s.GroupsOf(bucket), s.SchemeOf(bucket)
+	within := func(part, all []foci.Group) bool {
+		return !slices.ContainsFunc(part, func(g foci.Group) bool { return !slices.Contains(all, g) })
+	}
+	switch {
+	case scheme == nil:
+	case scheme.IsCoding(), scheme.State == erasure.Expanding && within(scheme.Groups, current):
+		return scheme.Groups, int(scheme.Code.Data)
+	case within(scheme.Keep, current) && within(scheme.Keep, scheme.Groups): // The other groups may have only shards.
+		return scheme.Keep, 1
+	}
+	return current, 1
+}
+
+// toleranceFor counts the tolerated failures. The quorum argument is the number of groups that must remain for Nodes and Disks,
+// and the data argument is the number of groups that must remain for DataNodes and DataDisks.
+func (s *Snapshot) toleranceFor(groups []foci.Group, quorum, data int, h Health) Tolerance {
 	type disk struct {
 		id      uint64
 		backend foci.BackendID // backend is set if the disk is unknown.
 	}
-	n, quorum := len(groups), foci.Quorum.Need(len(groups))
+	n := len(groups)
 	worst := Tolerance{n, n, n, n}
 	var nodes []foci.NodeID
 	var disks []disk
@@ -52,7 +100,7 @@ func (s *Snapshot) Tolerance(groups []foci.Group, h Health) Tolerance {
 			}
 			nodes, disks = append(nodes, o.Node), append(disks, d)
 		}
-		worst = worst.Min(Tolerance{spare(nodes, quorum), spare(disks, quorum), spare(nodes, 1), spare(disks, 1)})
+		worst = worst.Min(Tolerance{spare(nodes, quorum), spare(disks, quorum), spare(nodes, data), spare(disks, data)})
 	}
 	return worst
 }
@@ -72,8 +120,8 @@ func spare[T comparable](places []T, needed int) int {
 	return failures
 }
 
-// ToleranceAfterMoves is like [Snapshot.Tolerance], but assumes that all running moves have finished.
-func (l *Layout) ToleranceAfterMoves(groups []foci.Group, h Health) (Tolerance, error) {
+// ToleranceAfterMoves is like [Snapshot.CodedTolerance], but assumes that all running moves have finished.
+func (l *Layout) ToleranceAfterMoves(groups []foci.Group, code record.Code, h Health) (Tolerance, error) {
 	final := l.Clone()
 	for _, m := range l.Moves {
 		if m.Switched != 0 {
@@ -93,7 +141,7 @@ func (l *Layout) ToleranceAfterMoves(groups []foci.Group, h Health) (Tolerance, 
 	if err != nil {
 		return Tolerance{}, err
 	}
-	return (&Snapshot{Layout: final, Ring: r}).Tolerance(groups, h), nil
+	return (&Snapshot{Layout: final, Ring: r}).CodedTolerance(groups, code, h), nil
 }
 
 // RemainingSets returns the current and all later quorum sets of the running change of groups.

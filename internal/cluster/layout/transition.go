@@ -17,6 +17,7 @@ func (l *Layout) next() *Layout {
 // validated completes and validates a layout that is not in use yet.
 func (l *Layout) validated() (*Layout, error) {
 	l.advanceRegroup()
+	l.advanceErasure()
 	if err := l.Validate(); err != nil {
 		return nil, err
 	}

@@ -23,6 +23,9 @@ func (l *Layout) UnusedGroups() []foci.Group {
 		}
 	}
 	use(l.DefaultGroups)
+	if l.DefaultErasure != nil {
+		use(l.DefaultErasure.Groups)
+	}
 	if l.Regroup != nil {
 		use(l.Regroup.Involved)
 	}
@@ -75,10 +78,15 @@ func (l *Layout) refuseLastBackend(g foci.Group, replace string) error {
 	if slices.Contains(l.DefaultGroups, g) {
 		users, commands = []string{"all buckets on the default groups"}, []string{GroupsCommand("", "GROUPS")}
 	}
+	if p := l.DefaultErasure; p != nil && slices.Contains(p.Groups, g) {
+		users, commands = append(users, "the default erasure code"), append(commands, "foci layout erasure off")
+	}
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
 		switch b := l.Buckets[name]; {
 		case b.Creating != nil && slices.Contains(b.Creating.Groups, g):
 			users, commands = append(users, "the unfinished creation of bucket "+name), append(commands, "foci bucket rm "+name)
+		case b.Erasure != nil && slices.Contains(b.Groups, g):
+			users, commands = append(users, "the shards of bucket "+name), append(commands, ErasureCommand(name, "off", "GROUPS"))
 		case !slices.Contains(b.Groups, g) || l.MovesWith(name, ""):
 		case b.Removed:
 			users, commands = append(users, "the removed bucket "+name), append(commands, GroupsCommand(name, GroupList(l.GroupsOf(""))))

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -48,7 +49,7 @@ func (l *Layout) check() error {
 	if err := l.checkBuckets(groups); err != nil {
 		return err
 	}
-	return l.checkRegroup(groups)
+	return cmp.Or(l.checkRegroup(groups), l.checkDefaultErasure(groups))
 }
 
 func (l *Layout) checkNodes() (map[foci.NodeID]bool, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/oprunner"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -77,6 +78,7 @@ func (r *repair) config() quorum.Config {
 	return quorum.Config{
 		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.groups}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
 		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups, Access: r.access,
+		CopiesStubs: r.p.Layout().Allows(feature.Recovery),
 	}
 }
 

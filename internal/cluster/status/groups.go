@@ -17,10 +17,19 @@ type GroupsRequest struct {
 	Bucket string       `json:"bucket,omitempty"` // Bucket is empty for the default groups.
 	Target []foci.Group `json:"target,omitempty"`
 	Cancel bool         `json:"cancel,omitempty"` // Cancel cannot be combined with Bucket or Target.
+	// Erasure converts the bucket to a code such as "4+2", or to replication if it is "off". Target may then be empty.
+	Erasure string `json:"erasure,omitempty"`
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
 	// MinEpoch is the requester's epoch. A node with an older layout responds with NotReady.
 	MinEpoch foci.Epoch `json:"min_epoch,omitempty"`
+}
+
+// DefaultErasureRequest changes the erasure code of new buckets.
+type DefaultErasureRequest struct {
+	Code        string       `json:"code"`                   // Code is "off" for replication.
+	Groups      []foci.Group `json:"groups,omitempty"`       // Groups is empty for the default groups.
+	AcceptLower bool         `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
 }
 
 // Survey describes backends before a change of groups.
@@ -32,6 +41,10 @@ type BackendSurvey struct {
 	ReadOnly string         `json:"read_only,omitempty"` // ReadOnly says why the backend refuses writes.
 	Disk     wire.DiskSpace `json:"disk"`
 	Bytes    uint64         `json:"bytes"` // Bytes estimates the backend's data in the buckets that would move.
+	// Codable estimates the part of Bytes that erasure coding would split into shards.
+	Codable uint64 `json:"codable,omitempty"`
+	// Coded is the part of Bytes that the backend holds only as shards or stubs.
+	Coded uint64 `json:"coded,omitempty"`
 }
 
 // Compliance is the result of a node's search for versions under compliance retention.

@@ -50,6 +50,9 @@ type ChangeRequest struct {
 	// Groups may be combined only with Why. An older node refuses this request as empty.
 	Groups *GroupsRequest `json:"change_groups,omitempty"`
 
+	// DefaultErasure may be combined only with Why. An older node refuses this request as empty.
+	DefaultErasure *DefaultErasureRequest `json:"default_erasure,omitempty"`
+
 	// Retention may be combined only with Why. An older node refuses this request as empty.
 	Retention *RetentionRequest `json:"set_retention,omitempty"`
 
@@ -99,6 +102,10 @@ type BucketRequest struct {
 	Retention *layout.Retention `json:"retention,omitempty"` // nil: each node applies its own setting
 	// FileSystem creates the bucket for a file system. In a removal, it must say whether the bucket holds one.
 	FileSystem bool `json:"file_system,omitempty"`
+	// Erasure is a code such as "4+2", "off" for replication, or empty for the default. An older node ignores the
+	// field, so the client must check the feature level.
+	Erasure     string `json:"erasure,omitempty"`
+	AcceptLower bool   `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
 }
 
 // Recover asks a node to start a new lineage from its current layout. See [layout.Layout.Recover].

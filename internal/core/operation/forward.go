@@ -43,7 +43,7 @@ func (m *Machine) sharing(o *Operation, asks []quorum.Ask) int {
 	for ; n < min(len(asks), foci.MaxGroups); n++ {
 		s, ok := asks[n].Msg.(*wire.Store)
 		if !ok || s.Record.ID != first.Record.ID || s.Record.Version != first.Record.Version || s.Record.Hash != first.Record.Hash ||
-			len(s.Record.Payload) != len(payload) || (s.Record.Payload == nil) != (payload == nil) {
+			s.Record.Shard != first.Record.Shard || len(s.Record.Payload) != len(payload) || (s.Record.Payload == nil) != (payload == nil) {
 			break
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/coded"
 	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -155,6 +156,10 @@ func (m *Machine) woken(o *Operation) {
 	}
 	switch q := o.Quorum.(type) {
 	case *quorum.Any:
+		if o.progress {
+			q.Arriving(m.now)
+		}
+	case *coded.Read:
 		if o.progress {
 			q.Arriving(m.now)
 		}

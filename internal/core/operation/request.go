@@ -1,6 +1,9 @@
 package operation
 
 import (
+	"cmp"
+	"time"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
@@ -21,6 +24,7 @@ type request struct {
 	long     bool       // transferring the request or response may take longer than the stall time
 	hint     bool       // hint marks a request that stores a hint. It continues after the caller has its result.
 	mutation bool       // mutation reports whether the request stores a record.
+	spread   bool       // spread reports whether the request asks one node to store the record in all groups.
 	open     []*Attempt // attempts that have no outcome yet
 
 	// Most requests need only one attempt, so its storage is inline.
@@ -69,10 +73,24 @@ func (m *Machine) open(o *Operation, l *request, a *quorum.Ask) txn.ReplicaReque
 		deadline = m.now + HintPatience
 	}
 	o.requests = append(o.requests, l)
-	return txn.ReplicaRequest{
+	r := txn.ReplicaRequest{
 		Target: target, Class: o.Class, Mutation: l.mutation, CanAsk: l.mutation,
 		Size: int(l.size), Reread: l.rereads(), Deadline: deadline, Stall: o.Stall, Resends: o.Resends, Ref: l,
 	}
+	if l.spread { // A Have request would describe only one replica.
+		r.Delegated, r.CanAsk, r.Resends, r.Stall = true, false, -1, m.spreadStall(o)
+	}
+	return r
+}
+
+// spreadStall returns how long a node may take to spread a chunk that it has received. That node must have time to
+// resend its own requests, and the operation must have time to ask other nodes.
+func (m *Machine) spreadStall(o *Operation) time.Duration {
+	left := o.Deadline - m.now
+	if o.Timeout.Length > 0 {
+		left = min(left, o.Timeout.Length)
+	}
+	return max(min(4*cmp.Or(o.Stall, m.cfg.Txn.Stall), left/3), time.Millisecond)
 }
 
 // init initializes the request l from the Ask a, adds the trace and scope to the message, and
@@ -96,7 +114,7 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 	case *wire.Hint:
 		l.hint = !m.Now
 	case *wire.Store:
-		l.mutation, l.size = true, int64(len(m.Record.Payload))
+		l.mutation, l.spread, l.size = true, m.Spread, int64(len(m.Record.Payload))
 		if l.rereads() {
 			l.size = o.Reread
 		}
@@ -108,7 +126,7 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 // have builds the request that checks whether the replica already has the record.
 func (l *request) have() *wire.Have {
 	s := l.msg.(*wire.Store)
-	return &wire.Have{Target: s.Target, ID: s.Record.ID, Version: s.Record.Version, Hash: s.Record.Hash, Scope: l.op.Scope}
+	return &wire.Have{Target: s.Target, ID: s.Record.ID, Version: s.Record.Version, Hash: s.Record.Hash, Scope: l.op.Scope, Shard: s.Record.Shard}
 }
 
 // rereads reports whether the shell reads the body for each attempt.

@@ -1,12 +1,15 @@
 package operation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/coded"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -26,6 +29,8 @@ import (
 //	T up|down NODE · T tick · T closing · T close
 //	T put|chunk|get|ask OP [deadline=D] [hedge=D] [reread=N] [level=one|all] [timeout=D]
 //	                  a Write with or without its first phase, an Any of one record, a Single of node a
+//	T spread OP [local=GROUP] [down=GROUP] [options of a chunk]
+//	                  a coded.Delegate; the bucket is coding in epoch 1 and 2, and expanding afterwards
 //	T sent ATTEMPT CHANNEL · T moves|waits ATTEMPT
 //	T ok|lost|unsent|relaylost ATTEMPT · T refused ATTEMPT KIND [EPOCH] · T queuefull ATTEMPT
 //	 T have ATTEMPT no|storing|stored
@@ -105,7 +110,7 @@ func (s *player) event(words []string) []string {
 		return s.status()
 	case "needs":
 		return []string{fmt.Sprint(s.m.Queued(s.ops[words[2]]))}
-	case "chunk": // it may be queued without any effect
+	case "chunk", "spread": // it may be queued without any effect
 		out = s.start(verb, words[2], story.Options(words[3:]))
 	case "put", "get", "read", "ask":
 		return s.render(s.start(verb, words[2], story.Options(words[3:])), words[2])
@@ -131,7 +136,12 @@ func (s *player) until(end time.Duration) (lines []string) {
 }
 
 func (s *player) plan() quorum.Plan {
-	return quorum.Plan{Epoch: s.epoch, Groups: []foci.Group{1, 2, 3}}
+	p := quorum.Plan{Epoch: s.epoch, Groups: []foci.Group{1, 2, 3}}
+	p.Erasure = &erasure.Scheme{Code: record.Code{Data: 2, Parity: 1}, Groups: p.Groups, State: erasure.Coding}
+	if s.epoch > 2 {
+		p.Erasure = p.Erasure.Stop(p.Groups)
+	}
+	return p
 }
 
 func (s *player) start(verb, name string, options map[string]string) []Effect {
@@ -141,8 +151,13 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 		Plan: s.plan(), Hedge: time.Second, Clock: func() int64 { return 1000 },
 		Nonce: func() uint64 { nonce++; return nonce },
 	}
+	var nodes coded.Delegates
 	for o, value := range options {
 		switch o {
+		case "local":
+			nodes.Local = wire.Target{Group: foci.Group(s.Number(value)), Backend: foci.BackendID{1}}
+		case "down":
+			nodes.Down = []foci.Group{foci.Group(s.Number(value))}
 		case "deadline":
 			op.Deadline = s.Duration(value)
 		case "timeout":
@@ -158,6 +173,14 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 		}
 	}
 	cfg.Deadline = op.Deadline
+	s.setMachine(&op, verb, name, cfg, nodes)
+	out, o := s.m.Start(nil, s.Now, op)
+	s.ops[name] = o
+	return out
+}
+
+// setMachine gives an operation the machine that the verb names.
+func (s *player) setMachine(op *Op, verb, name string, cfg quorum.Config, nodes coded.Delegates) {
 	id := foci.ObjectID(foci.Name{Bucket: "books", Key: name})
 	switch verb {
 	case "put", "chunk":
@@ -170,6 +193,10 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 		}
 		w := map[string]func(quorum.Config, record.Record) *quorum.Write{"put": quorum.NewWrite, "chunk": quorum.NewChunk}[verb](cfg, rec)
 		op.Quorum, s.results[name] = w, func() error { _, err := w.Result(); return err }
+	case "spread":
+		op.Reread = cmp.Or(op.Reread, 1<<20)
+		d := coded.NewDelegate(cfg, record.Record{ID: id, Entry: record.Entry{Op: record.OpChunk, Size: uint64(op.Reread)}}, nodes)
+		op.Quorum, s.results[name] = d, func() error { _, err := d.Result(); return err }
 	case "get":
 		y := quorum.NewAny(cfg, wire.Fetch{ID: id, Limit: 1, MaxBytes: 1 << 20})
 		op.Quorum, s.results[name] = y, func() error { _, _, err := y.Result(); return err }
@@ -180,9 +207,6 @@ func (s *player) start(verb, name string, options map[string]string) []Effect {
 		q := quorum.NewSingle(1, &wire.Query{Target: wire.Target{Epoch: s.epoch, Group: 1}, ID: id})
 		op.Quorum, s.results[name] = q, func() error { return q.Result().Err }
 	}
-	out, o := s.m.Start(nil, s.Now, op)
-	s.ops[name] = o
-	return out
 }
 
 // attempt tells of an attempt.
@@ -316,6 +340,11 @@ func (s *player) name(op string, a *Attempt) string {
 	method := a.Method.String()
 	if h, ok := a.Msg.(*wire.Hint); ok {
 		method += fmt.Sprintf("-of-%d", h.Missed)
+	}
+	if m, ok := a.Msg.(*wire.Store); ok && m.Spread {
+		if method = "spread"; !m.Backend.IsZero() {
+			method = "local"
+		}
 	}
 	return fmt.Sprintf("%s.%s.%d#%d", op, method, a.Group(), a.Number)
 }

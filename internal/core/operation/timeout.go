@@ -69,7 +69,11 @@ func (t *ProgressTimeout) restart(at time.Duration) { t.Ends = max(t.Ends, at+t.
 func (m *Machine) checkProgress(o *Operation) bool {
 	times := make([]time.Duration, 0, foci.MaxGroups)
 	for _, l := range o.requests {
-		if at := m.txns.LastProgress(l.id); l.transfers() && at > 0 {
+		switch at := m.txns.LastProgress(l.id); {
+		case !l.transfers() || at == 0:
+		case l.spread: // This one request writes to all replicas.
+			o.Timeout.restart(at)
+		default:
 			times = append(times, at)
 		}
 	}

@@ -12,6 +12,7 @@ type Chunk struct {
 	Index          uint32
 	Version        foci.Version
 	Offset, Length uint32
+	Size           uint32 // Size is the length of the whole chunk.
 }
 
 // Fetch returns the request for the range. Any group may serve it.
@@ -22,10 +23,18 @@ func (c *Chunk) Fetch(bucket string) wire.Fetch {
 // Check validates the result of the fetch. It returns Gone if no group has the chunk.
 func (c *Chunk) Check(reply *wire.FetchReply, body []byte, err error) error {
 	switch {
-	case err != nil && foci.KindOf(err) == foci.NotFound:
-		return foci.Errorf(foci.Gone, "no group has chunk %d", c.Index)
-	case err == nil && (reply.Entries[0].Version != c.Version || len(body) != int(c.Length)):
+	case err != nil:
+		return c.Explain(err)
+	case reply.Entries[0].Version != c.Version || len(body) != int(c.Length):
 		return foci.Errorf(foci.Corrupt, "chunk %d: received %d bytes of version %v, but requested %d bytes of %v", c.Index, len(body), reply.Entries[0].Version, c.Length, c.Version)
+	}
+	return nil
+}
+
+// Explain converts the error of a failed fetch to the reader's error.
+func (c *Chunk) Explain(err error) error {
+	if foci.KindOf(err) == foci.NotFound {
+		return foci.Errorf(foci.Gone, "no group has chunk %d", c.Index)
 	}
 	return err
 }
@@ -59,9 +68,10 @@ func (c *chunks) more() bool { return len(c.head) > 0 }
 func (c *chunks) next(limit int64) Chunk {
 	m := &c.head[0]
 	index, offset := c.offset/uint64(m.Chunk), c.offset%uint64(m.Chunk)
-	length := min(int64(m.ChunkLen(int(index)))-int64(offset), limit)
+	size := m.ChunkLen(int(index))
+	length := min(int64(size)-int64(offset), limit)
 	c.advance(uint64(length))
-	return Chunk{Upload: m.Upload, Index: uint32(index), Version: m.Version, Offset: uint32(offset), Length: uint32(length)}
+	return Chunk{Upload: m.Upload, Index: uint32(index), Version: m.Version, Offset: uint32(offset), Length: uint32(length), Size: uint32(size)}
 }
 
 func (c *chunks) advance(n uint64) {

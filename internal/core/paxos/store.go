@@ -31,7 +31,7 @@ func (p *Proposer) fold(now time.Duration, appended record.Entry, onFetched func
 	return p.Begin(now, g, func(now time.Duration) quorum.Out {
 		recs, err := g.Result()
 		switch {
-		case err != nil && foci.KindOf(err) == foci.NotFound: // a newer record has replaced the content
+		case err != nil && (foci.KindOf(err) == foci.NotFound || foci.KindOf(err) == foci.Gone): // a newer record has replaced the content
 			return p.retry(now, p.ballot)
 		case err != nil:
 			return p.fail(err)

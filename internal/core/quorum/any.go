@@ -66,6 +66,9 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case foci.KindOf(a.Err) == foci.NotFound && a.Err != nil, a.Err == nil && ok && (len(m.Entries) == 0 || y.wanted != nil && !y.wanted(&m.Entries[0])):
 		y.lack++
 		y.fail(g, &a, foci.Errorf(foci.NotFound, "the group does not have the requested data"))
+	case a.Err != nil && foci.KindOf(a.Err) == foci.Gone && y.cfg.Plan.Erasure != nil: // The node has asked all groups for their shards.
+		y.finish(a.Err)
+		return y.output()
 	case a.Err != nil:
 		y.fail(g, &a, a.Err)
 	case !ok:

@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -81,6 +82,7 @@ type Plan struct {
 	Merging    bool              // Merging reports that replicas may be merging records after a group has joined or left.
 	Unsettled  foci.Group        // Unsettled is a group that has just joined or left, if a promise may be on only half of Groups.
 	DefaultKey string            // DefaultKey names the key that encrypts the bucket's unmarked records, if any.
+	Erasure    *erasure.Scheme   // Erasure is the bucket's erasure coding, or nil.
 }
 
 // Ask moves the given groups to the front of the plan.
@@ -113,6 +115,9 @@ type Config struct {
 	Level foci.Level // Level says how many responses and acknowledgements are required.
 	// Unmarked omits the mark of [record.Op.Nonce], so that releases up to 0.4.0 compute the same ETag.
 	Unmarked bool
+
+	// CopiesStubs makes a repair copy a stub if the source holds only a shard. Only storage nodes may set it.
+	CopiesStubs bool
 
 	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
 	// Access is the value of [wire.Store.Access] in the operation's writes.

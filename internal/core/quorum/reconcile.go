@@ -257,11 +257,14 @@ func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
 	r.copies++
 	g := r.responders[holders[0]].group
 	t.from = g
-	request := o.ask(g, &wire.Fetch{
+	fetch := &wire.Fetch{
 		Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g},
 		ID:     r.id, From: e.Version, To: e.Version, Limit: 1, MaxBytes: foci.MaxPayload,
-	})
-	r.pending[request] = repairTask{transfer: t}
+	}
+	if o.cfg.CopiesStubs {
+		fetch.Mode = wire.FetchStored
+	}
+	r.pending[o.ask(g, fetch)] = repairTask{transfer: t}
 	return nil
 }
 
@@ -343,13 +346,17 @@ func (r *reconcile) takePage(i int, m *wire.FetchReply) error {
 
 // storeCopies sends a fetched record to the replicas that lack it.
 func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []byte) error {
-	if len(m.Entries) != 1 || m.Entries[0].Version != t.entry.Version || m.Entries[0].Bytes != t.entry.Length {
+	if len(m.Entries) != 1 || m.Entries[0].Version != t.entry.Version || m.Entries[0].Bytes != m.Entries[0].Length {
 		return foci.Errorf(foci.Gone, "record %v was destroyed during the repair", t.entry.Version)
 	}
 	rec := record.Record{Entry: t.entry, ID: r.id, Name: m.Name, Meta: m.Entries[0].Meta, Payload: body}
 	rec.Encryption = m.Entries[0].Encryption // t.entry may come from an index, which has no marks
+	rec.Shard, rec.Length = m.Entries[0].Shard, m.Entries[0].Length
 	if err := rec.Check(); err != nil {
 		return err
+	}
+	if !rec.Shard.IsFull() && !mutant.On(mutant.ShardCopiedVerbatim) {
+		rec = rec.Stub(record.FormUnwritten) // The receivers are complete and lack the record, so they have never acknowledged it.
 	}
 	for _, i := range t.to {
 		v := &r.responders[i]

@@ -22,7 +22,9 @@ func Verify(f *wire.Fetch, m *wire.FetchReply, body []byte) error {
 		switch {
 		case int(e.Bytes) > len(rest) || e.Bytes > e.Length-offset:
 			return foci.Errorf(foci.Protocol, "version %v: the entry announces %d of %d bytes from offset %d, but %d were received", e.Version, e.Bytes, e.Length, offset, len(rest))
-		case !e.Manifest && e.Size != uint64(e.Length):
+		case !e.Shard.IsFull() && f.Mode != wire.FetchStored:
+			return foci.Errorf(foci.Protocol, "version %v: a shard was received instead of content", e.Version)
+		case !e.HasValidLength():
 			return foci.Errorf(foci.Corrupt, "version %v: the content size %d differs from the payload length %d", e.Version, e.Size, e.Length)
 		case i == 0 && e.Bytes < min(f.MaxBytes, e.Length-offset):
 			return foci.Errorf(foci.Protocol, "version %v: %d bytes received, want %d", e.Version, e.Bytes, min(f.MaxBytes, e.Length-offset))

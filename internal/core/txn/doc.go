@@ -41,6 +41,8 @@
 //   - It fails with the replica's error, such as StaleLayout, NotReady or Conflict, if the replica
 //     refuses the request.
 //   - It fails with Stalled if the resend counter reaches zero.
+//   - A delegated request fails early, with the same errors as at its deadline, if its peer is
+//     unreachable or stays busy.
 //   - It fails with NoRoute at once if there is no path to the owner, unless the request is a
 //     mutation that may already have reached the replica.
 //   - At its deadline, or on Cancel or Close, a mutation that may have been applied fails with

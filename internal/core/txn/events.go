@@ -209,6 +209,8 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 		switch {
 		case m.now >= p.deadline:
 			out = m.expire(out, p)
+		case p.delegated && (p.state == parked || p.state == backoff && p.backoffs >= maxDelegatedBackoffs):
+			out = m.giveUp(out, p)
 		case p.isCopy():
 			out = m.copyTimedOut(out, p)
 		case p.state == backoff, p.state == queued:

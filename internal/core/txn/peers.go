@@ -26,6 +26,8 @@ type peer struct {
 	prober *pending
 
 	windows [foci.NumClasses]window // send windows, by class
+	// delegated is the send window of the delegated requests.
+	delegated window
 	// trailing is the size of the payloads whose copy requests to this peer have outlived their
 	// callers' results. See [Machine.Trail].
 	trailing int64

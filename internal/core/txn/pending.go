@@ -60,6 +60,7 @@ type pending struct {
 	mutation         bool
 	reread           bool // its payload is not in memory
 	canAsk           bool
+	delegated        bool
 	asked            bool // the latest attempt was a Have request
 	untrackedAttempt bool // an attempt beyond the range of the sent and notApplied bitmaps may have been applied
 	log              attemptLog

@@ -51,7 +51,11 @@ type ReplicaRequest struct {
 	// CanAsk lets the machine ask the replica whether it has the mutation, before a
 	// large body is resent.
 	CanAsk bool
-	Size   int // bytes of payload
+	// Delegated marks a payload that the node passes on to other nodes, and that the requester can send to another node
+	// instead. Such a request fails early if the node is unreachable or stays busy. It also has its own send window, so
+	// that it never blocks the requests for which other nodes are waiting.
+	Delegated bool
+	Size      int // bytes of payload
 	// Reread reports that the payload is read again for each attempt. Otherwise the payload
 	// stays in memory until the request finishes.
 	Reread bool
@@ -135,6 +139,10 @@ const (
 	maxRefunds    = 3 // maximum number of free resends while a replica reports that it is still storing; bounded because its disk may hang
 	maxGrowth     = 6
 	quickResends  = 3 // immediate resends after lost channels, before backoff starts
+
+	// A delegated request fails after this many backoffs, or if it has waited this long for its first channel.
+	maxDelegatedBackoffs = 4
+	delegatedDialWait    = time.Second
 )
 
 func (c Config) withDefaults() Config {

@@ -133,14 +133,21 @@ func (m *Machine) dispatch(out []Effect, p *pending, path Path, askFirst bool) [
 	return append(out, e)
 }
 
-// park makes a request wait for a peer or a route. Only its deadline timer runs.
+// park makes a request wait for a peer or a route. Its timer fires when the request must give up.
 func (m *Machine) park(p *pending, at uint16) {
 	m.leaveWindow(p)
 	m.assign(p, at)
 	p.state, p.asked = parked, false
 	p.backoffs, p.grown = 0, 0 // backoff and stall time start over when the peer returns
 	m.stats.Parked++
-	m.schedule(p, p.deadline)
+	switch {
+	case !p.delegated:
+		m.schedule(p, p.deadline)
+	case p.attempt == 0:
+		m.schedule(p, m.now+delegatedDialWait)
+	default:
+		m.schedule(p, m.now)
+	}
 }
 
 // retryLater takes a request out of its send window and delays it.

@@ -41,7 +41,12 @@ const (
 	farBehind = 2
 )
 
-func (m *Machine) windowOf(p *pending) *window { return &m.peers[p.peer].windows[p.class] }
+func (m *Machine) windowOf(p *pending) *window {
+	if p.delegated {
+		return &m.peers[p.peer].delegated
+	}
+	return &m.peers[p.peer].windows[p.class]
+}
 
 // fits reports whether a window has space for a request. An empty window accepts any size.
 func (m *Machine) fits(w *window, p *pending) bool {

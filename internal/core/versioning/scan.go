@@ -59,7 +59,7 @@ func (o *operation) scanWithout(now time.Duration, r Range, missing []foci.Versi
 		if err != nil {
 			return o.fail(err)
 		}
-		page, err := merge(replies, r)
+		page, err := Merge(replies, r)
 		if err != nil {
 			return o.fail(err)
 		}
@@ -108,8 +108,8 @@ func (o *operation) writeBack(now time.Duration, page Page, next stepWith[Page])
 	return o.store(now, fact, func(now time.Duration) quorum.Out { return o.writeBack(now, page, next) })
 }
 
-// merge returns the union of a quorum's responses, down to the end of the shortest page.
-func merge(replies []*wire.VersionSetReply, r Range) (page Page, err error) {
+// Merge returns the union of the replicas' responses, down to the end of the shortest page.
+func Merge(replies []*wire.VersionSetReply, r Range) (page Page, err error) {
 	var rows []*wire.VersionRow
 	for _, m := range replies {
 		if page.Floor.Less(m.Floor) {

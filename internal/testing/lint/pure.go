@@ -26,7 +26,8 @@ var clockReaders = map[string]bool{
 
 // composed maps a state machine to the other state machines that it may import.
 var composed = map[string][]string{
-	"internal/core/operation":     {"internal/core/quorum", "internal/core/txn"},
+	"internal/core/operation":     {"internal/core/coded", "internal/core/quorum", "internal/core/txn"},
+	"internal/core/coded":         {"internal/core/erasure", "internal/core/quorum"},
 	"internal/core/mount":         {"internal/core/schedule"},
 	"internal/core/regroup":       {"internal/core/rangetransfer", "internal/core/ring"},
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
@@ -34,13 +35,13 @@ var composed = map[string][]string{
 	"internal/core/casrecord":     {"internal/core/paxos", "internal/core/quorum"},
 	"internal/core/claims":        {"internal/core/casrecord", "internal/core/quorum"},
 	"internal/core/objectlock":    {"internal/core/casrecord", "internal/core/claims", "internal/core/paxos", "internal/core/quorum", "internal/core/versioning"},
-	"internal/core/paxos/promise": {"internal/core/share"},                       // its table is shared fairly among principals
-	"internal/core/share":         {"internal/core/rate"},                        // a budget has one limiter per principal
-	"internal/core/quorum":        {"internal/core/object"},                      // interprets an object's history
-	"internal/core/digest":        {"internal/core/ring"},                        // finds the token ranges that two backends share
-	"internal/core/rangetransfer": {"internal/core/ring"},                        // finds the token ranges that move and their previous owners
-	"internal/core/path":          {"internal/core/route"},                       // parsed addresses
-	"internal/core/link":          {"internal/core/path", "internal/core/route"}, // a link dials the addresses that path picks
+	"internal/core/paxos/promise": {"internal/core/share"},                           // its table is shared fairly among principals
+	"internal/core/share":         {"internal/core/rate"},                            // a budget has one limiter per principal
+	"internal/core/quorum":        {"internal/core/object", "internal/core/erasure"}, // interprets an object's history
+	"internal/core/digest":        {"internal/core/ring"},                            // finds the token ranges that two backends share
+	"internal/core/rangetransfer": {"internal/core/ring"},                            // finds the token ranges that move and their previous owners
+	"internal/core/path":          {"internal/core/route"},                           // parsed addresses
+	"internal/core/link":          {"internal/core/path", "internal/core/route"},     // a link dials the addresses that path picks
 }
 
 // PureMachines checks that internal/core and internal/protocol take time and randomness as

@@ -25,6 +25,7 @@ type workload struct {
 	versioned bool                      // the bucket's versioning is enabled during the run
 	shares    bool                      // objects share uploads
 	journal   bool                      // clients write and seal the slots of a journal
+	codes     bool                      // the bucket is erasure coded for some of the run
 	strict    bool                      // after its first compare-and-set, an object accepts no plain changes
 }
 
@@ -41,6 +42,8 @@ const Voids = 3 * Swaps
 func workloadOf(seed uint64) *workload {
 	w := plain
 	switch {
+	case seed >= Codes:
+		return codedWorkload(seed)
 	case seed >= Slots:
 		return &slots
 	case seed >= Copies:
@@ -89,6 +92,9 @@ var objectIDs = func() map[string]foci.ID {
 	ids := map[string]foci.ID{}
 	for _, key := range slices.Concat(plain.keys, swaps.keys, versioned.keys, copies.keys) {
 		ids[key] = foci.ObjectID(nameOf(key))
+	}
+	for i, key := range chunkKeys {
+		ids[key] = chunkID(i)
 	}
 	return ids
 }()
@@ -161,7 +167,7 @@ func (c *client) nonce() uint64 {
 // plan lists the groups in random order.
 func (c *client) plan() quorum.Plan {
 	l := c.layouts[c.epoch]
-	p := quorum.Plan{Epoch: c.epoch, Versioning: l.versioning, Migrating: l.migrating}
+	p := quorum.Plan{Epoch: c.epoch, Versioning: l.versioning, Migrating: l.migrating, Erasure: l.coding.scheme}
 	for _, i := range c.Rand.Perm(len(l.set)) {
 		p.Groups = append(p.Groups, l.set[i])
 	}
@@ -195,7 +201,10 @@ func (c *client) next() {
 		c.actOnCopies()
 		return
 	}
-	key := c.keys[c.Rand.IntN(len(c.keys))]
+	if c.codes && c.actOnChunks() {
+		return
+	}
+	key := c.keys[c.Rand.IntN(len(c.objectKeys()))]
 	if c.ambush.reserves(key) {
 		c.After(10*time.Millisecond, c.proc.During(c.next))
 		return
@@ -225,6 +234,9 @@ func (c *client) ended() {
 		pause := 40 * time.Millisecond
 		if c.regroups { // the operations must last for several changes
 			pause *= 3
+		}
+		if c.codes { // the background work makes up most of a coded run
+			pause *= 4
 		}
 		c.After(c.Between(0, pause), c.proc.During(c.next))
 	}
@@ -311,7 +323,9 @@ func (c *client) finish(i int, v foci.Version, err error) {
 	switch {
 	case err == nil:
 		o.Outcome = check.Acknowledged
-		c.Acked++
+		if c.Acked++; c.codes {
+			c.needRecord(o)
+		}
 		if invariant.On && o.Level != foci.One && o.Action != check.Get && o.Action != check.GetVersion && !o.Refused {
 			c.checkWrite(o)
 		}

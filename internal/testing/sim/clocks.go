@@ -81,6 +81,9 @@ func (c *cluster) forgeRecord() {
 		at = wallStart + int64(c.Now+twoDays+twoDays)
 	}
 	key := c.keys[c.clockRand.IntN(len(c.keys))]
+	if c.codes { // Most keys are chunks.
+		key = c.keys[0]
+	}
 	rec := record.Record{ID: objectID(key), Name: nameOf(key)}
 	rec.Version, rec.Op = foci.Version{Time: at, Nonce: c.clockRand.Uint64() | 1}, record.OpRemove
 	repair := c.clockRand.IntN(2) == 0

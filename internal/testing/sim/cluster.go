@@ -52,6 +52,7 @@ type cluster struct {
 	versions       versionState
 	uploads        uploadState
 	regrouping     regroupState
+	coding         codeState
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -67,7 +68,7 @@ func (c *cluster) failCompletion(format string, args ...any) {
 }
 
 const (
-	maxGroups = 6
+	maxGroups = 7
 	spares    = 2 // extra nodes that layout changes can move data to
 	callers   = 4
 )
@@ -82,7 +83,7 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 
 func newCluster(seed uint64, v Mutant) *cluster {
 	world, forwards := engine.New(seed, 0x666f6369), seed >= Forwards
-	regroups := seed%Forwards >= Regroups
+	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
 	c := &cluster{
 		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards, regroups: regroups,
@@ -114,6 +115,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	for i := range c.groups + spares {
 		at := engine.Endpoint(i)
 		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v), flights: &claims.Flights{}})
+		c.nodes[i].conversions, c.nodes[i].pulledStubs = map[recordKey]*queued{}, map[recordKey]bool{}
 		c.nodes[i].disk.epoch, c.nodes[i].disk.logged = 1, 1
 		for tokenRange := range ranges {
 			if c.nodes[i].inSync[tokenRange] = i < c.groups; i < c.groups {
@@ -144,8 +146,12 @@ func (c *cluster) firstLayout() *layout {
 		l.set = append(l.set, foci.Group(g+1))
 	}
 	if c.regroups {
-		c.groups = maxGroups
+		c.groups = maxGroups - 1
 		l.set = c.drawSet()
+	}
+	if c.codes {
+		c.groups = maxGroups
+		c.firstCoding(l)
 	}
 	l.groups = c.groups
 	return l

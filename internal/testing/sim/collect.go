@@ -41,6 +41,10 @@ func (c *cluster) suspect(head *record.Record) {
 
 // admitHead stores a record. For a head, it first takes the steps that package claims lists.
 func (n *node) admitHead(m *wire.Store, reply func(quorum.Answer)) {
+	if err := n.admitForm(m); err != nil {
+		reply(quorum.Answer{Err: err})
+		return
+	}
 	if m.Record.Manifest {
 		n.uploads.heads[m.Record.Version] = &m.Record
 		n.suspect(&m.Record)

@@ -44,6 +44,17 @@
 // script ambushes, in which the groups change between a Paxos promise and its write. The backends' work
 // is a model of node/rebalance that pulls each log in one response and saves no checkpoints.
 //
+// # Erasure coding
+//
+// From seed [Codes] on, the bucket is converted between replicas and the codes 2+1, 2+2, 3+2, 4+2 and 4+3,
+// while token ranges move, groups change or die, and disks are lost. Clients write, read and free chunks
+// (core/coded), and change two objects whose records are coded too. Some writers die midway, and some
+// produce a wrong shard. Each node runs a model of node/coder, which takes its decisions from core/erasure.
+//
+// Whenever a write succeeds, a form or the layout changes, or a disk is lost, each acknowledged record must
+// survive as many further failures as the bucket tolerates. After the faults end, every replica must reach
+// the right form. Chunks have no heads in these runs. The runs from seed [Copies] on test when a chunk may be freed.
+//
 // # Forwarding
 //
 // Adding [Forwards] to a seed runs the same workload with forwarding. Three of the four clients

@@ -210,6 +210,9 @@ func (c *cluster) destroyTombstones() {
 	if c.Chance(0.5) {
 		key = c.keys[c.Rand.IntN(len(c.keys))]
 	}
+	if c.codes {
+		key = c.keys[1]
+	}
 	id := objectID(key)
 	tokenRange := rangeOf(id)
 	owners, since := c.owners(tokenRange), c.layouts[c.epoch].changedAt[tokenRange][0]

@@ -45,6 +45,7 @@ func (k *hintService) repair(id foci.ID, from foci.Version, groups []foci.Group,
 	if groups != nil {
 		cfg.Plan.Groups, cfg.Owners = groups, k.groups // the bucket may grow to that many groups during the repair
 	}
+	cfg.CopiesStubs = k.codes
 	r := quorum.NewRepair(cfg, id, from)
 	k.client.runAmong(r, cfg.Deadline, groups, func() {
 		_, err := r.Result()

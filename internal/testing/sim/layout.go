@@ -44,6 +44,7 @@ type layout struct {
 	regroup     *groupChange            // running change of groups, or nil
 	regrouped   foci.Epoch              // when a change of groups last began or ended
 	generations [maxGroups + spares]int // disk generation of each node
+	coding      coding
 	versioning  record.Versioning
 	migrating   bool // versions may be imported
 }
@@ -163,6 +164,7 @@ func (c *cluster) applyTo(from foci.Epoch, f change) bool {
 	c.advanceRegroup(next, c.epoch)
 	c.layouts[c.epoch] = next
 	next.checkMoves()
+	c.checkDecodable(foci.ID{})
 	// Most layouts of a change of groups only record progress, which concerns only the workers.
 	progress := next.regroup != nil && next.regrouped < c.epoch && next.changedAt == c.layouts[from].changedAt && slices.Equal(next.moves, c.layouts[from].moves)
 	if c.regroups {

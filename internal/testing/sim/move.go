@@ -23,6 +23,7 @@ type mover struct {
 	machine          *rangetransfer.Machine
 	holderCounts     map[foci.Version]int // by version: how many of the pulled sources hold the record
 	takeover         promise.TransferTracker
+	rebuilt          bool         // the shards of a coded bucket are complete
 	sourceWatermark  foci.Version // newest watermark among the pulled sources
 }
 
@@ -121,6 +122,14 @@ func (m *mover) complete() {
 	if !m.current() {
 		return
 	}
+	if m.codes && !m.rebuilt {
+		m.rebuildShards(m.move.tokenRange, m.move.group, &m.move, m.current, func() {
+			m.checkRebuilt(m.move.tokenRange)
+			m.rebuilt = true
+			m.complete()
+		})
+		return
+	}
 	m.inSync[m.move.tokenRange] = true
 	m.propose(m.finish)
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
@@ -138,7 +147,7 @@ func (m *mover) destroy() {
 		id := objectID(key)
 		if l := m.disk.objects[id]; l != nil {
 			m.disk.objects[id] = without(l, func(r *record.Record) bool {
-				return m.holderCounts[r.Version] == 0 && !m.sourceWatermark.Less(r.Version)
+				return r.Op != record.OpChunk && m.holderCounts[r.Version] == 0 && !m.sourceWatermark.Less(r.Version)
 			})
 		}
 	}
@@ -188,6 +197,7 @@ func (p *pull) begin() {
 		if p.sourceWatermark = have.Version; w.Version.Less(have.Version) && p.mutant != WatermarksLeft {
 			*w = w.Raise(have.Version)
 		}
+		p.skipEqualChunks()
 		p.fetchPromises()
 	})
 }
@@ -203,31 +213,43 @@ func (p *pull) page() {
 		return
 	}
 	id := objectID(p.keys[0])
-	p.request(&wire.Fetch{Target: p.target(), ID: id, From: p.nextVersion, Limit: 16, MaxBytes: foci.MaxPayload}, func(a *quorum.Answer) {
+	p.request(&wire.Fetch{Target: p.target(), ID: id, From: p.nextVersion, Limit: 16, MaxBytes: foci.MaxPayload, Mode: wire.FetchStored}, func(a *quorum.Answer) {
 		m, body := a.Msg.(*wire.FetchReply), a.Body
-		for i := range m.Entries {
-			e := &m.Entries[i]
-			rec := record.Record{Entry: e.Entry, ID: id, Name: m.Name, Meta: e.Meta, Payload: body[:e.Bytes:e.Bytes]}
+		var records []record.Record
+		for _, e := range m.Entries {
+			records = append(records, record.Record{Entry: e.Entry, ID: id, Name: m.Name, Meta: e.Meta, Payload: body[:e.Bytes:e.Bytes]})
 			body = body[e.Bytes:]
-			p.nextVersion = e.Version.Next()
-			p.versions = append(p.versions, e.Version)
-			if p.mutant == MergeNewestOnly && e.Version.Less(p.disk.newest(id)) || p.mutant == TombstonesLeft && e.Op.IsTombstone() {
-				continue
-			}
-			if p.mutant == MovesCurrentOnly && e.Version.Less(p.nodes[nodeOf(foci.NodeID(p.from.Backend))].disk.replicaState(id).Base) {
-				continue
-			}
-			if p.write(&pending{rec: rec}) {
-				p.takeover.RecordArrived(id, &e.Entry)
-				p.moved++
-				p.Pulled++
-			}
 		}
-		if !m.More {
-			p.keys, p.nextVersion = p.keys[1:], foci.Version{}
-		}
-		p.page()
+		p.forPull(records, p.from.Group, p.move.group, func() { p.storePage(records, m.More) })
 	})
+}
+
+// storePage writes the records of a page, and continues with the next page.
+func (p *pull) storePage(records []record.Record, more bool) {
+	if !p.current() {
+		return
+	}
+	for _, rec := range records {
+		id, e := rec.ID, &rec.Entry
+		p.nextVersion = e.Version.Next()
+		p.versions = append(p.versions, e.Version)
+		if p.mutant == MergeNewestOnly && e.Version.Less(p.disk.newest(id)) || p.mutant == TombstonesLeft && e.Op.IsTombstone() {
+			continue
+		}
+		if p.mutant == MovesCurrentOnly && e.Version.Less(p.nodes[nodeOf(foci.NodeID(p.from.Backend))].disk.replicaState(id).Base) {
+			continue
+		}
+		if p.writePulled(rec) {
+			p.takeover.RecordArrived(id, e)
+			p.overtakeMove(&rec)
+			p.moved++
+			p.Pulled++
+		}
+	}
+	if !more {
+		p.keys, p.nextVersion = p.keys[1:], foci.Version{}
+	}
+	p.page()
 }
 
 // request sends a request to the old owner, and passes a successful response to onSuccess. An error

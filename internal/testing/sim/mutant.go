@@ -145,6 +145,25 @@ const (
 	DestroyRegrouping     Mutant = "destroy-regrouping"      // tombstones are destroyed during a change
 	FreeRegrouping        Mutant = "free-regrouping"         // uploads are freed during a change
 
+	// Mutants of erasure coding, for runs from seed [Codes] on.
+
+	ShardsAckedByQuorum Mutant = "shards-acked-by-quorum" // a coded write succeeds when a quorum has its shards
+	ShrunkUncovered     Mutant = "shrunk-uncovered"       // a replica shrinks its copy although a group holds nothing
+	ShrunkUnverified    Mutant = "shrunk-unverified"      // a replica shrinks its copy without comparing the other shards
+	GrownByShards       Mutant = "grown-by-shards"        // a joining group takes a shard although too few full copies exist
+	ShardSatisfiesFull  Mutant = "shard-satisfies-full"   // a replica treats a full copy as a duplicate of its shard
+	LateShardReplaces   Mutant = "late-shard-replaces"    // a late shard replaces a full copy
+	ShardCopiedVerbatim Mutant = "shard-copied-verbatim"  // a replica receives and stores the shard of another position
+	DecodedUnverified   Mutant = "decoded-unverified"     // a read does not check decoded content against its hash
+	AbandonedUnproven   Mutant = "abandoned-unproven"     // a move skips every record that it cannot decode
+	AbandonedDropped    Mutant = "abandoned-dropped"      // a replica drops a shard whose record it cannot decode
+	MovedShardTrusted   Mutant = "moved-shard-trusted"    // a move keeps a shard although the former owner has acknowledged a full copy
+	MovedWithStubs      Mutant = "moved-with-stubs"       // a move finishes while shards are missing
+	LeftUnexpanded      Mutant = "left-unexpanded"        // groups leave before the remaining groups have full copies
+	WideCode            Mutant = "wide-code"              // a code has more data shards than a quorum has groups
+	ReformUnsealed      Mutant = "reform-unsealed"        // a replica changes a form although the layout has changed since its census
+	StageWithStubs      Mutant = "stage-with-stubs"       // a stage of a change of groups finishes while shards are missing
+
 	// Mutants of forwarding, for runs from seed [Forwards] on.
 
 	ForwarderAcks     Mutant = "forwarder-acks"       // a forwarder that has stored a record acknowledges it for the other replicas
@@ -199,6 +218,12 @@ var RegroupMutants = []Mutant{
 	StepUnmerged, StepWhileUnsettled, RefillFromCurrent, HeldByHalf, OldClientTrusted, MergeIgnoresPromises,
 	RegroupPromisesLeft, RegroupDoubtsLeft, HistoryTrusted, RegroupWatermarksLeft, RegroupHistoryLeft,
 	ForcedListed, LeftoversKept, JoinerUnswept, LeaverSwept, DestroyRegrouping, FreeRegrouping,
+}
+
+// CodeMutants lists the mutants of erasure coding.
+var CodeMutants = []Mutant{
+	ShardsAckedByQuorum, ShrunkUncovered, ShrunkUnverified, GrownByShards, ShardSatisfiesFull, LateShardReplaces, ShardCopiedVerbatim, DecodedUnverified,
+	AbandonedUnproven, AbandonedDropped, MovedShardTrusted, MovedWithStubs, LeftUnexpanded, WideCode, ReformUnsealed, StageWithStubs,
 }
 
 // ForwardMutants lists the mutants of forwarding.
@@ -259,6 +284,20 @@ var inCore = map[Mutant][]mutant.Name{
 	ClosingAdmits:   {mutant.ClosingAdmits},
 	HeldByKey:       {mutant.HeldByKey},
 	BasesUncompared: {mutant.BasesUncompared},
+
+	ShardsAckedByQuorum: {mutant.ShardsAckedByQuorum},
+	ShrunkUncovered:     {mutant.ShrunkUncovered},
+	ShrunkUnverified:    {mutant.ShrunkUnverified},
+	GrownByShards:       {mutant.GrownByShards},
+	ShardSatisfiesFull:  {mutant.ShardSatisfiesFull},
+	LateShardReplaces:   {mutant.LateShardReplaces},
+	ShardCopiedVerbatim: {mutant.ShardCopiedVerbatim},
+	DecodedUnverified:   {mutant.DecodedUnverified},
+	AbandonedUnproven:   {mutant.AbandonedUnproven},
+	AbandonedDropped:    {mutant.AbandonedDropped},
+	MovedShardTrusted:   {mutant.MovedShardTrusted},
+	MovedWithStubs:      {mutant.MovedWithStubs},
+	LeftUnexpanded:      {mutant.LeftUnexpanded},
 
 	// The states that these two reads resolve do not describe the holders' logs, so
 	// their listings cannot be verified.

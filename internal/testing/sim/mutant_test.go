@@ -140,6 +140,22 @@ var caughtBy = map[Mutant]uint64{
 	LeaverSwept:           Regroups + Swaps + 19,
 	DestroyRegrouping:     Regroups + 1,
 	FreeRegrouping:        Regroups + Copies + 130,
+	ShardsAckedByQuorum:   Codes + 1,
+	ShrunkUncovered:       Codes + 1,
+	ShrunkUnverified:      Codes + 85,
+	GrownByShards:         Codes + 94,
+	ShardSatisfiesFull:    Codes + 2,
+	LateShardReplaces:     Codes + 1,
+	ShardCopiedVerbatim:   Codes + 18,
+	DecodedUnverified:     Codes + 1,
+	AbandonedUnproven:     Codes + 4,
+	AbandonedDropped:      Codes + 19,
+	MovedShardTrusted:     Codes + 49,
+	MovedWithStubs:        Codes + 4,
+	LeftUnexpanded:        Codes + 247,
+	WideCode:              Codes + 4,
+	ReformUnsealed:        Codes + 235,
+	StageWithStubs:        Codes + 78,
 }
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -157,7 +173,7 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -184,7 +200,7 @@ func TestMutantsSearch(t *testing.T) {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
 	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -202,6 +218,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Copies
 			case slices.Contains(SlotMutants, v):
 				first = Slots
+			case slices.Contains(CodeMutants, v):
+				first = Codes
 			case slices.Contains(ForwardMutants, v):
 				first = Forwards
 			case slices.Contains(RegroupMutants, v): // keep the workload of the known seed

@@ -39,6 +39,9 @@ type node struct {
 	flights    *claims.Flights
 	collecting bool // the node is trying to remove a claim on an upload
 
+	conversions map[recordKey]*queued // conversions is the queue of the coder.
+	pulledStubs map[recordKey]bool    // pulledStubs lists the stubs that the process has pulled, for checkRebuilt.
+
 	claiming bool                 // the node has proposed registering its new directory
 	movers   [ranges]*mover       // incoming transfers, by token range
 	tasks    [ranges]*regroupTask // work for a change of groups, by token range
@@ -74,6 +77,8 @@ func (n *node) crash(keep int) {
 		n.epoch, n.disk.epoch, n.disk.logged = 1, 1, 1
 	}
 	n.claiming, n.collecting, n.flights = false, false, &claims.Flights{}
+	clear(n.conversions)
+	clear(n.pulledStubs)
 	n.Crashes++
 	n.hints.crash()
 }
@@ -134,13 +139,23 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 		msg, body := n.query(m)
 		reply(quorum.Answer{Msg: msg, Body: body})
 	case *wire.Fetch:
-		reply(n.fetch(m))
+		if n.codes {
+			n.fetchForms(m, reply)
+		} else {
+			reply(n.fetch(m, n.disk.from(m.ID, m.From)))
+		}
+	case *wire.Inspect:
+		reply(n.inspect(m))
 	case *wire.Have:
 		reply(quorum.Answer{Msg: &wire.HaveReply{Epoch: m.Epoch, State: n.disk.have(m)}})
 	case *wire.Hint:
 		n.hints.storeHint(m, reply)
 	case *wire.Store:
-		n.admitHead(m, reply)
+		if m.Spread {
+			n.spread(m, reply)
+		} else {
+			n.admitHead(m, reply)
+		}
 	case *wire.Referenced:
 		reply(n.referenced(m))
 	case *wire.Prepare:
@@ -224,7 +239,7 @@ func (n *node) query(q *wire.Query) (*wire.QueryReply, []byte) {
 		return rep, nil
 	}
 	for _, r := range n.disk.from(q.ID, rep.ReplicaState.Base) {
-		if r.Length <= q.Inline {
+		if r.Length <= q.Inline && r.Shard.IsFull() {
 			rep.Inline, rep.Entry, rep.Meta = true, r.Entry, r.Meta
 			return rep, r.Payload
 		}
@@ -232,12 +247,13 @@ func (n *node) query(q *wire.Query) (*wire.QueryReply, []byte) {
 	return rep, nil
 }
 
-func (n *node) fetch(f *wire.Fetch) quorum.Answer {
+// fetch answers a fetch from the given records, which begin at the requested version.
+func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 	rep := &wire.FetchReply{Epoch: f.Epoch}
 	var body []byte
 	limit := min(int(f.Limit), n.pageSize)
 	offset, bytesLeft := f.Offset, f.MaxBytes
-	for _, r := range n.disk.from(f.ID, f.From) {
+	for _, r := range records {
 		if !f.To.IsZero() && f.To.Less(r.Version) {
 			break
 		}
@@ -346,6 +362,7 @@ func (n *node) scheduleSync() {
 		n.disk.sync(len(batch))
 		n.checkNoResurrection(batch)
 		n.checkFreed()
+		n.checkForms(batch)
 		if len(n.disk.unsynced) > 0 {
 			n.scheduleSync()
 		}

@@ -122,7 +122,8 @@ func (p *pull) reportMissing(keys []string) {
 
 // superseded reports whether a newer base has superseded an acknowledged change. The change's own
 // record may then be missing: a change that was blocked by a Paxos promise can be overwritten
-// before any replica stores it, and confirmed content is stored in a different record.
+// before any replica stores it, and confirmed content is stored in a different record. Coded runs
+// also drop replaced records.
 func (n *node) superseded(id foci.ID, v foci.Version) bool {
-	return n.swaps && v.Less(n.disk.log(id).ReplicaState().Base)
+	return (n.swaps || n.codes) && v.Less(n.disk.log(id).ReplicaState().Base)
 }

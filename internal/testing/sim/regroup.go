@@ -168,6 +168,11 @@ func (c *cluster) countStep(state *regroup.Change) {
 
 // countMove counts a move that finishes in layout l.
 func (c *cluster) countMove(l *layout, m *move) {
+	if l.coding.scheme != nil && m.from == m.to {
+		c.Code.CodedRefills++
+	} else if l.coding.scheme != nil {
+		c.Code.CodedMoves++
+	}
 	switch {
 	case l.unsettled() == 0 || !slices.Contains(l.set, m.group):
 	case m.from == m.to:

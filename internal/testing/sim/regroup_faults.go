@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
@@ -112,6 +113,11 @@ func (c *cluster) killGroup(g foci.Group) {
 		c.regrouping.dead = nil
 		return
 	}
+	c.killNode(n)
+}
+
+// killNode stops the node of a dead group.
+func (c *cluster) killNode(n *node) {
 	n.crash(n.unsyncedKept())
 	clear(n.hints.stored)
 	if n.dead = true; c.Chance(0.5) {
@@ -136,6 +142,9 @@ func (c *cluster) healGroups() {
 	if r := c.layouts[c.epoch].regroup; r != nil {
 		final = r.Target
 	}
+	if s := c.layouts[c.epoch].coding.scheme; s != nil && s.State == erasure.Expanding {
+		final = s.Keep
+	}
 	if dead := c.regrouping.dead; len(dead) > 0 && slices.Contains(final, dead[0]) {
 		c.reviveGroup()
 	}
@@ -143,12 +152,27 @@ func (c *cluster) healGroups() {
 
 // toleratedLosses returns how many lost directories can be refilled in every set that the running change may reach.
 func (c *cluster) toleratedLosses() int {
+	switch size, dead := c.smallestSet(), len(c.regrouping.dead); {
+	case c.coding.flips: // A wrong shard counts as a loss.
+		return (size-1)/2 - dead - 1
+	case c.codes:
+		return (size-1)/2 - dead
+	default:
+		return size/2 - dead
+	}
+}
+
+// smallestSet returns the size of the smallest set of groups that the running change may reach.
+func (c *cluster) smallestSet() int {
 	l := c.layouts[c.epoch]
 	size := min(len(l.set), len(l.sources()))
 	if r := l.regroup; r != nil {
 		size = min(size, len(r.From), len(r.Target))
 	}
-	return size/2 - len(c.regrouping.dead)
+	if s := l.coding.scheme; s != nil && s.State == erasure.Leaving { // The change may have been canceled on its way there.
+		size = min(size, len(s.Keep))
+	}
+	return size
 }
 
 // mayReceive reports whether a change of groups allows a token range of group g to move to a node. The source of

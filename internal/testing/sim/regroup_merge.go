@@ -40,15 +40,16 @@ func (t *regroupTask) pullRecords() {
 
 // pullLog stores the content of one of the source's objects, and then the object's history.
 func (t *regroupTask) pullLog(id foci.ID, then func()) {
-	var content, history []record.Record
+	var all, content, history []record.Record
 	t.askSource(func(source *store) {
-		all := source.from(id, foci.Version{})
+		all = source.from(id, foci.Version{})
 		base := len(all) - len(source.log(id).From(source.replicaState(id).Base))
 		if history, content = all[:base], all[base:]; t.mutant == RegroupHistoryLeft {
 			history = nil
 		}
 	}, func() {
-		t.storeAll(content, func() { t.storeAll(history, then) })
+		store := t.while(func() { t.storeAll(content, func() { t.storeAll(history, then) }) })
+		t.forPull(all, t.start.groupOf(t.source.at, t.tokenRange), t.group, store)
 	})
 }
 
@@ -88,7 +89,7 @@ func (t *regroupTask) storeInherited(records []record.Record, then func()) {
 		return
 	}
 	for _, r := range records {
-		t.write(&pending{rec: r})
+		t.writePulled(r)
 	}
 	t.synced(then)
 }
@@ -132,7 +133,7 @@ func (t *regroupTask) ifAcknowledged(r *record.Record, yes, no func()) {
 		owner := t.nodes[t.start.owners[t.tokenRange][g]]
 		t.call(owner, func(e foci.Epoch) error {
 			err := owner.refusal(&wire.Target{Epoch: e, Group: g}, r.ID)
-			if err == nil && g != t.group && owner.disk.have(&wire.Have{ID: r.ID, Version: r.Version, Hash: r.Hash}) == wire.HaveStored {
+			if err == nil && g != t.group && owner.disk.have(&wire.Have{ID: r.ID, Version: r.Version, Hash: r.Hash, Shard: r.Shard}) == wire.HaveStored {
 				missing--
 			}
 			return err

@@ -32,7 +32,7 @@ func (n *node) sweep(before foci.Epoch) {
 }
 
 // isOld reports whether the client simulates release 0.4.0, which does not know that a set can be unsettled.
-func (c *client) isOld() bool { return c.regroups && c.number%2 == 1 && c.host == nil }
+func (c *client) isOld() bool { return c.regroups && !c.codes && c.number%2 == 1 && c.host == nil }
 
 // handleOld serves a request from a client of release 0.4.0. While the set is unsettled, the replica keeps
 // the client from concluding that every proposer has seen a record which half of the groups hold.

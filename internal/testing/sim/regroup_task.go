@@ -100,7 +100,12 @@ func (t *regroupTask) next() {
 		if t.start.regroup.Stage == regroup.Inherit {
 			t.writePromiseNote(t.disk.promises.TakeOver(&t.takeover))
 		}
-		t.synced(func() { t.After(t.delay(0.05), t.while(t.complete)) })
+		t.synced(func() {
+			t.rebuildShards(t.tokenRange, t.group, nil, t.current, func() {
+				t.checkRebuilt(t.tokenRange)
+				t.After(t.delay(0.05), t.while(t.complete))
+			})
+		})
 	case rangetransfer.Wait, rangetransfer.Switch: // A change of groups has no switch.
 		t.After(s.After/transferSpeedup+time.Millisecond, t.while(t.next))
 	}

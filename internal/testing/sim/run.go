@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"time"
@@ -64,6 +65,7 @@ type Counts struct {
 	Anchored             int // inquiries that asked the owners of an anchor
 	Steps                int
 	Regroup              RegroupCounts
+	Code                 CodeCounts
 	Links                simmesh.Counts
 }
 
@@ -75,10 +77,10 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers returns the integer fields of c, c.Regroup and c.Links, by name.
+// numbers returns the integer fields of c, c.Regroup, c.Code and c.Links, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, v := range []reflect.Value{reflect.ValueOf(c).Elem(), reflect.ValueOf(&c.Regroup).Elem(), reflect.ValueOf(&c.Links).Elem()} {
+	for _, v := range []reflect.Value{reflect.ValueOf(c).Elem(), reflect.ValueOf(&c.Regroup).Elem(), reflect.ValueOf(&c.Code).Elem(), reflect.ValueOf(&c.Links).Elem()} {
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {
 				all[v.Type().Field(i).Name] = v.Field(i)
@@ -104,6 +106,11 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	}
 	c.runWithFaults()
 	c.heal()
+	if c.codes {
+		if err := c.convergeCodes(); err != nil {
+			return c.report(), err
+		}
+	}
 	healed := c.Now + simmesh.Settle
 	c.Run(func() bool { return c.Now < healed })
 	if err := c.mesh.Verify(); err != nil {
@@ -139,7 +146,9 @@ func (c *cluster) runWithFaults() {
 	if c.versioned || c.regroups {
 		c.calmDown()
 	}
-	if c.regroups {
+	if c.codes {
+		c.beginCodes()
+	} else if c.regroups {
 		c.After(c.UpTo(300*time.Millisecond), c.administer)
 	}
 	if c.versioned {
@@ -154,6 +163,9 @@ func (c *cluster) runWithFaults() {
 		short := c.Now < runTime || (len(c.history) < minOps || c.Acked < minAcked) && c.Now < maxRunTime
 		if c.versioned {
 			short = (c.Now < runTime || c.Acked < minAcked) && c.Now < maxRunTime && (len(c.history)+len(c.versions.ops) < versionOps || c.Acked < minAcked)
+		}
+		if c.codes {
+			return (c.Now < codesTime || c.Acked < minAcked/2 && c.Now < maxRunTime) && c.Ran < maxSteps && c.coding.err == nil
 		}
 		if c.regroups && len(c.history) >= regroupOps && c.Acked >= minAcked {
 			return false
@@ -267,7 +279,7 @@ func (c *cluster) must(actions ...check.Action) error {
 	if c.shares { // these actions do not handle heads
 		return nil
 	}
-	for _, key := range c.keys {
+	for _, key := range c.objectKeys() {
 		for _, a := range actions {
 			if err := c.mustAct(c.clients[0], a, key, foci.All); err != nil {
 				return err
@@ -295,8 +307,8 @@ func (c *cluster) verify() error {
 	if c.completionErr != nil {
 		return c.completionErr
 	}
-	if c.quorumErr != nil {
-		return c.quorumErr
+	if err := cmp.Or(c.coding.err, c.quorumErr); err != nil {
+		return err
 	}
 	if err := c.mesh.Err; err != nil {
 		return err
@@ -307,7 +319,7 @@ func (c *cluster) verify() error {
 		}
 	}
 	least := minAcked
-	if c.fenced || c.versioned { // these changes take more round trips
+	if c.fenced || c.versioned || c.codes { // these changes take more round trips
 		least /= 2
 	}
 	if r.Acked < least && c.ambush == nil { // ambushes may leave little time for other operations
@@ -342,7 +354,7 @@ func (c *cluster) logged(key string, o *check.Op) bool {
 		if n.superseded(id, o.Version) {
 			return true
 		}
-		if r, ok := n.disk.log(id).Get(o.Version); ok && (r.Op.Voids() || r.Op.IsBallot() || string(r.Payload) == o.Value) {
+		if r, ok := n.disk.log(id).Get(o.Version); ok && (r.Op.Voids() || r.Op.IsBallot() || c.payloadOf(&r) == o.Value) {
 			return true
 		}
 	}
@@ -358,7 +370,7 @@ func (c *cluster) contents() map[string][][]string {
 			var content []string
 			for _, r := range l.From(l.ReplicaState().Base) {
 				if !r.Op.IsTombstone() && !r.Op.IsAnnotation() {
-					content = append(content, string(r.Payload))
+					content = append(content, c.payloadOf(&r))
 				}
 			}
 			m[key] = append(m[key], content)

@@ -139,7 +139,8 @@ func TestFaultsHappen(t *testing.T) {
 		sum.Add(&more)
 	}
 	for name, n := range numbers(&sum) {
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups { // see TestRegroupsHappen
+		_, codes := reflect.TypeFor[CodeCounts]().FieldByName(name)
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes { // see TestRegroupsHappen and TestCodesHappen
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
@@ -154,8 +155,8 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	for i := range uint64(40) {
-		seed := []uint64{1, Versions, Copies, Forwards, Regroups + Voids}[i%5] + i/5
+	for i := range uint64(48) {
+		seed := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes}[i%6] + i/6
 		a, errA := Run(seed, Correct)
 		b, errB := Run(seed, Correct)
 		if errA != nil || errB != nil {

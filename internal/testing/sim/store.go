@@ -32,6 +32,7 @@ type pending struct {
 	epoch        foci.Epoch     // set only for an epoch record
 	note         promise.Update // set only for a Paxos promise
 	requestEpoch foci.Epoch     // epoch of the client's request; 0 if there was no request
+	replaces     bool           // the record is another form of a record in the log
 	synced       []func(dup bool, err error)
 }
 
@@ -101,6 +102,9 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, bucket record.Vers
 	rec := m.Record
 	if !exempt && s.has(&rec) && s.disowns(rec.ID, rec.Op, rec.Version) && !m.Held {
 		done(false, promise.Outbid(rec.Version, s.promises.Of(rec.ID)))
+		return
+	}
+	if s.putForm(m, done) {
 		return
 	}
 	if have, ok := s.log(rec.ID).Get(rec.Version); ok {
@@ -179,6 +183,9 @@ func (s *store) have(m *wire.Have) wire.HaveState {
 	if s.disowns(m.ID, 0, m.Version) {
 		return wire.HaveNo
 	}
+	if state, decided := s.haveForm(m); decided {
+		return state
+	}
 	if r, ok := s.log(m.ID).Get(m.Version); ok {
 		if r.Hash != m.Hash && s.mutant != NoContentHash {
 			return wire.HaveConflict
@@ -214,6 +221,9 @@ func (s *store) take(p *pending) (bool, error) {
 	if !p.note.IsZero() {
 		s.durable.Apply(&p.note)
 		return false, nil
+	}
+	if p.replaces {
+		s.objects[p.rec.ID] = without(s.log(p.rec.ID), func(r *record.Record) bool { return r.Version == p.rec.Version })
 	}
 	return s.apply(&p.rec)
 }
@@ -296,7 +306,7 @@ func (s *store) inFlight(id foci.ID) bool {
 func (s *store) write(p *pending) bool {
 	if p.epoch != 0 {
 		s.logged = p.epoch
-	} else if p.note.IsZero() && s.has(&p.rec) {
+	} else if p.note.IsZero() && !p.replaces && s.has(&p.rec) {
 		return false
 	}
 	s.writeFacts(&p.rec)

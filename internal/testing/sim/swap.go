@@ -242,7 +242,7 @@ func (n *node) replicaState(m *wire.Prepare, rep *wire.PrepareReply) {
 			rep.More = true
 			break
 		}
-		e := wire.FetchedEntry{Entry: r.Entry}
+		e := wire.FetchedEntry{Entry: r.Full()}
 		if r.Version == rep.ReplicaState.Base {
 			e.Meta = r.Meta
 		}

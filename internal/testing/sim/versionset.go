@@ -141,10 +141,13 @@ func (c *cluster) verifyVersions() error {
 	return check.Versions(c.versionHistory())
 }
 
-// objectKeys returns the keys of the objects, without those of reference records.
+// objectKeys returns the keys of the objects, without those of reference records and chunks.
 func (w *workload) objectKeys() []string {
 	if w.shares {
 		return w.keys[:copyKeys]
+	}
+	if w.codes {
+		return w.keys[:len(w.keys)-maxChunks]
 	}
 	return w.keys
 }

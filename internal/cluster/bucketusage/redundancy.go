@@ -1,0 +1,121 @@
+package bucketusage
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Redundancy describes the cost and the safety of one bucket.
+type Redundancy struct {
+	ContentBytes  int64 // ContentBytes is the size of one full copy of the bucket.
+	DiskBytes     int64 // DiskBytes is the size of all copies and shards.
+	WaitingBytes  int64 // WaitingBytes is the content that the slowest group has yet to convert.
+	MissingShards int64 // MissingShards counts the shards that working backends have to rebuild.
+	LostRecords   int64 // LostRecords counts the records that cannot be decoded, in the group that has the most.
+	Unavailable   int   // Unavailable counts the bucket's backends that are down or out of quorum.
+	Scanning      bool  // Scanning reports that WaitingBytes and LostRecords are incomplete.
+	Tolerance     layout.Tolerance
+}
+
+// Inventory holds the counters of all backends that responded.
+type Inventory struct {
+	layout   *layout.Snapshot
+	backends map[foci.BackendID]*counters
+	err      error // err is the most useful error of a backend.
+}
+
+// TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all backends.
+func TakeInventory(ctx context.Context, q Request) *Inventory {
+	responses := make(chan response, len(q.Layout.Backends))
+	for i := range q.Layout.Backends {
+		go func() { responses <- q.ask(ctx, &q.Layout.Backends[i], true) }()
+	}
+	inv := &Inventory{layout: q.Layout, backends: map[foci.BackendID]*counters{}}
+	for range q.Layout.Backends {
+		if a := <-responses; a.err != nil {
+			inv.err = moreUseful(inv.err, a.err)
+		} else {
+			inv.backends[a.backend.ID] = &a.counters
+		}
+	}
+	return inv
+}
+
+// Err returns the error of a backend that failed, or nil. It prefers StaleLayout and Denied.
+func (inv *Inventory) Err() error { return inv.err }
+
+// Names returns the sorted names of the buckets for which some backend has reported counters.
+func (inv *Inventory) Names() (names []string) {
+	for _, c := range inv.backends {
+		names = slices.AppendSeq(names, maps.Keys(c.buckets))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// contentBytes returns the content size of a backend's records. Both counters are lower bounds, so it returns the larger counter.
+func contentBytes(u *wire.BucketUsage) int64 { return max(u.Usage.ContentBytes(), u.Forms.CodedSize) }
+
+// storedBytes returns the size of a backend's full copies and shards.
+func storedBytes(u *wire.BucketUsage) int64 {
+	return contentBytes(u) - u.Forms.CodedSize + u.Forms.ShardBytes
+}
+
+// groupTotal is the sum over the backends of one group that responded.
+type groupTotal struct {
+	content, stored, waiting, lost int64
+	covered                        float64 // covered is the fraction of the ring that the sum covers.
+}
+
+// Of returns the redundancy of a requested bucket. The bytes of unavailable backends are extrapolated from the other
+// backends. Of fails with Denied, or with NoQuorum if no backend of the bucket has responded.
+func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
+	l := inv.layout
+	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}}
+	var incomplete []foci.BackendID
+	for id, c := range inv.backends {
+		u := c.buckets[bucket]
+		health.Disks[id] = c.disk.ID
+		r.DiskBytes += storedBytes(&u)
+		if u.Forms.Missing > 0 || c.damaged {
+			incomplete = append(incomplete, id)
+		}
+	}
+	var stored, covered, uncovered float64
+	for _, g := range l.GroupsOf(bucket) {
+		var t groupTotal
+		for owner, share := range l.Ring.Shares(g) {
+			c := inv.backends[owner.Backend]
+			if c == nil {
+				health.Failed[owner.Backend], uncovered = true, uncovered+share
+				continue
+			}
+			u := c.buckets[bucket]
+			t = groupTotal{t.content + contentBytes(&u), t.stored + storedBytes(&u), t.waiting + u.Forms.WaitingBytes, t.lost + u.Forms.Lost, t.covered + share}
+			r.MissingShards, r.Scanning = r.MissingShards+u.Forms.Missing, r.Scanning || u.Forms.Scanning
+		}
+		if t.covered >= minCovered {
+			r.ContentBytes = max(r.ContentBytes, int64(float64(t.content)/t.covered+0.5))
+			r.WaitingBytes, r.LostRecords = max(r.WaitingBytes, t.waiting), max(r.LostRecords, t.lost)
+			stored, covered = stored+float64(t.stored), covered+t.covered
+		}
+	}
+	if covered == 0 {
+		return Redundancy{}, noCounters(inv.err)
+	}
+	r.DiskBytes += int64(stored/covered*uncovered + 0.5)
+	r.Unavailable, r.Tolerance = len(health.Failed), l.BucketTolerance(bucket, health, incomplete)
+	if s := l.SchemeOf(bucket); s != nil && s.State == erasure.Growing { // No group shrinks its copies in this state.
+		r.WaitingBytes = r.ContentBytes
+	}
+	if r.LostRecords > 0 {
+		r.Tolerance = layout.Tolerance{Nodes: -1, Disks: -1, DataNodes: -1, DataDisks: -1}
+	}
+	return r, nil
+}

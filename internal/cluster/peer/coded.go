@@ -1,0 +1,72 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/coded"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Down returns the groups of a bucket whose owner of id is known to be unreachable, both directly and through relays.
+// A node that this process has not tried to reach yet is not down. An owner that is merging the ID is down, because it
+// refuses requests until its merge has finished.
+func (p *Peer) Down(bucket string, id foci.ID) (down []foci.Group) {
+	l := p.Layout()
+	if l == nil {
+		return nil
+	}
+	for _, g := range l.GroupsOf(bucket) {
+		if _, node, ok := l.Owner(g, id); !ok || p.isDown(node) || l.Merging(g, id.Prefix()) {
+			down = append(down, g)
+		}
+	}
+	return down
+}
+
+func (p *Peer) isDown(node foci.NodeID) bool {
+	return !p.paths.IsUp(node) && p.paths.WhyDown(node) != nil && p.paths.Relay(node).IsZero()
+}
+
+// Delegates returns the nodes that a [coded.Delegate] should prefer for a chunk. A storage node prefers itself, which
+// saves one transfer of the chunk.
+func (p *Peer) Delegates(bucket string, id foci.ID) coded.Delegates {
+	nodes := coded.Delegates{Down: p.Down(bucket, id)}
+	if l := p.Layout(); l != nil {
+		for _, b := range l.BackendsOf(p.cfg.Mesh.Node) {
+			if slices.Contains(l.GroupsOf(bucket), b.Group) {
+				nodes.Local = wire.Target{Group: b.Group, Backend: b.ID}
+				break
+			}
+		}
+	}
+	return nodes
+}
+
+// ReadCoded runs a [coded.Read] with the deadline op.Deadline. It then calls take to extract the content from the finished read,
+// and returns take's error. If take fails with [erasure.ErrUndecodable], ReadCoded reads the shards of all groups and calls take again.
+func (p *Peer) ReadCoded(ctx context.Context, bucket string, w coded.Want, op Op, take func(*coded.Read) error) error {
+	cfg, err := p.Config(bucket, w.ID, foci.Quorum, op.Deadline)
+	if err != nil {
+		return err
+	}
+	cfg.Hedge = max(cfg.Hedge, new(paging.Pace).Hedge(p.Now(), op.Deadline))
+	return p.RunCoded(ctx, cfg, w, op, take)
+}
+
+// RunCoded is like [Peer.ReadCoded], but uses the given configuration.
+func (p *Peer) RunCoded(ctx context.Context, cfg quorum.Config, w coded.Want, op Op, take func(*coded.Read) error) error {
+	for {
+		r := coded.NewRead(cfg, w)
+		p.RunAndWait(ctx, r, op)
+		if err := take(r); w.All || !errors.Is(err, erasure.ErrUndecodable) {
+			return err
+		}
+		cfg, w.All = *r.Config(), true
+	}
+}

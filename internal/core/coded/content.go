@@ -1,0 +1,133 @@
+package coded
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// hasFragments reports whether all fragments of the range have arrived.
+func (r *Read) hasFragments() bool {
+	return len(r.fragments) > 0 && !slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.reply == nil })
+}
+
+// direct returns a response that needs no decoding: a full copy, or the wanted shard. It returns nil if there is none.
+func (r *Read) direct() *source {
+	for i := range r.sources {
+		if s := r.sources[i].entry().Shard; s.IsFull() || s == r.want.Shard {
+			return &r.sources[i]
+		}
+	}
+	return nil
+}
+
+// codeInUse returns the code of the shards that have arrived, or else the bucket's code. It returns zero if neither is known.
+func (r *Read) codeInUse() record.Code {
+	for i := range r.sources {
+		if s := r.sources[i].entry().Shard; !s.IsFull() {
+			return s.Code
+		}
+	}
+	if s := r.Config().Plan.Erasure; s != nil {
+		return s.Code
+	}
+	return record.Code{}
+}
+
+// shards returns the shards that have arrived, by position. It also returns their number, and the number that decoding needs.
+func (r *Read) shards() (all [foci.MaxGroups][]byte, have, need int) {
+	code := r.codeInUse()
+	for i := range r.fragments {
+		if f := &r.fragments[i]; f.complete && code == r.code {
+			all[f.position] = f.body
+		}
+	}
+	for i := range r.sources {
+		if s := r.sources[i].entry().Shard; !s.IsFull() && s.Code == code {
+			all[s.Position] = r.sources[i].body[:code.ShardLen(r.want.Size)]
+		}
+	}
+	for _, s := range all {
+		if s != nil {
+			have++
+		}
+	}
+	return all, have, max(1, int(code.Data))
+}
+
+// header returns the record of a response, without its payload.
+func (r *Read) header(s *source) record.Record {
+	return record.Record{Entry: s.entry().Entry, ID: r.want.ID, Name: s.reply.Name, Meta: s.entry().Meta}
+}
+
+// Content returns the wanted range as consecutive slices, which may refer to the bodies of the responses. It also returns
+// the full copy of the record, without its payload. Call Content after Out.Done.
+//
+// The error is NotFound if the record has been deleted or was never stored completely, NoQuorum if too few shards are available,
+// and [erasure.ErrUndecodable] if a shard has wrong content.
+func (r *Read) Content() (rec record.Record, content [][]byte, err error) {
+	if err := r.Err(); err != nil {
+		return rec, nil, err
+	}
+	w := &r.want
+	if !r.hasFragments() {
+		if rec, err = r.full(); err != nil {
+			return rec, nil, err
+		}
+		content, rec.Payload = [][]byte{rec.Payload[w.Offset:][:w.Length]}, nil
+		return rec, content, nil
+	}
+	rec = r.header(&r.fragments[0].source)
+	for i := range r.fragments {
+		if content = append(content, r.fragments[i].body); r.fragments[i].entry().Hash != rec.Hash {
+			return rec, nil, erasure.ErrUndecodable
+		}
+	}
+	if uint64(w.Length) == w.Size && !rec.MatchesFragments(rec.Meta, content) && !mutant.On(mutant.DecodedUnverified) {
+		return rec, nil, erasure.ErrUndecodable
+	}
+	return rec, content, nil
+}
+
+// Record returns the shard that [Want.Shard] names. If Want.Shard is zero, Record returns the full copy, and the wanted
+// range must be the complete content. Record returns the same errors as [Read.Content].
+func (r *Read) Record() (record.Record, error) {
+	if r.want.Shard.IsFull() || r.Err() != nil {
+		rec, content, err := r.Content()
+		if rec.Payload = nil; len(content) == 1 {
+			rec.Payload = content[0]
+		} else if err == nil {
+			rec.Payload = bytes.Join(content, nil)
+		}
+		return rec, err
+	}
+	if s := r.direct(); s != nil && s.entry().Shard == r.want.Shard {
+		rec := r.header(s)
+		rec.Payload = s.body
+		return rec, nil
+	}
+	rec, err := r.full()
+	if err != nil {
+		return rec, err
+	}
+	return erasure.Derive(&rec, r.want.Shard), nil
+}
+
+// full returns the full copy that has arrived, or else decodes the shards.
+func (r *Read) full() (rec record.Record, err error) {
+	if s := r.direct(); s != nil {
+		rec = r.header(s)
+		rec.Payload = s.body
+		return rec, nil
+	}
+	code := r.codeInUse()
+	shards, _, _ := r.shards()
+	rec = r.header(&r.sources[0]) // A read that succeeds without all of its fragments has at least one source.
+	rec.Entry = rec.Full()
+	rec.Payload, err = erasure.Decode(rec.Entry, rec.Meta, code, shards[:code.Shards()])
+	return rec, err
+}

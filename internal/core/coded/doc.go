@@ -1,0 +1,19 @@
+// Package coded has the machines that write, read and survey the records of a coded bucket. Package erasure explains
+// the rules. Run each machine as package quorum describes.
+//
+// A chunk is written as follows:
+//
+//  1. The client sends the chunk once, to one replica's node.
+//  2. That node validates the chunk, calls erasure.Encode and runs a [Write].
+//  3. The [Write] stores one shard in each group. If a group is down, responds late or refuses, the Write stores full copies on a quorum instead.
+//
+// Other records are written as full copies, because a reader may find such a record before its write is complete. Replicas
+// shrink those records afterwards.
+//
+// A client or node reads a record as follows:
+//
+//  1. Run a [Read], and then call [Read.Content] or [Read.Record] outside any shared lock.
+//  2. If that call fails with erasure.ErrUndecodable, repeat both steps once with [Want.All].
+//
+// The package does no I/O and has no goroutines, locks or clock.
+package coded

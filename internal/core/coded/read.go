@@ -1,0 +1,264 @@
+package coded
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Want describes what a [Read] fetches.
+type Want struct {
+	Subject
+	Offset, Length uint32 // Offset and Length select a nonempty range of the content.
+	// Shard, unless it is zero, asks for this shard instead of a range.
+	Shard record.Shard
+	// First lists the groups to ask first, such as those with a full copy. If it is not empty, the read begins with one request.
+	First []foci.Group
+	// All waits for the shards of all groups, so that a shard with wrong content can be left out.
+	All bool
+	// SkipsDown makes the read fail if it needs a group in Down. Otherwise the read waits for such a group until the deadline.
+	SkipsDown bool
+}
+
+// Read fetches a range of a record whose replicas may hold any mix of forms. It first asks each data position for its
+// fragment of the range. If a position fails or is late, Read collects a full copy or enough shards to decode the record.
+type Read struct {
+	*quorum.Driver
+	want      Want
+	code      record.Code // code is the code of the fragments, or zero if there are none.
+	fragments []fragment
+	sources   []source     // sources holds the stored forms that have arrived.
+	unasked   []foci.Group // unasked lists the groups whose stored form has not been requested, best first.
+	open      int          // open counts the requests for stored forms that have no response.
+	absent    int          // absent counts the groups that lack the record.
+	decoding  bool         // decoding reports that the read collects stored forms.
+	hedges    int          // hedges counts the extra sources that were asked because others were late.
+	skips     int          // skips counts how often hedging was postponed since the last response.
+}
+
+// fragment is the part of the wanted range that lies in one data shard.
+type fragment struct {
+	group    foci.Group
+	position int
+	from, to uint32
+	complete bool // complete reports whether the fragment is all the content of its shard.
+	failed   bool
+	source   // source is zero until the fragment has arrived.
+}
+
+// source is the response of one group.
+type source struct {
+	reply *wire.FetchReply
+	body  []byte
+}
+
+func (s *source) entry() *wire.FetchedEntry { return &s.reply.Entries[0] }
+
+// maxSkips limits how many hedging delays are skipped while responses are arriving.
+const maxSkips = 8
+
+// NewRead returns the machine for one read.
+func NewRead(cfg quorum.Config, w Want) *Read {
+	r := &Read{want: w}
+	r.Driver = quorum.NewDriver(cfg, r)
+	return r
+}
+
+// Begin implements [quorum.Steps].
+func (r *Read) Begin(now time.Duration) {
+	*r = Read{Driver: r.Driver, want: r.want}
+	plan, w := &r.Config().Plan, &r.want
+	if s := plan.Erasure; s != nil && w.Shard.IsFull() && len(w.First) == 0 && !w.All {
+		r.askFragments(s)
+	}
+	r.decoding = len(r.fragments) == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
+	r.unasked = slices.DeleteFunc(slices.Clone(plan.Groups), func(g foci.Group) bool { return w.SkipsDown && slices.Contains(w.Down, g) })
+	slices.SortStableFunc(r.unasked, func(a, b foci.Group) int { return cmp.Compare(r.rank(a), r.rank(b)) })
+	r.advance(now)
+}
+
+func (r *Read) askFragments(s *erasure.Scheme) {
+	w := &r.want
+	r.code = s.Code
+	for position, g := range s.Groups[:s.Code.Data] {
+		first, end := erasure.ShardAt(s.Code, position).Span(w.Size)
+		f := fragment{group: g, position: position, from: max(first, w.Offset), to: min(end, w.Offset+w.Length)}
+		if f.from >= f.to {
+			continue
+		}
+		f.complete = f.from == first && f.to == end
+		if f.failed = slices.Contains(w.Down, g) || !slices.Contains(r.Config().Plan.Groups, g) || w.Former.Group == g; !f.failed {
+			r.Send(g, &wire.Fetch{ID: w.ID, From: w.Version, To: w.Version, Limit: 1, Offset: f.from, MaxBytes: f.to - f.from, Mode: wire.FetchLocal})
+		}
+		r.fragments = append(r.fragments, f)
+	}
+}
+
+// rank orders the groups whose stored forms may be requested. A group that has been asked for a fragment is either
+// slow, or has nothing more to offer.
+func (r *Read) rank(g foci.Group) int {
+	switch at := slices.Index(r.want.First, g); {
+	case at >= 0:
+		return at - len(r.want.First)
+	case slices.Contains(r.want.Down, g):
+		return 2
+	case r.fragmentOf(g) != nil:
+		return 1
+	}
+	return 0
+}
+
+func (r *Read) fragmentOf(g foci.Group) *fragment {
+	if at := slices.IndexFunc(r.fragments, func(f fragment) bool { return f.group == g }); at >= 0 {
+		return &r.fragments[at]
+	}
+	return nil
+}
+
+// Answered implements [quorum.Steps].
+func (r *Read) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
+	g, fetch := q.Aim().Group, q.(*wire.Fetch)
+	got, err := r.check(fetch, a)
+	if r.skips = 0; err != nil {
+		r.Fail(g, a, err)
+	}
+	if fetch.Mode == wire.FetchLocal {
+		f := r.fragmentOf(g)
+		f.source, f.failed = got, err != nil
+		r.decoding = r.decoding || f.failed
+	} else if r.open--; err == nil {
+		r.sources = append(r.sources, got)
+	} else if err == errAbsent {
+		r.absent++
+	}
+	r.advance(now)
+}
+
+var (
+	errAbsent = foci.Errorf(foci.NotFound, "the group does not have the record")
+	errStub   = foci.Errorf(foci.NotFound, "the group's shard is missing")
+)
+
+// check returns a response if it holds the requested bytes of the record.
+func (r *Read) check(q *wire.Fetch, a *quorum.Answer) (source, error) {
+	reply, ok := a.Msg.(*wire.FetchReply)
+	switch {
+	case a.Err != nil:
+		return source{}, a.Err
+	case !ok:
+		return source{}, foci.Errorf(foci.Protocol, "the response has an unexpected type (%T)", a.Msg)
+	case len(reply.Entries) == 0:
+		return source{}, errAbsent
+	}
+	e, w := &reply.Entries[0], &r.want
+	switch {
+	case e.Version != w.Version || e.Size != w.Size || e.Manifest || w.Hash != (record.Hash{}) && e.Hash != w.Hash:
+		return source{}, foci.Errorf(foci.Corrupt, "the group has another record under version %v", w.Version)
+	case e.Shard.Form.IsStub():
+		return source{}, errStub
+	case len(a.Body) != int(min(q.MaxBytes, e.Length)):
+		return source{}, foci.Errorf(foci.Protocol, "%d bytes were received, want %d", len(a.Body), min(q.MaxBytes, e.Length))
+	}
+	return source{reply, a.Body}, nil
+}
+
+// advance finishes the read if it can, and otherwise asks further groups.
+func (r *Read) advance(now time.Duration) {
+	_, have, need := r.shards()
+	if r.hasFragments() || r.direct() != nil || have >= need && !r.want.All {
+		r.Finish(nil)
+		return
+	}
+	pending := r.pendingFragments(true)
+	for r.decoding && (r.want.All || have+pending+r.open < r.wanted(need)) {
+		at := r.nextSource()
+		if at < 0 {
+			break
+		}
+		g, w := r.unasked[at], &r.want
+		r.unasked = slices.Delete(r.unasked, at, at+1)
+		r.open++
+		r.Send(g, &wire.Fetch{
+			Target: wire.Target{Backend: w.backendIn(g)}, ID: w.ID, From: w.Version, To: w.Version, Limit: 1, MaxBytes: foci.MaxPayload,
+			Mode: wire.FetchStored, Derive: w.Shard,
+		})
+	}
+	if r.open+r.pendingFragments(false) == 0 {
+		r.end()
+	} else if hedge := r.Config().Hedge; hedge > 0 && (len(r.unasked) > 0 || r.want.All) {
+		r.WakeAt(now + hedge)
+	}
+}
+
+// nextSource returns the index in unasked of the next group to ask, or -1. If a group's fragment was its complete shard, another request
+// helps only if the group holds a full copy. Such a group is asked only after all other groups have responded or are very late.
+func (r *Read) nextSource() int {
+	at := slices.IndexFunc(r.unasked, func(g foci.Group) bool {
+		f := r.fragmentOf(g)
+		return f == nil || !f.complete || f.failed
+	})
+	if at >= 0 || r.open+r.pendingFragments(false) > 0 && r.hedges <= len(r.Config().Plan.Groups) {
+		return at
+	}
+	return slices.IndexFunc(r.unasked, func(g foci.Group) bool { return r.fragmentOf(g).reply != nil })
+}
+
+// wanted returns how many sources should have been asked. The need argument is the number of shards that decoding needs.
+func (r *Read) wanted(need int) int {
+	if len(r.want.First) > 0 && len(r.sources) == 0 {
+		need = 1
+	}
+	return need + r.hedges
+}
+
+// pendingFragments counts the fragments that may still arrive. If complete is true, it counts only the fragments that are complete shards.
+func (r *Read) pendingFragments(complete bool) (n int) {
+	for i := range r.fragments {
+		if f := &r.fragments[i]; !f.failed && f.reply == nil && (f.complete || !complete) {
+			n++
+		}
+	}
+	return n
+}
+
+// Arriving reports that part of a response has arrived since the last event; see [quorum.Any.Arriving].
+func (r *Read) Arriving(now time.Duration) {
+	if r.skips < maxSkips && r.Config().Hedge > 0 {
+		r.skips++
+		r.WakeAt(now + r.Config().Hedge)
+	}
+}
+
+// Woken implements [quorum.Steps].
+func (r *Read) Woken(now time.Duration, expired bool) {
+	if _, have, need := r.shards(); expired || r.want.All && have > need {
+		r.end()
+		return
+	}
+	if r.decoding || r.pendingFragments(true) > 0 {
+		r.hedges++
+	}
+	r.decoding = true
+	r.advance(now)
+}
+
+// end finishes a read for which no further response is expected. A fragment may come from a full copy, so the record is
+// reported as not found only if every group that has it has sent its stored form.
+func (r *Read) end() {
+	switch _, have, need := r.shards(); {
+	case have >= need:
+		r.Finish(nil)
+	case r.absent > 0 && r.absent+min(have, len(r.sources)) >= len(r.Config().Plan.Groups):
+		r.Finish(foci.Errorf(foci.NotFound, "no group has a copy of the record, and only %d have a shard", have))
+	default:
+		r.Finish(r.Explain(foci.NoQuorum, fmt.Sprintf("no full copy of the record is available, and only %d of the %d required shards are available", have, need),
+			"run foci nodes to see which nodes are down, and foci bucket check to list the affected objects"))
+	}
+}

@@ -1,0 +1,88 @@
+package coded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Subject names a record and the replicas that may hold it.
+type Subject struct {
+	ID      foci.ID
+	Version foci.Version
+	Size    uint64 // Size is the size of the record's content.
+	// Hash is the record's hash, or zero if it is unknown. A replica whose record has another hash counts as failed.
+	Hash record.Hash
+	// Down lists the groups that probably cannot respond. A survey skips them, and a read asks them last.
+	Down []foci.Group
+	// Former is the former owner that stands in for a group whose owner is merging. It is zero if there is none.
+	Former wire.Target
+}
+
+// backendIn returns the backend to ask in a group, or zero for the current owner.
+func (s *Subject) backendIn(g foci.Group) foci.BackendID {
+	if s.Former.Group == g {
+		return s.Former.Backend
+	}
+	return foci.BackendID{}
+}
+
+// surveyPatience is how long a survey waits for the next response, once it has a first response.
+const surveyPatience = 2 * time.Second
+
+// Survey takes a census of a record. A survey never fails. The census omits the groups that have not responded.
+type Survey struct {
+	*quorum.Driver
+	subject Subject
+	sums    bool
+	open    int
+	census  erasure.Census
+}
+
+// NewSurvey returns the machine for one census. If sums is true, the reports include the checksums of shards.
+func NewSurvey(cfg quorum.Config, s Subject, sums bool) *Survey {
+	m := &Survey{subject: s, sums: sums}
+	m.Driver = quorum.NewDriver(cfg, m)
+	return m
+}
+
+// Result returns the census after Out.Done.
+func (m *Survey) Result() *erasure.Census { return &m.census }
+
+// Begin implements [quorum.Steps].
+func (m *Survey) Begin(time.Duration) {
+	plan := &m.Config().Plan
+	m.open, m.census = 0, erasure.Census{Epoch: plan.Epoch, Scheme: plan.Erasure, Groups: plan.Groups}
+	for _, g := range plan.Groups {
+		if !slices.Contains(m.subject.Down, g) {
+			m.open++
+			m.Send(g, &wire.Inspect{Target: wire.Target{Backend: m.subject.backendIn(g)}, ID: m.subject.ID, Version: m.subject.Version, Sum: m.sums})
+		}
+	}
+	if m.open == 0 {
+		m.Finish(nil)
+	}
+}
+
+// Answered implements [quorum.Steps].
+func (m *Survey) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
+	reply, ok := a.Msg.(*wire.Inspected)
+	if ok && a.Err == nil && reply.Epoch == m.census.Epoch {
+		if reply.Held && m.subject.Hash != (record.Hash{}) && reply.Hash != m.subject.Hash {
+			reply.Damaged = true
+		}
+		m.census.Reports = append(m.census.Reports, erasure.Report{Group: q.Aim().Group, Backend: q.Aim().Backend, Inspected: *reply})
+	}
+	if m.open--; m.open == 0 {
+		m.Finish(nil)
+	}
+	m.WakeAt(now + surveyPatience)
+}
+
+// Woken implements [quorum.Steps].
+func (m *Survey) Woken(time.Duration, bool) { m.Finish(nil) }

@@ -1,0 +1,31 @@
+package coded
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+)
+
+// Take returns the [Want] with which a replica in group g carries out the action TakeShard or TakeFull. It picks the sources from
+// the action's census: first a replica that has the shard, then the full copies, and then the other shards.
+func Take(s Subject, g foci.Group, a erasure.Action, c *erasure.Census) Want {
+	w := Want{Subject: s, Length: uint32(s.Size)}
+	if a == erasure.TakeShard {
+		w.Shard = c.Scheme.ShardOf(g)
+	}
+	w.Down = slices.Clone(c.Groups)
+	for i := range c.Reports {
+		r := &c.Reports[i]
+		if r.HasFull() || r.HasShard() {
+			w.Down = slices.DeleteFunc(w.Down, func(g foci.Group) bool { return g == r.Group })
+		}
+		switch {
+		case r.HasShard() && r.Shard == w.Shard:
+			w.First = slices.Insert(w.First, 0, r.Group)
+		case r.HasFull():
+			w.First = append(w.First, r.Group)
+		}
+	}
+	return w
+}

@@ -1,0 +1,34 @@
+// Package erasure holds the rules of erasure coding: the Reed-Solomon code, the states of a coded bucket, and the
+// decisions that bring a replica's records into the right form. Package coded has the machines that send requests.
+//
+// A coded bucket has n = k+m groups, and each group has a position in the code. A replica holds each large record as
+// a full copy, as the shard of its position, or as a stub without any payload ([record.Form]). The forms of a record have
+// the same version and hash, so replication, repair and garbage collection treat them alike. A quorum is q = n/2+1 groups.
+//
+// # Invariants
+//
+//  1. Unless disks have failed, an acknowledged record has n−q+1 full copies, or every position has a shard or a full copy.
+//     A bucket that grows into its code keeps at least the full copies that it had.
+//  2. A code has k ≤ q, so any quorum can decode.
+//  3. A full copy replaces a shard, and a shard replaces a stub. Only the replica itself replaces a form by a smaller one.
+//  4. A replica refuses the shard of another position. Repairs and transfers between groups copy a stub instead.
+//  5. Decoded content is checked against the record's hash before it is returned or stored.
+//  6. A replica keeps its shard even if the record cannot be decoded.
+//  7. A move finishes only when each stub has been rebuilt, or when its record is known to be unneeded.
+//
+// # The caller's steps
+//
+// A replica stores a record as follows:
+//
+//  1. Refuse the record if [Scheme.Admit] fails.
+//  2. If the log has the record already, call [Replaces] to learn whether to store the new form.
+//
+// A replica answers a pull by calling [Scheme.ForPull] for each record. In the background, it does the following for each
+// record for which [Replica.HasWork] is true:
+//
+//  1. Take a [Census] of the other replicas with coded.NewSurvey.
+//  2. Call [Replica.Decide], and carry out the [Action]. Handle the records with the lowest [Census.Spare] first.
+//  3. Store the new form under the epoch of the census, so that the write fails if the scheme has changed meanwhile.
+//
+// The package has no state, goroutines or locks. Encoding and decoding take time, so do not call them under a shared lock.
+package erasure

@@ -1,0 +1,134 @@
+package erasure
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Replica is one backend's view of a record.
+type Replica struct {
+	Group   foci.Group
+	Entry   record.Entry // Entry has the form that the backend holds.
+	Codable bool         // Codable is the result of [record.Entry.IsCodable].
+	// Merging reports that the backend is taking over the record's token range, and has pulled from enough sealed owners.
+	// The census must then include the former owner in the backend's group, if that owner is available.
+	Merging bool
+}
+
+// Action is the next step for a record on one replica.
+type Action uint8
+
+// The results of [Replica.Decide].
+const (
+	// Keep means that the record has the right form.
+	Keep Action = iota
+	// Wait means that too few replicas have the record or have responded. Try again later.
+	Wait
+	// Shrink replaces the full copy by the result of [Replica.Shrink].
+	Shrink
+	// TakeShard gets the replica's shard: from the former owner, from a full copy, or by decoding.
+	TakeShard
+	// TakeFull gets a full copy: from another replica, or by decoding.
+	TakeFull
+	// Abandon replaces the record by a stub of the form [record.FormUnwritten]. The replica holds a stub already.
+	Abandon
+	// Ignore means that the record is in the wrong form, but cannot be decoded and is not needed.
+	Ignore
+)
+
+// Blocks reports whether a move, a stage or an expansion must wait while a record needs this action.
+func (a Action) Blocks() bool { return a != Keep && a != Ignore }
+
+// HasWork reports whether the record's form may have to change under a scheme.
+func (r *Replica) HasWork(s *Scheme) bool {
+	switch held := r.Entry.Shard; {
+	case held.IsFull():
+		return r.Codable && s.IsCoding() && s.keepsShards(r.Group) && !r.Merging
+	case held.Form.IsStub():
+		return !r.Merging || !mutant.On(mutant.MovedWithStubs)
+	default:
+		return !r.fits(s) || r.Merging && !mutant.On(mutant.MovedShardTrusted)
+	}
+}
+
+// fits reports whether the replica holds a shard that it may keep.
+func (r *Replica) fits(s *Scheme) bool {
+	return s.keepsShards(r.Group) && r.Entry.Shard == s.ShardOf(r.Group)
+}
+
+// Decide returns the next step. The census includes the replica itself, unless the replica is merging.
+func (r *Replica) Decide(c *Census) Action {
+	s, held := c.Scheme, r.Entry.Shard
+	switch {
+	case !r.HasWork(s):
+		return Keep
+	case held.IsFull() && (c.IsCovered(r.Group) || mutant.On(mutant.ShrunkUncovered)):
+		return Shrink
+	case held.IsFull():
+		return Wait
+	case r.fits(s):
+		return r.verifyMoved(c)
+	case c.Spare() < 0 && !r.formerHas(c):
+		return r.GiveUp(c)
+	case r.mayHoldShard(c):
+		return TakeShard
+	}
+	return TakeFull
+}
+
+// formerHas reports whether the former owner holds the shard that the replica needs.
+func (r *Replica) formerHas(c *Census) bool {
+	return c.Scheme.keepsShards(r.Group) && c.count(func(f *Report) bool {
+		return !f.Backend.IsZero() && f.HasShard() && f.Shard == c.Scheme.ShardOf(r.Group)
+	}) > 0
+}
+
+// mayHoldShard reports whether a shard is enough, because no acknowledged write depends on a full copy in the replica's group.
+func (r *Replica) mayHoldShard(c *Census) bool {
+	s := c.Scheme
+	return s.keepsShards(r.Group) && (r.formerHas(c) || c.IsCovered(r.Group) || c.rulesOutFulls() || s.growsByShards(r.Group) && s.mayGrowWithout(r.Group, c))
+}
+
+// verifyMoved returns the action for a shard that a move has copied. The former owner may have replaced the shard by a full copy afterwards,
+// which a comparison of digests does not show.
+func (r *Replica) verifyMoved(c *Census) Action {
+	switch {
+	case r.mayHoldShard(c):
+		return Keep
+	case c.Fulls() > 0:
+		return TakeFull
+	}
+	return Wait
+}
+
+// GiveUp returns the action for a shard or stub whose record cannot be decoded. Call it if TakeShard or TakeFull has failed with
+// [ErrUndecodable]. The result is Wait, Abandon or Ignore.
+func (r *Replica) GiveUp(c *Census) Action {
+	switch form := r.Entry.Shard.Form; {
+	case form == record.FormShard && mutant.On(mutant.AbandonedDropped):
+		return Abandon
+	case !c.IsUnneeded(&r.Entry) && !mutant.On(mutant.AbandonedUnproven):
+		return Wait
+	case form == record.FormMissing:
+		return Abandon
+	}
+	return Ignore
+}
+
+// Shrink returns the replica's shard of its verified full copy. The census must have the checksums of the shards. If the
+// checksum of another replica's shard is wrong, Shrink returns the groups of those replicas instead. The caller must
+// then keep the full copy, and send it to those groups.
+func (r *Replica) Shrink(full *record.Record, c *Census) (shard record.Record, wrong []foci.Group) {
+	own := c.Scheme.ShardOf(r.Group)
+	if c.count((*Report).HasShard) == 0 || mutant.On(mutant.ShrunkUnverified) {
+		return Derive(full, own), nil
+	}
+	shards := Encode(full, own.Code, nil)
+	for i := range c.Reports {
+		if other := &c.Reports[i]; other.HasShard() && other.Shard.Code == own.Code && other.Sum != shards[other.Shard.Position].ShardSum() {
+			wrong = append(wrong, other.Group)
+		}
+	}
+	return shards[own.Position], wrong
+}

@@ -1,0 +1,31 @@
+package mutant
+
+// These mutants break rules of erasure coding; see package erasure.
+const (
+	// ShardsAckedByQuorum acknowledges a coded write when only a quorum has stored its shards.
+	ShardsAckedByQuorum Name = "shards-acked-by-quorum"
+	// ShrunkUncovered replaces a full copy by a shard although some group holds nothing.
+	ShrunkUncovered Name = "shrunk-uncovered"
+	// ShrunkUnverified replaces a full copy without comparing the checksums of the other shards.
+	ShrunkUnverified Name = "shrunk-unverified"
+	// GrownByShards gives a joining group a shard although too few full copies exist.
+	GrownByShards Name = "grown-by-shards"
+	// ShardSatisfiesFull treats a full copy as a duplicate of a shard.
+	ShardSatisfiesFull Name = "shard-satisfies-full"
+	// LateShardReplaces lets a shard that arrives late replace a full copy.
+	LateShardReplaces Name = "late-shard-replaces"
+	// ShardCopiedVerbatim copies a shard to another group, which accepts it.
+	ShardCopiedVerbatim Name = "shard-copied-verbatim"
+	// DecodedUnverified returns decoded content without checking its hash.
+	DecodedUnverified Name = "decoded-unverified"
+	// AbandonedUnproven treats every record that cannot be decoded as never acknowledged.
+	AbandonedUnproven Name = "abandoned-unproven"
+	// AbandonedDropped replaces the shard of a record that cannot be decoded by a stub.
+	AbandonedDropped Name = "abandoned-dropped"
+	// MovedShardTrusted finishes a move with a shard although the former owner has since acknowledged a full copy.
+	MovedShardTrusted Name = "moved-shard-trusted"
+	// MovedWithStubs finishes a move or a stage while shards are missing.
+	MovedWithStubs Name = "moved-with-stubs"
+	// LeftUnexpanded lets groups leave a coded bucket before the remaining groups have full copies.
+	LeftUnexpanded Name = "left-unexpanded"
+)

@@ -1,0 +1,75 @@
+package sim
+
+import (
+	"cmp"
+	"reflect"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// TestCodes checks the guarantees of a coded bucket. The flag -seeds gives the number of seeds, and the default is a quarter of
+// the usual budget.
+func TestCodes(t *testing.T) {
+	n := cmp.Or(*seeds, (budget()+3)/4)
+	sum, err := runSeeds(Codes+*from, n, Mutant(*mutantFlag))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%d seeds: %+v", n, sum)
+}
+
+// TestCodedRegressions replays rare runs.
+func TestCodedRegressions(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"the only original group moves while the bucket grows":  4694,
+		"a failed upload has left a shard of another position":  5419,
+		"a node crashes just after the faults have ended":       7061,
+		"full copies serve fragments, and then their nodes die": 27210,
+	} {
+		if _, err := runSeeds(Codes+seed, 1, Correct); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestCodesHappen checks that the coded runs contain each kind of event, among the other operations and faults.
+func TestCodesHappen(t *testing.T) {
+	const runs = 100
+	sum, err := runSeeds(Codes, runs, Correct)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := []string{"Swapped", "Drops", "Delivered", "Compared", "Crashes", "Emptied", "PutBack", "Grown", "Shrunk", "Reversed", "LeftDead"}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[CodeCounts]()) {
+		names = append(names, field.Name)
+	}
+	for _, name := range names {
+		if numbers(&sum)[name].Int() == 0 {
+			t.Errorf("no %s in %d runs", name, runs)
+		}
+	}
+}
+
+// TestCodedRunExcusesOnlyReplacedRecords shows why the checks of a coded run accept a replica without an acknowledged record: compaction
+// drops a record that a newer put has replaced. The checks still notice any other missing record.
+func TestCodedRunExcusesOnlyReplacedRecords(t *testing.T) {
+	c, id := newCluster(Codes+1, Correct), objectID("brief")
+	replaced, current, missing := foci.Version{Time: 1, Nonce: 1}, foci.Version{Time: 2, Nonce: 1}, foci.Version{Time: 3, Nonce: 1}
+	n := c.nodes[0]
+	for _, v := range []foci.Version{replaced, current} {
+		if _, err := n.disk.apply(&record.Record{Entry: record.Entry{Op: record.OpPut, Version: v}, ID: id}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.compactReplaced()
+	if _, held := n.disk.log(id).Get(replaced); held {
+		t.Fatal("compaction has kept the replaced record")
+	}
+	for v, want := range map[foci.Version]bool{replaced: true, current: true, missing: false} {
+		if got := n.holdsVersion(id, v); got != want {
+			t.Errorf("holdsVersion(%v) = %t, want %t", v, got, want)
+		}
+	}
+}
