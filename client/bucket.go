@@ -31,6 +31,8 @@ type Bucket struct {
 	Quota      *Quota     `json:"quota,omitempty"` // Quota is nil if the bucket has no limits.
 	// Encryption is the default encryption of new objects; see [BucketSettings].
 	Encryption Encryption `json:"encryption,omitzero"`
+	// Erasure is nil if the bucket is replicated.
+	Erasure *BucketErasure `json:"erasure,omitempty"`
 	// ObjectLock is nil unless the bucket has object lock.
 	ObjectLock *BucketLock `json:"object_lock,omitempty"`
 	// FileSystem reports that the bucket holds a file system; see [BucketOptions].
@@ -49,10 +51,16 @@ type Retention struct {
 }
 
 // BucketOptions are the options for creating a bucket. To change them later, use
-// [Client.ChangeGroups] and [Client.SetBucketHistory].
+// [Client.ChangeGroups], [Client.SetErasure] and [Client.SetBucketHistory].
 type BucketOptions struct {
 	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
 	Retention *Retention   // Retention defaults to each node's configuration.
+	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
+	// If it is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's default
+	// code (see [Client.SetDefaultErasure]), unless Groups differs from the groups of that code.
+	Erasure string
+	// AcceptLowerRedundancy confirms a code with one parity shard, which loses data when two disks fail.
+	AcceptLowerRedundancy bool
 	// FileSystem marks the bucket as the store of a file system. Replicas then refuse all changes
 	// from sessions without SessionOptions.FileSystem. The bucket keeps no history, so Retention
 	// must be nil, and it cannot have versioning. All nodes must support file systems.
@@ -77,6 +85,9 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
 	}
+	if err := c.checkErasure(ctx, o.Erasure); err != nil {
+		return err
+	}
 	_, known := c.layout.Load().Buckets[name]
 	if o.FileSystem {
 		if err := c.checkNewFileSystem(ctx, name); err != nil {
@@ -87,7 +98,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 			return err
 		}
 	}
-	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem}
+	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem, Erasure: o.Erasure, AcceptLower: o.AcceptLowerRedundancy}
 	if o.Retention != nil {
 		q.Retention = &layout.Retention{Versions: o.Retention.Versions, Age: o.Retention.Age}
 	}
@@ -169,7 +180,7 @@ const layoutAttemptTimeout = 5 * time.Second
 // It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket
 // and can be repeated.
 //
-// An object that is put later creates the bucket again, on the groups that it had.
+// An object that is put later creates the bucket again, on the groups and with the erasure code that it had.
 func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err
@@ -300,7 +311,7 @@ func wasCreated(l *layout.Snapshot, name string) bool {
 
 func bucketOf(l *layout.Snapshot, name string) Bucket {
 	known := l.Buckets[name]
-	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil}
+	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil, Erasure: erasureOf(&known)}
 	b.addSettings(&known)
 	r := known.Retention
 	if b.Creating {

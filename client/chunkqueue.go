@@ -19,6 +19,10 @@ const (
 	// chunksPerRound is how many chunks an upload stores before it moves to the back of the client's
 	// upload queue, so that a huge upload does not starve other uploads.
 	chunksPerRound = 16
+
+	// maxUnqueuedChunk is the size up to which an upload's first chunk skips the queue in a coded bucket. The queue
+	// counts chunks, not bytes, so it would allow too few concurrent small puts.
+	maxUnqueuedChunk = 1 << 20
 )
 
 // chunkQueue is the queue in which a client's chunks wait to be sent. It makes a [txn.Line] safe for
@@ -69,7 +73,7 @@ func (u *chunkWriter) awaitPermit(index uint32, size int64) (*chunkPermit, error
 		u.queuedAt = c.peer.Now()
 	}
 	t := &chunkPermit{client: c, place: txn.Place{Since: u.queuedAt, Ref: ready}, deadline: u.deadline(u.ctx)}
-	if size <= operation.LongPayload {
+	if size <= operation.LongPayload || index == 0 && size <= maxUnqueuedChunk && u.isCoding(u.name) {
 		return t, nil
 	}
 	snapshot := c.layout.Load()

@@ -9,7 +9,8 @@ import (
 // part is a fetched range of content.
 type part struct {
 	b       []byte
-	buffers *peer.Bodies // buffers owns the buffer behind b.
+	more    [][]byte     // more holds the bytes that follow b, if the range came from several shards.
+	buffers *peer.Bodies // buffers owns the buffers behind b and more.
 	err     error
 }
 
@@ -43,6 +44,10 @@ func (c *content) Read(p []byte) (int, error) {
 // wait blocks until there are bytes to read.
 func (c *content) wait() error {
 	for len(c.current.b) == 0 && c.err == nil {
+		if more := c.current.more; len(more) > 0 {
+			c.current.b, c.current.more = more[0], more[1:]
+			continue
+		}
 		c.current.buffers.Release()
 		c.current = part{}
 		if c.err = c.advance(); c.err != nil {

@@ -19,6 +19,9 @@ import (
 // FOCI_CROWD says how many clients.
 func TestCrowdReturns(t *testing.T) {
 	crowd := 100
+	if testing.Short() { // Under the race detector, a hundred clients need more CPU time than their resends allow.
+		crowd = 25
+	}
 	if n, err := strconv.Atoi(os.Getenv("FOCI_CROWD")); err == nil {
 		crowd = n
 	}

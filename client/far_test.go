@@ -154,7 +154,11 @@ func TestDatacentersFarApart(t *testing.T) {
 // their sixteen windows of credit. The round trip is long, so that CPU time is a small part of the
 // result even under the race detector.
 func TestLongObjectsFarApart(t *testing.T) {
-	const rtt, limit = 200 * time.Millisecond, 12
+	const limit = 12
+	rtt := 200 * time.Millisecond
+	if testing.Short() { // The runs with the race detector use -short.
+		rtt *= 3
+	}
 	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) { farFrom(t, cfg, i, rtt) })
 	s := c.dialWith(client.Config{}).Session(client.SessionOptions{Timeout: patience})
 	content := bytes.Repeat([]byte("content "), 4<<20/8)

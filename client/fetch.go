@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paging"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -110,6 +111,9 @@ func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, bodi
 
 // fetchChunk starts fetching a range of one chunk.
 func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) pendingPart {
+	if c.Size > record.MinCodedChunk && s.client.layout.Load().SchemeOf(n.Bucket) != nil {
+		return s.fetchCoded(ctx, n, c)
+	}
 	q := paging.Request{Fetch: c.Fetch(n.Bucket)}
 	m, op, err := s.newFetch(ctx, n, q, wire.ChunkScope(n.Bucket, c.Upload, c.Index), new(peer.Bodies))
 	if err != nil {
@@ -124,7 +128,7 @@ func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) p
 				body = nil // The head lacks the mark, which only a client of an older release can cause.
 			}
 		}
-		done <- part{body, op.Bodies, err}
+		done <- part{b: body, buffers: op.Bodies, err: err}
 	}
 	return pendingPart{done, context.AfterFunc(ctx, s.client.peer.Run(m, op))}
 }

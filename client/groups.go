@@ -24,14 +24,18 @@ type GroupOptions struct {
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 }
 
-// GroupChange describes a running change of groups, which adds or removes one group at a time.
+// GroupChange describes a running change of groups, which adds or removes one group at a time, or a running conversion.
 type GroupChange struct {
 	Bucket string       `json:"bucket,omitempty"` // Bucket is empty for the default groups.
 	From   []foci.Group `json:"from"`
 	Target []foci.Group `json:"target"`
 	Groups []foci.Group `json:"groups"`           // Groups lists the groups that currently form the quorums.
 	Absent []foci.Group `json:"absent,omitempty"` // Absent lists the failed groups, for which the change does not wait.
-	Stage  string       `json:"stage"`            // Stage is "copy", "catch-up", "merge" or "inherit".
+	// Erasure is the code that a conversion leads to, or [ErasureOff]. It is empty in any other change.
+	Erasure string `json:"erasure,omitempty"`
+	// Stage is "copy", "catch-up", "merge" or "inherit" while the groups change. In a conversion it can also be "shrink",
+	// while full copies become shards, or "expand" for the opposite.
+	Stage string `json:"stage"`
 	// Backends lists the backends that work in this stage, except those of absent groups.
 	Backends []GroupWork `json:"backends"`
 }
@@ -49,15 +53,21 @@ type GroupChange struct {
 // PreconditionFailed if the change needs [GroupOptions.AcceptLowerRedundancy]. It fails with Denied if the change
 // would lower the redundancy of a bucket under compliance retention.
 func (c *Client) ChangeGroups(ctx context.Context, bucket string, groups []foci.Group, o GroupOptions) (*GroupPlan, error) {
-	if bucket != "" && !c.layout.Load().Buckets[bucket].Removed {
-		if err := validateUserBucket(bucket); err != nil {
-			return nil, err
-		}
-		if err := c.Session(SessionOptions{}).requireBucket(ctx, bucket); err != nil {
-			return nil, err
-		}
+	if err := c.requireMovable(ctx, bucket); err != nil {
+		return nil, err
 	}
 	return c.requestGroups(ctx, &status.GroupsRequest{Bucket: bucket, Target: groups}, o)
+}
+
+// requireMovable fails unless the name is empty, or belongs to an existing or removed bucket.
+func (c *Client) requireMovable(ctx context.Context, bucket string) error {
+	if bucket == "" || c.layout.Load().Buckets[bucket].Removed {
+		return nil
+	}
+	if err := validateUserBucket(bucket); err != nil {
+		return err
+	}
+	return c.Session(SessionOptions{}).requireBucket(ctx, bucket)
 }
 
 // CancelGroupChange makes the running change return to its original groups. Groups that have already left and
@@ -94,12 +104,13 @@ const (
 	maxGroupPoll = 500 * time.Millisecond
 )
 
-// WaitForGroups waits until a change of groups has finished. It uses only the plan's Epoch, Bucket and Target.
-// It fails with Conflict if the change is canceled. If ctx ends, the change continues in the background.
+// WaitForGroups waits until a change of groups or a conversion has finished. It uses only the plan's Epoch, Bucket,
+// Target and Erasure. It fails with Conflict if the change is canceled. If ctx ends, the change continues in the background.
 //
 // WaitForGroups keeps polling while nodes are down. After each poll it calls progress, unless that is nil, with
 // either the state of the change or the error of the poll.
 func (c *Client) WaitForGroups(ctx context.Context, p *GroupPlan, progress func(*GroupChange, error)) error {
+	conversion := conversionWait{plan: p, progress: progress, goals: make(map[foci.BackendID]int64)}
 	for pause := minGroupPoll; ; pause = min(2*pause, maxGroupPoll) {
 		l, _, err := c.fetchLayout(ctx)
 		switch kind := foci.KindOf(err); {
@@ -110,6 +121,10 @@ func (c *Client) WaitForGroups(ctx context.Context, p *GroupPlan, progress func(
 		case err != nil && progress != nil:
 			progress(nil, err)
 		case err != nil, l.Epoch < p.Epoch:
+		case p.Erasure != "":
+			if done, err := conversion.poll(ctx, c, l); done {
+				return err
+			}
 		case l.Regroup == nil || l.Regrouped > p.Epoch || l.Regroup.Bucket != p.Bucket || !slices.Equal(l.Regroup.Target, p.Target):
 			return c.confirmGroups(ctx, l, p)
 		case progress != nil:
@@ -140,11 +155,15 @@ func (c *Client) confirmGroups(ctx context.Context, l *layout.Snapshot, p *Group
 	return c.peer.AwaitLayout(ctx, l.Epoch, c.peer.Now()+time.Minute)
 }
 
-// BucketGroupChange describes the change of groups that moves a bucket according to the client's layout. It
+// BucketGroupChange describes a bucket's change of groups or conversion according to the client's layout. It
 // returns nil if there is none. Unlike [Client.Layout], it needs no rights.
 func (c *Client) BucketGroupChange(ctx context.Context, bucket string) *GroupChange {
-	if l := c.layout.Load(); l.RegroupOf(bucket) != nil {
+	l := c.layout.Load()
+	if l.RegroupOf(bucket) != nil {
 		return c.groupChange(ctx, l)
+	}
+	if all := c.conversions(ctx, l, []string{bucket}); len(all) > 0 {
+		return &all[0]
 	}
 	return nil
 }
@@ -158,6 +177,9 @@ func (c *Client) groupChange(ctx context.Context, l *layout.Snapshot) *GroupChan
 	out := &GroupChange{
 		Bucket: r.Bucket, From: slices.Clone(r.From), Target: slices.Clone(r.Target), Groups: slices.Clone(r.Groups),
 		Absent: slices.Clone(r.Absent), Stage: string(r.Stage), Backends: []GroupWork{},
+	}
+	if l.SchemeOf(r.Bucket) != nil {
+		out.Erasure = l.TargetOf(r.Bucket).Erasure()
 	}
 	works := func(b *layout.Backend) bool {
 		return slices.Contains(r.Workers(), b.Group) && !slices.Contains(r.Absent, b.Group)

@@ -29,6 +29,18 @@ type LayoutStatus struct {
 
 	// GroupChange is the running change of groups, or nil.
 	GroupChange *GroupChange `json:"group_change,omitempty"`
+	// Conversions lists the buckets whose replicas are shrinking full copies to shards, or expanding shards.
+	Conversions []GroupChange `json:"conversions,omitempty"`
+	// DefaultErasure is the erasure code of new buckets, or nil.
+	DefaultErasure *DefaultErasure `json:"default_erasure,omitempty"`
+}
+
+// Changes returns the running change of groups, if there is one, followed by the conversions.
+func (l *LayoutStatus) Changes() []GroupChange {
+	if l.GroupChange == nil {
+		return l.Conversions
+	}
+	return append([]GroupChange{*l.GroupChange}, l.Conversions...)
 }
 
 // KeeperStatus describes a keeper: a member of the consensus group that decides on layout changes.
@@ -72,7 +84,7 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 		return nil, err
 	}
 	c.addProgress(ctx, out, snap)
-	out.GroupChange = c.groupChange(ctx, snap)
+	out.GroupChange, out.Conversions, out.DefaultErasure = c.groupChange(ctx, snap), c.conversions(ctx, snap, snap.CodedBuckets()), defaultErasureOf(snap)
 	return out, nil
 }
 

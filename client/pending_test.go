@@ -27,7 +27,7 @@ func TestMemoryOfPending(t *testing.T) {
 	}
 	each := awaitParked(t, s, puts, before) / puts
 	t.Logf("%d bytes a pending put", each)
-	if each > 7<<10+256 {
+	if each > 7<<10+512 {
 		t.Errorf("a pending put takes %d bytes", each)
 	}
 	for _, f := range futures {

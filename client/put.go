@@ -32,7 +32,7 @@ type Result struct {
 	sent      *attempts         // sent holds the records that a failed write to a versioned bucket has sent.
 	needsCopy bool              // needsCopy reports that the write failed because [Session.convert] must run first.
 	needsHead bool              // needsHead reports that an append failed because it needs [Session.extend].
-	unsent    bool              // unsent reports that a compare-and-set failed before its record was sent to any replica.
+	unsent    bool              // unsent reports that a write failed before its record was sent to any replica.
 }
 
 // PutOptions are the options of a put. The zero value is an unconditional put without metadata.
@@ -69,7 +69,7 @@ func Meta(b []byte) func() ([]byte, error) { return func() ([]byte, error) { ret
 // Put replaces the content of an object with size bytes from r, or with all of r if size is -1. At
 // the default level, Put is linearizable with other puts, removes and gets of the same key, and
 // succeeds only after a quorum of groups has fsynced the content. Content over 4 MiB is sent in
-// chunks, at most four at a time.
+// chunks, at most four at a time. In a bucket with erasure coding, content over 256 KiB is sent in chunks.
 //
 // If r is an [os.File], [io.SectionReader], [bytes.Reader] or [strings.Reader], and size is not -1,
 // Put does not buffer the content. It re-reads r for each attempt, so the content must not change
@@ -208,7 +208,7 @@ func (s *Session) write(ctx context.Context, c *change) (Result, error) {
 	if err := c.check(); err != nil {
 		return Result{}, err
 	}
-	if c.large() {
+	if c.large() || s.putsChunk(c, c.size) {
 		return s.large(ctx, c)
 	}
 	rec := c.transaction()
@@ -411,7 +411,7 @@ func shortRead(err error, size int64) error {
 // step of an upload or update, and leaves it to the caller to name the operation in errors.
 func (s *Session) commit(ctx context.Context, rec record.Record, condition paxos.Condition, meta func() ([]byte, error)) (_ Result, err error) {
 	if rec.Meta, err = metadata(meta); err != nil {
-		return Result{}, err
+		return Result{unsent: true}, err
 	}
 	rec.Seal()
 	return s.begin(ctx, "", rec, condition, source{}, nil).await(ctx)

@@ -11,13 +11,15 @@ type GroupPlan struct {
 	From   []foci.Group `json:"from"`             // From lists the groups at the time of the request.
 	Target []foci.Group `json:"target"`
 	Absent []foci.Group `json:"absent,omitempty"` // Absent lists the failed groups, for which the change does not wait.
+	// Erasure is the code that the bucket will have, or "off". It is empty unless the change involves erasure coding.
+	Erasure string `json:"erasure,omitempty"`
 	// Unchanged reports that the groups already equal the target, and that no change is needed.
 	Unchanged bool `json:"unchanged,omitempty"`
 	// Running reports that a change to this target was already running.
 	Running bool `json:"running,omitempty"`
 
-	BytesPerGroup uint64      `json:"bytes_per_group"` // BytesPerGroup estimates the data that each joining group copies.
-	Copies        []GroupCopy `json:"copies"`          // Copies lists the backends of the joining groups.
+	BytesPerGroup uint64      `json:"bytes_per_group"` // BytesPerGroup estimates the data that each joining or expanding group receives.
+	Copies        []GroupCopy `json:"copies"`          // Copies lists the backends of those groups.
 	Fits          bool        `json:"fits"`            // Fits reports whether all copies fit on their disks.
 
 	Before Tolerance `json:"tolerance_before"`
@@ -44,8 +46,8 @@ type GroupCopy struct {
 type Tolerance struct {
 	Nodes     int `json:"nodes"`      // Nodes counts the node failures that leave a quorum.
 	Disks     int `json:"disks"`      // Disks counts the disk failures that leave a quorum.
-	DataNodes int `json:"data_nodes"` // DataNodes counts the node failures that leave one replica.
-	DataDisks int `json:"data_disks"` // DataDisks counts the disk failures that leave one replica.
+	DataNodes int `json:"data_nodes"` // DataNodes counts the node failures that leave one replica, or enough shards.
+	DataDisks int `json:"data_disks"` // DataDisks counts the disk failures that leave one replica, or enough shards.
 }
 
 // GroupWork is one backend's progress in the current stage of a change of groups.
@@ -59,4 +61,8 @@ type GroupWork struct {
 	Done     bool           `json:"done,omitempty"`  // Done reports that the layout records the work as complete.
 	Why      string         `json:"why,omitempty"`   // Why is the reason for which the backend waits.
 	Stuck    bool           `json:"stuck,omitempty"` // Stuck reports that the work needs a backend that does not respond.
+
+	// WaitingBytes is the content size of the records that the backend has yet to shrink or expand. During an
+	// expansion, only this field shows the progress.
+	WaitingBytes int64 `json:"waiting_bytes,omitempty"`
 }

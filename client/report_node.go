@@ -44,6 +44,18 @@ type NodeReport struct {
 	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
 
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
+
+	Coding CodingTotals `json:"coding,omitzero"` // Coding counts the node's work for buckets with erasure coding.
+}
+
+// CodingTotals counts a node's work for buckets with erasure coding since the node started.
+type CodingTotals struct {
+	Shrunk         uint64 `json:"shrunk"`          // Shrunk counts the full copies that were replaced by shards.
+	Expanded       uint64 `json:"expanded"`        // Expanded counts the shards that were replaced by full copies.
+	Rebuilt        uint64 `json:"rebuilt"`         // Rebuilt counts the missing shards that were rebuilt.
+	Decoded        uint64 `json:"decoded"`         // Decoded counts the reads that the node served from the shards of other replicas.
+	CodedWrites    uint64 `json:"coded_writes"`    // CodedWrites counts the chunks that the node wrote as shards.
+	FallbackWrites uint64 `json:"fallback_writes"` // FallbackWrites counts the chunks that the node had to write as full copies.
 }
 
 // Protocols is a range of protocol versions. A node that reports no range has the zero value, which
@@ -113,6 +125,14 @@ type BackendReport struct {
 	ChunkBytes     int64  `json:"chunk_bytes"`     // chunks that have not been freed
 	HeadBytes      int64  `json:"head_bytes"`      // content size of all records that list chunks; in a group's sum, the rest of ChunkBytes is unfinished uploads
 	GarbageBytes   uint64 `json:"garbage_bytes"`   // LogBytes minus LiveBytes
+
+	// These fields sum the backend's figures of all buckets with erasure coding. The content sizes above count
+	// a record in full even if the backend stores only a shard of it.
+	Shards        int64 `json:"shards,omitempty"`         // Shards counts the stored shards.
+	ShardBytes    int64 `json:"shard_bytes,omitempty"`    // ShardBytes is the size of the stored shards.
+	MissingShards int64 `json:"missing_shards,omitempty"` // MissingShards counts the shards that the backend has to rebuild.
+	LostRecords   int64 `json:"lost_records,omitempty"`   // LostRecords counts the records that the backend needs and cannot decode at the moment.
+	WaitingBytes  int64 `json:"waiting_bytes,omitempty"`  // WaitingBytes is the content size of the records that wait for conversion.
 
 	// KeepsHistory reports that the backend keeps all history. This is the case if the backend holds
 	// data from a release that kept every version, and the node's configuration has no [retention]

@@ -18,7 +18,8 @@ type Space struct {
 // FreeSpace estimates how much more content a bucket can take before the first of its disks is full.
 // The estimate excludes the disks' reserves and the space that compaction has not freed yet. It ignores
 // the bucket's quota, and the backends that do not respond. FreeSpace sends one small request to each
-// backend of the bucket's groups, and needs the right to read or to write the bucket.
+// backend of the bucket's groups, and needs the right to read or to write the bucket. For a bucket with
+// erasure coding, it assumes that new content has the same proportion of small objects as the existing content.
 //
 // Kinds of errors: Invalid, Denied, NoQuorum, Canceled.
 func (s *Session) FreeSpace(ctx context.Context, bucket string) (Space, error) {

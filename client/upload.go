@@ -26,7 +26,8 @@ const chunkWindow = 4
 
 // chunked writes content that may be larger than one record. It writes the chunks first, and the
 // head record that lists them only after every chunk is acknowledged. A reader therefore never
-// finds a head whose chunks are missing. Content that fits is written as a single record.
+// finds a head whose chunks are missing. Content that fits is written as a single record,
+// unless [Session.putsChunk] requires a chunk.
 func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 	u, err := s.chunkWriter(ctx, c.name)
 	if err != nil {
@@ -42,7 +43,7 @@ func (s *Session) chunked(ctx context.Context, c *change) (Result, error) {
 		var hasMore bool
 		from := streamOf(c.content, c.size)
 		first, hasMore, err = u.first(from, c.size)
-		if err == nil && !hasMore {
+		if err == nil && !hasMore && !s.putsChunk(c, int64(len(first.memory.B))) {
 			rec.Payload, rec.Size = first.memory.B, uint64(len(first.memory.B))
 			return s.commit(ctx, rec, c.condition, c.meta)
 		}
@@ -314,7 +315,7 @@ func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payloa
 	cfg.Deadline = permit.deadline
 	timeout := u.extendOnProgress(&cfg, int64(rec.Size), u.deadlineAfter(u.ctx, Off))
 	cfg.AddSalt(&rec)
-	w := quorum.NewChunk(cfg, rec)
+	w := u.newChunkWrite(cfg, rec)
 	u.mu.Lock()
 	u.inFlight[index] = func() {}
 	u.mu.Unlock()

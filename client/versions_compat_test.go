@@ -40,7 +40,11 @@ func TestGetWithTheVersionOfAChangedObject(t *testing.T) {
 // byte i. With that many writers, some learn their outcome only after more than 16 other puts.
 func putAtOnce(t *testing.T, c *cluster, key string) []client.VersionID {
 	t.Helper()
-	writers, ids := make([]*client.Session, 32), make([]client.VersionID, 32)
+	n := 32
+	if testing.Short() { // The work grows with the square of n, and the race detector makes it ten times slower.
+		n = 20
+	}
+	writers, ids := make([]*client.Session, n), make([]client.VersionID, n)
 	for i := range writers {
 		writers[i] = c.dial(client.SessionOptions{Timeout: patience})
 	}

@@ -41,6 +41,10 @@ func (o *Owner) orProcess() Owner {
 type CreateOptions struct {
 	// Groups store the file system. The default is the cluster's default groups.
 	Groups []foci.Group
+	// Erasure is an erasure code such as "4+2", or client.ErasureOff. The default is as for a bucket; see [client.BucketOptions].
+	Erasure string
+	// AcceptLowerRedundancy confirms a code with one parity shard.
+	AcceptLowerRedundancy bool
 	// Quota limits the file system's bucket. The default is no limit.
 	Quota *client.Quota
 	// LeaseTTL is how long a dead mount delays the others. The default is 10 s.
@@ -66,7 +70,7 @@ func Create(ctx context.Context, c *client.Client, name string, o CreateOptions)
 	owner := o.Owner.orProcess()
 	return volume.Create(ctx, c, name, volume.CreateOptions{
 		Groups: o.Groups, Quota: o.Quota, Encryption: o.Encryption, TTL: o.LeaseTTL, Grace: o.TrashGrace,
-		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID, Format: o.Format,
+		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID, Format: o.Format, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy,
 	})
 }
 

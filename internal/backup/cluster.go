@@ -126,5 +126,12 @@ func (c *cluster) fetch(ctx context.Context, bucket string, scope wire.Scope, f 
 	}
 	m := quorum.NewAny(cfg, f)
 	c.run(ctx, m, op)
-	return m.Result()
+	reply, body, err := m.Result()
+	if err != nil && foci.KindOf(err) == foci.Gone && cfg.Plan.Erasure != nil {
+		err = errDropped
+	}
+	return reply, body, err
 }
+
+// errDropped reports that some replicas still list a record of a coded bucket, but that the others have reclaimed their shards.
+var errDropped error = &foci.Error{Kind: foci.NotFound, Msg: "too few shards of the record are left"}

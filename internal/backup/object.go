@@ -267,6 +267,11 @@ func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Ver
 			got, err = s.readConsecutive(ctx, p.id, o, at, attempt)
 			return err
 		})
+		if errors.Is(err, errDropped) {
+			if err = s.skipIfReplaced(ctx, p, o.name, e.Version, err); err == nil {
+				next, at = e.Version.Next(), at+1
+			}
+		}
 		if err != nil {
 			return next, err
 		}
@@ -293,12 +298,18 @@ func (s *saver) writeUnlessFreed(ctx context.Context, p *pass, r *record.Record)
 	if !errors.Is(err, errFreed) {
 		return err
 	}
+	return s.skipIfReplaced(ctx, p, r.Name, r.Version, err)
+}
+
+// skipIfReplaced makes the pass skip a record whose content is gone, and the appends that follow the record. It returns cause
+// if the record is part of the current content.
+func (s *saver) skipIfReplaced(ctx context.Context, p *pass, n foci.Name, v foci.Version, cause error) error {
 	var now record.ReplicaState
 	if failed := s.read(ctx, p.String, func() (err error) {
-		now, err = s.current(ctx, p.id, r.Name)
+		now, err = s.current(ctx, p.id, n)
 		return err
-	}); failed != nil || !r.Version.Less(now.Base) {
-		return cmp.Or(failed, err)
+	}); failed != nil || !v.Less(now.Base) {
+		return cmp.Or(failed, cause)
 	}
 	s.skipping = true
 	p.listings++ // the record may have been current when it was listed, so look for the new content

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/chunkgc"
+	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -27,6 +28,7 @@ type adminService struct {
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
+	coder     *coder.Coder
 }
 
 // task returns the named status report. If the start argument is true and the report is about a

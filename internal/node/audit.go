@@ -26,6 +26,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	switch {
 	case q.Groups != nil:
 		entry.Action, entry.Bucket = "layout.groups", q.Groups.Bucket
+	case q.DefaultErasure != nil:
+		entry.Action = "layout.erasure"
 	case q.Retention != nil:
 		entry.Action, entry.Bucket = "bucket.set", q.Retention.Bucket
 	case q.Recover != nil:

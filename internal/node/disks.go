@@ -142,6 +142,7 @@ func (b servedBackend) stats() store.Stats {
 	go func() {
 		defer close(done)
 		fresh = b.Stats()
+		addShardStats(&fresh, b.Backend)
 		c.latest.Store(&fresh)
 	}()
 	select {

@@ -76,7 +76,12 @@ func lookUp(in *mesh.Incoming, b *store.Backend, id foci.ID, m *wire.Query) (sta
 // fetch serves an object's log and content.
 func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.backend(in, &m.Target, &m.ID)
+	var b *store.Backend
+	if m.Mode == wire.FetchStored && !m.Backend.IsZero() {
+		b = rs.formerOwner(in, &m.Target, m.ID)
+	} else {
+		b = rs.backend(in, &m.Target, &m.ID)
+	}
 	if b == nil || rs.refusesOldMount(in, &m.Scope, m.ID) {
 		return
 	}
@@ -93,23 +98,33 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 			_ = content.Close() // never fails
 		}
 	}
-	var body []byte
-	short := content.Size() <= maxBufferedFetch
-	if err == nil && short {
-		body = in.Lend(int(content.Size()))
-		_, err = content.ReadAt(body, 0)
-		_ = content.Close() // never fails
-	}
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	reply.Epoch = m.Epoch
-	if short {
-		in.Reply(reply.Append(nil), body)
+	rs.sendContent(in, b, m, &reply, content)
+}
+
+// sendContent answers a fetch, and closes the content.
+func (rs *replicaService) sendContent(in *mesh.Incoming, b *store.Backend, m *wire.Fetch, reply *wire.FetchReply, content *store.Content) {
+	switch {
+	case content.NeedsDecoding():
+		rs.decode(in, m, reply)
+	case m.Derive.Form == record.FormShard && len(reply.Entries) > 0 && reply.Entries[0].Shard.IsFull() && reply.Entries[0].IsCodable():
+		derive(in, b, m, reply.Entries[0].Version)
+	case content.Size() > maxBufferedFetch:
+		in.ReplySource(reply.Append(nil), &streamedContent{content, in, rs.backends.diskOf(b)})
 		return
+	default:
+		body := in.Lend(int(content.Size()))
+		if _, err := content.ReadAt(body, 0); err != nil {
+			in.Fail(err)
+		} else {
+			in.Reply(reply.Append(nil), body)
+		}
 	}
-	in.ReplySource(reply.Append(nil), &streamedContent{content, in, rs.backends.diskOf(b)})
+	_ = content.Close() // never fails
 }
 
 // await responds when the replica has a newer transaction of an object, or when the wait times out.

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -108,9 +109,15 @@ func (ls *layoutService) surveyBackends(subject string) status.Survey {
 			err = b.Usages("", func(bucket string, u record.Usage) bool {
 				if l.MovesWith(bucket, subject) {
 					s.Bytes += groupcheck.StoredBytes(u)
+					s.Codable += groupcheck.CodableBytes(u)
 				}
 				return true
 			})
+		}
+		if err == nil && l.SchemeOf(subject) != nil {
+			var forms map[string]store.FormUsage
+			forms, err = b.Forms().Usage()
+			s.Coded = min(s.Bytes, uint64(max(0, forms[subject].ShardSize+forms[subject].MissingSize)))
 		}
 		if err != nil {
 			s.Failure = err.Error()

@@ -150,6 +150,9 @@ func (h peerHost) Changed() {
 
 func (h peerHost) PeerUp(peer foci.NodeID) {
 	h.n.backends.detector.Met(peer)
+	if l := h.n.layout.Load(); l != nil && l.Node(peer) != nil {
+		h.n.coder.Wake()
+	}
 	h.n.hints.deliverSoon()
 }
 

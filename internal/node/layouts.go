@@ -115,7 +115,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		return
 	}
 	if q.Conditional != nil {
-		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, Why: q.Why}
+		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure, Why: q.Why}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
 		in.Fail(err)
@@ -145,29 +145,31 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
-	if q.Groups != nil {
+	switch b := q.Bucket; {
+	case q.Groups != nil:
 		return ls.changeGroups(ctx, q, commit)
-	}
-	if q.Retention != nil {
+	case q.DefaultErasure != nil:
+		return ls.setDefaultErasure(ctx, q, commit)
+	case q.Retention != nil:
 		return ls.setRetention(ctx, q, commit)
-	}
-	if q.Recover != nil {
+	case q.Recover != nil:
 		return ls.recoverKeepers(ctx, q, commit)
-	}
-	if q.Finalize != nil {
+	case q.Finalize != nil:
 		return ls.finalize(ctx, q, commit)
-	}
-	if q.RotateKey != "" {
+	case q.RotateKey != "":
 		return ls.rotateKey(ctx, q, commit)
-	}
-	if q.SetBucket != nil {
+	case q.SetBucket != nil:
 		return ls.setBucket(ctx, q, commit)
-	}
-	if b := q.Bucket; b != nil && b.Remove && ls.isLocked(b.Name) {
+	case b != nil && b.Remove && ls.isLocked(b.Name):
 		return ls.removeLockedBucket(ctx, q, commit)
-	}
-	if b := q.Bucket; b != nil && b.FileSystem && !b.Remove {
+	case b != nil && b.FileSystem && !b.Remove:
 		return ls.createFileSystem(ctx, q, commit)
+	case b != nil: // With a default erasure code, S3 requests create and remove buckets in the layout.
+		leave, err := ls.takeTurn(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
 	}
 	if err := ls.checkGiveUp(ctx, q.GiveUp); err != nil {
 		return nil, err
@@ -223,7 +225,7 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		}
 		return l.RemoveBucket(b.Name)
 	case b != nil:
-		return l.CreateBucket(b.Name, b.Groups, b.Retention)
+		return createBucket(l, b)
 	case !q.Cancel.IsZero():
 		return l.CancelMove(q.Cancel)
 	case !q.GiveUp.IsZero():
@@ -285,6 +287,9 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 			return nil, err
 		}
 		next, err := change(l)
+		if err == nil {
+			err = l.CheckSuccessor(next)
+		}
 		if err == nil && commit {
 			if why != "" {
 				next.Record(time.Now(), why)
@@ -305,7 +310,7 @@ func (ls *layoutService) isUp(id foci.NodeID) bool {
 
 // maintainMembers removes departing nodes from the layout once they have no backends. The keepers reject
 // the removal while such a node is still a keeper. maintainMembers also adds keepers until there are
-// three, and resumes changes of retention. Only the first keeper does this work.
+// three, and resumes changes of retention. Only the first keeper does this work. All keepers resume conversions.
 func (ls *layoutService) maintainMembers(ctx context.Context) {
 	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
 	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(ls.isUp) }
@@ -318,7 +323,10 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 		case <-ticker.C:
 		}
 		l := ls.layout.Load()
-		if l == nil || l.KeeperIDs()[0] != ls.self {
+		if l == nil {
+			continue
+		}
+		if ls.resumeConversions(ctx, l); l.KeeperIDs()[0] != ls.self {
 			continue
 		}
 		ls.resumeRetentions(ctx, l)

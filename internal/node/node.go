@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/bucketsetup"
 	"github.com/foci-store/foci/internal/node/chunkgc"
+	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/node/watchlist"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -44,6 +45,7 @@ type Node struct {
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
+	coder     *coder.Coder
 	settler   *bucketsetup.Settler
 
 	linkSigner atomic.Pointer[LinkSigner] // linkSigner is nil unless the node serves S3.
@@ -81,6 +83,7 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) createParts() {
 	e, cfg := &n.env, &n.cfg
 	n.filler = rebalance.New(rebalance.Config{Host: rebalanceHost{n}, Log: n.log})
+	n.coder = coder.New(coderHost{replicaHost{n}}, event.Of(n.log, event.Repair))
 	n.settler = bucketsetup.New(bucketsetup.Config{Host: bucketHost{replicaHost{n}}, Log: n.log})
 	n.repairer = antientropy.New(antientropy.Config{Host: repairHost{replicaHost{n}}, Log: event.Of(n.log, event.Repair), Every: cfg.CompareEvery})
 	n.collector = chunkgc.New(chunkgc.Config{Host: gcHost{replicaHost{n}}, Log: n.log, Age: cfg.UploadAge, Now: cfg.Now})
@@ -94,15 +97,17 @@ func (n *Node) createParts() {
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
 	n.replicas = &replicaService{
-		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector,
+		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector, coder: n.coder,
 		awaiting:    awaiting,
 		quotas:      newQuotaGuard(e, n.backends),
 		lockChecks:  newSlots(maxLockChecks, "too many object locks are being checked on this node", 20*time.Millisecond),
+		spreads:     newSlots(maxSpreads, "too many chunks are being encoded on this node", busyRetry),
+		decodes:     newSlots(maxDecodes, "too many records are being decoded on this node", busyRetry),
 		readRepairs: newSlots(maxReadRepairs, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.admin = &adminService{
 		env: e, backends: n.backends, guard: n.guard, layouts: n.layouts, keyFile: n.keyFile,
-		repairer: n.repairer, collector: n.collector, filler: n.filler,
+		repairer: n.repairer, collector: n.collector, filler: n.filler, coder: n.coder,
 	}
 }
 
@@ -140,6 +145,7 @@ func (n *Node) serve() error {
 	n.layouts.startKeeper()
 	ctx := n.running
 	n.tasks.Go(func() { n.filler.Run(ctx) })
+	n.tasks.Go(func() { n.coder.Run(ctx) })
 	n.tasks.Go(func() { n.settler.Run(ctx) })
 	n.tasks.Go(func() { n.layouts.maintainMembers(ctx) })
 	n.tasks.Go(func() { n.hints.deliverHints(ctx) })
@@ -196,6 +202,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(rs.versionSet),                                                               // version_set.go
 		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
 		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go
+		serve.On(rs.inspect),                                        // coded.go
 		serve.On(rs.usage),                                          // usage.go
 		serve.On(asyncIfLocal(rs.objectLock)),                       // object_lock.go
 		serve.On(rs.backupKey),                                      // backup_key.go
@@ -212,6 +219,7 @@ func (n *Node) layoutChanged() {
 		b.TrackSets()
 	}
 	n.filler.Wake()
+	n.coder.Wake()
 	n.settler.Wake()
 	if k := n.layouts.keeper.Load(); k != nil {
 		k.Adopted()

@@ -39,8 +39,8 @@ func isStorageNode(l *layout.Snapshot, from *mesh.Identity) bool {
 }
 
 // guardAndStore stores a complete record and responds. In a bucket with object lock the record must first
-// be admitted, which waits for other nodes. A node's own gateway has the node's identity, so only the
-// repairs of storage nodes are exempt.
+// be admitted, which waits for other nodes. A node's own gateway has the node's identity, so only two kinds of
+// writes are exempt: repairs by storage nodes, and the shards of a chunk that [replicaService.spread] has admitted.
 func (rs *replicaService) guardAndStore(in *mesh.Incoming, m *wire.Store) {
 	l, r := rs.layout.Load(), &m.Record
 	switch locked := l.IsLocked(r.Name.Bucket); {
@@ -48,7 +48,7 @@ func (rs *replicaService) guardAndStore(in *mesh.Incoming, m *wire.Store) {
 		in.Fail(errNodeOwned)
 	case !locked && m.Lock != record.Lock{}:
 		in.Fail(wire.NoObjectLockError(r.Name.Bucket))
-	case !locked, m.Repair && isStorageNode(l, &in.From):
+	case !locked, (m.Repair || !r.Shard.IsFull()) && isStorageNode(l, &in.From):
 		rs.admitAndStore(in, m)
 	case !m.Repair && wire.PredatesProtection(in.From.Protocol):
 		in.Fail(errOldLockClient)
@@ -132,7 +132,7 @@ func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 		return nil
 	}
 	// A refusal states that the record is not stored, which is false for a resent record.
-	if have, herr := b.Have(r.ID, r.Version, r.Hash); herr != nil || have != wire.HaveNo {
+	if have, herr := b.Have(r.ID, r.Version, r.Hash, record.AnyForm); herr != nil || have != wire.HaveNo {
 		return herr
 	}
 	return err

@@ -68,17 +68,25 @@ func predatesFormat2(in *mesh.Incoming) bool {
 	return feature.OfPeer(in.From.Protocol) < feature.Recovery
 }
 
-// checkFileSystemFormat fails if the bucket holds a file system whose format the requester does not know. A running
+// checkFileSystemFormat fails if the bucket has erasure coding or a file system format that the requester does not know. A running
 // mount of 0.4.0 does not notice a new format, and would delete the data of snapshots. The error has the kind Denied,
 // because such a mount retries other errors forever.
 //
 // Load the layout after the request's epoch has been validated.
 func checkFileSystemFormat(in *mesh.Incoming, l *layout.Snapshot, bucket string) error {
-	if !predatesFormat2(in) || l.Buckets[bucket].FileSystemFormat == 0 {
+	var problem string
+	switch {
+	case !predatesFormat2(in):
+		return nil
+	case l.Buckets[bucket].FileSystemFormat != 0:
+		problem = "file system " + bucket + " has format 2"
+	case l.SchemeOf(bucket) != nil:
+		problem = "bucket " + bucket + " has erasure coding"
+	default:
 		return nil
 	}
 	return &foci.Error{
-		Kind: foci.Denied, Msg: "file system " + bucket + " has format 2, which this client's release cannot use",
+		Kind: foci.Denied, Msg: problem + ", which this client's release cannot use",
 		Fix: "upgrade the client to " + feature.Recovery.Info().Release + " or later",
 	}
 }

@@ -26,11 +26,15 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 		in.Fail(foci.Errorf(foci.Protocol, "record %v: %d bytes of payload in the body, the header says %d", m.Record.Version, in.BodyLen(), m.Record.Length))
 		return
 	}
+	if m.Spread {
+		rs.spread(in, m)
+		return
+	}
 	b := rs.quorumBackend(in, &m.Target, &m.Record.ID)
 	if b == nil {
 		return
 	}
-	if err := cmp.Or(rs.checkPlacement(m), checkFileSystemFormat(in, rs.layout.Load(), m.Record.Name.Bucket)); err != nil {
+	if err := cmp.Or(rs.checkPlacement(m), checkForm(in, rs.layout.Load(), m), checkFileSystemFormat(in, rs.layout.Load(), m.Record.Name.Bucket)); err != nil {
 		in.Fail(err)
 		return
 	}
@@ -185,7 +189,7 @@ func (rs *replicaService) have(in *mesh.Incoming, m *wire.Have) {
 	}
 	defer rs.backends.holdChannel(in, b).end()
 	id := visibleID(in, b, &m.Scope, m.ID)
-	state, err := b.Have(id, m.Version, m.Hash)
+	state, err := b.Have(id, m.Version, m.Hash, m.Shard)
 	if state == wire.HaveNo && rs.collector.IsAdmitting(id, m.Version) {
 		state = wire.HaveInProgress
 	}

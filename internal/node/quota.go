@@ -98,7 +98,7 @@ func (g *quotaGuard) admit(b *store.Backend, m *wire.Store) (quotaTicket, error)
 	}
 	t.end()
 	// A refusal states that the record is not stored, which is false for a resent record.
-	if have, herr := b.Have(r.ID, r.Version, r.Hash); herr != nil || have != wire.HaveNo {
+	if have, herr := b.Have(r.ID, r.Version, r.Hash, record.AnyForm); herr != nil || have != wire.HaveNo {
 		return quotaTicket{}, herr
 	}
 	return quotaTicket{}, err

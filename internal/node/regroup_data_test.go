@@ -42,9 +42,20 @@ type storedVersion struct {
 func moving(key string) foci.Name { return foci.Name{Bucket: "moving", Key: key} }
 
 func startMovingCluster(t *testing.T, nodes int, uploadAge time.Duration, bucketGroups ...foci.Group) *movingCluster {
-	c := &movingCluster{t: t, disks: make([]vfs.FS, nodes), want: map[storedVersion][]byte{}}
+	c := newMovingCluster(t, nodes)
+	c.start(3, uploadAge, client.BucketOptions{Groups: bucketGroups})
+	return c
+}
+
+func newMovingCluster(t *testing.T, nodes int) *movingCluster {
+	return &movingCluster{t: t, disks: make([]vfs.FS, nodes), want: map[storedVersion][]byte{}}
+}
+
+// start starts the nodes, and creates the bucket.
+func (c *movingCluster) start(groups int, uploadAge time.Duration, bucket client.BucketOptions) {
+	t := c.t
 	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(nodes), Groups: 3, Change: func(i int, cfg *node.Config) {
+	c.Cluster, err = testcluster.New(testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(len(c.disks)), Groups: groups, Change: func(i int, cfg *node.Config) {
 		if c.disks[i] == nil {
 			c.disks[i] = newBlockingDisk()
 		}
@@ -60,8 +71,7 @@ func startMovingCluster(t *testing.T, nodes int, uploadAge time.Duration, bucket
 	for _, n := range c.Nodes {
 		awaitQuorum(t, n)
 	}
-	c.must(nil, c.client.CreateBucket(t.Context(), "moving", client.BucketOptions{Groups: bucketGroups}))
-	return c
+	c.must(nil, c.client.CreateBucket(t.Context(), "moving", bucket))
 }
 
 func (c *movingCluster) must(_ any, err error) {

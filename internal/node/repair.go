@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -163,7 +164,7 @@ func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
 		return
 	}
 	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
-	reply, body, err := rebalance.Serve(b, m)
+	reply, body, err := rebalance.Serve(b, m, func(r *record.Record) (bool, error) { return rs.coder.ForPull(rs.running, m.Group, m.For, r) })
 	if err == nil && slices.ContainsFunc(reply.Logs, isLeftover) {
 		err = errSweeping
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/node/chunkgc"
+	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/node/watchlist"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -27,12 +28,15 @@ type replicaService struct {
 	hints     *hintDelivery
 	evidence  *evidenceFinder
 	collector *chunkgc.Collector
+	coder     *coder.Coder
 	quotas    *quotaGuard
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
 	interrupted atomic.Uint64   // interrupted is the epoch of the stage for which interruptAwaits last ended those requests.
 	readRepairs *slots          // one slot per read repair done for a reader
 	lockChecks  *slots          // one slot per operation on lock records
+	spreads     *slots          // one slot per chunk that the node stores in all groups
+	decodes     *slots          // one slot per read that the node decodes
 }
 
 // quorumBackend is [replicaService.backend] for requests whose responses count towards a quorum, such as gets, puts

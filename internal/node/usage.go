@@ -24,11 +24,41 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 	} else {
 		err = usagePage(b, may, m.After, &reply)
 	}
+	if err == nil && m.Forms {
+		err = rs.addForms(b, &reply)
+	}
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	in.Reply(reply.Append(nil), nil)
+}
+
+// addForms adds the counters of shards to the buckets in a response.
+func (rs *replicaService) addForms(b *store.Backend, reply *wire.UsageReply) error {
+	forms, err := b.Forms().Usage()
+	if err != nil {
+		return err
+	}
+	backlog := rs.coder.Backlog(b.ID())
+	reply.Damaged = rs.backends.find(b.ID()).stats().Damaged > 0
+	for i := range reply.Buckets {
+		u := &reply.Buckets[i]
+		f, left := forms[u.Bucket], backlog[u.Bucket]
+		u.Forms = wire.Forms{
+			CodedSize: f.ShardSize + f.MissingSize + f.UnwrittenSize, ShardBytes: f.ShardBytes, Missing: f.Missing,
+			Lost: left.Lost, WaitingBytes: left.Bytes, Scanning: left.Scanning,
+		}
+	}
+	return nil
+}
+
+// addShardStats sums a backend's counters of shards. The sums stay zero if the index cannot be read.
+func addShardStats(s *store.Stats, b *store.Backend) {
+	forms, _ := b.Forms().Usage()
+	for _, f := range forms {
+		s.Shards, s.ShardBytes, s.MissingShards = s.Shards+f.Shards, s.ShardBytes+f.ShardBytes, s.MissingShards+f.Missing
+	}
 }
 
 func maySeeUsage(may rights.Rights, bucket string) bool {

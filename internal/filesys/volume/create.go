@@ -31,6 +31,9 @@ const MaxTTL = time.Hour
 type CreateOptions struct {
 	// Groups store the file system. The default is the cluster's default groups.
 	Groups []foci.Group
+	// Erasure and AcceptLowerRedundancy are as in [client.BucketOptions].
+	Erasure               string
+	AcceptLowerRedundancy bool
 	// Quota limits the bucket. The default is no limit.
 	Quota *client.Quota
 	// Encryption is the default encryption of the bucket. The default is none.
@@ -62,7 +65,7 @@ func Create(ctx context.Context, c *client.Client, bucket string, o CreateOption
 	if err := c.CheckEncryption(ctx, o.Encryption); err != nil {
 		return err
 	}
-	if err := ensureBucket(ctx, c, bucket, o.Groups); err != nil {
+	if err := ensureBucket(ctx, c, bucket, &o); err != nil {
 		return err
 	}
 	objects := mount.Format(super, cmp.Or(o.Mode, DefaultMode), o.UID, o.GID)
@@ -123,9 +126,11 @@ func (o *CreateOptions) validate() error {
 }
 
 // ensureBucket creates a file system bucket, or waits for the one that an earlier call began to create.
-func ensureBucket(ctx context.Context, c *client.Client, bucket string, groups []foci.Group) error {
+func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *CreateOptions) error {
 	if !isFileSystem(c, bucket) {
-		err := c.CreateBucket(ctx, bucket, client.BucketOptions{Groups: groups, FileSystem: true, Why: "a new file system"})
+		err := c.CreateBucket(ctx, bucket, client.BucketOptions{
+			Groups: o.Groups, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: "a new file system",
+		})
 		if foci.KindOf(err) != foci.Invalid {
 			return err
 		}
@@ -133,7 +138,14 @@ func ensureBucket(ctx context.Context, c *client.Client, bucket string, groups [
 			return err
 		}
 	}
-	if len(groups) > 0 && !slices.Equal(slices.Sorted(slices.Values(groups)), slices.Sorted(slices.Values(c.Bucket(bucket).Groups))) {
+	b, code := c.Bucket(bucket), client.ErasureOff
+	if b.Erasure != nil && b.Erasure.State != "expanding" {
+		code = b.Erasure.Code
+	}
+	if o.Erasure != "" && o.Erasure != code {
+		return bucketError(foci.Invalid, bucket, ErrExists, "its erasure code is "+code+"; use another name, or remove it with foci fs rm")
+	}
+	if len(o.Groups) > 0 && !slices.Equal(slices.Sorted(slices.Values(o.Groups)), slices.Sorted(slices.Values(b.Groups))) {
 		return bucketError(foci.Invalid, bucket, ErrExists, "it is stored on other groups; use another name, or remove it with foci fs rm")
 	}
 	return c.AwaitBucket(ctx, bucket)

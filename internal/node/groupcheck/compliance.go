@@ -32,8 +32,12 @@ const (
 // effect is a bucket's tolerance before and after a change.
 type effect struct{ before, after layout.Tolerance }
 
-func compare(l *layout.Snapshot, from, target []foci.Group, h layout.Health) effect {
-	return effect{l.Tolerance(from, h), l.Tolerance(target, h)}
+func compare(l *layout.Snapshot, from, target layout.Placement, h layout.Health) effect {
+	return effect{toleranceOf(l, from, h), toleranceOf(l, target, h)}
+}
+
+func toleranceOf(l *layout.Snapshot, p layout.Placement, h layout.Health) layout.Tolerance {
+	return l.CodedTolerance(p.Groups, p.Code, h)
 }
 
 func (e effect) lowers() bool { return e.after.Below(e.before) }
@@ -81,11 +85,11 @@ func CheckStep(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.
 	return checkRemoval(ctx, c, l, next)
 }
 
-// checkRemoval applies the compliance rules when a running change removes a group. A return to the original groups
-// is exempt, because it is the remedy for a refused step.
+// checkRemoval applies the compliance rules when a running change removes a group, or lets the replicas shrink
+// their copies to shards. A return to the original groups is exempt, because it is the remedy for a refused step.
 func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
 	r := l.Regroup
-	if r == nil || len(without(r.Groups, next.GroupsOf(r.Bucket))) == 0 {
+	if r == nil || len(without(r.Groups, next.GroupsOf(r.Bucket))) == 0 && !next.SchemeOf(r.Bucket).IsCoding() {
 		return nil
 	}
 	locked := lockedBuckets(l, r.Bucket)
@@ -93,11 +97,12 @@ func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layo
 		return nil
 	}
 	health, lost := healthOf(c.Survey(ctx, l, r.Bucket)), without(r.Absent, r.Target)
-	ofStep := harmOnTheWay(l, l.Tolerance(r.From, health).Min(l.Tolerance(r.Groups, health)), health, next.GroupsOf(r.Bucket))
+	from, target := originOf(l), l.TargetOf(r.Bucket)
+	ofStep := harmOnTheWay(l, toleranceOf(l, from, health).Min(l.Tolerance(r.Groups, health)), health, next.GroupsOf(r.Bucket))
 	for _, b := range l.Backends {
 		health.Failed[b.ID] = slices.Contains(lost, b.Group) || health.Failed[b.ID] && !slices.Contains(r.Target, b.Group)
 	}
-	ofTarget := harmOf(compare(l, r.From, r.Target, health), compare(l, r.From, r.Target, nominalHealth(l.Layout, health)))
+	ofTarget := harmOf(compare(l, from, target, health), compare(l, from, target, nominalHealth(l.Layout, health)))
 	if harm := cmp.Or(ofTarget, ofStep); harm != "" {
 		return refuseUnderCompliance(ctx, c, l, locked, harm, "cancel the change with foci layout groups --cancel")
 	}

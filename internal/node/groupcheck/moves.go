@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
@@ -18,12 +17,12 @@ const keepApart = "keep the backends of the bucket's groups on separate nodes an
 func CheckBackends(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
 	health := lazyHealth(ctx, c, l, next)
 	begins := slices.ContainsFunc(next.Moves, func(m layout.Move) bool { return m.Began == next.Epoch && m.Switched == 0 })
-	err := checkLockedSets(ctx, c, l, keepApart, func(groups []foci.Group) (_ string, err error) {
+	err := checkLockedSets(ctx, c, l, keepApart, func(p layout.Placement) (_ string, err error) {
 		measure := func(h layout.Health) effect {
-			planned, errPlanned := l.ToleranceAfterMoves(groups, h)
-			after, errAfter := next.ToleranceAfterMoves(groups, h)
+			planned, errPlanned := l.ToleranceAfterMoves(p.Groups, p.Code, h)
+			after, errAfter := next.ToleranceAfterMoves(p.Groups, p.Code, h)
 			err = cmp.Or(err, errPlanned, errAfter)
-			return effect{planned.Min(l.Tolerance(groups, h)), after}
+			return effect{planned.Min(toleranceOf(l, p, h)), after}
 		}
 		harm := ""
 		if begins || measure(layout.Health{}).lowers() {
@@ -43,10 +42,10 @@ func CheckBackends(ctx context.Context, c Cluster, l *layout.Snapshot, next *lay
 // checkSwitch applies the compliance rules when token ranges get new owners. The check at the start of a move is
 // not enough: the disk of a new backend may have been unknown, and versions may have been locked since.
 func checkSwitch(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout, health func() layout.Health) error {
-	return checkLockedSets(ctx, c, l, "end the move with foci backend cancel, and "+keepApart, func(groups []foci.Group) (string, error) {
+	return checkLockedSets(ctx, c, l, "end the move with foci backend cancel, and "+keepApart, func(p layout.Placement) (string, error) {
 		if !slices.ContainsFunc(next.Backends, func(b layout.Backend) bool {
 			old := l.Backend(b.ID)
-			return old != nil && slices.Contains(groups, b.Group) && !slices.Equal(old.Points, b.Points)
+			return old != nil && slices.Contains(p.Groups, b.Group) && !slices.Equal(old.Points, b.Points)
 		}) {
 			return "", nil
 		}
@@ -54,7 +53,7 @@ func checkSwitch(ctx context.Context, c Cluster, l *layout.Snapshot, next *layou
 		if err != nil {
 			return "", err
 		}
-		return harmOfMoves(next, health(), func(h layout.Health) effect { return effect{l.Tolerance(groups, h), after.Tolerance(groups, h)} }), nil
+		return harmOfMoves(next, health(), func(h layout.Health) effect { return effect{toleranceOf(l, p, h), toleranceOf(after, p, h)} }), nil
 	})
 }
 
@@ -76,23 +75,19 @@ func lazyHealth(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout
 	})
 }
 
-// checkLockedSets calls harmTo once for each current or target set of the buckets with object lock. It fails if a
+// checkLockedSets calls harmTo once for each current or target placement of the buckets with object lock. It fails if a
 // harmed bucket is under compliance retention.
-func checkLockedSets(ctx context.Context, c Cluster, l *layout.Snapshot, fix string, harmTo func([]foci.Group) (string, error)) error {
-	harms := make(map[string]string) // The key is a list of groups.
+func checkLockedSets(ctx context.Context, c Cluster, l *layout.Snapshot, fix string, harmTo func(layout.Placement) (string, error)) error {
+	harms := make(map[string]string) // The key describes a placement.
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
 		if !l.IsLocked(name) {
 			continue
 		}
-		sets := [][]foci.Group{l.GroupsOf(name)}
-		if r := l.RegroupOf(name); r != nil {
-			sets = append(sets, r.Target)
-		}
-		for _, groups := range sets {
+		for _, p := range []layout.Placement{{Code: l.CodeOf(name), Groups: l.GroupsOf(name)}, l.TargetOf(name)} {
 			var err error
-			key := layout.GroupList(groups)
+			key := layout.DescribeErasure(p.Erasure(), p.Groups)
 			if _, known := harms[key]; !known {
-				harms[key], err = harmTo(groups)
+				harms[key], err = harmTo(p)
 			}
 			if err == nil && harms[key] != "" {
 				err = refuseUnderCompliance(ctx, c, l, []string{name}, harms[key], fix)

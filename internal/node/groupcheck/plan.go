@@ -18,58 +18,83 @@ const replaceOrCancel = "start or replace the nodes that are down, or cancel the
 // Plan returns the layout that a request leads to, and describes the change. The layout is nil if the request
 // changes nothing. Before it commits the layout, the caller must call [Admit].
 func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRequest) (*layout.Layout, *report.GroupPlan, error) {
-	if err := validate(l, q); err != nil {
+	want, err := requested(l, q)
+	if err := cmp.Or(validate(l, q), err); err != nil {
 		return nil, nil, err
 	}
 	r := l.Regroup
-	p := &report.GroupPlan{Epoch: l.Epoch, Bucket: q.Bucket, Target: sorted(q.Target), Copies: []report.GroupCopy{}, Fits: true}
+	p := &report.GroupPlan{Epoch: l.Epoch, Bucket: q.Bucket, Target: want.Groups, Copies: []report.GroupCopy{}, Fits: true}
 	if q.Cancel && r != nil {
 		p.Bucket = r.Bucket
 	}
 	survey := c.Survey(ctx, l, p.Bucket)
-	health := healthOf(survey)
+	health, planned := healthOf(survey), l.TargetOf(p.Bucket)
 	p.From = sorted(l.GroupsOf(p.Bucket))
-	p.Before = report.Tolerance(l.Tolerance(p.From, health))
-	if l.RegroupOf(p.Bucket) == nil && slices.Equal(p.From, p.Target) {
+	p.Before = report.Tolerance(l.BucketTolerance(p.Bucket, health, nil))
+	if q.Erasure != "" {
+		p.Erasure = want.Erasure()
+	}
+	if !l.IsChanging(p.Bucket) && slices.Equal(p.From, p.Target) && (q.Erasure == "" || want.Equal(planned)) {
 		p.Unchanged, p.After = true, p.Before
 		return nil, p, nil
 	}
-	next, err := apply(l, q, p, survey)
+	next, err := apply(l, q, want, p, survey)
 	if err != nil {
 		return nil, nil, err
 	}
-	p.After = report.Tolerance(l.Tolerance(p.Target, health))
-	p.Running = r != nil && slices.Equal(r.Target, p.Target)
-	if p.Running && slices.Equal(r.Absent, p.Absent) {
+	want = next.TargetOf(p.Bucket)
+	if p.Target = sorted(want.Groups); l.SchemeOf(p.Bucket) != nil {
+		p.Erasure = want.Erasure()
+	}
+	p.After = report.Tolerance(l.CodedTolerance(want.Groups, want.Code, health))
+	p.Running = l.IsChanging(p.Bucket) && want.Equal(planned)
+	if own := l.RegroupOf(p.Bucket); p.Running && (own != nil && slices.Equal(own.Absent, p.Absent) || own == nil && !l.MayLeave(p.Bucket)) {
 		return nil, p, nil // A new layout would restart the current stage.
 	}
 	p.Epoch = next.Epoch
-	intact := nominalHealth(l.Layout, health)
-	actual, nominal, replicas := compare(l, p.From, p.Target, health), compare(l, p.From, p.Target, intact), len(p.From)
+	if !p.Running {
+		addCopies(l, next, p, survey)
+	}
+	return next, p, checkRedundancy(ctx, c, l, next, q, p, health)
+}
+
+// checkRedundancy sets the plan's LowersRedundancy, and applies the compliance rules.
+func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout, q *status.GroupsRequest, p *report.GroupPlan, health layout.Health) error {
+	want, r, intact, replicas := next.TargetOf(p.Bucket), l.RegroupOf(p.Bucket), nominalHealth(l.Layout, health), len(p.From)
+	actual := effect{l.BucketTolerance(p.Bucket, health, nil), toleranceOf(l, want, health)}
+	nominal := effect{l.BucketTolerance(p.Bucket, intact, nil), toleranceOf(l, want, intact)}
+	floor := func(at layout.Placement) {
+		actual.before = actual.before.Min(toleranceOf(l, at, layout.Health{Disks: health.Disks}))
+		nominal.before = nominal.before.Min(toleranceOf(l, at, intact))
+		replicas = min(replicas, len(at.Groups))
+	}
 	if r != nil { // Do not count the extra group that a replacement adds temporarily.
-		actual.before = actual.before.Min(l.Tolerance(r.Target, layout.Health{Disks: health.Disks}))
-		nominal.before = nominal.before.Min(l.Tolerance(r.Target, intact))
-		replicas = min(replicas, len(r.Target))
+		floor(l.TargetOf(p.Bucket))
+	}
+	if r != nil && l.SchemeOf(p.Bucket) != nil { // An unfinished conversion may return to its origin.
+		floor(originOf(l))
 	}
 	if !p.Running {
-		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas
-		addCopies(l, p, survey)
+		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
 	}
 	harm, fix := harmOf(actual, nominal), keepRedundancy
 	switch {
 	case q.Cancel:
 		fix = "let the change finish; if it waits for a lost node, replace the node: see foci help node remove"
-	case p.Running:
+	case p.Running && r != nil:
 		fix = replaceOrCancel
-	case harm == "":
+	case harm != "" && p.Erasure != "":
+		fix = "choose a code and groups that survive as many failures, such as more parity shards or more groups"
+	case harm == "" && next.RegroupOf(p.Bucket) != nil:
 		harm, fix = harmOnTheWay(l, actual.before, health, next.RemainingSets()...), "replace one group at a time"
 	}
 	if harm != "" {
-		err = refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, fix)
-	} else if p.Running && !q.Cancel { // A stage ends at once if all of its workers are absent.
-		err = checkRemoval(ctx, c, l, next)
+		return refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, fix)
 	}
-	return next, p, err
+	if p.Running && !q.Cancel { // A stage ends at once if all of its workers are absent.
+		return checkRemoval(ctx, c, l, next)
+	}
+	return nil
 }
 
 // Admit refuses a plan that does not fit on the disks, or that lowers the redundancy without confirmation.
@@ -83,32 +108,37 @@ func Admit(q *status.GroupsRequest, p *report.GroupPlan) error {
 			}
 		}
 	}
-	if p.LowersRedundancy && !q.AcceptLower {
-		return &foci.Error{
-			Kind: foci.PreconditionFailed, Where: where, Fix: "confirm the change with --yes, or with AcceptLowerRedundancy in Go",
-			Msg: "the change from groups " + layout.GroupList(p.From) + " to " + layout.GroupList(p.Target) + " lowers the redundancy",
-		}
+	if !p.LowersRedundancy || q.AcceptLower {
+		return nil
 	}
-	return nil
+	change := "the change from groups " + layout.GroupList(p.From) + " to " + layout.GroupList(p.Target)
+	if p.Erasure != "" {
+		change = "the conversion to " + layout.DescribeErasure(p.Erasure, p.Target)
+	}
+	return cmp.Or[error](AdmitCode(where, p.Erasure, false), &foci.Error{
+		Kind: foci.PreconditionFailed, Where: where, Msg: change + " lowers the redundancy", Fix: "confirm the change with --yes, or with AcceptLowerRedundancy in Go",
+	})
 }
 
 func validate(l *layout.Snapshot, q *status.GroupsRequest) error {
 	switch {
 	case q.MinEpoch > l.Epoch:
 		return foci.Errorf(foci.NotReady, "the request is for the layout of epoch %d, but this node has only epoch %d", q.MinEpoch, l.Epoch)
-	case q.Cancel && (q.Bucket != "" || len(q.Target) > 0):
-		return foci.Errorf(foci.Invalid, "a request to cancel a change of groups cannot name a bucket or groups")
+	case q.Cancel && (q.Bucket != "" || len(q.Target) > 0 || q.Erasure != ""):
+		return foci.Errorf(foci.Invalid, "a request to cancel a change of groups cannot name a bucket, groups or an erasure code")
+	case q.Erasure != "" && q.Bucket == "":
+		return &foci.Error{Kind: foci.Invalid, Msg: "erasure coding is set per bucket", Fix: "name a bucket, or set the default for new buckets with foci layout erasure"}
 	case q.Bucket != "":
 		return foci.ValidateBucket(q.Bucket)
 	}
 	return nil
 }
 
-// apply builds the next layout. It sets the plan's absent groups, and the target of a cancellation.
-func apply(l *layout.Snapshot, q *status.GroupsRequest, p *report.GroupPlan, survey status.Survey) (*layout.Layout, error) {
-	mayBeAbsent := without(p.From, p.Target)
-	if l.Regroup != nil {
-		mayBeAbsent = l.Regroup.Involved
+// apply builds the next layout, and sets the plan's absent groups.
+func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p *report.GroupPlan, survey status.Survey) (*layout.Layout, error) {
+	mayBeAbsent, r := without(p.From, p.Target), l.RegroupOf(p.Bucket)
+	if r != nil {
+		mayBeAbsent = r.Involved
 	}
 	for _, g := range mayBeAbsent {
 		if slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && survey[b.ID].Failure != "" }) {
@@ -116,21 +146,15 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, p *report.GroupPlan, sur
 		}
 	}
 	if q.Cancel {
-		next, err := l.CancelRegroup(p.Absent)
-		if err != nil {
-			return nil, err
-		}
-		if p.Target = sorted(next.GroupsOf(p.Bucket)); next.Regroup != nil {
-			p.Target = next.Regroup.Target
-		}
-		return next, nil
+		return l.CancelRegroup(p.Absent)
 	}
-	next, err := l.ChangeGroups(p.Bucket, q.Target, p.Absent)
+	next, err := convert(l, q, want, p.Absent)
 	var blocked *foci.Error
-	if l.Regroup != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
+	if r != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
 		blocked.Fix = replaceOrCancel // A running change cannot get other groups.
 	}
-	if err == nil && l.Regroup == nil {
+	isRepeated := want.Equal(l.TargetOf(p.Bucket)) && !l.MayLeave(p.Bucket)
+	if err == nil && r == nil && !isRepeated && !next.SchemeOf(p.Bucket).IsCoding() { // A conversion that only shrinks copies can start while backends are down.
 		err = requireWorking(l, p, survey)
 	}
 	return next, err

@@ -81,6 +81,32 @@ func TestGroupChange(t *testing.T) {
 	}
 }
 
+// coding is a node that stores shards.
+type coding struct{ Source }
+
+func (c coding) Status() report.NodeReport {
+	s := c.Source.Status()
+	b := &s.Backends[0]
+	b.Shards, b.ShardBytes, b.MissingShards, b.LostRecords, b.WaitingBytes = 1, 2, 3, 4, 5
+	s.Coding = report.CodingTotals{Shrunk: 6, Expanded: 7, Rebuilt: 8, Decoded: 9, CodedWrites: 10, FallbackWrites: 11}
+	return s
+}
+
+func TestErasureCoding(t *testing.T) {
+	s, err := Serve("127.0.0.1:0", nil, coding{pair(t)}, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	text := scrape(t, s)
+	for i, name := range strings.Fields(`backend_shards backend_shard_bytes backend_missing_shards backend_lost_records backend_conversion_waiting_bytes
+		erasure_shrunk_total erasure_expanded_total erasure_rebuilt_total erasure_decoded_total erasure_coded_writes_total erasure_fallback_writes_total`) {
+		if !regexp.MustCompile(fmt.Sprintf("\nfoci_%s({.*})? %d\n", name, i+1)).MatchString(text) {
+			t.Errorf("the metric %s is not %d", name, i+1)
+		}
+	}
+}
+
 // withS3 is a node that has answered an S3 client.
 type withS3 struct{ Source }
 

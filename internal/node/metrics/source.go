@@ -133,6 +133,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 	nodeClock.emit(out, s.ClockOff.Seconds())
 	chunksFreed.emit(out, float64(s.Freed))
 	tombstoneGone.emit(out, float64(s.Destroyed))
+	emitCoding(out, &s.Coding)
 	for i := range s.Backends {
 		b := &s.Backends[i]
 		labels := []string{b.ID.String(), strconv.FormatUint(uint64(b.Group), 10)}
@@ -152,6 +153,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendLog.emit(out, float64(b.LogBytes), labels...)
 		backendLive.emit(out, float64(b.LiveBytes), labels...)
 		emitUsage(out, b, labels)
+		emitShards(out, b, labels)
 		backendCompacts.emit(out, number(b.Compacts > 0), labels...)
 		backendSlow.emit(out, number(b.Paused != ""), labels...)
 		backendCopied.emit(out, float64(b.Copied), labels...)

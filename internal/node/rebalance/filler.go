@@ -43,6 +43,9 @@ type Host interface {
 	// Rate returns the limit of bytes per second that a backend copies, which may change at any
 	// time. Zero means that the backend idles most of the time instead.
 	Rate() int64
+	// RebuildShards replaces the stubs that a backend has pulled in a move, or in a change of groups if m is nil. It fails
+	// with Corrupt if too few shards of a record are available.
+	RebuildShards(ctx context.Context, l *layout.Snapshot, b *store.Backend, m *layout.Move) error
 }
 
 // Config configures a [Filler].

@@ -21,7 +21,12 @@ import (
 
 func backend(t *testing.T, id byte) *store.Backend {
 	t.Helper()
-	b, err := store.Open(store.Options{FS: vfs.NewCrashable(), Dir: "/b", Cluster: "test", ID: foci.BackendID{id}, HistoryVersions: 9})
+	return backendWithID(t, foci.BackendID{id})
+}
+
+func backendWithID(t *testing.T, id foci.BackendID) *store.Backend {
+	t.Helper()
+	b, err := store.Open(store.Options{FS: vfs.NewCrashable(), Dir: "/b", Cluster: "test", ID: id, HistoryVersions: 9})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +67,7 @@ func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
 		}
 		return reply, nil, b.Sums(q.Set).Objects(digest.All, int(q.Level), q.Cells, q.TokenRanges, q.After, add)
 	case *wire.Pull:
-		reply, body, err := Serve(b, q)
+		reply, body, err := Serve(b, q, func(*record.Record) (bool, error) { return true, nil })
 		return &reply, body, err
 	}
 	return nil, nil, foci.Errorf(foci.Protocol, "%T", q)

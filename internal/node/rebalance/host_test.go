@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // fakeHost is a Host whose methods call the functions that a test sets. Other methods panic.
@@ -29,6 +30,10 @@ func (h *fakeHost) Linked(node foci.NodeID) bool { return h.linked(node) }
 
 func (h *fakeHost) Propose(ctx context.Context, next *layout.Layout) error {
 	return h.propose(ctx, next)
+}
+
+func (*fakeHost) RebuildShards(context.Context, *layout.Snapshot, *store.Backend, *layout.Move) error {
+	return nil
 }
 
 func (h *fakeHost) Rate() int64 { return h.rate() }

@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 
@@ -33,7 +34,7 @@ func (t *moveTask) isCurrent(l *layout.Snapshot) bool {
 }
 
 func (t *moveTask) report(m *rangetransfer.Machine, waiting string) {
-	t.w.report(t.move, waiting, m.Stuck())
+	t.w.report(t.move, cmp.Or(waiting, t.shards.waiting), cmp.Or(m.Stuck(), t.shards.stuck))
 }
 
 func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {

@@ -36,6 +36,11 @@ type pace struct {
 	limiter rate.Limiter
 }
 
+// NewPace returns a throttle like that of a move, for other background work; see [pace.throttle] and [Host.Rate].
+func NewPace(rate func() int64) func(ctx context.Context, bytes int64, took time.Duration) error {
+	return (&pace{rate: rate}).throttle
+}
+
 func (p *pace) limit() int64 {
 	if p.rate == nil {
 		return 0

@@ -18,6 +18,7 @@ const parts = 256
 
 // stage is the work on one stage of a move.
 type stage struct {
+	shards   shardWork
 	of       []byte // see stageOf
 	machine  *rangetransfer.Machine
 	promises *promiseTracker // nil in the copy stage

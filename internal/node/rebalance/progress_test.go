@@ -115,7 +115,8 @@ func TestOwnerGoesAway(t *testing.T) {
 }
 
 func ownerGoesAway(t *testing.T, relayed bool) {
-	from, to, s := backend(t, 1), backend(t, 2), switched(t)
+	s := switched(t)
+	from, to := backend(t, 1), backendWithID(t, s.Moves[0].To)
 	owner := s.Moves[0].TokenRanges[0].Owner
 	for _, b := range []*store.Backend{from, to} {
 		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })

@@ -39,6 +39,7 @@ type puller struct {
 	cfg    *Config
 	pace   *pace
 	to     *store.Backend
+	group  foci.Group // group is the local backend's group.
 	from   ring.Member
 	epoch  foci.Epoch
 	ranges []ring.TokenRange
@@ -228,7 +229,7 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 // pullLogs fetches and stores logs. The first log starts at version from. If until has a version for an object,
 // pullLogs skips the pages that start at or above that version.
 func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version, until map[foci.ID]foci.Version) error {
-	q := wire.Pull{Target: p.target(), IDs: ids, From: from}
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from, For: p.group}
 	for len(q.IDs) > 0 {
 		reply, body, err := ask[wire.Pulled](ctx, p, &q)
 		if p.skips(err) {

@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -55,8 +56,8 @@ func (t *regroupTask) isCurrent(l *layout.Snapshot) bool {
 }
 
 func (t *regroupTask) report(m *rangetransfer.Machine, waiting string) {
-	stuck := m.Stuck()
-	t.w.report(nil, waiting, stuck)
+	stuck := cmp.Or(m.Stuck(), t.shards.stuck)
+	t.w.report(nil, cmp.Or(waiting, t.shards.waiting), stuck)
 	t.w.regrouping.Store(&report.GroupWork{Fraction: m.Fraction(), Stuck: stuck != ""})
 }
 

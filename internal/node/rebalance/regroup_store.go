@@ -77,7 +77,7 @@ func (m *merger) isAcknowledged(ctx context.Context, r *record.Record) bool {
 		if missing == 0 || owner == m.to.ID() || !slices.Contains(change.Groups, g) || m.layout.Merging(g, r.ID.Prefix()) || !m.cfg.Host.Linked(node) {
 			continue
 		}
-		q := wire.Have{Target: wire.Target{Epoch: m.epoch, Group: g}, ID: r.ID, Version: r.Version, Hash: r.Hash, Scope: wire.ObjectScope(r.Name)}
+		q := wire.Have{Target: wire.Target{Epoch: m.epoch, Group: g}, ID: r.ID, Version: r.Version, Hash: r.Hash, Scope: wire.ObjectScope(r.Name), Shard: r.Shard}
 		if reply, _, err := ask[wire.HaveReply](ctx, m.puller, &q); err == nil && reply.State == wire.HaveStored {
 			missing--
 		}

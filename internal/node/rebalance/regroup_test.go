@@ -54,7 +54,7 @@ func (r *regroupRig) runUntil(stage regroup.Stage) {
 		call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			b := r.backends[q.(wire.Aimed).Aim().Group]
 			if q, is := q.(*wire.Have); is {
-				state, err := b.Have(q.ID, q.Version, q.Hash)
+				state, err := b.Have(q.ID, q.Version, q.Hash, record.Shard{})
 				return &wire.HaveReply{State: state}, nil, err
 			}
 			if q, is := q.(*wire.Pull); is && q.Part == wire.PullAll && r.onPull != nil {

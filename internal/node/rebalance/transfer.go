@@ -43,7 +43,7 @@ func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, a
 		t.report(at.machine, step.Why)
 		switch step.Do {
 		case rangetransfer.Pull:
-			p := &puller{cfg: &f.cfg, to: w.to, from: step.From, epoch: l.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), promises: at.promises}
+			p := &puller{cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: step.From, epoch: l.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), promises: at.promises}
 			if at.promises != nil && len(at.promises.Promised) > 0 {
 				f.checkpoint(w, at, true)
 			}
@@ -55,7 +55,9 @@ func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, a
 				f.checkpoint(w, at, false)
 			}
 		case rangetransfer.Switch, rangetransfer.Finish:
-			f.propose(ctx, w, l, func() (*layout.Layout, error) { return t.complete(ctx, l) })
+			if f.rebuildShards(ctx, w, l, at, l.MoveTo(w.to.ID()), func() bool { return wanted(f.cfg.Host.Layout()) }) {
+				f.propose(ctx, w, l, func() (*layout.Layout, error) { return t.complete(ctx, l) })
+			}
 		case rangetransfer.Wait:
 			w.pause(ctx, step.After)
 		}

@@ -56,7 +56,7 @@ func Create(ctx context.Context, cl *client.Client, name string, c *Creation) er
 	if err := cl.CheckEncryption(ctx, c.Encryption); err != nil {
 		return err
 	}
-	if err := cl.CreateBucket(ctx, name, c.BucketOptions); err != nil || c.DryRun {
+	if err := createOrConvert(ctx, cl, name, c.BucketOptions); err != nil || c.DryRun {
 		return err
 	}
 	if !c.Encryption.IsZero() {

@@ -7,9 +7,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objlock"
@@ -48,7 +50,7 @@ func (h Handlers) Create() error {
 	}
 	h.Catalog.ForgetBucket(h.Req.Bucket)
 	if err = h.storeSettings(tags, owns, acl); err == nil {
-		err = h.lockNewBucket()
+		err = h.changeLayout()
 	}
 	if err != nil {
 		_ = h.Catalog.RemoveRecord(context.WithoutCancel(h.Req.Context()), h.Req.Bucket, marker) // undo the creation, so that the client can retry
@@ -129,6 +131,28 @@ func (h Handlers) storeSettings(tags url.Values, owns string, acl iam.ACL) (err 
 	}
 	if err == nil && acl != nil {
 		err = h.Catalog.StoreACL(h.Req.Context(), h.Req.Bucket, acl)
+	}
+	return err
+}
+
+// erasureTimeout limits how long a new bucket waits for the default erasure code.
+const erasureTimeout = 30 * time.Second
+
+// changeLayout gives a new bucket the settings that the layout holds: the default erasure code and object lock.
+func (h Handlers) changeLayout() error {
+	cl, why := h.Session.Client(), "S3 CreateBucket "+h.Req.Bucket
+	ctx, cancel := context.WithTimeout(h.Req.Context(), erasureTimeout)
+	defer cancel()
+	tried, err := bucketadmin.ApplyDefaultErasure(ctx, cl, h.Req.Bucket, why)
+	if err != nil {
+		err = s3err.ServiceUnavailable.With("The bucket cannot get the cluster's default erasure code: %s", err.Error())
+	} else {
+		err = h.lockNewBucket()
+	}
+	if err != nil && tried && cl.HasBucket(h.Req.Bucket) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), erasureTimeout)
+		defer cancel()
+		_ = cl.RemoveBucket(ctx, h.Req.Bucket, client.BucketOptions{Why: why}) // The caller reports the first error.
 	}
 	return err
 }

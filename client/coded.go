@@ -1,0 +1,83 @@
+package client
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/coded"
+	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// This file writes and reads the chunks of buckets with erasure coding. An outdated layout costs only time: replicas
+// shrink full copies, and decode shards for a client that asks for content.
+
+// isCoding reports whether the object's bucket stores new chunks as shards.
+func (s *Session) isCoding(n foci.Name) bool {
+	return s.client.layout.Load().SchemeOf(n.Bucket).IsCoding()
+}
+
+// putsChunk reports whether content of the given size is stored as a chunk although it fits into one record. Only chunks are
+// written directly as shards.
+func (s *Session) putsChunk(c *change, size int64) bool {
+	return size > record.MinCoded && c.op == record.OpPut && s.opts.FileSystem == 0 && s.isCoding(c.name) &&
+		!s.client.layout.Load().Buckets[c.name.Bucket].FileSystem
+}
+
+// chunkWrite is a machine that stores one chunk.
+type chunkWrite interface {
+	quorum.Machine
+	Result() (foci.Version, error)
+}
+
+func (s *Session) newChunkWrite(cfg quorum.Config, chunk record.Record) chunkWrite {
+	if !cfg.Plan.Erasure.IsCoding() {
+		return quorum.NewChunk(cfg, chunk)
+	}
+	return coded.NewDelegate(cfg, chunk, s.client.peer.Delegates(chunk.Name.Bucket, chunk.ID))
+}
+
+// fetchCoded starts fetching a range of a chunk that may be stored as shards. A goroutine verifies and decodes the chunk, so that
+// the reader can meanwhile deliver the previous chunk.
+func (s *Session) fetchCoded(ctx context.Context, n foci.Name, c paging.Chunk) pendingPart {
+	done := make(chan part, 1)
+	go func() {
+		bodies := new(peer.Bodies)
+		bodies.Hold()
+		content, err := s.readCoded(ctx, n, c, bodies)
+		done <- part{more: content, buffers: bodies, err: err}
+	}()
+	return pendingPart{done, func() bool { return true }}
+}
+
+// readCoded returns a range of a chunk as consecutive slices, whose buffers belong to bodies.
+func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, bodies *peer.Bodies) (content [][]byte, err error) {
+	p, id := s.client.peer, foci.ChunkID(n.Bucket, c.Upload, c.Index)
+	cfg, err := s.config(ctx, n, id, foci.Quorum)
+	if err != nil {
+		return nil, err
+	}
+	began := p.Now()
+	cfg.Hedge = max(cfg.Hedge, s.client.fetchPace.hedge(began, cfg.Deadline))
+	want := coded.Want{
+		Subject: coded.Subject{ID: id, Version: c.Version, Size: uint64(c.Size), Down: p.Down(n.Bucket, id)}, Offset: c.Offset, Length: c.Length,
+	}
+	op := s.op(id, wire.ChunkScope(n.Bucket, c.Upload, c.Index), n.Bucket, foci.Bulk, cfg.Deadline)
+	op.Trace, op.Bodies = traceOf(ctx), bodies
+	var chunk record.Record
+	err = p.RunCoded(ctx, cfg, want, op, func(r *coded.Read) (err error) {
+		chunk, content, err = r.Content()
+		return err
+	})
+	if err != nil {
+		return nil, c.Explain(err)
+	}
+	s.client.fetchPace.observe(p.Now(), int(c.Length), p.Now()-began)
+	if err := s.checkReadable(encryptionOf(chunk.Encryption)); err != nil {
+		return nil, err
+	}
+	return content, nil
+}

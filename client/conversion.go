@@ -1,0 +1,172 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// The values of [GroupChange.Stage] in which replicas change the form of their records, and no group joins or leaves.
+const (
+	stageShrink = "shrink"
+	stageExpand = "expand"
+)
+
+// formsTimeout limits how long a backend that does not respond delays a report of progress.
+const formsTimeout = time.Second
+
+// formCounts holds the counters of the backends that have responded, by bucket.
+type formCounts map[foci.BackendID]map[string]wire.Forms
+
+// countForms asks the backends of some coded buckets for their shards and their backlog.
+func (c *Client) countForms(ctx context.Context, l *layout.Snapshot, buckets []string) formCounts {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	all, call := make(formCounts), c.Session(SessionOptions{}).usageCall(c.peer.Now()+formsTimeout)
+	for _, b := range l.Backends {
+		asking.Go(func() {
+			counts := make(map[string]wire.Forms)
+			own := slices.DeleteFunc(slices.Clone(buckets), func(name string) bool { return !slices.Contains(l.GroupsOf(name), b.Group) })
+			for page := range slices.Chunk(own, wire.MaxBuckets) {
+				m, err := call(ctx, &wire.Usage{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Buckets: page, Forms: true})
+				reply, ok := m.(*wire.UsageReply)
+				if peer.StaleEpoch(err) > l.Epoch { // The backend works, but has no figures for this layout.
+					reply, ok = &wire.UsageReply{}, true
+					for _, name := range page {
+						counts[name] = wire.Forms{Scanning: true}
+					}
+				}
+				if !ok {
+					return
+				}
+				for _, u := range reply.Buckets {
+					counts[u.Bucket] = u.Forms
+				}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all[b.ID] = counts
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+// conversions describes the given buckets' shrinking or expansion. It omits the buckets that have nothing to convert, and
+// those whose groups are changing.
+func (c *Client) conversions(ctx context.Context, l *layout.Snapshot, buckets []string) (all []GroupChange) {
+	buckets = slices.DeleteFunc(buckets, func(name string) bool { return l.SchemeOf(name) == nil || l.RegroupOf(name) != nil })
+	if len(buckets) == 0 {
+		return nil
+	}
+	counts := c.countForms(ctx, l, buckets)
+	for _, name := range buckets {
+		if l.IsChanging(name) || slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return counts[b.ID][name].WaitingBytes > 0 }) {
+			all = append(all, *conversionOf(l, name, counts))
+		}
+	}
+	return all
+}
+
+// conversionOf describes a bucket in the state Coding or Expanding.
+func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupChange {
+	groups, target := l.GroupsOf(bucket), l.TargetOf(bucket)
+	out := &GroupChange{
+		Bucket: bucket, From: slices.Clone(groups), Target: slices.Clone(target.Groups), Groups: slices.Clone(groups),
+		Erasure: target.Erasure(), Stage: stageShrink, Backends: []GroupWork{},
+	}
+	if l.SchemeOf(bucket).State == erasure.Expanding {
+		out.Stage = stageExpand
+	}
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		if !slices.Contains(target.Groups, b.Group) {
+			continue
+		}
+		byBucket, responded := counts[b.ID]
+		f := byBucket[bucket]
+		w := GroupWork{Backend: b.ID, Node: nameIn(l, b.Node), Group: b.Group, WaitingBytes: f.WaitingBytes}
+		if out.Stage == stageExpand {
+			w.Done = slices.Contains(l.Buckets[bucket].Erasure.Done, b.ID)
+			w.WaitingBytes = max(f.WaitingBytes, f.CodedSize)
+		} else {
+			w.Done, w.Bytes = responded && !f.Scanning && f.WaitingBytes == 0, f.CodedSize
+			w.Fraction = float64(f.CodedSize) / float64(max(1, f.CodedSize+f.WaitingBytes))
+		}
+		switch {
+		case w.Done:
+			w.Fraction, w.WaitingBytes = 1, 0
+		case l.MoveTo(b.ID) != nil:
+			w.Why = "the backend must first finish its refill or move"
+		case !responded:
+			w.Why, w.Stuck = "the backend does not respond", true
+		case f.Lost > 0:
+			w.Why, w.Stuck = "some records have too few shards; foci bucket check "+bucket+" lists their objects", true
+		}
+		out.Backends = append(out.Backends, w)
+	}
+	return out
+}
+
+// conversionWait is the state of one call of [Client.WaitForGroups] for a conversion.
+type conversionWait struct {
+	plan     *GroupPlan
+	progress func(*GroupChange, error)
+	// goals maps each backend to the content size that the backend must store as shards. New writes do not raise a goal, so that the
+	// wait also ends under load.
+	goals map[foci.BackendID]int64
+}
+
+// poll reports whether the conversion has ended in layout l, and returns the conversion's outcome.
+func (w *conversionWait) poll(ctx context.Context, c *Client, l *layout.Snapshot) (ended bool, err error) {
+	p := w.plan
+	if target := l.TargetOf(p.Bucket); target.Erasure() != p.Erasure || !slices.Equal(slices.Sorted(slices.Values(target.Groups)), p.Target) {
+		return true, &foci.Error{
+			Kind: foci.Conflict, Where: layout.RegroupSubject(p.Bucket), Fix: "run foci layout history to see the later changes",
+			Msg: "the conversion to " + layout.DescribeErasure(p.Erasure, p.Target) + " was canceled or replaced",
+		}
+	}
+	var change *GroupChange
+	switch {
+	case l.RegroupOf(p.Bucket) != nil:
+		change = c.groupChange(ctx, l)
+	case l.SchemeOf(p.Bucket) != nil:
+		counts := c.countForms(ctx, l, []string{p.Bucket})
+		if change = conversionOf(l, p.Bucket, counts); change.Stage == stageShrink && w.hasShrunk(change, counts) {
+			change = nil
+		}
+	}
+	if change == nil {
+		c.peer.AwaitConnected(ctx, l.Epoch)
+		return true, c.peer.AwaitLayout(ctx, l.Epoch, c.peer.Now()+defaultTimeout)
+	}
+	if w.progress != nil {
+		w.progress(change, nil)
+	}
+	return false, nil
+}
+
+// hasShrunk reports whether every backend has reached its goal.
+func (w *conversionWait) hasShrunk(change *GroupChange, counts formCounts) bool {
+	all := true
+	for _, b := range change.Backends {
+		byBucket, responded := counts[b.Backend]
+		f := byBucket[change.Bucket]
+		if !responded || f.Scanning {
+			all = false
+			continue
+		}
+		if goal, known := w.goals[b.Backend]; !known || f.CodedSize+f.WaitingBytes < goal {
+			w.goals[b.Backend] = f.CodedSize + f.WaitingBytes
+		}
+		all = all && f.CodedSize >= w.goals[b.Backend]
+	}
+	return all
+}

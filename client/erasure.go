@@ -1,0 +1,108 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// ErasureOff stands for replication wherever an erasure code such as "4+2" is expected.
+const ErasureOff = "off"
+
+// BucketErasure is the erasure coding of a bucket.
+type BucketErasure struct {
+	Code string `json:"code"` // Code gives the numbers of data and parity shards, such as "4+2".
+	// State is "coding" while new data is stored as shards. It is "growing" while the bucket moves to the code's groups,
+	// and "expanding" and then "leaving" while the bucket returns to replication.
+	State string `json:"state"`
+	// Keep lists the groups that hold or restore full copies. It is empty in the state "coding".
+	Keep []foci.Group `json:"keep,omitempty"`
+}
+
+// DefaultErasure is the erasure code that a cluster gives to new buckets.
+type DefaultErasure struct {
+	Code   string       `json:"code"`
+	Groups []foci.Group `json:"groups"`
+}
+
+// SetErasure converts a bucket to an erasure code such as "4+2", or back to replication if the code is [ErasureOff].
+// The bucket serves requests meanwhile, and its versions, ETags and locks do not change. SetErasure returns once the
+// conversion has started; see [Client.WaitForGroups].
+//
+// A code needs one group for each shard. With ErasureOff, the groups must be among the bucket's current groups, and each
+// of them stores a replica afterwards. If groups is empty, the bucket keeps its groups.
+//
+// The call is safe to repeat, and the opposite call reverses a running conversion. A coded bucket can get other groups or
+// another code only after a conversion to replication. The errors are those of [Client.ChangeGroups]. A code with
+// one parity shard needs [GroupOptions.AcceptLowerRedundancy].
+func (c *Client) SetErasure(ctx context.Context, bucket, code string, groups []foci.Group, o GroupOptions) (*GroupPlan, error) {
+	if code == "" {
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "bucket " + foci.Clip(bucket), Msg: "the erasure code is empty", Fix: "give a code such as 4+2, or off"}
+	}
+	if err := c.requireMovable(ctx, bucket); err != nil {
+		return nil, err
+	}
+	return c.requestGroups(ctx, &status.GroupsRequest{Bucket: bucket, Target: groups, Erasure: code}, o)
+}
+
+// SetDefaultErasure sets the erasure code and the groups of the buckets that [Client.CreateBucket] and S3 clients create
+// from now on. [ErasureOff] removes the default. If groups is empty, the default groups are used. Existing buckets do not
+// change, and the default does not apply to a bucket that is created implicitly by its first object.
+//
+// SetDefaultErasure requires administrator rights and a majority of the keepers. A code with one parity shard needs
+// [GroupOptions.AcceptLowerRedundancy].
+func (c *Client) SetDefaultErasure(ctx context.Context, code string, groups []foci.Group, o GroupOptions) error {
+	q := &status.DefaultErasureRequest{Code: code, Groups: groups, AcceptLower: o.AcceptLowerRedundancy}
+	var done *status.Change
+	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
+		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{DefaultErasure: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)
+		return err
+	})
+	switch {
+	case err != nil && isEmptyChange(err):
+		return feature.Recovery.Refuse("erasure coding")
+	case err != nil || o.DryRun:
+		return err
+	}
+	c.peer.AwaitConnected(ctx, done.Epoch)
+	return c.peer.AwaitLayout(ctx, done.Epoch, c.peer.Now()+defaultTimeout)
+}
+
+// DefaultErasure returns the erasure code of new buckets according to the client's layout, or nil if new buckets are replicated.
+func (c *Client) DefaultErasure() *DefaultErasure { return defaultErasureOf(c.layout.Load()) }
+
+func defaultErasureOf(l *layout.Snapshot) *DefaultErasure {
+	if p := l.DefaultErasure; p != nil {
+		return &DefaultErasure{Code: p.Code.String(), Groups: slices.Clone(p.Groups)}
+	}
+	return nil
+}
+
+// checkErasure validates the erasure code of a new bucket. The client must check the feature level itself, because an
+// older node would create a replicated bucket.
+func (c *Client) checkErasure(ctx context.Context, text string) error {
+	if _, err := layout.ParseErasure(text); err != nil || text == "" || text == ErasureOff || c.layout.Load().Allows(feature.Recovery) {
+		return err
+	}
+	l, _, err := c.fetchLayout(ctx)
+	if err == nil && !l.Allows(feature.Recovery) {
+		return feature.Recovery.Refuse("erasure coding")
+	}
+	return err
+}
+
+// erasureOf describes the erasure coding of a bucket's layout entry.
+func erasureOf(b *layout.Bucket) *BucketErasure {
+	switch c, e := b.Creating, b.Erasure; {
+	case c != nil && c.Erasure.Shards() > 0:
+		return &BucketErasure{Code: c.Erasure.String(), State: "coding"}
+	case c == nil && e != nil:
+		return &BucketErasure{Code: e.Code.String(), State: string(e.State), Keep: slices.Clone(e.Keep)}
+	}
+	return nil
+}

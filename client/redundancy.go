@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/bucketusage"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+)
+
+// Redundancy describes how much disk space a bucket takes, and how many more failures it survives.
+type Redundancy struct {
+	// Code is the bucket's erasure code, such as "4+2". It is empty for a replicated bucket.
+	Code string `json:"code,omitempty"`
+	// State is "replicated", or the state of the erasure coding: "growing", "coding", "expanding" or "leaving".
+	State string `json:"state"`
+	// ContentBytes is the size of one full copy of the bucket. Chunks that several objects share count once.
+	ContentBytes int64 `json:"content_bytes"`
+	// DiskBytes is the size of all copies and shards, as the backends count them. It excludes record headers, the index,
+	// and the history and garbage that compaction removes.
+	DiskBytes int64 `json:"disk_bytes"`
+	// DiskPerByte is DiskBytes divided by ContentBytes, or 0 if the bucket has no content.
+	DiskPerByte float64 `json:"disk_per_byte"`
+	// WaitingBytes is the content that the slowest group has yet to convert, to shards or to full copies.
+	WaitingBytes int64 `json:"waiting_bytes"`
+	// Scanning reports that a backend is still counting, so WaitingBytes and LostRecords may be too low.
+	Scanning bool `json:"scanning,omitempty"`
+	// MissingShards counts the shards that working backends have to rebuild.
+	MissingShards int64 `json:"missing_shards"`
+	// LostRecords counts the records whose missing shards cannot be rebuilt from the backends that respond.
+	LostRecords int64 `json:"lost_records"`
+	// UnavailableBackends counts the bucket's backends that are down, being refilled or out of quorum. Their part of
+	// DiskBytes is extrapolated, and their shards do not count in MissingShards.
+	UnavailableBackends int `json:"unavailable_backends"`
+	// Tolerance is a lower bound. A backend that lacks a shard of the bucket, or has a damaged record, counts as failed.
+	Tolerance Tolerance `json:"tolerance"`
+}
+
+// Redundancy returns the redundancy of a bucket. It reads counters, and waits up to three seconds for a backend that does
+// not respond. The client needs the right to read or to write the bucket.
+//
+// Kinds of errors: Invalid, Denied, NoQuorum, Canceled.
+func (s *Session) Redundancy(ctx context.Context, bucket string) (Redundancy, error) {
+	if err := foci.ValidateBucket(bucket); err != nil {
+		return Redundancy{}, err
+	}
+	l, inv, err := s.takeInventory(ctx, []string{bucket})
+	if err != nil {
+		return Redundancy{}, err
+	}
+	return redundancyIn(ctx, l, inv, bucket)
+}
+
+// Redundancies returns the redundancy of the buckets that [Session.Usages] reports, in one round of requests. It omits a
+// bucket if none of its backends responds. See [Session.Redundancy].
+func (s *Session) Redundancies(ctx context.Context) (map[string]Redundancy, error) {
+	l, inv, err := s.takeInventory(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]Redundancy{}
+	for _, name := range inv.Names() {
+		if r, err := redundancyIn(ctx, l, inv, name); err == nil {
+			all[name] = r
+		}
+	}
+	return all, nil
+}
+
+// takeInventory asks all backends for their counters, and repeats that if a node has a newer layout.
+func (s *Session) takeInventory(ctx context.Context, buckets []string) (*layout.Snapshot, *bucketusage.Inventory, error) {
+	deadline := s.deadline(ctx)
+	for {
+		l := s.client.layout.Load()
+		inv := bucketusage.TakeInventory(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: s.usageCall(deadline)})
+		if ctx.Err() != nil { // The backends that had not responded yet would seem to be down.
+			return nil, nil, canceled(context.Cause(ctx))
+		}
+		epoch := peer.StaleEpoch(inv.Err())
+		if epoch <= l.Epoch {
+			return l, inv, nil
+		}
+		if err := s.client.peer.AwaitLayout(ctx, epoch, deadline); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+func redundancyIn(ctx context.Context, l *layout.Snapshot, inv *bucketusage.Inventory, bucket string) (Redundancy, error) {
+	r, err := inv.Of(bucket)
+	if err = orCanceled(ctx, err); err != nil {
+		return Redundancy{}, &foci.Error{Kind: foci.KindOf(err), Op: "redundancy", Where: "of bucket " + bucket, Msg: err.Error(), Err: foci.Cause(err)}
+	}
+	out := Redundancy{
+		State: "replicated", ContentBytes: r.ContentBytes, DiskBytes: r.DiskBytes, WaitingBytes: r.WaitingBytes, Scanning: r.Scanning,
+		MissingShards: r.MissingShards, LostRecords: r.LostRecords, UnavailableBackends: r.Unavailable, Tolerance: Tolerance(r.Tolerance),
+	}
+	if scheme := l.SchemeOf(bucket); scheme != nil {
+		out.Code, out.State = scheme.Code.String(), string(scheme.State)
+	}
+	if r.ContentBytes > 0 {
+		out.DiskPerByte = float64(r.DiskBytes) / float64(r.ContentBytes)
+	}
+	return out, nil
+}

@@ -1,0 +1,142 @@
+package coder
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// pollEvery is the interval at which Run looks for backends that the node has opened or closed.
+const pollEvery = time.Second
+
+// Host is the node that a [Coder] runs on. Its methods may be called concurrently.
+type Host interface {
+	// Layout returns the node's current layout, or nil if it has none yet.
+	Layout() *layout.Snapshot
+	// Peer returns the node's mesh peer.
+	Peer() *peer.Peer
+	// Own calls f for each backend whose records may be changed. Own skips all backends while the node's layout may have diverged.
+	Own(f func(*layout.Backend, *store.Backend))
+	// Lost returns an error if a local backend has lost data.
+	Lost(id foci.BackendID) error
+	// Propose commits the given layout. It fails if another layout was committed first.
+	Propose(ctx context.Context, next *layout.Layout) error
+	// NewPace returns a throttle for the background work of one backend.
+	NewPace() Pace
+}
+
+// Pace pauses after a unit of work, given the bytes that the work has moved and the time that it took on the local disk.
+type Pace func(ctx context.Context, bytes int64, took time.Duration) error
+
+// Coder converts the records of one node's backends.
+type Coder struct {
+	host Host
+	log  *slog.Logger
+
+	shrunk, expanded, rebuilt, decoded, codedWrites, fallbackWrites atomic.Uint64
+
+	mu      sync.Mutex
+	workers map[foci.BackendID]*worker // guarded by mu
+}
+
+// Totals counts a node's work on coded records since the node started.
+type Totals struct {
+	Shrunk, Expanded, Rebuilt uint64 // These fields count the records whose form the node has changed.
+	Decoded                   uint64 // Decoded counts the reads that the node has served from the shards of other replicas.
+	// CodedWrites and FallbackWrites count the chunks that the node has stored for clients, as shards and as full copies.
+	CodedWrites, FallbackWrites uint64
+}
+
+// Backlog describes the work that a backend has left in one bucket.
+type Backlog struct {
+	Scanning       bool  // Scanning reports that the other fields are incomplete.
+	Records, Bytes int64 // Records counts the full copies to shrink or the shards to expand, and Bytes is the size of their content.
+	Lost           int64 // Lost counts the records that are needed and cannot be decoded at the moment.
+}
+
+// New returns a Coder that does nothing until Run is called.
+func New(host Host, log *slog.Logger) *Coder {
+	return &Coder{host: host, log: log, workers: map[foci.BackendID]*worker{}}
+}
+
+// Totals returns the node's counters.
+func (c *Coder) Totals() Totals {
+	return Totals{c.shrunk.Load(), c.expanded.Load(), c.rebuilt.Load(), c.decoded.Load(), c.codedWrites.Load(), c.fallbackWrites.Load()}
+}
+
+// Backlog returns a backend's remaining work by bucket. It has an entry for each coded bucket.
+func (c *Coder) Backlog(id foci.BackendID) map[string]Backlog {
+	l := c.host.Layout()
+	if l == nil {
+		return nil
+	}
+	c.mu.Lock()
+	w := c.workers[id]
+	c.mu.Unlock()
+	all, scanned := map[string]Backlog{}, false
+	if w != nil {
+		all, scanned = w.queue.backlog(stampOf(l, id))
+	}
+	for name, b := range l.Buckets {
+		if backlog := all[name]; b.Erasure != nil {
+			backlog.Scanning = !scanned
+			all[name] = backlog
+		}
+	}
+	return all
+}
+
+// Wake makes every backend try its waiting records again. Call it when the layout changes or a node becomes reachable.
+func (c *Coder) Wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range c.workers {
+		w.hurry.Store(true)
+		w.signal()
+	}
+}
+
+// Run converts records until ctx ends.
+func (c *Coder) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	poll := time.NewTicker(pollEvery)
+	defer poll.Stop()
+	for {
+		c.host.Own(func(lb *layout.Backend, b *store.Backend) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if w := c.workers[lb.ID]; w == nil || w.b != b {
+				w = newWorker(c, b)
+				c.workers[lb.ID] = w
+				running.Go(func() { w.run(ctx) })
+			}
+		})
+		select {
+		case <-ctx.Done():
+			return
+		case <-poll.C:
+		}
+	}
+}
+
+// isCurrent reports whether a worker's backend is still the one that the node serves. A refill may replace it.
+func (c *Coder) isCurrent(w *worker) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.workers[w.b.ID()] != w {
+		return false
+	}
+	if c.host.Layout().Backend(w.b.ID()) == nil {
+		delete(c.workers, w.b.ID())
+		return false
+	}
+	return true
+}

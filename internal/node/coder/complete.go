@@ -1,0 +1,114 @@
+package coder
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// Complete rebuilds the shards that a backend lacks after it has pulled its records. If a move is given, Complete covers the
+// move's token ranges, and also checks the shards that the move has copied. Otherwise it covers the buckets whose groups are changing.
+//
+// Records with fewer shards are rebuilt first. Each pass over the index handles the records with the lowest number of spare shards
+// that the previous pass has seen, so memory does not grow with the number of records.
+//
+// Complete fails with Corrupt if a needed record cannot be decoded, and with Busy if it must be called again for another reason.
+func (c *Coder) Complete(ctx context.Context, l *layout.Snapshot, b *store.Backend, m *layout.Move) error {
+	if !b.Forms().HasShards() {
+		return nil
+	}
+	p := completion{converter: converter{c: c, b: b, pace: c.host.NewPace()}, layout: l, move: m}
+	if m != nil {
+		p.fragments = l.Fragments(m)
+	}
+	if err := p.pass(ctx, 0, m != nil); err != nil {
+		return err
+	}
+	unchecked := p.counts[waiting] + p.counts[lost]
+	for p.counts[deferred] > 0 {
+		if err := p.pass(ctx, p.leastDeferred, false); err != nil {
+			return err
+		}
+	}
+	switch {
+	case p.counts[lost] > 0:
+		return &foci.Error{
+			Kind: foci.Corrupt, Msg: fmt.Sprintf("%d erasure-coded records cannot be rebuilt, because too few of their shards are available", p.counts[lost]),
+			Fix: "start the nodes that are down; foci bucket check lists the affected objects",
+		}
+	case unchecked+p.counts[waiting] > 0:
+		return foci.Errorf(foci.Busy, "%d erasure-coded records are not rebuilt yet", max(unchecked, p.counts[waiting]))
+	}
+	return nil
+}
+
+// completion is one call of [Coder.Complete].
+type completion struct {
+	converter
+	layout    *layout.Snapshot
+	move      *layout.Move
+	fragments []ring.Fragment
+
+	mu            sync.Mutex // mu guards the results of the current pass.
+	counts        [deferred + 1]int
+	leastDeferred int // leastDeferred is the lowest spare count of a deferred record.
+}
+
+// pass handles the stubs whose spare count is at most maxSpare. If checksShards is true, it also handles the shards.
+func (p *completion) pass(ctx context.Context, maxSpare int, checksShards bool) error {
+	clear(p.counts[:])
+	p.leastDeferred = anySpare
+	want := func(e *record.Entry) bool { return e.Shard.Form.IsStub() || checksShards && !e.Shard.IsFull() }
+	return eachPage(ctx, p.b, want, func(page []store.HeldRecord) error {
+		for batch := range slices.Chunk(page, 256) { // A census must be recent when its record is rebuilt.
+			var tasks []*task
+			for _, r := range batch {
+				if t := p.taskFor(r); t != nil && r.Bucket != "" {
+					tasks = append(tasks, t)
+				} else if t != nil { // The scrub replaces a record whose head is unreadable.
+					t.ended(waiting)
+				}
+			}
+			p.convert(ctx, tasks, maxSpare)
+		}
+		return nil
+	})
+}
+
+// taskFor returns the task for a record, or nil if the record is outside the move or the change of groups.
+func (p *completion) taskFor(r store.HeldRecord) *task {
+	t := &task{HeldRecord: r, merging: p.move != nil}
+	t.ended = func(o outcome) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.counts[o]++; o == deferred {
+			p.leastDeferred = min(p.leastDeferred, t.census.Spare())
+		}
+	}
+	if p.move == nil {
+		if r.Bucket != "" && p.layout.RegroupOf(r.Bucket) == nil {
+			return nil
+		}
+		return t
+	}
+	at := slices.IndexFunc(p.fragments, func(f ring.Fragment) bool {
+		return slices.ContainsFunc(f.TokenRanges, func(a ring.TokenRange) bool { return a.First <= r.ID.Prefix() && r.ID.Prefix() <= a.Last })
+	})
+	if at < 0 {
+		return nil
+	}
+	for _, o := range p.fragments[at].Owners {
+		if o.Group == p.move.Group {
+			t.former = wire.Target{Group: o.Group, Backend: o.Backend}
+		}
+	}
+	return t
+}

@@ -1,0 +1,15 @@
+// Package coder brings the records of a node's backends into the forms that the layout asks for. It rebuilds missing shards,
+// shrinks full copies to shards, and expands shards to full copies. Package erasure makes the decisions.
+//
+// Each backend has a queue of records whose form may have to change. The queue is only in memory:
+//
+//  1. A scan of the index fills the queue when the node starts, when a bucket's coding changes, and when the backend gains
+//     token ranges. If the queue is full, the scan only counts the remaining records, and a later scan queues them.
+//  2. The backend reports each new large record, so the index is not scanned while the cluster is in a steady state.
+//  3. A record that has to wait stays in the queue, and is tried again after a growing delay.
+//
+// A backend that takes over token ranges or joins a bucket calls [Coder.Complete] before it reports the end of its work.
+//
+// Goroutines: [Coder.Run] starts one for each backend. That goroutine, like a caller of [Coder.Complete], waits for the
+// bounded number of goroutines that it starts. Coder.mu and queue.mu are never held together.
+package coder

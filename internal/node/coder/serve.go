@@ -1,0 +1,127 @@
+package coder
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/coded"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// This file has the work that a node does for the requests of other processes.
+
+// decodeTimeout limits a read on behalf of a requester, who then tries another group.
+const decodeTimeout = 10 * time.Second
+
+// Spread stores a validated chunk in all groups of its bucket, as [wire.Store.Spread] describes.
+func (c *Coder) Spread(ctx context.Context, class foci.Class, m *wire.Store) error {
+	p, r := c.host.Peer(), &m.Record
+	cfg, err := p.Config(r.Name.Bucket, r.ID, m.Level, p.Now()+requestTimeout)
+	if err != nil {
+		return err
+	}
+	cfg.Access, cfg.LockOptions = m.Access, m.LockOptions
+	var shards []record.Record
+	var memory []*buffer.Buffer
+	if s := cfg.Plan.Erasure; s.IsCoding() && r.IsCodable() && len(p.Down(r.Name.Bucket, r.ID)) == 0 {
+		shards = erasure.Encode(r, s.Code, func(n int) []byte {
+			memory = append(memory, buffer.New(n))
+			return memory[len(memory)-1].B
+		})
+	}
+	payload := peer.NewPayload(func() {
+		for _, b := range memory {
+			b.Free()
+		}
+	})
+	defer payload.Release()
+	w := coded.NewWrite(cfg, *r, shards)
+	p.RunAndWait(ctx, w, peer.Op{ID: r.ID, Bucket: r.Name.Bucket, Class: class, Deadline: cfg.Deadline, Trace: m.Trace, Payload: payload})
+	isCoded, err := w.Result()
+	if err == nil && isCoded {
+		c.codedWrites.Add(1)
+	} else if err == nil {
+		c.fallbackWrites.Add(1)
+	}
+	return err
+}
+
+// Decode fills dst with the content of a record from the given offset on. It reads the content from the record's replicas.
+// It fails with Gone if the record cannot be decoded and no reader can need it.
+func (c *Coder) Decode(ctx context.Context, class foci.Class, bucket string, id foci.ID, e *record.Entry, offset uint32, dst []byte) error {
+	// The first attempt does not wait for groups that are down, because the other groups may prove that the record is not needed.
+	w := coded.Want{Subject: c.subjectOf(bucket, id, e), Offset: offset, Length: uint32(len(dst)), SkipsDown: true}
+	err := c.decode(ctx, class, bucket, w, e, dst)
+	if err != nil && foci.KindOf(err) != foci.Gone && len(w.Down) > 0 {
+		w.SkipsDown = false
+		err = c.decode(ctx, class, bucket, w, e, dst)
+	}
+	return err
+}
+
+func (c *Coder) decode(ctx context.Context, class foci.Class, bucket string, w coded.Want, e *record.Entry, dst []byte) error {
+	p, bodies := c.host.Peer(), new(peer.Bodies)
+	bodies.Hold()
+	defer bodies.Release()
+	op := peer.Op{ID: w.ID, Bucket: bucket, Class: class, Deadline: p.Now() + decodeTimeout, Bodies: bodies}
+	err := p.ReadCoded(ctx, bucket, w, op, func(r *coded.Read) error {
+		_, content, err := r.Content()
+		for at, i := 0, 0; err == nil && i < len(content); i++ {
+			at += copy(dst[at:], content[i])
+		}
+		return err
+	})
+	if err == nil {
+		c.decoded.Add(1)
+		return nil
+	}
+	census, surveyErr := c.survey(ctx, bucket, w.Subject, false)
+	if surveyErr != nil { // An empty census proves nothing.
+		census = &erasure.Census{}
+	}
+	return census.DecodeError(*e, err)
+}
+
+// ForPull changes a stored record into the form that a pull requests; see [wire.Pull.For]. The source's group is from, and the
+// receiver's group is to. ForPull returns false if the record cannot be decoded and is not needed.
+func (c *Coder) ForPull(ctx context.Context, from, to foci.Group, r *record.Record) (bool, error) {
+	bucket := r.Name.Bucket
+	if to == 0 {
+		return c.makeFull(ctx, r)
+	}
+	switch c.host.Layout().SchemeOf(bucket).ForPull(r.Shard, r.IsCodable(), from, to) {
+	case erasure.SendStub:
+		*r = r.Stub(record.FormMissing)
+	case erasure.SendShardIfSafe:
+		census, err := c.survey(ctx, bucket, c.subjectOf(bucket, r.ID, &r.Entry), false)
+		if err == nil {
+			err = r.Check()
+		}
+		if err != nil {
+			return false, err
+		}
+		if s := census.Scheme; s.ForPull(r.Shard, true, from, to) == erasure.SendShardIfSafe && s.MayGrowBy(census) {
+			*r = erasure.Derive(r, s.ShardOf(to))
+		}
+	}
+	return true, nil
+}
+
+// makeFull replaces a shard or stub by the full copy. Its results are those of [Coder.ForPull].
+func (c *Coder) makeFull(ctx context.Context, r *record.Record) (bool, error) {
+	if r.Shard.IsFull() {
+		return true, nil
+	}
+	payload := make([]byte, r.Size)
+	err := c.Decode(ctx, foci.Recovery, r.Name.Bucket, r.ID, &r.Entry, 0, payload)
+	if err != nil && foci.KindOf(err) == foci.Gone {
+		return false, nil
+	}
+	r.Entry, r.Payload = r.Full(), payload
+	return true, err
+}

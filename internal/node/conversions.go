@@ -1,0 +1,74 @@
+package node
+
+import (
+	"context"
+	"reflect"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/groupcheck"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// createBucket returns the layout in which the requested bucket is created.
+func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, error) {
+	code, err := layout.ParseErasure(b.Erasure)
+	if err != nil {
+		return nil, err
+	}
+	next, err := l.Create(&layout.NewBucket{Name: b.Name, Groups: b.Groups, Retention: b.Retention, Erasure: code, FileSystem: b.FileSystem})
+	if err != nil {
+		return nil, err
+	}
+	return next, groupcheck.AdmitCode(layout.RegroupSubject(b.Name), b.Erasure, b.AcceptLower)
+}
+
+// setDefaultErasure serves a request to change the erasure code of new buckets.
+func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	d := q.DefaultErasure
+	if !reflect.DeepEqual(*q, status.ChangeRequest{DefaultErasure: d, Why: q.Why}) {
+		return nil, foci.Errorf(foci.Invalid, "a change of the default erasure code cannot be combined with other changes")
+	}
+	var code record.Code
+	if d.Code != layout.ErasureOff {
+		var err error
+		if code, err = record.ParseCode(d.Code); err != nil {
+			return nil, err
+		}
+	}
+	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		next, err := l.SetDefaultErasure(layout.Placement{Code: code, Groups: d.Groups})
+		if err != nil {
+			return nil, err
+		}
+		return next, groupcheck.AdmitCode("default erasure code", d.Code, d.AcceptLower)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return describeChange(next), nil
+}
+
+// resumeConversions lets a bucket that has expanded its shards leave the groups that it no longer needs. Every
+// keeper tries, so that no single node can delay the step.
+func (ls *layoutService) resumeConversions(ctx context.Context, l *layout.Snapshot) {
+	if !slices.Contains(l.KeeperIDs(), ls.self) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	for _, name := range slices.DeleteFunc(l.CodedBuckets(), func(name string) bool { return !l.MayLeave(name) }) {
+		_, err := ls.changeLayout(ctx, true, "", func(l *layout.Snapshot) (*layout.Layout, error) {
+			if !l.MayLeave(name) {
+				return nil, errGroupsUnchanged
+			}
+			next, _, err := groupcheck.Plan(ctx, surveyor{ls}, l, &status.GroupsRequest{Bucket: name, Erasure: layout.ErasureOff})
+			return next, err
+		})
+		if err != nil {
+			ls.log.Debug("a bucket with expanded shards cannot leave its other groups yet", "bucket", name, "err", err)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package groupcheck
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+)
+
+// requested returns the placement that a request asks for. The groups of a cancellation are empty.
+func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, error) {
+	code, err := layout.ParseErasure(q.Erasure)
+	if err != nil || code == nil {
+		return layout.Placement{Groups: sorted(q.Target)}, err
+	}
+	p, planned := layout.Placement{Code: *code, Groups: q.Target}, l.TargetOf(q.Bucket)
+	switch s, preset := l.SchemeOf(q.Bucket), l.DefaultErasure; {
+	case len(p.Groups) > 0:
+	case s != nil && p.IsCoded():
+		p.Groups = s.Groups
+	case s != nil && !s.IsCoding():
+		p.Groups = s.Keep
+		if !planned.IsCoded() {
+			p.Groups = planned.Groups
+		}
+	case p.IsCoded() && len(planned.Groups) != code.Shards() && preset != nil && len(preset.Groups) == code.Shards():
+		p.Groups = preset.Groups
+	default:
+		p.Groups = planned.Groups
+	}
+	p.Groups = sorted(p.Groups)
+	return p, nil
+}
+
+// convert builds the next layout for a request that names a bucket or the default groups.
+func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, absent []foci.Group) (*layout.Layout, error) {
+	switch s := l.SchemeOf(q.Bucket); {
+	case want.IsCoded():
+		return l.StartCoding(q.Bucket, want.Code, want.Groups, absent)
+	case q.Erasure == "" || s == nil:
+		return l.ChangeGroups(q.Bucket, want.Groups, absent)
+	case l.MayLeave(q.Bucket) && slices.Equal(s.Keep, want.Groups):
+		return l.BeginLeaving(q.Bucket, absent)
+	}
+	return l.StopCoding(q.Bucket, want.Groups, absent)
+}
+
+// originOf returns the placement from which the running change of groups started.
+func originOf(l *layout.Snapshot) layout.Placement {
+	r := l.Regroup
+	if s := l.SchemeOf(r.Bucket); s != nil && slices.Equal(s.Groups, r.From) {
+		return layout.Placement{Code: s.Code, Groups: r.From}
+	}
+	return layout.Placement{Groups: r.From}
+}
+
+// AdmitCode refuses a code with a single parity shard unless the administrator has confirmed it.
+func AdmitCode(where, text string, confirmed bool) error {
+	code, err := layout.ParseErasure(text)
+	if err != nil || code == nil || layout.RiskOf(*code) == "" || confirmed {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.PreconditionFailed, Where: where, Msg: layout.RiskOf(*code),
+		Fix: "use a code with two parity shards, or confirm the risk with --yes, or with AcceptLowerRedundancy in Go",
+	}
+}

@@ -1,0 +1,77 @@
+package bucketadmin
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+)
+
+// A removed bucket can be created again on other groups only if no tombstones remain under its name. A default code
+// usually has other groups, so that rule would keep users from recreating a bucket. Such a bucket is therefore created
+// as a replicated bucket, and then converted.
+
+// createOrConvert calls [client.Client.CreateBucket], and falls back on a conversion to the default code.
+func createOrConvert(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
+	err := cl.CreateBucket(ctx, name, o)
+	d := cl.DefaultErasure()
+	if foci.KindOf(err) != foci.Invalid || d == nil || o.Erasure != "" || len(o.Groups) > 0 || o.DryRun || o.NoWait || cl.Bucket(name).Erasure != nil {
+		return err
+	}
+	if o.Erasure = client.ErasureOff; cl.CreateBucket(ctx, name, o) != nil {
+		return err
+	}
+	if err := convert(ctx, cl, name, d, o.Why); err != nil {
+		_ = cl.RemoveBucket(ctx, name, client.BucketOptions{Why: o.Why}) // If this fails, the bucket stays replicated.
+		return fmt.Errorf("bucket %s cannot get the default erasure code; try again, or use --erasure off: %w", name, err)
+	}
+	return nil
+}
+
+// ApplyDefaultErasure gives the cluster's default code to a bucket that [client.Session.RegisterBucket] has just created.
+// It reports whether it tried to change the layout. A bucket that once had its own code returns to that code.
+// S3 clients create many buckets at once, so ApplyDefaultErasure retries until ctx ends while the layout is busy.
+func ApplyDefaultErasure(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
+	d := cl.DefaultErasure()
+	if d == nil || peer.Of(cl).Layout().TargetOf(name).IsCoded() {
+		return false, nil
+	}
+	for {
+		if err = cl.CreateBucket(ctx, name, client.BucketOptions{Why: why}); foci.KindOf(err) == foci.Invalid {
+			err = convert(ctx, cl, name, d, why)
+		}
+		if foci.KindOf(err) != foci.Busy {
+			return true, err
+		}
+		select {
+		case <-ctx.Done():
+			return true, err
+		case <-time.After(busyPause + rand.N(busyPause)):
+		}
+	}
+}
+
+const busyPause = 100 * time.Millisecond
+
+func convert(ctx context.Context, cl *client.Client, name string, d *client.DefaultErasure, why string) error {
+	_, err := cl.SetErasure(ctx, name, d.Code, d.Groups, client.GroupOptions{AcceptLowerRedundancy: true, Why: why})
+	return err
+}
+
+// Preview describes a bucket with the groups and the erasure code that a creation would give it.
+func Preview(cl *client.Client, name string, o *client.BucketOptions) client.Bucket {
+	requested, _ := layout.ParseErasure(o.Erasure) // The creation reports an invalid code.
+	b, p := cl.Bucket(name), peer.Of(cl).Layout().PlacementFor(&layout.NewBucket{Name: name, Groups: o.Groups, Erasure: requested})
+	if len(p.Groups) > 0 {
+		b.Groups = p.Groups
+	}
+	if b.Erasure = nil; p.IsCoded() {
+		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding"}
+	}
+	return b
+}
