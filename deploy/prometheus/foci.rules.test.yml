@@ -81,3 +81,22 @@ tests:
             exp_annotations: {summary: "A disk on a is not responding. Run foci doctor."}
       - {alertname: FociBackendNotReady, eval_time: 20m}
       - {alertname: FociDiskHung, eval_time: 40m}
+  - name: shards that are rebuilt in time, and shards that cannot be rebuilt
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_missing_shards{instance="a", group="1"}', values: '500x30 0x90'}
+      - {series: 'foci_backend_lost_records{instance="a", group="1"}', values: '0x120'}
+      - {series: 'foci_backend_missing_shards{instance="b", group="2"}', values: '3x120'}
+      - {series: 'foci_backend_lost_records{instance="b", group="2"}', values: '3x120'}
+    alert_rule_test:
+      - {alertname: FociMissingShards, eval_time: 20m}
+      - eval_time: 70m
+        alertname: FociMissingShards
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: b, group: "2"}
+            exp_annotations: {summary: "A backend of group 2 on b has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."}
+      - eval_time: 10m
+        alertname: FociLostRecords
+        exp_alerts:
+          - exp_labels: {severity: page, instance: b, group: "2"}
+            exp_annotations: {summary: "A backend of group 2 on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}

@@ -72,6 +72,18 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A disk on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
+      - alert: FociMissingShards
+        expr: foci_backend_missing_shards > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} has lacked shards for an hour, so some objects survive fewer failures. Run foci doctor."
+      - alert: FociLostRecords
+        expr: foci_backend_lost_records > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} cannot decode some records, because too few shards are reachable. Run foci bucket check."
       - alert: FociSlowDisk
         expr: histogram_quantile(0.99, sum by (le, instance, backend) (rate(foci_backend_fsync_seconds_bucket[10m]))) > 0.3
         for: 15m

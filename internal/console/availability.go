@@ -16,9 +16,10 @@ import (
 // groupState describes one group of backends.
 type groupState struct {
 	Group    foci.Group
-	Backends int  // Backends counts the backends that own a part of the ring.
-	Writable int  // Writable counts the backends that own a part of the ring and accept writes.
-	Unused   bool // Unused reports that no bucket uses the group.
+	Backends int   // Backends counts the backends that own a part of the ring.
+	Writable int   // Writable counts the backends that own a part of the ring and accept writes.
+	Missing  int64 // Missing counts the shards that the group's backends have to rebuild.
+	Unused   bool  // Unused reports that no bucket uses the group.
 	Nodes    []nodeChip
 	Used     uint64 // Used is the size of the logs of the backends that responded.
 }
@@ -70,7 +71,7 @@ func (g *groupState) add(n *client.NodeStatus, id foci.BackendID, owner bool) {
 		if b.ID != id {
 			continue
 		}
-		g.Used += b.LogBytes
+		g.Used, g.Missing = g.Used+b.LogBytes, g.Missing+b.MissingShards
 		merging := slices.ContainsFunc(n.Node.Moves, func(m client.MoveReport) bool { return m.Backend == id && m.Merging })
 		if owner && !merging && n.Node.NotVoting == "" && b.NotReady == "" && b.ReadOnly == "" {
 			g.Writable++
@@ -85,10 +86,17 @@ type quorumState struct {
 	Quorum  int
 	Healthy int // Healthy counts the groups in which every backend accepts writes.
 	Partial int // Partial counts the groups in which only some backends accept writes.
+	// Needed is the highest number of data shards among the erasure codes of the set's buckets, or 0.
+	Needed int
+	// Lacking counts the healthy groups that have missing shards. It is 0 if Needed is 0.
+	Lacking int
 }
 
 // Spare returns how many more groups may fail. It is negative if some writes may already fail.
-func (q *quorumState) Spare() int { return q.Healthy - q.Quorum }
+// Missing shards never make the result negative, because each group may lack the shards of different records.
+func (q *quorumState) Spare() int {
+	return min(q.Healthy-q.Quorum, max(0, q.Healthy-q.Lacking-q.Needed))
+}
 
 // refuses reports whether writes fail for every key, because none can reach a quorum.
 func (q *quorumState) refuses() bool { return q.Healthy+q.Partial < q.Quorum }
@@ -99,12 +107,17 @@ func quorumStates(l *layout.Snapshot, groups []groupState) []quorumState {
 	sets := []quorumState{{Groups: slices.Sorted(slices.Values(l.GroupsOf("")))}}
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
 		own := slices.Sorted(slices.Values(l.GroupsOf(name)))
-		switch i := slices.IndexFunc(sets, func(q quorumState) bool { return slices.Equal(q.Groups, own) }); {
+		i := slices.IndexFunc(sets, func(q quorumState) bool { return slices.Equal(q.Groups, own) })
+		switch {
 		case l.Buckets[name].Removed:
+			continue
 		case i < 0:
-			sets = append(sets, quorumState{Groups: own, Buckets: []string{name}})
+			i, sets = len(sets), append(sets, quorumState{Groups: own, Buckets: []string{name}})
 		case i > 0:
 			sets[i].Buckets = append(sets[i].Buckets, name)
+		}
+		if s := l.SchemeOf(name); s != nil {
+			sets[i].Needed = max(sets[i].Needed, min(int(s.Code.Data), foci.Quorum.Need(len(own))))
 		}
 	}
 	for i := range sets {
@@ -114,7 +127,9 @@ func quorumStates(l *layout.Snapshot, groups []groupState) []quorumState {
 			switch {
 			case !slices.Contains(q.Groups, g.Group) || g.Writable == 0:
 			case g.Writable == g.Backends:
-				q.Healthy++
+				if q.Healthy++; q.Needed > 0 && g.Missing > 0 {
+					q.Lacking++
+				}
 			default:
 				q.Partial++
 			}
@@ -153,6 +168,9 @@ func verdictOf(sets []quorumState) verdict {
 	case worst.Spare() < 0:
 		v.Tone, v.Title = "bad", "Some writes may fail"
 		v.Text += " A write fails if too many of the key's replicas are on the failed disks."
+	case slices.ContainsFunc(sets, func(q quorumState) bool { return q.Lacking > 0 }):
+		v.Tone = "warn"
+		v.Text += " Shards are missing, so do not stop another node or disk."
 	case worst.Spare() == 0:
 		v.Tone = "warn"
 		v.Text += " One more failure could stop some writes."

@@ -79,6 +79,18 @@ func (s *Server) bucketUsage(ctx context.Context, b *client.Bucket) *client.Usag
 	return &u
 }
 
+// bucketRedundancy returns the redundancy of a bucket, or nil if the redundancy cannot be read.
+func (s *Server) bucketRedundancy(ctx context.Context, b *client.Bucket) *client.Redundancy {
+	if b.Creating {
+		return nil
+	}
+	r, err := s.impatient().Redundancy(ctx, b.Name)
+	if err != nil {
+		return nil
+	}
+	return &r
+}
+
 // settingsForm is the data of the templates that show the fields of a bucket's settings.
 type settingsForm struct {
 	Form    *bucketForm
@@ -121,8 +133,12 @@ func (s *Server) renderBucketSettings(w http.ResponseWriter, r *http.Request, b 
 		settingsForm
 		Was, Groups string
 		Usage       *client.Usage
+		Redundancy  *client.Redundancy
 		Regroup     *layout.Regroup
-	}{s.settingsForm(r.Context(), b, f), bucketFields(b).Encode(), layout.GroupList(b.Groups), s.bucketUsage(r.Context(), b), s.monitor.peer.Layout().RegroupOf(b.Name)}})
+	}{
+		s.settingsForm(r.Context(), b, f), bucketFields(b).Encode(), layout.GroupList(b.Groups),
+		s.bucketUsage(r.Context(), b), s.bucketRedundancy(r.Context(), b), s.monitor.peer.Layout().RegroupOf(b.Name),
+	}})
 }
 
 func (s *Server) saveBucket(w http.ResponseWriter, r *http.Request) error {

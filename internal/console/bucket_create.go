@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
@@ -32,7 +33,11 @@ func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
 	v := r.URL.Query()
 	if !v.Has("bucket") {
 		v = url.Values{}
-		for _, g := range peer.Of(s.client).Layout().GroupsOf("") {
+		b := bucketadmin.Preview(s.client, "", &client.BucketOptions{})
+		if b.Erasure != nil {
+			v.Set("erasure", b.Erasure.Code)
+		}
+		for _, g := range b.Groups {
 			v.Add("group", strconv.Itoa(int(g)))
 		}
 	}
@@ -60,7 +65,7 @@ func (s *Server) renderNewBucket(w http.ResponseWriter, r *http.Request, f *buck
 	}{s.settingsForm(r.Context(), &client.Bucket{}, f), groups}})
 }
 
-// placement returns the groups and the history retention of a new bucket. It records invalid fields in f.Errors.
+// placement returns the groups, the erasure code and the history retention of a new bucket. It records invalid fields in f.Errors.
 func (f *bucketForm) placement() (o client.BucketOptions) {
 	var numbers []uint
 	for _, text := range f.Values["group"] {
@@ -75,6 +80,9 @@ func (f *bucketForm) placement() (o client.BucketOptions) {
 		err = invalidf("choose at least one group")
 	}
 	f.refuse("group", err)
+	o.Erasure, o.AcceptLowerRedundancy = cmp.Or(strings.TrimSpace(f.Get("erasure")), client.ErasureOff), true // The confirmation names the risk.
+	_, err = layout.ParseErasure(o.Erasure)
+	f.refuse("erasure", err)
 	age := strings.TrimSpace(f.Get("age"))
 	if age == "" && strings.TrimSpace(f.Get("versions")) == "" {
 		return o
@@ -115,6 +123,9 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 	if n := len(o.Groups); n < 3 && n < len(peer.Of(s.client).Layout().GroupsOf("")) {
 		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. To add groups later, use foci bucket set --groups.")
 	}
+	if code, _ := layout.ParseErasure(o.Erasure); layout.RiskOf(*code) != "" {
+		c.Items = append(c.Items, "The "+layout.RiskOf(*code)+".")
+	}
 	if keep := o.Retention; keep != nil {
 		c.Items = append(c.Items, fmt.Sprintf("Without versioning, replaced content is deleted permanently after %v, except for %s of each object. "+
 			"To change these limits later, use foci bucket set.", keep.Age, display.Plural(keep.Versions, "earlier version")))
@@ -128,7 +139,7 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 		return s.renderNewBucket(w, r, f)
 	}
 	notice := "Bucket " + b.Name + " was created."
-	if n := len(o.Groups); n%2 == 0 {
+	if n := len(o.Groups); n%2 == 0 && o.Erasure == client.ErasureOff {
 		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d would.", n, n-1)
 	}
 	return s.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -27,6 +28,11 @@ func (s *Server) funcs() template.FuncMap {
 		"duration": formatDuration,
 		"ago":      formatAgo,
 		"when":     func(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") },
+
+		"code":               topology.CodeText,
+		"ratio":              topology.RatioText,
+		"tolerance":          topology.ToleranceText,
+		"redundancyProblems": topology.RedundancyProblems,
 
 		"canAdmin": func() bool { return s.rights.Allows(rights.Admin, "") },
 		"canRead":  func(bucket string) bool { return s.rights.Allows(rights.Read, bucket) },

@@ -58,7 +58,7 @@ func (s healthState) Tone() string {
 	switch s {
 	case "up":
 		return "ok"
-	case "filling", "copying", "merging":
+	case "filling", "rebuilding", "copying", "merging":
 		return "info"
 	case "read only", "not voting", "not ready":
 		return "warn"

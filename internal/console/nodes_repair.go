@@ -75,6 +75,7 @@ type repairView struct {
 
 	Total, InSync, Hints int
 	Repaired             uint64
+	MissingShards        int64 // MissingShards counts the shards to rebuild, which a comparison does not show.
 }
 
 // maxPairs limits the listed pairs, whose number grows with the square of the number of disks.
@@ -106,7 +107,7 @@ func (p *nodePages) repair(ctx context.Context, _ url.Values) (any, error) {
 	for i := range v.Nodes {
 		for _, d := range v.Nodes[i].Disks {
 			if d.Report != nil {
-				v.Hints += d.Report.Hints
+				v.Hints, v.MissingShards = v.Hints+d.Report.Hints, v.MissingShards+d.Report.MissingShards
 			}
 		}
 	}

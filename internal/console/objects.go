@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/foci-store/foci/client"
@@ -41,7 +42,13 @@ type bucketList struct {
 
 type listedBucket struct {
 	client.Bucket
-	Usage client.Usage
+	Usage      client.Usage
+	Redundancy *client.Redundancy // Redundancy is nil if it is not known, or if the bucket is empty.
+}
+
+// impatient returns a session whose timeout is shorter than usageTimeout, so that a slow backend does not fail the page's request.
+func (s *Server) impatient() *client.Session {
+	return s.client.Session(client.SessionOptions{Timeout: usageTimeout * 3 / 4})
 }
 
 func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
@@ -61,9 +68,17 @@ func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
 	defer cancel()
 	var usages map[string]client.Usage
+	var redundancies map[string]client.Redundancy
+	var reading sync.WaitGroup
+	reading.Go(func() { redundancies, _ = s.impatient().Redundancies(ctx) }) // The page shows dashes if this fails.
 	usages, page.UsageErr = s.session.Usages(ctx)
+	reading.Wait()
 	for i := range page.Buckets {
-		page.Buckets[i].Usage = usages[page.Buckets[i].Name]
+		b := &page.Buckets[i]
+		b.Usage = usages[b.Name]
+		if known, ok := redundancies[b.Name]; ok {
+			b.Redundancy = &known
+		}
 	}
 	return s.render(w, r, view{Title: "Buckets", Nav: "buckets", Template: "objects-buckets", Data: &page})
 }

@@ -94,6 +94,16 @@ func TestVerdictNamesBucketsThatRefuseAllWrites(t *testing.T) {
 	}
 }
 
+func TestVerdictCountsMissingShards(t *testing.T) {
+	t.Parallel()
+	for lacking, spare := range []int{2, 1, 0, 0} {
+		v := verdictOf([]quorumState{{Groups: []foci.Group{1, 2, 3, 4, 5, 6}, Quorum: 4, Healthy: 6, Needed: 4, Lacking: lacking}})
+		if v.Spare != spare || v.Title != "The cluster accepts writes" || (v.Tone == "warn") != (lacking > 0) {
+			t.Errorf("%d groups lack shards: verdict %+v", lacking, v)
+		}
+	}
+}
+
 func TestGroupsShowNodesAsTheNodesPageDoes(t *testing.T) {
 	t.Parallel()
 	for tone, report := range map[string]*client.NodeReport{"ok": {}, "info": {Moves: []client.MoveReport{{}}}, "warn": {NotVoting: "clock"}, "bad": {DirHung: "hung"}} {

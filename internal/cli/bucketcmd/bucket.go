@@ -1,6 +1,7 @@
 package bucketcmd
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -18,7 +18,7 @@ func bucketCommand(a *command.App) *cobra.Command {
 		Use:   "bucket",
 		Short: "Create, list, change and remove buckets",
 		Long: `A bucket is created automatically by its first object, on the layout's default groups. You need to
-create a bucket explicitly only to choose its groups or its history retention.
+create a bucket explicitly only to choose its groups, its erasure code or its history retention.
 
   # Create a bucket with a single replica, in group 1
   foci bucket create scratch --groups 1
@@ -31,13 +31,17 @@ create a bucket explicitly only to choose its groups or its history retention.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketSet(a), bucketLifecycle(a), bucketRemove(a))
+	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketCheck(a), bucketSet(a), bucketLifecycle(a), bucketRemove(a))
 	return c
 }
 
 const bucketCreateHelp = `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
 --age override [retention] in the nodes' foci.toml. To change the groups or the retention
 later, use foci bucket set.
+
+With --erasure 4+2, each of six groups stores one shard of every large object instead. That takes
+1.5 bytes on disk per byte, and any two groups may fail. Objects of up to 256 KiB are still replicated
+on every group. A code with one parity shard, such as 2+1, needs confirmation.
 
 The command fails if the bucket already has objects. Removals are remembered for a day, so a bucket
 that you have emptied cannot be created with other groups or retention during that day.
@@ -48,6 +52,8 @@ This command needs an administrator credential, such as the admin.credential tha
   foci bucket create scratch --groups 1
   # Keep three replicas, ten earlier versions, and at least 30 days of history
   foci bucket create papers --groups 1,2,3 --versions 10 --age 720h
+  # Store large objects as four data shards and two parity shards
+  foci bucket create media --groups 1,2,3,4,5,6 --erasure 4+2
   # Encrypt every object of the bucket under the master key "default"
   foci bucket create records --encrypt
   # Protect every version from deletion for 30 days; see foci bucket set
@@ -60,19 +66,19 @@ func bucketCreate(a *command.App) *cobra.Command {
 	var keep client.Retention
 	var encrypt command.EncryptFlag
 	var locking bucketLockFlags
+	var coding ErasureFlags
 	wait := true
 	c := &cobra.Command{
 		Use:   "create BUCKET",
-		Short: "Create a bucket with its own groups or history retention",
+		Short: "Create a bucket with its own groups, erasure code or history retention",
 		Long:  bucketCreateHelp,
 		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := ParseName(args[0])
-		if err != nil {
-			return err
-		}
-		if o.Groups, err = ParseGroups(groups); err != nil {
+		var errGroups error
+		o.Groups, errGroups = ParseGroups(groups)
+		if err := cmp.Or(err, errGroups, coding.Parse(c)); err != nil {
 			return err
 		}
 		if c.Flags().Changed("versions") || c.Flags().Changed("age") {
@@ -85,10 +91,13 @@ func bucketCreate(a *command.App) *cobra.Command {
 			return command.Usagef("--encrypt cannot be combined with --wait=false: run foci bucket set --encrypt when the bucket is ready")
 		}
 		lock, err := locking.parseForCreate(c, wait)
+		if err == nil && !o.DryRun {
+			err = coding.Confirm(c.Context(), a)
+		}
 		if err != nil {
 			return err
 		}
-		o.NoWait, o.Why = !wait, command.Invocation()
+		o.NoWait, o.Why, o.Erasure, o.AcceptLowerRedundancy = !wait, command.Invocation(), coding.Code, true
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()
@@ -96,6 +105,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 		})
 	}
 	locking.add(c)
+	coding.Add(c)
 	f := c.Flags()
 	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
 	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")
@@ -113,8 +123,8 @@ func createBucket(ctx context.Context, a *command.App, cl *client.Client, name s
 		return err
 	}
 	b := cl.Bucket(name)
-	if len(o.Groups) > 0 && o.DryRun {
-		b.Groups = o.Groups
+	if o.DryRun {
+		b = bucketadmin.Preview(cl, name, &o.BucketOptions)
 	}
 	return a.Print(b, func() error {
 		state := "created"
@@ -124,10 +134,7 @@ func createBucket(ctx context.Context, a *command.App, cl *client.Client, name s
 		case b.Creating:
 			state = "is being created"
 		}
-		if n := len(b.Groups); n%2 == 0 {
-			a.Message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
-		}
-		return a.Line("bucket %s on groups %s %s%s", name, layout.GroupList(b.Groups), state, lockSuffix(&b))
+		return a.Line("bucket %s %s %s%s", name, PlacementText(a, &b), state, lockSuffix(&b))
 	})
 }
 
@@ -156,8 +163,8 @@ func bucketRemove(a *command.App) *cobra.Command {
 and other S3 settings are removed too, and its open multipart uploads are aborted. If the command is
 interrupted, run it again.
 
-The bucket's name stays assigned to its groups, so a later put recreates the bucket on the same
-groups. If the bucket is still being created, the creation is canceled.
+The bucket's name stays assigned to its groups and its erasure code, so a later put recreates the
+bucket with both. If the bucket is still being created, the creation is canceled.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 

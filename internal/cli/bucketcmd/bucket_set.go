@@ -28,8 +28,11 @@ With --object-lock, versions can be protected from deletion; see foci retention.
 versioning, and neither can be turned off again. --default-retention protects every version that is
 written afterwards. Nobody can delete a version under compliance retention before the retention ends.
 
-With --groups, the bucket moves to other groups while reads and writes continue. This flag cannot
-be combined with other settings. See foci help layout groups.
+With --groups, the bucket moves to other groups while reads and writes continue. See foci help layout
+groups. With --erasure, the bucket is converted to an erasure code, which needs one group for each shard.
+With --erasure off, it returns to one replica on each group, or on those of its groups that --groups
+lists. A bucket with an erasure code can get another code or other groups only after --erasure off.
+Neither flag can be combined with other settings.
 
 --versions and --age change how much replaced content the bucket keeps, and cannot be combined with
 other settings. Lower limits delete history and need confirmation. Higher limits, and a bucket's
@@ -48,6 +51,10 @@ cluster, which needs every node to be up and cannot be undone; see foci upgrade 
   foci bucket set photos --encrypt=payroll
   # Move a bucket to other groups
   foci bucket set archive --groups 4,5,6 --wait
+  # Convert a bucket to four data shards and two parity shards
+  foci bucket set photos --groups 1,2,3,4,5,6 --erasure 4+2 --wait
+  # Return to three replicas
+  foci bucket set photos --groups 1,2,3 --erasure off --wait
   # Keep replaced content for 30 days
   foci bucket set papers --age 720h
   # Remove the limit on the size
@@ -57,7 +64,7 @@ func bucketSet(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use:   "set BUCKET",
-		Short: "Change a bucket's groups, history, versioning, quota, encryption or object lock",
+		Short: "Change a bucket's groups, erasure code, history, versioning, quota, encryption or object lock",
 		Long:  bucketSetHelp,
 		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
@@ -92,7 +99,7 @@ func bucketSet(a *command.App) *cobra.Command {
 		case *objects < 0:
 			return command.Usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
 		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.change == bucketadmin.LockChange{}:
-			return command.Usagef("nothing to change: give --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
+			return command.Usagef("nothing to change: give --groups, --erasure, --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -48,12 +49,14 @@ type bucketInfo struct {
 	client.Bucket
 	*client.Usage
 	GroupChange *client.GroupChange `json:"group_change,omitempty"` // Only stat sets GroupChange.
+	Redundancy  *client.Redundancy  `json:"redundancy,omitempty"`   // Only stat sets Redundancy.
 }
 
 // PrintBuckets prints all buckets.
 func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error {
 	usages, usageErr := s.Usages(ctx)
 	var rows [][]string
+	hasCodes := false
 	for b, err := range s.Buckets(ctx) {
 		if err != nil {
 			return err
@@ -79,8 +82,9 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 		}
 		rows = append(rows, []string{
 			b.Name, layout.GroupList(b.Groups), bucketadmin.HistoryText(&b), bucketState(&b), versioningText(&b), objects, size, QuotaText(b.Quota), kindText(&b),
-			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock),
+			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock), codeText(b.Erasure),
 		})
+		hasCodes = hasCodes || b.Erasure != nil
 	}
 	if usageErr != nil {
 		a.Message("cannot determine the sizes of the buckets: %v", usageErr)
@@ -88,7 +92,21 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 	if a.JSON {
 		return nil
 	}
-	return a.Table("BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK", rows)
+	const header = "BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK"
+	if hasCodes {
+		return a.Table(header+" CODE", rows)
+	}
+	for i, row := range rows {
+		rows[i] = row[:len(row)-1]
+	}
+	return a.Table(header, rows)
+}
+
+func codeText(e *client.BucketErasure) string {
+	if e == nil {
+		return "-"
+	}
+	return topology.CodeText(&client.Redundancy{Code: e.Code, State: e.State})
 }
 
 // omittedUsage returns the usage of a bucket that [client.Session.Usages] has omitted. Such a bucket is
@@ -147,6 +165,10 @@ func bucketStat(a *command.App) *cobra.Command {
 its objects, older versions and unfinished uploads. The figures come from counters, so the command
 is fast for a bucket of any size. They may lack the latest writes.
 
+The last lines show the erasure code, the size of all copies and shards, the content that waits for
+conversion, the shards that have to be rebuilt, and how many more disks or nodes may fail before an
+object cannot be read. Backends on the same file system count as one disk.
+
   # Print the figures as JSON
   foci bucket stat photos --json`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
@@ -172,30 +194,57 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 		return err
 	}
 	change := s.Client().BucketGroupChange(ctx, name)
-	return a.Print(bucketInfo{b, &u, change}, func() error {
+	var redundancy *client.Redundancy
+	if !b.Creating {
+		if r, err := s.Redundancy(ctx, name); err != nil {
+			a.Message("cannot determine the redundancy: %v", err)
+		} else {
+			redundancy = &r
+		}
+	}
+	return a.Print(bucketInfo{b, &u, change, redundancy}, func() error {
 		if u.Estimated {
 			a.Message("the figures are estimates, because some backends are down or are receiving data")
 		}
-		size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
-		err := a.Columns([][]string{
+		err := a.Columns(append([][]string{
 			{"bucket", b.Name},
 			{"groups", layout.GroupList(b.Groups)},
 			{"history", bucketadmin.HistoryText(&b)},
 			{"state", bucketState(&b)},
 			{"objects", strconv.FormatInt(u.Objects, 10)},
-			{"size", size(u.Bytes)},
+			{"size", sizeText(u.Bytes)},
 			{"versioning", versioningText(&b)},
 			{"old versions", strconv.FormatInt(u.Versions, 10)},
-			{"size of old versions", size(u.VersionBytes)},
-			{"size of uploads", size(u.UploadBytes)},
+			{"size of old versions", sizeText(u.VersionBytes)},
+			{"size of uploads", sizeText(u.UploadBytes)},
 			{"quota", QuotaText(b.Quota)},
 			{"kind", kindText(&b)},
 			{"encryption", b.Encryption.String()},
 			{"object lock", bucketadmin.LockText(b.ObjectLock)},
-		})
+		}, redundancyRows(a, name, redundancy)...))
 		if err != nil || change == nil {
 			return err
 		}
 		return cmp.Or(a.Line(""), PrintGroupChange(a, change))
 	})
+}
+
+func sizeText(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
+
+// redundancyRows returns the last rows of foci bucket stat, and prints the bucket's problems. The redundancy may be nil.
+func redundancyRows(a *command.App, bucket string, r *client.Redundancy) [][]string {
+	if r == nil {
+		return nil
+	}
+	for _, problem := range topology.RedundancyProblems(bucket, r) {
+		a.Message("%s", problem)
+	}
+	return [][]string{
+		{"code", topology.CodeText(r)},
+		{"size on disk", sizeText(r.DiskBytes)},
+		{"disk per byte", topology.RatioText(r)},
+		{"waits for conversion", sizeText(r.WaitingBytes)},
+		{"missing shards", strconv.FormatInt(r.MissingShards, 10)},
+		{"may still fail", topology.ToleranceText(r.Tolerance)},
+	}
 }

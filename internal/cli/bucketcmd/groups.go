@@ -1,6 +1,7 @@
 package bucketcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,10 +17,11 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// GroupRequest is a change of groups as given on the command line.
+// GroupRequest is a change of groups or a conversion as given on the command line.
 type GroupRequest struct {
 	Bucket                    string // Bucket is empty for the default groups.
 	Groups                    []foci.Group
+	Erasure                   string // Erasure is a code such as "4+2", "off", or empty.
 	Cancel, DryRun, Yes, Wait bool
 }
 
@@ -28,7 +30,7 @@ func (q *GroupRequest) AddFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&q.DryRun, "dry-run", false, "show the effect, and change nothing")
 	f.BoolVar(&q.Yes, "yes", false, "skip the confirmation prompt")
-	f.BoolVar(&q.Wait, "wait", false, "wait until the change of groups has finished")
+	f.BoolVar(&q.Wait, "wait", false, "wait until the change has finished")
 }
 
 // SetGroups parses a list such as 1,2,3.
@@ -52,6 +54,9 @@ func (q *GroupRequest) Run(ctx context.Context, a *command.App, r *command.Remot
 			o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: confirmed, Why: command.Invocation()}
 			if q.Cancel {
 				return cl.CancelGroupChange(ctx, o)
+			}
+			if q.Erasure != "" {
+				return cl.SetErasure(ctx, q.Bucket, q.Erasure, q.Groups, o)
 			}
 			return cl.ChangeGroups(ctx, q.Bucket, q.Groups, o)
 		}
@@ -77,6 +82,11 @@ func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.Group
 	warning := fmt.Sprintf("changing %s from %s to %s lowers the redundancy: the result stays available through %s or %s",
 		groupsLabel(p.Bucket), layout.GroupList(p.From), layout.GroupList(p.Target),
 		command.Plural(max(p.After.Nodes, 0), "node failure"), command.Plural(max(p.After.Disks, 0), "disk failure"))
+	if p.Erasure != "" {
+		warning = cmp.Or(riskOf(p.Erasure), fmt.Sprintf("converting bucket %s to %s lowers the redundancy: the result stays available through %s (now %d), and keeps its data through %s (now %d)",
+			p.Bucket, layout.DescribeErasure(p.Erasure, p.Target), command.Plural(max(p.After.Nodes, 0), "node failure"), max(p.Before.Nodes, 0),
+			command.Plural(max(p.After.DataNodes, 0), "node failure"), max(p.Before.DataNodes, 0)))
+	}
 	if !a.Interactive() {
 		return command.Usagef("%s; pass --yes to confirm, or --dry-run to see the details", warning)
 	}
@@ -85,8 +95,11 @@ func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.Group
 
 // report prints the plan, and waits for the change if --wait was given.
 func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
-	if err := a.Print(p, func() error { return printGroupPlan(a, p, q.DryRun) }); err != nil || p.Unchanged {
+	if err := a.Print(p, func() error { return printGroupPlan(a, p, q.DryRun) }); err != nil {
 		return err
+	}
+	if p.Unchanged && (p.Erasure == "" || !q.Wait || q.DryRun) { // A bucket that already has the requested code may still be shrinking its copies.
+		return nil
 	}
 	for _, g := range p.Absent {
 		a.Message("group %d is down or has a failed backend, so the change does not wait for that group", g)
@@ -96,7 +109,7 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 	}
 	switch {
 	case !p.Fits:
-		return &foci.Error{Kind: foci.TooLarge, Msg: "too little space: the data does not fit on the joining groups", Fix: "free some space, or add backends to these groups"}
+		return &foci.Error{Kind: foci.TooLarge, Msg: "too little space: the data does not fit on the groups that would receive it", Fix: "free some space, or add backends to these groups"}
 	case q.DryRun && p.LowersRedundancy:
 		a.Message("the change lowers the redundancy, and needs confirmation")
 	case q.DryRun:
@@ -108,27 +121,34 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 	return nil
 }
 
-// extendBucketSet adds --groups and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
+// extendBucketSet adds --groups, --erasure and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
 // already have its RunE and the flags of its other settings, but not the connection flags.
 func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *command.Remote) {
 	f, setOthers := c.Flags(), c.RunE
 	var others []string
 	f.VisitAll(func(flag *pflag.Flag) { others = append(others, flag.Name) })
 	groups := f.String("groups", "", "move the bucket to these groups, such as 4,5,6")
+	f.StringVar(&q.Erasure, "erasure", "", "convert the bucket to an erasure code such as 4+2, or back to replication with off")
 	q.AddFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		moves, converts := f.Changed("groups"), f.Changed("erasure")
 		switch other := slices.IndexFunc(others, f.Changed); {
-		case !f.Changed("groups") && (q.Wait || q.DryRun):
-			return command.Usagef("--wait and --dry-run need --groups; --dry-run also works with --versions and --age")
-		case !f.Changed("groups"):
+		case !moves && !converts && (q.Wait || q.DryRun):
+			return command.Usagef("--wait and --dry-run need --groups or --erasure; --dry-run also works with --versions and --age")
+		case !moves && !converts:
 			return setOthers(c, args)
+		case other >= 0 && converts:
+			return command.Usagef("--erasure cannot be combined with --%s: run two commands", others[other])
 		case other >= 0:
 			return command.Usagef("--groups cannot be combined with --%s: run two commands", others[other])
 		}
-		if q.Bucket, err = ParseName(args[0]); err != nil {
-			return err
+		if q.Bucket, err = ParseName(args[0]); err == nil && moves {
+			err = q.SetGroups(*groups)
 		}
-		if err := q.SetGroups(*groups); err != nil {
+		if err == nil && converts {
+			err = CheckErasure(q.Erasure)
+		}
+		if err != nil {
 			return err
 		}
 		return q.Run(c.Context(), a, r)

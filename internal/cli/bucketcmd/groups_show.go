@@ -22,6 +22,8 @@ func groupsLabel(bucket string) string {
 func printGroupPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
 	label, target, verb := groupsLabel(p.Bucket), layout.GroupList(p.Target), "will"
 	switch {
+	case p.Erasure != "":
+		return printConversionPlan(a, p, dryRun)
 	case p.Unchanged:
 		return a.Line("%s are already %s; nothing to change", label, target)
 	case p.Running:
@@ -32,22 +34,28 @@ func printGroupPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
 	if layout.GroupList(p.From) == target { // The change is canceled before its first step.
 		return a.Line("%s %s stay %s", label, verb, target)
 	}
-	var tables []command.Section
 	copied := "no group joins"
 	if len(p.Copies) > 0 {
 		copied = fmt.Sprintf("each joining group copies about %v", settings.Size(p.BytesPerGroup))
-		tables = append(tables, command.Section{Header: "GROUP BACKEND NODE BYTES FREE FITS", Rows: copyRows(p.Copies)})
 	}
-	tables = append(tables, command.Section{Header: "TOLERATES BEFORE AFTER", Rows: [][]string{
-		{"node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
-		{"disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
-		{"node failures, keeping a replica", failures(p.Before.DataNodes), failures(p.After.DataNodes)},
-		{"disk failures, keeping a replica", failures(p.Before.DataDisks), failures(p.After.DataDisks)},
-	}})
-	if err := a.Tables(tables...); err != nil {
+	if err := printPlanTables(a, p, "a replica"); err != nil {
 		return err
 	}
 	return a.Line("%s %s change from %s to %s; %s", label, verb, layout.GroupList(p.From), target, copied)
+}
+
+// printPlanTables prints the copies and the tolerance of a plan. The kept argument, such as "a replica", labels the rows about data loss.
+func printPlanTables(a *command.App, p *client.GroupPlan, kept string) error {
+	var tables []command.Section
+	if len(p.Copies) > 0 {
+		tables = append(tables, command.Section{Header: "GROUP BACKEND NODE BYTES FREE FITS", Rows: copyRows(p.Copies)})
+	}
+	return a.Tables(append(tables, command.Section{Header: "TOLERATES BEFORE AFTER", Rows: [][]string{
+		{"node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
+		{"disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
+		{"node failures, keeping " + kept, failures(p.Before.DataNodes), failures(p.After.DataNodes)},
+		{"disk failures, keeping " + kept, failures(p.Before.DataDisks), failures(p.After.DataDisks)},
+	}})...)
 }
 
 func copyRows(copies []client.GroupCopy) (rows [][]string) {
@@ -75,6 +83,9 @@ func failures(n int) string {
 
 // stageText summarizes the current stage of a change of groups.
 func stageText(c *client.GroupChange) string {
+	if isReforming(c) {
+		return reformText(c)
+	}
 	var fraction float64
 	var bytes int64
 	for _, w := range c.Backends {
@@ -91,29 +102,38 @@ func obstacles(c *client.GroupChange) (all []string) {
 			all = append(all, fmt.Sprintf("waiting for backend %s of node %s, group %d: %s", w.Backend.Short(), w.Node, w.Group, w.Why))
 		}
 	}
-	if stuck {
+	if stuck && isReforming(c) {
+		all = append(all, "the conversion resumes when the backends respond; if a disk or node is lost, replace it, as foci doctor describes")
+	} else if stuck {
 		all = append(all, "the change resumes when the backends respond; if a node is lost, run "+layout.GroupsCommand(c.Bucket, layout.GroupList(c.Target))+" again, or foci layout groups --cancel")
 	}
 	return all
 }
 
-// PrintGroupChange prints the progress of a change of groups.
+// PrintGroupChange prints the progress of a change of groups or a conversion.
 func PrintGroupChange(a *command.App, c *client.GroupChange) error {
 	text := stageText(c)
 	if len(c.Absent) > 0 {
 		text += "; not waiting for groups " + layout.GroupList(c.Absent)
 	}
-	if err := a.Line("%s are changing from %s to %s: %s", groupsLabel(c.Bucket), layout.GroupList(c.From), layout.GroupList(c.Target), text); err != nil {
+	title := fmt.Sprintf("%s are changing from %s to %s", groupsLabel(c.Bucket), layout.GroupList(c.From), layout.GroupList(c.Target))
+	if c.Erasure != "" {
+		title = "bucket " + c.Bucket + " is converting to " + layout.DescribeErasure(c.Erasure, c.Target)
+	}
+	if err := a.Line("%s: %s", title, text); err != nil {
 		return err
+	}
+	for _, text := range obstacles(c) {
+		a.Message("%s", text)
+	}
+	if isReforming(c) {
+		return printReformTable(a, c)
 	}
 	var rows [][]string
 	for _, w := range c.Backends {
 		rows = append(rows, []string{
 			w.Backend.Short(), w.Node, strconv.Itoa(int(w.Group)), fmt.Sprintf("%.0f%%", 100*w.Fraction), strconv.FormatInt(w.Objects, 10), settings.Size(w.Bytes).String(),
 		})
-	}
-	for _, text := range obstacles(c) {
-		a.Message("%s", text)
 	}
 	return a.Table("BACKEND NODE GROUP PROGRESS OBJECTS BYTES", rows)
 }
@@ -151,6 +171,9 @@ func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *cl
 	})
 	if err != nil || a.JSON {
 		return err
+	}
+	if p.Erasure != "" {
+		return a.Line("bucket %s has %s", p.Bucket, layout.DescribeErasure(p.Erasure, p.Target))
 	}
 	return a.Line("%s are %s", groupsLabel(p.Bucket), layout.GroupList(p.Target))
 }

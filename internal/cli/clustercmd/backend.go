@@ -264,7 +264,8 @@ to restart the backend without them.
 
 If so many groups have lost their directories that the remaining groups are not a majority, the
 refill cannot finish until you run this command with --accept-loss for each lost backend. That
-includes backends that are already being refilled.
+includes backends that are already being refilled. The same command lets a refill or a move finish
+although too few shards remain to rebuild some objects of a bucket with erasure coding.
 
   # Preview what would be copied
   foci backend refill 3f1c --dry-run
@@ -275,7 +276,7 @@ includes backends that are already being refilled.
 		q.Refill, q.AcceptLoss = b.ID, accept
 		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
 		if accept {
-			q.Warning += ", and accepts the loss of objects that no other group has"
+			q.Warning += ", and accepts the loss of objects that no other group has, or that have too few shards"
 		}
 		return nil
 	})

@@ -37,7 +37,7 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(layoutShow(a), layoutGroups(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	c.AddCommand(layoutShow(a), layoutGroups(a), layoutErasure(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
 	return c
 }
 
@@ -63,10 +63,14 @@ quorum until it has all of them.
 		}
 		addDirectories(ctx, cl, l)
 		return a.Print(l, func() error {
-			if err := showLayout(a, l); err != nil || l.GroupChange == nil {
-				return err
+			err := showLayout(a, l)
+			if l.DefaultErasure != nil {
+				err = cmp.Or(err, a.Line(""), printDefaultErasure(a, l.DefaultErasure))
 			}
-			return cmp.Or(a.Line(""), bucketcmd.PrintGroupChange(a, l.GroupChange))
+			for _, c := range l.Changes() {
+				err = cmp.Or(err, a.Line(""), bucketcmd.PrintGroupChange(a, &c))
+			}
+			return err
 		})
 	})
 }

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,8 @@ import (
 
 const layoutGroupsHelp = `Change the default groups, and move every bucket that uses them. Each group stores one replica, so
 this command changes the number of replicas. Reads and writes continue meanwhile. To move a single
-bucket, use foci bucket set --groups. Without GROUPS, the command shows the running change.
+bucket, use foci bucket set --groups. Without GROUPS, the command shows the running change, and
+the buckets that are converting to or from an erasure code.
 
 All nodes of the new groups must be up. A group that leaves may be down. If a node is lost during
 the change, repeat the command to continue without the node's group, or cancel the change.
@@ -62,25 +64,35 @@ func layoutGroups(a *command.App) *cobra.Command {
 	return c
 }
 
-// showGroups prints the default groups and the running change, or waits for that change.
+// showGroups prints the default groups with the running change and conversions, or waits for them.
 func showGroups(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, wait bool) error {
 	l, err := fetchLayout(ctx, r, cl)
 	if err != nil {
 		return err
 	}
-	if c := l.GroupChange; c != nil && wait {
-		if err := bucketcmd.WaitForGroups(ctx, a, cl, &client.GroupPlan{Epoch: l.Epoch, Bucket: c.Bucket, Target: c.Target}); err != nil || !a.JSON {
-			return err
+	changes := l.Changes()
+	if len(changes) > 0 && wait {
+		for _, c := range changes {
+			if err := bucketcmd.WaitForGroups(ctx, a, cl, &client.GroupPlan{Epoch: l.Epoch, Bucket: c.Bucket, Target: c.Target, Erasure: c.Erasure}); err != nil {
+				return err
+			}
+		}
+		if !a.JSON {
+			return nil
 		}
 		return showGroups(ctx, a, r, cl, false)
 	}
 	return a.Print(struct {
-		DefaultGroups []foci.Group        `json:"default_groups"`
-		GroupChange   *client.GroupChange `json:"group_change,omitempty"`
-	}{l.DefaultGroups, l.GroupChange}, func() error {
-		if l.GroupChange != nil {
-			return bucketcmd.PrintGroupChange(a, l.GroupChange)
+		DefaultGroups []foci.Group         `json:"default_groups"`
+		GroupChange   *client.GroupChange  `json:"group_change,omitempty"`
+		Conversions   []client.GroupChange `json:"conversions,omitempty"`
+	}{l.DefaultGroups, l.GroupChange, l.Conversions}, func() (err error) {
+		if len(changes) == 0 {
+			return a.Line("the default groups are %s; no change of groups is running", layout.GroupList(l.DefaultGroups))
 		}
-		return a.Line("the default groups are %s; no change of groups is running", layout.GroupList(l.DefaultGroups))
+		for _, c := range changes {
+			err = cmp.Or(err, bucketcmd.PrintGroupChange(a, &c))
+		}
+		return err
 	})
 }

@@ -23,7 +23,8 @@ func nodesCommand(a *command.App) *cobra.Command {
 		Short: "List the nodes with their roles, groups and health",
 		Long: `List the nodes with their roles, groups, addresses and state. For a node that does not respond, the
 state says why and for how long. A node in the state filling is taking over objects from other
-nodes; foci layout show has the details. Responding nodes also report:
+nodes; foci layout show has the details. A node in the state rebuilding lacks shards of a bucket with
+erasure coding. Responding nodes also report:
 
   OBJECTS, DATA  number and size of the stored objects
   FREE           free space on the node's fullest disk

@@ -60,6 +60,13 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"create groups with foci backend add":    TestGrowAsAdvised,
 	"\"foci backend remove":                  TestFreeAndRemoveGroup,
 	"end the change with foci layout groups": TestStuckChange,
+
+	"foci bucket check lists as unreadable": TestLostShardsAsAdvised,
+	"objects with foci bucket check BUCKET": TestLostShardsAsAdvised,
+	"these objects, and run foci gc":        TestLostShardsAsAdvised,
+	"until foci repair run --wait succeeds": TestLostShardsAsAdvised,
+
+	"foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove": TestCrowdedNodeAsAdvised,
 }
 
 func loseTwoDisks(c *faultyCluster) {

@@ -45,8 +45,8 @@ func repairStatus(a *command.App) *cobra.Command {
   REPAIRED  objects repaired since the node started
 
 A second table lists the backends that are taking over part of their group. For that table as JSON,
-use foci layout show --json. The exit status is 1 if a pair could not be compared or repaired, or if
-a node does not report.
+use foci layout show --json. The exit status is 1 if a pair could not be compared or repaired, if
+a backend lacks shards of a bucket with erasure coding, or if a node does not report.
 
   # Print tables
   foci repair status
@@ -67,7 +67,8 @@ func repairRun(a *command.App) *cobra.Command {
 		Use:   "run",
 		Short: "Compare and repair replicas on all nodes now",
 		Long: `Ask every node to compare its objects with the other groups now, and to repair the objects that
-still differ five seconds later. The repair continues after this command exits.
+still differ five seconds later. The repair continues after this command exits. With --wait, the
+command also waits until the nodes have rebuilt all missing shards, and fails if they cannot.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 
@@ -100,7 +101,10 @@ func runRepair(ctx context.Context, a *command.App, c *client.Client, s *taskFla
 			return err
 		}
 	}
-	return t.incompleteError(all)
+	if err := t.incompleteError(all); err != nil || !s.statusOnly && !s.wait {
+		return err
+	}
+	return checkShards(ctx, a, c, s)
 }
 
 // showMoves prints the moves in progress, if there are any.

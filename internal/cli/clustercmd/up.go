@@ -15,23 +15,17 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/localcluster"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/console"
 )
 
-func upCommand(a *command.App) *cobra.Command {
-	var l localcluster.Spec
-	insecure := false
-	respawn := false
-	var web localConsole
-	c := &cobra.Command{
-		Use:   "up",
-		Short: "Run a local cluster, one process per node, until Ctrl-C",
-		Long: `Run a cluster on this machine for evaluation and testing, with one process per node. The first run
+const upHelp = `Run a cluster on this machine for evaluation and testing, with one process per node. The first run
 creates the cluster in --dir, and later runs reuse its data. The command prints a table of the
 nodes, followed by the line "ready". With --json, it prints one object per line, ending with
 {"event":"ready",…}.
@@ -55,7 +49,21 @@ yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes dow
   # Run three nodes
   foci up
   # Run six nodes in three groups, with their own directory and ports
-  foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000`,
+  foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000
+  # Run six groups for erasure coding, and keep three replicas of other buckets
+  foci up --nodes 6 --groups 6 --replicas 3
+  # Run three nodes with two groups each
+  foci up --nodes 3 --groups 6 --replicas 3`
+
+func upCommand(a *command.App) *cobra.Command {
+	var l localcluster.Spec
+	insecure := false
+	respawn := false
+	var web localConsole
+	c := &cobra.Command{
+		Use:     "up",
+		Short:   "Run a local cluster, one process per node, until Ctrl-C",
+		Long:    upHelp,
 		Args:    command.UsageArgs(cobra.NoArgs),
 		PreRunE: requireServerPlatform,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -72,6 +80,7 @@ yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes dow
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&l.Groups, "groups", 3, "number of groups; each group stores one replica of every object, and nodes are assigned round-robin")
+	f.IntVar(&l.Replicas, "replicas", 0, "number of default groups in a new cluster; the other groups store only the buckets that name them (default: all groups)")
 	f.IntVar(&l.Port, "port", 1025, "port of the first node; the other nodes use the following ports")
 	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
 	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")
@@ -162,13 +171,17 @@ func localConfig(l *localcluster.Spec, n localcluster.Node) ([]byte, error) {
 	if l.Key {
 		key = filepath.Join("..", credential.KeyFile)
 	}
+	var backends []settings.Backend
+	for _, d := range n.Disks() {
+		backends = append(backends, settings.Backend{Dir: d.Dir, Group: d.Group})
+	}
 	return toml.Marshal(settings.Node{
 		Cluster:   l.Cluster,
 		Key:       key,
 		Name:      n.Name,
 		Log:       event.Levels{Rest: slog.LevelWarn}, // The nodes start one by one, so at level info they would log each peer that is not up yet.
 		Addresses: []settings.Address{{Addr: n.Addr.String()}},
-		Backends:  []settings.Backend{{Dir: "data", Group: n.Group}},
+		Backends:  backends,
 	})
 }
 
@@ -228,7 +241,7 @@ func printReady(a *command.App, l *localcluster.Spec, e localcluster.Event, link
 	return a.Print(readyEvent{e.Kind, e.Nodes, e.Context, access, link}, func() error {
 		rows := make([][]string, len(e.Nodes))
 		for i, n := range e.Nodes {
-			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), strconv.Itoa(int(n.Group)), relativePath(n.Dir)}
+			rows[i] = []string{n.Name, strconv.Itoa(n.PID), n.Addr.String(), layout.GroupList(append([]foci.Group{n.Group}, n.MoreGroups...)), relativePath(n.Dir)}
 		}
 		if err := a.Table("NODE PID ADDRESS GROUP DIRECTORY", rows); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 func usageCommand(a *command.App) *cobra.Command {
@@ -26,10 +27,18 @@ Each bucket that is not empty has one row, with the sizes of one replica:
   UPLOADS        chunks of unfinished uploads, and other chunks that no record lists
   CHUNKS         all stored chunks, including those that wait for garbage collection
 
-LIVE, OLD and UPLOADS count towards the bucket's quota.
+LIVE, OLD and UPLOADS count towards the bucket's quota. The other columns describe all groups:
+
+  CODE           the erasure code, with its state during a conversion, or "replicated"
+  DISK, RATIO    size of all copies and shards, and that size per byte of content
+  WAITING        content that has yet to be converted, to shards or to full copies
+  MISSING        shards that the backends have to rebuild
+  TOLERATES      how many more disks or nodes may fail before an object cannot be read
 
 With --backends, each backend has one row. LOG is the size of its log, and GARBAGE is the part of
 the log that is replaced or deleted. Compaction frees the garbage once its retention has ended.
+LIVE, OLD and CHUNKS count a record in full even if the backend has only a shard of it. SHARDS is
+the real size of the shards.
 
   # Show the usage of each bucket
   foci usage
@@ -48,18 +57,28 @@ the log that is replaced or deleted. Compaction frees the garbage once its reten
 func sizeCell[T int64 | uint64](n T) string { return settings.Size(n).String() }
 
 func bucketUsages(ctx context.Context, a *command.App, cl *client.Client) error {
-	all, err := cl.Session(client.SessionOptions{}).Usages(ctx)
+	s := cl.Session(client.SessionOptions{})
+	all, err := s.Usages(ctx)
 	if err != nil {
 		return err
+	}
+	redundancies, err := s.Redundancies(ctx)
+	if err != nil {
+		a.Message("cannot determine the redundancy of the buckets: %v", err)
 	}
 	var rows [][]string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		u := all[name]
+		var r *client.Redundancy
+		if known, ok := redundancies[name]; ok {
+			r = &known
+		}
 		if a.JSON {
 			line := struct {
 				Bucket string `json:"bucket"`
 				client.Usage
-			}{name, u}
+				Redundancy *client.Redundancy `json:"redundancy,omitempty"`
+			}{name, u, r}
 			if err := a.Print(line, nil); err != nil {
 				return err
 			}
@@ -68,15 +87,29 @@ func bucketUsages(ctx context.Context, a *command.App, cl *client.Client) error 
 		if u.Estimated {
 			a.Message("bucket %s: the numbers are estimates, because each group has a backend that is down or still receiving its data", name)
 		}
-		rows = append(rows, []string{
+		rows = append(rows, append([]string{
 			name, strconv.FormatInt(u.Objects, 10), sizeCell(u.Bytes), strconv.FormatInt(u.Versions, 10), sizeCell(u.VersionBytes),
 			sizeCell(u.UploadBytes), sizeCell(u.ChunkBytes),
-		})
+		}, redundancyCells(a, name, r)...))
 	}
 	if a.JSON {
 		return nil
 	}
-	return a.Table("BUCKET OBJECTS LIVE VERSIONS OLD UPLOADS CHUNKS", rows)
+	return a.Table("BUCKET OBJECTS LIVE VERSIONS OLD UPLOADS CHUNKS CODE DISK RATIO WAITING MISSING TOLERATES", rows)
+}
+
+// redundancyCells returns the last cells of a bucket's row, and prints the bucket's problems. The redundancy may be nil.
+func redundancyCells(a *command.App, bucket string, r *client.Redundancy) []string {
+	if r == nil {
+		return slices.Repeat([]string{"-"}, 6)
+	}
+	for _, problem := range topology.RedundancyProblems(bucket, r) {
+		a.Message("bucket %s: %s", bucket, problem)
+	}
+	return []string{
+		topology.CodeText(r), sizeCell(r.DiskBytes), topology.RatioText(r), sizeCell(r.WaitingBytes), strconv.FormatInt(r.MissingShards, 10),
+		topology.ToleranceText(r.Tolerance),
+	}
 }
 
 func backendUsage(ctx context.Context, a *command.App, cl *client.Client) error {
@@ -102,12 +135,12 @@ func backendUsage(ctx context.Context, a *command.App, cl *client.Client) error 
 			}
 			rows = append(rows, []string{
 				b.ID.Short(), n.Name, strconv.Itoa(int(b.Group)), sizeCell(b.ObjectBytes), sizeCell(b.VersionBytes), sizeCell(b.ChunkBytes),
-				sizeCell(b.LogBytes), sizeCell(b.GarbageBytes), sizeCell(b.Free),
+				sizeCell(b.LogBytes), sizeCell(b.GarbageBytes), sizeCell(b.Free), sizeCell(b.ShardBytes), strconv.FormatInt(b.MissingShards, 10),
 			})
 		}
 	}
 	if a.JSON {
 		return nil
 	}
-	return a.Table("BACKEND NODE GROUP LIVE OLD CHUNKS LOG GARBAGE FREE", rows)
+	return a.Table("BACKEND NODE GROUP LIVE OLD CHUNKS LOG GARBAGE FREE SHARDS MISSING", rows)
 }

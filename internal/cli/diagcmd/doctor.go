@@ -36,6 +36,8 @@ has one of these kinds:
   stuck change        a change of groups cannot finish with the backends that work
   unused group        no bucket stores a replica in a group
   redundancy          a bucket loses its quorum with one node, although three storage nodes are up
+  crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
+  missing shards      a backend has shards to rebuild, or cannot decode a record
   disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or an S3 secret needs a missing key

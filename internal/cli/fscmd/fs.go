@@ -1,6 +1,7 @@
 package fscmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -12,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -38,8 +38,9 @@ stored in a bucket of the same name, which only its mounts may change.
 	return c
 }
 
-const fsCreateHelp = `Create an empty file system in a new bucket. Each of its groups stores one replica. The root directory
-belongs to the user who runs this command. If the command is interrupted, run it again.
+const fsCreateHelp = `Create an empty file system in a new bucket. Each of its groups stores one replica, or one shard with
+--erasure. The root directory belongs to the user who runs this command. If the command is
+interrupted, run it again.
 
 The lease TTL is how long the other mounts wait for a mount that has died. A mount that cannot reach
 the cluster for that long may lose the changes that it has not synced. The trash grace period is
@@ -52,6 +53,8 @@ This command needs an administrator credential. Every node must support file sys
   foci fs create home
   # Create a file system with a single replica and a limit of 100 GiB
   foci fs create scratch --groups 1 --quota 100GiB
+  # Store large files as four data shards and two parity shards
+  foci fs create archive --groups 1,2,3,4,5,6 --erasure 4+2
   # Create a file system whose content and file names are encrypted at rest
   foci fs create records --encrypt`
 
@@ -62,6 +65,8 @@ func fsCreate(a *command.App) *cobra.Command {
 	var quota settings.Size
 	var encrypt command.EncryptFlag
 	encrypt.AddDefault(c)
+	var coding bucketcmd.ErasureFlags
+	coding.Add(c)
 	f := c.Flags()
 	groups := f.UintSlice("groups", nil, "groups that store the file system, such as 1,2,3 (default: the layout's default groups)")
 	f.Var(&quota, "quota", "maximum total size, such as 100GiB (default: no limit)")
@@ -70,10 +75,10 @@ func fsCreate(a *command.App) *cobra.Command {
 	command.DurationVar(f, &o.Grace, "trash-grace", volume.DefaultGrace, "time for which deleted data stays readable on other hosts")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := bucketcmd.ParseName(args[0])
-		if err != nil {
+		if err := cmp.Or(err, coding.Parse(c)); err != nil {
 			return err
 		}
-		o.Encryption = encrypt.Encryption
+		o.Encryption, o.Erasure, o.AcceptLowerRedundancy = encrypt.Encryption, coding.Code, true
 		switch o.Groups, err = bucketcmd.ParseGroups(*groups); {
 		case err != nil:
 			return err
@@ -85,6 +90,9 @@ func fsCreate(a *command.App) *cobra.Command {
 			return command.Usagef("--format %d: want 1 or 2", o.Format)
 		case quota > 0:
 			o.Quota = &client.Quota{Bytes: int64(quota)}
+		}
+		if err := coding.Confirm(c.Context(), a); err != nil {
+			return err
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
@@ -106,10 +114,8 @@ func createFileSystem(ctx context.Context, a *command.App, cl *client.Client, na
 		return fmt.Errorf("file system %s was created, but its state cannot be read: %w", name, err)
 	}
 	return a.Print(s, func() error {
-		if n := len(s.Groups); n%2 == 0 {
-			a.Message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
-		}
-		return a.Line("file system %s on groups %s created", name, layout.GroupList(s.Groups))
+		b := cl.Bucket(name)
+		return a.Line("file system %s %s created", name, bucketcmd.PlacementText(a, &b))
 	})
 }
 

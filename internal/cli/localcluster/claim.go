@@ -44,6 +44,12 @@ func (l *Spec) claim(checkPorts func() error) error {
 	case l.Key && !old.Key:
 		l.Key = false // the cluster was created without a key, and no key is added later
 	}
+	if l.Replicas == 0 {
+		l.Replicas = old.Replicas
+	}
+	if old.Replicas != l.Replicas {
+		return refuse("holds a cluster that was created without --replicas %d; omit the flag, and change the number of replicas with foci layout groups", l.Replicas)
+	}
 	if old != *l {
 		return refuse("holds a cluster created with --cluster %s --nodes %d --groups %d --port %d, but this command has --cluster %s --nodes %d --groups %d --port %d",
 			old.Cluster, old.Nodes, old.Groups, old.Port, l.Cluster, l.Nodes, l.Groups, l.Port)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
@@ -69,12 +70,15 @@ func (l *Spec) layoutText(nodes []Node) ([]byte, error) {
 // plan returns the nodes file that an operator would write for this cluster.
 func (l *Spec) plan(nodes []Node) *layout.Plan {
 	p := &layout.Plan{Cluster: l.Cluster}
+	for g := range l.Replicas {
+		p.DefaultGroups = append(p.DefaultGroups, foci.Group(g+1))
+	}
 	for _, n := range nodes {
-		p.Nodes = append(p.Nodes, layout.PlanNode{
-			Name:     n.Name,
-			Addrs:    []route.Address{n.Addr},
-			Backends: []layout.PlanBackend{{Group: n.Group, Dir: filepath.Join(n.Dir, "data")}},
-		})
+		planned := layout.PlanNode{Name: n.Name, Addrs: []route.Address{n.Addr}}
+		for _, d := range n.Disks() {
+			planned.Backends = append(planned.Backends, layout.PlanBackend{Group: d.Group, Dir: filepath.Join(n.Dir, d.Dir)})
+		}
+		p.Nodes = append(p.Nodes, planned)
 	}
 	return p
 }

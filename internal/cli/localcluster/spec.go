@@ -16,6 +16,8 @@ type Spec struct {
 	Groups  int    `json:"groups"`
 	Port    int    `json:"port"`          // port of the first node; the other nodes use the following ports
 	Key     bool   `json:"key,omitempty"` // whether a cluster key is required; false in directories from older releases
+	// Replicas is the number of default groups, or 0 for all groups.
+	Replicas int `json:"replicas,omitempty"`
 
 	Dir string `json:"-"` // absolute path of the cluster's directory
 	S3  string `json:"-"` // IP:port at which the first node serves S3 if the address is free; empty disables S3
@@ -27,8 +29,25 @@ type Node struct {
 	PID   int           `json:"pid"`
 	Addr  route.Address `json:"addr"`
 	Group foci.Group    `json:"group"`
-	Dir   string        `json:"dir"`
-	S3    string        `json:"s3,omitempty"` // IP:port of the node's S3 gateway; set once the node is ready
+	// MoreGroups lists the node's further groups in a cluster that has more groups than nodes.
+	MoreGroups []foci.Group `json:"more_groups,omitempty"`
+	Dir        string       `json:"dir"`
+	S3         string       `json:"s3,omitempty"` // IP:port of the node's S3 gateway; set once the node is ready
+}
+
+// Disk is one backend of a local node.
+type Disk struct {
+	Group foci.Group
+	Dir   string // Dir is relative to the node's directory.
+}
+
+// Disks returns one backend for each of the node's groups.
+func (n *Node) Disks() []Disk {
+	all := []Disk{{n.Group, "data"}}
+	for _, g := range n.MoreGroups {
+		all = append(all, Disk{g, fmt.Sprintf("data-%d", g)})
+	}
+	return all
 }
 
 // First is the name of the first node.
@@ -36,6 +55,9 @@ const First = "n1"
 
 // maxNodes is the maximum size of a local cluster, which is meant for trials on one machine.
 const maxNodes = 64
+
+// minSharingNodes is the smallest cluster whose nodes may have several groups. A smaller cluster would lose its quorum if any node failed.
+const minSharingNodes = 3
 
 // Validate returns an error if the parameters do not describe a valid cluster. The error names the
 // offending flag of foci up.
@@ -45,8 +67,10 @@ func (l *Spec) Validate() error {
 		return invalid("--nodes %d: want 1 to %d", l.Nodes, maxNodes)
 	case l.Groups < 1 || l.Groups > foci.MaxGroups:
 		return invalid("--groups %d: want 1 to %d", l.Groups, foci.MaxGroups)
-	case l.Groups > l.Nodes:
-		return invalid("--groups %d with --nodes %d: each group needs a node of its own", l.Groups, l.Nodes)
+	case l.Groups > l.Nodes && (l.Nodes < minSharingNodes || l.Groups%l.Nodes != 0):
+		return invalid("--groups %d with --nodes %d: each group needs a node of its own, unless there are at least %d nodes and --groups is a multiple of --nodes", l.Groups, l.Nodes, minSharingNodes)
+	case l.Replicas < 0 || l.Replicas > l.Groups:
+		return invalid("--replicas %d: want 1 to %d, the number of groups", l.Replicas, l.Groups)
 	case l.Port < 1 || l.Port+l.Nodes-1 > 65535:
 		return invalid("--port %d: %d nodes need ports up to %d, want 1 to 65535", l.Port, l.Nodes, l.Port+l.Nodes-1)
 	case l.Cluster == "":
@@ -65,6 +89,9 @@ func (l *Spec) members() []Node {
 			Addr:  route.Address{Host: "127.0.0.1", Port: uint16(l.Port + i), Family: route.IPv4},
 			Group: foci.Group(i%l.Groups + 1),
 			Dir:   filepath.Join(l.Dir, name),
+		}
+		for g := i + 1 + l.Nodes; g <= l.Groups; g += l.Nodes {
+			nodes[i].MoreGroups = append(nodes[i].MoreGroups, foci.Group(g))
 		}
 	}
 	return nodes

@@ -11,11 +11,12 @@ import (
 const syncHelp = `Copy the files below SRC that are missing or different in DST. One side is foci://bucket/prefix, and
 the other is a local folder or another prefix.
 
-Files of up to 4 MiB are compared by content. A larger file counts as unchanged if its size and
-modification time equal those stored with the object. If only the time differs, the content is
-compared. With --checksum, the content is compared even if the times are equal, which reads both
-sides completely. Two objects are compared by content and metadata. If only a file's time or
-permissions have changed, they are updated and the content is not copied.
+Files of up to 4 MiB are compared by content. In a bucket with erasure coding, that limit is
+256 KiB. A larger file counts as unchanged if its size and modification time equal those stored with
+the object. If only the time differs, the content is compared. With --checksum, the content is
+compared even if the times are equal, which reads both sides completely. Two objects are compared by
+content and metadata. If only a file's time or permissions have changed, they are updated and the
+content is not copied.
 
 ` + attributesHelp + `
 

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/transfer"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/clitest"
 )
@@ -57,6 +58,36 @@ func TestSyncComparesEveryKindOfObject(t *testing.T) {
 	t.Run("checksum", testSyncChecksum)
 	t.Run("metadata update", func(t *testing.T) { testMetadataUpdate(t, s) })
 	t.Run("object lock", testSyncWithObjectLock)
+}
+
+// A bucket with erasure coding stores medium files as chunks, so its listing has no hash of their content. A sync must
+// treat such files as large, or every sync would download them all.
+func TestSyncOfCodedBucket(t *testing.T) {
+	c, err := client.Dial(t.Context(), client.Config{Remotes: clitest.StartNodes(t, 3, nil).Addrs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	s := c.Session(client.SessionOptions{})
+	t.Chdir(t.TempDir())
+	makeFiles(t, "up/", "down/")
+	runLine(t, "bucket create coded --erasure 2+1 --yes")
+	content, other := endingIn('a', record.MinCoded+1), endingIn('b', record.MinCoded+1)
+	storeAs(t, s, "put", foci.Name{Bucket: "coded", Key: "s/f"}, content)
+	writeWith(t, "down/f", content, 0o644, fileTime)
+	wantCounts(t, "sync foci://coded/s down", oneUnchanged)
+	wantCounts(t, "sync foci://coded/s foci://coded/t", oneCopied)
+	wantEvidence(t, s, "coded")
+
+	// Change the content but not the size or time, so that only a sync that compares the content notices the change.
+	writeWith(t, "up/f", content, 0o644, fileTime)
+	writeWith(t, "up/small", content[1:], 0o644, fileTime)
+	wantCounts(t, "sync up foci://coded/u", transfer.Summary{Files: 2})
+	writeWith(t, "up/f", other, 0o644, fileTime)
+	writeWith(t, "up/small", other[1:], 0o644, fileTime)
+	wantCounts(t, "sync up foci://coded/u", transfer.Summary{Files: 1, Same: 1})
+	wantCounts(t, "sync --checksum up foci://coded/u", transfer.Summary{Files: 1, Same: 1})
+	wantCounts(t, "sync --checksum up foci://coded/u", transfer.Summary{Same: 2})
 }
 
 func testSyncOfKind(t *testing.T, s *client.Session, bucket, how string, size int) {

@@ -26,7 +26,12 @@ import (
 // records the evidence in the target, so that the next sync does not read the content again.
 
 // isLarge reports whether an object is too large to compare its content in every sync.
-func (l *Listed) isLarge() bool { return l.Size > foci.MaxPayload }
+func (l *Listed) isLarge() bool { return isLarge(l.Size, l.Coded) }
+
+// isLarge reports whether a put stores content as chunks, so that the listing has no hash of the content.
+func isLarge(size int64, coded bool) bool {
+	return size > foci.MaxPayload || coded && size > record.MinCoded
+}
 
 // sameContent reports whether the file at path and the object j.item have the same content. If it reads
 // the object, it updates j.item to describe the version that was read.

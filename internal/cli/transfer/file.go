@@ -41,8 +41,9 @@ func awaitNextTick(file os.FileInfo) {
 	if file.ModTime().Nanosecond() == 0 {
 		tick = 2 * time.Second
 	}
+	large := isLarge(file.Size(), true) // The bucket may have erasure coding by the next sync.
 	// A file system may round the time up by one tick. A time further in the future was not set by this clock.
-	if wait := time.Until(file.ModTime().Add(tick)); file.Size() > foci.MaxPayload && wait <= 2*tick {
+	if wait := time.Until(file.ModTime().Add(tick)); large && wait <= 2*tick {
 		time.Sleep(wait)
 	}
 }

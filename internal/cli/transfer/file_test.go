@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
@@ -53,7 +54,8 @@ func TestUploadWaitsUntilAWriteWouldChangeTheTime(t *testing.T) {
 		{foci.MaxPayload + 1, 5 * time.Millisecond, 15 * time.Millisecond},
 		{foci.MaxPayload + 1, time.Minute, 0},
 		{foci.MaxPayload + 1, -time.Hour, 0},
-		{foci.MaxPayload, 0, 0},
+		{record.MinCoded + 1, 0, 2 * time.Second}, // In a bucket with erasure coding, this file is large.
+		{record.MinCoded, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, store := time.Now(), new(putClock)

@@ -57,6 +57,7 @@ type Listed struct {
 	Hash     [16]byte // Hash is as in [client.Item]: different hashes do not imply different content.
 	Meta     []byte
 	Appends  int
+	Coded    bool // Coded reports that the object's bucket has erasure coding.
 
 	Version, Written foci.Version // Version and Written are as in [client.Info].
 	VersionID        client.VersionID
@@ -133,18 +134,21 @@ func (o session) Open(ctx context.Context, n foci.Name) (Content, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openObject{r, o.progress}, nil
+	return openObject{r, o.progress, o.isCoded(n.Bucket)}, nil
 }
+
+func (o session) isCoded(bucket string) bool { return o.s.Client().Bucket(bucket).Erasure != nil }
 
 type openObject struct {
 	*client.Reader
 	progress *Progress
+	coded    bool
 }
 
 func (r openObject) Listed() Listed {
 	return Listed{
 		Key: r.Name.Key, Size: r.Size, Modified: time.Unix(0, r.Written.Time), Meta: r.Meta, Appends: r.Appends,
-		Version: r.Version, Written: r.Written, VersionID: r.VersionID,
+		Version: r.Version, Written: r.Written, VersionID: r.VersionID, Coded: r.coded,
 	}
 }
 
@@ -160,10 +164,11 @@ func (r openObject) Save(f *os.File) (int64, error) {
 
 func (o session) List(ctx context.Context, bucket, prefix string, withMeta bool) iter.Seq2[Listed, error] {
 	return func(yield func(Listed, error) bool) {
+		coded := o.isCoded(bucket)
 		for i, err := range o.s.List(ctx, bucket, client.ListOptions{Prefix: prefix, At: o.source.At, Meta: withMeta}) {
 			item := Listed{
 				Key: i.Key, Size: i.Size, Modified: i.Modified, Hash: i.Hash, Meta: i.Meta, Appends: i.Appends,
-				Version: i.Version, Written: i.Written, VersionID: i.VersionID,
+				Version: i.Version, Written: i.Written, VersionID: i.VersionID, Coded: coded,
 			}
 			if !i.Removed && !yield(item, err) {
 				return
@@ -200,7 +205,7 @@ func (o session) copy(ctx context.Context, from, to foci.Name, mark bool) (int64
 			return 0, err
 		}
 	}
-	if info := obj.Info(); mark && o.meta == nil && info.Size > foci.MaxPayload {
+	if info := obj.Info(); mark && o.meta == nil && isLarge(info.Size, o.isCoded(from.Bucket)) {
 		marked, err := editMeta(reserved.CopiedMeta(info.Meta), func(a *objmeta.Attributes) { a.CopyOf = info.Written.String() })
 		if err == nil { // Otherwise the copy has the source's metadata without the mark.
 			o.meta = marked

@@ -21,14 +21,14 @@ const (
 // safeGroups is the smallest number of groups whose quorum survives a failure.
 const safeGroups = 3
 
-// Groups finds unused groups, and buckets that depend on one node although the cluster has enough nodes to avoid
-// that. The remedies do not rely on nodes that are reported as down.
+// Groups finds unused groups, nodes that hold too many groups of an erasure code, and replicated buckets that depend on one
+// node although the cluster has enough nodes to avoid that. The remedies do not rely on nodes that are reported as down.
 func Groups(l *layout.Snapshot, nodes []client.NodeStatus) (found []Finding) {
 	p := newPlacement(l, nodes)
 	for _, g := range p.unused {
 		found = append(found, p.unusedGroup(g))
 	}
-	return append(found, p.fragileBuckets()...)
+	return slices.Concat(found, p.fragileBuckets(), p.crowdedNodes())
 }
 
 // Unused returns the finding for group g, and reports whether the group is unused.
@@ -136,14 +136,14 @@ func (p *placement) adviseUse(g foci.Group) string {
 }
 
 // fragileBuckets returns a finding for each set of groups that loses its quorum with one node. It skips the buckets
-// whose placement is changing.
+// whose placement is changing, and those with erasure coding.
 func (p *placement) fragileBuckets() (found []Finding) {
 	if len(p.working) < safeGroups {
 		return nil
 	}
 	buckets := map[uint32][]string{0: {""}}
 	for _, name := range slices.Sorted(maps.Keys(p.Buckets)) {
-		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil {
+		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil && b.Erasure == nil {
 			buckets[set] = append(buckets[set], name)
 		}
 	}

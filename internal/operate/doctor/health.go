@@ -32,6 +32,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.epoch(n, l)
 		e.hungDisks(n)
 		e.disks(n)
+		e.shards(n)
 		e.certificate(n, now)
 		e.denyList(n)
 		e.authFiles(n)

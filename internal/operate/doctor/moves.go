@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // StuckMove is the kind of finding for a move that cannot finish with the backends that respond.
@@ -19,9 +20,15 @@ func (e *examination) stuckMoves(nodes []client.NodeStatus, l *client.LayoutStat
 		}
 	}
 	for i := range l.Moves {
-		if m := &l.Moves[i]; m.Stuck {
-			e.add(StuckMove, m.Node+" "+m.Backend.Short(), "the move to this backend cannot finish: "+m.Why, stuckMoveRemedy(m, down))
+		m := &l.Moves[i]
+		if !m.Stuck {
+			continue
 		}
+		remedy := stuckMoveRemedy(m, down)
+		if topology.MissingShards(nodes) > 0 && strings.HasSuffix(remedy, "--accept-loss") {
+			remedy += "; this also gives up the objects that foci bucket check lists as unreadable"
+		}
+		e.add(StuckMove, m.Node+" "+m.Backend.Short(), "the move to this backend cannot finish: "+m.Why, remedy)
 	}
 }
 

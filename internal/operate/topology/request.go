@@ -100,7 +100,7 @@ func RemoveNodes(l *client.LayoutStatus, nodes []string, lost bool) (*Request, e
 		warning = "this removes nodes " + strings.Join(names, ", ") + " with all their backends"
 	}
 	if lost {
-		return &Request{client.LayoutChange{LostNodes: ids}, warning + ", and accepts the loss of writes that no other node has"}, nil
+		return &Request{client.LayoutChange{LostNodes: ids}, warning + ", and accepts the loss of writes that no other node has, and of objects with too few shards"}, nil
 	}
 	return &Request{client.LayoutChange{RemoveNodes: ids}, warning}, nil
 }

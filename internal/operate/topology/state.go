@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -85,7 +86,7 @@ func MoveState(m *client.MoveReport) string {
 }
 
 // NodeState returns the most severe state of a node: "down", "not voting", "disk hung", "not ready",
-// "read only", "filling" or "up".
+// "read only", "filling", "rebuilding" or "up".
 func NodeState(n *client.NodeStatus) string {
 	s := n.Node
 	switch {
@@ -103,6 +104,9 @@ func NodeState(n *client.NodeStatus) string {
 	if len(s.Moves) > 0 && state == "up" {
 		return "filling"
 	}
+	if state == "up" && slices.ContainsFunc(s.Backends, func(b client.BackendReport) bool { return b.MissingShards > 0 }) {
+		return "rebuilding"
+	}
 	return state
 }
 
@@ -113,6 +117,9 @@ func BackendProblems(b *client.BackendReport) (problems []string) {
 	}
 	if b.Damaged > 0 || b.IndexWrong != "" {
 		problems = append(problems, "a scrub has found damage: see foci scrub --status")
+	}
+	if problem := ShardProblem(b); problem != "" {
+		problems = append(problems, problem)
 	}
 	return problems
 }

@@ -1,0 +1,76 @@
+package bucketcmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// ErasureFlags are the flags that choose the erasure code of a new bucket.
+type ErasureFlags struct {
+	Code string // Code is a code such as "4+2", "off", or empty for the default.
+	Yes  bool
+}
+
+// Add adds --erasure and --yes to a command.
+func (e *ErasureFlags) Add(c *cobra.Command) {
+	c.Flags().StringVar(&e.Code, "erasure", "", "erasure code such as 4+2, which needs one group for each shard, or off for replication (default: see foci layout erasure)")
+	c.Flags().BoolVar(&e.Yes, "yes", false, "accept the risk of a code with one parity shard without a prompt")
+}
+
+// Parse validates the value of --erasure.
+func (e *ErasureFlags) Parse(c *cobra.Command) error {
+	if !c.Flags().Changed("erasure") {
+		return nil
+	}
+	return CheckErasure(e.Code)
+}
+
+// CheckErasure validates a code such as 4+2, or the word off.
+func CheckErasure(text string) error {
+	if text == "" {
+		return command.Usagef("the erasure code is empty: give a code such as 4+2, or off")
+	}
+	_, err := layout.ParseErasure(text)
+	return command.Usage(err)
+}
+
+// Confirm asks the user to accept the risk of a code with one parity shard. It returns nil for any other code.
+func (e *ErasureFlags) Confirm(ctx context.Context, a *command.App) error {
+	risk := riskOf(e.Code)
+	switch {
+	case risk == "" || e.Yes:
+		return nil
+	case !a.Interactive():
+		return command.Usagef("%s; pass --yes to confirm", risk)
+	}
+	return a.Confirm(ctx, risk)
+}
+
+// riskOf explains the risk of a code with one parity shard, or returns "".
+func riskOf(text string) string {
+	if code, _ := layout.ParseErasure(text); code != nil {
+		return layout.RiskOf(*code)
+	}
+	return ""
+}
+
+// PlacementText describes the groups and the code of a new bucket. It also warns of an even number of replicas.
+func PlacementText(a *command.App, b *client.Bucket) string {
+	text := "on groups " + layout.GroupList(b.Groups)
+	switch e := b.Erasure; {
+	case e == nil:
+	case e.State == "coding":
+		return text + " with erasure code " + e.Code
+	case e.State == "growing":
+		return text + ", converting to erasure code " + e.Code + ","
+	}
+	if n := len(b.Groups); n%2 == 0 {
+		a.Message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
+	}
+	return text
+}

@@ -1,0 +1,91 @@
+package clustercmd_test
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
+	clitest.WithoutContexts(t)
+	c := &faultyCluster{t: t}
+	var err error
+	c.Cluster, err = testcluster.New(testcluster.Config{
+		Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Level: new(feature.Protection), Change: func(_ int, cfg *node.Config) { cfg.KeepersNow = true },
+	})
+	c.check(err)
+	t.Cleanup(func() { c.check(c.Close()) })
+	c.foci("bucket create docs")
+	lines := []string{"bucket create media --erasure 2+1 --yes", "fs create home --erasure 2+1 --yes", "bucket set docs --erasure 2+1 --yes", "layout erasure 2+1 --yes"}
+	for _, line := range lines {
+		c.refuses(line, "foci upgrade finalize")
+	}
+	c.foci("upgrade finalize --yes")
+	for _, line := range lines {
+		c.prints(line, "erasure code 2+1")
+	}
+}
+
+func TestConversionWaitsForShardsAndChecksSpace(t *testing.T) {
+	clitest.WithoutContexts(t)
+	c := newFaultyCluster(t)
+	const size = 8 << 20
+	c.put("docs/large", strings.Repeat("x", size))
+	c.refuses("bucket set docs --erasure 2+1", "pass --yes")
+	c.prints("bucket set docs --erasure 2+1 --yes --wait", "bucket docs has erasure code 2+1")
+	c.prints("bucket stat docs", "(12.0MiB)", "1.50", "(nodes share a disk)")
+	c.disk.capacity.Store(size)
+	c.refuses("bucket set docs --erasure off", "on node n3")
+}
+
+// awaitFinding waits until the doctor reports a finding of the given kind, or no finding at all if the kind is empty.
+func (c *faultyCluster) awaitFinding(kind doctor.Kind) {
+	c.t.Helper()
+	awaitFindings(c.t, "the finding "+string(kind), func(found []doctor.Finding) bool {
+		return kind == "" && len(found) == 0 || slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind == kind })
+	}, "-R", c.Addrs[0])
+}
+
+func TestLostShardsAsAdvised(t *testing.T) {
+	clitest.WithoutContexts(t)
+	c := newFaultyCluster(t)
+	c.put("docs/large", strings.Repeat("x", 5<<20))
+	c.foci("bucket set docs --erasure 2+1 --yes --wait")
+	c.restartAfter(1, os.RemoveAll)
+	c.restartAfter(2, os.RemoveAll)
+	c.foci("backend refill --accept-loss --yes " + c.backend(1))
+	c.foci("backend refill --accept-loss --yes --wait " + c.backend(2))
+	testwait.True(t, 2*time.Minute, "both refills to finish", func() bool { return strings.Contains(c.foci("layout show --json"), `"moves":[]`) })
+	c.awaitFinding(doctor.MissingShards)
+	c.refuses("bucket check docs", "2 versions: 1 unreadable")
+	c.refuses("repair run --wait", "shards are missing on 2 backends")
+	c.foci("rm docs/large")
+	c.foci("gc")
+	c.awaitFinding("")
+	c.foci("repair run --wait")
+}
+
+func TestCrowdedNodeAsAdvised(t *testing.T) {
+	clitest.WithoutContexts(t)
+	c := newFaultyCluster(t)
+	c.foci("bucket set docs --erasure 2+1 --yes --wait")
+	c.foci("backend add n1 --group 2 --yes --wait --dir " + t.TempDir())
+	c.awaitFinding(doctor.CrowdedNode)
+	backends := c.Nodes[0].Layout().Backends
+	c.foci("backend add n2 --group 2 --yes --wait --dir " + t.TempDir())
+	for _, b := range backends {
+		if b.Group == 2 && b.Node == c.Layout.Nodes[0].ID {
+			c.foci("backend remove --yes --wait " + b.ID.Short())
+		}
+	}
+	c.awaitFinding("")
+}

@@ -1,0 +1,80 @@
+package clustercmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// rebuildPatience is how long --wait waits for the number of missing shards to fall. The nodes retry a rebuild
+// several times within this period.
+const rebuildPatience = 2 * time.Minute
+
+// checkShards fails if a backend lacks shards, which a comparison of replicas does not show. With --wait, it first waits
+// while the nodes rebuild the shards.
+func checkShards(ctx context.Context, a *command.App, c *client.Client, s *taskFlags) error {
+	for last, progress := int64(-1), time.Now(); ; {
+		one, cancel := context.WithTimeout(ctx, s.Timeout)
+		nodes, _ := c.Nodes(one) // A timeout is also reported for each node that it affects.
+		cancel()
+		if ctx.Err() != nil {
+			return foci.Errorf(foci.Canceled, "the command was stopped: %w", context.Cause(ctx))
+		}
+		if missing := topology.MissingShards(nodes); missing != last {
+			last, progress = missing, time.Now()
+		}
+		if !s.wait || !canRebuild(nodes) || time.Since(progress) > rebuildPatience {
+			return reportShards(a, nodes)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// canRebuild reports whether some backend has missing shards that it is able to rebuild.
+func canRebuild(nodes []client.NodeStatus) bool {
+	for i := range nodes {
+		if nodes[i].Node == nil {
+			continue
+		}
+		for _, b := range nodes[i].Node.Backends {
+			if b.MissingShards > b.LostRecords && b.NotReady == "" && b.ReadOnly == "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reportShards prints a message for each backend that lacks shards. It fails if there is such a backend, or if a node
+// has not reported.
+func reportShards(a *command.App, nodes []client.NodeStatus) (err error) {
+	lacking := 0
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Node == nil {
+			err = foci.Errorf(foci.Unreachable, "node %s did not report its shards: %s", n.Name, n.Error)
+			continue
+		}
+		for j := range n.Node.Backends {
+			if problem := topology.ShardProblem(&n.Node.Backends[j]); problem != "" {
+				lacking++
+				a.Message("node %s, group %d: %s", n.Name, n.Node.Backends[j].Group, problem)
+			}
+		}
+	}
+	if lacking == 0 {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.NotReady, Msg: "shards are missing on " + display.Plural(lacking, "backend"),
+		Fix: "do not stop or replace another node or disk yet; see foci doctor",
+	}
+}

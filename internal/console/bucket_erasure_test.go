@@ -1,0 +1,31 @@
+package console
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+func TestCreateCodedBucket(t *testing.T) {
+	const path = "/buckets/new"
+	admin := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: 3}).console(t, "*=rw,admin")
+	if err := admin.client.SetDefaultErasure(t.Context(), "2+1", nil, client.GroupOptions{AcceptLowerRedundancy: true}); err != nil {
+		t.Fatal(err)
+	}
+	admin.get(t, path).want(t, http.StatusOK, `value="2&#43;1"`)
+	form := bucketValues(nil, "bucket", "media", "erasure", "2+1")
+	form["group"] = []string{"1", "2", "3"}
+	for code, cause := range map[string]string{"two": "not an erasure code", "3+0": "one parity shard", "4+2": "needs 6 different groups"} {
+		admin.confirm(t, path, bucketValues(form, "erasure", code)).want(t, http.StatusOK, `role="alert">`, cause)
+	}
+	admin.post(t, path, form).want(t, http.StatusOK, `id="confirm"`, "loses data if a second disk")
+	admin.confirm(t, path, form).want(t, http.StatusSeeOther)
+	admin.get(t, "/buckets/settings?bucket=media").want(t, http.StatusOK, "on disk, 2&#43;1", "Missing shards")
+
+	admin.post(t, path, bucketValues(form, "bucket", "plain", "erasure", "")).want(t, http.StatusSeeOther)
+	if e := admin.client.Bucket("plain").Erasure; e != nil {
+		t.Errorf("the empty field has given the bucket the code %+v", e)
+	}
+}

@@ -1,0 +1,23 @@
+package console
+
+import (
+	"bytes"
+	"net/http"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+func TestBucketPagesShowRedundancy(t *testing.T) {
+	t.Parallel()
+	f := newCluster(t, 3).console(t, "*=rw,admin")
+	if err := f.server.client.CreateBucket(t.Context(), "media", client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.server.session.Put(t.Context(), foci.Name{Bucket: "media", Key: "film"}, bytes.NewReader(make([]byte, 1<<20)), 1<<20, client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	f.await(t, "/buckets", "Erasure code 2", ">1.50<", "or 1 node")
+	f.get(t, "/buckets/settings?bucket=media").want(t, http.StatusOK, ">1.50<", "1.5 MiB on disk", "Missing shards", "or 1 node<")
+}

@@ -1,0 +1,168 @@
+package bucketcheck_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/bucketcheck"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+const (
+	bucket = "media"
+	large  = 600 << 10
+)
+
+// fixture is a cluster of six nodes with a versioned bucket that has the code 4+2.
+type fixture struct {
+	*testcluster.Cluster
+	t      *testing.T
+	client *client.Client
+	s      *client.Session
+}
+
+func newFixture(t *testing.T) *fixture {
+	f := &fixture{t: t}
+	var err error
+	f.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 6, Change: func(_ int, cfg *node.Config) { cfg.KeepersNow = true }})
+	f.must(nil, err)
+	t.Cleanup(func() { f.must(nil, f.Close()) })
+	f.client, err = client.Dial(t.Context(), client.Config{Remotes: f.Addrs})
+	f.must(nil, err)
+	t.Cleanup(func() { f.must(nil, f.client.Close()) })
+	f.s = f.client.Session(client.SessionOptions{})
+	f.must(nil, f.client.CreateBucket(t.Context(), bucket, client.BucketOptions{Erasure: "4+2"}))
+	f.must(nil, f.client.SetBucket(t.Context(), bucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
+	return f
+}
+
+func (f *fixture) must(_ any, err error) {
+	f.t.Helper()
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+func name(key string) foci.Name { return foci.Name{Bucket: bucket, Key: key} }
+
+func content(size int) io.Reader { return bytes.NewReader(make([]byte, size)) }
+
+func (f *fixture) put(key string, size int) client.VersionID {
+	f.t.Helper()
+	r, err := f.s.Put(f.t.Context(), name(key), content(size), int64(size), client.PutOptions{})
+	f.must(nil, err)
+	return r.VersionID
+}
+
+// fill stores each kind of object. It returns the ID of the noncurrent version of the key "replaced".
+func (f *fixture) fill() client.VersionID {
+	ctx := f.t.Context()
+	f.put("small", 10)
+	f.put("large", large)
+	f.must(f.s.Copy(ctx, name("copy"), name("large"), client.CopyOptions{}))
+	f.put("deleted", large)
+	f.must(f.s.Remove(ctx, name("deleted")))
+	f.must(f.s.DeleteVersion(ctx, name("erased"), f.put("erased", large)))
+	f.put("appended", 10)
+	f.must(f.s.Append(ctx, name("appended"), content(large), large))
+
+	u, err := f.s.Upload(name("multipart"))
+	f.must(nil, err)
+	first, errFirst := u.Part(ctx, 1, content(100), 100)
+	second, errSecond := u.Part(ctx, 2, content(large), large)
+	f.must(nil, errors.Join(errFirst, errSecond))
+	f.must(u.Complete(ctx, []client.Part{first, second}, client.PutOptions{}))
+
+	old := f.put("replaced", large)
+	f.put("replaced", 10)
+	testwait.Until(f.t, time.Minute, "all copies are shrunk", func() error {
+		if r, err := f.s.Redundancy(ctx, bucket); err != nil || r.WaitingBytes > 0 || r.MissingShards > 0 || r.DiskPerByte > 1.6 {
+			return fmt.Errorf("the redundancy is %+v (%w)", r, err)
+		}
+		return nil
+	})
+	return old
+}
+
+// check returns the keys by state and spare. The key of a noncurrent version ends in an asterisk.
+func (f *fixture) check(prefix string, timeout time.Duration) (found string, all []bucketcheck.Result, sum bucketcheck.Summary) {
+	f.t.Helper()
+	keys := map[string][]string{}
+	sum, err := bucketcheck.Run(f.t.Context(), f.client, bucketcheck.Options{Bucket: bucket, Prefix: prefix, Timeout: timeout}, func(r bucketcheck.Result) error {
+		all = append(all, r)
+		if !r.Latest {
+			r.Key += "*"
+		}
+		state := fmt.Sprint(r.State, " ", r.Spare)
+		keys[state] = append(keys[state], r.Key)
+		return nil
+	})
+	f.must(nil, err)
+	return strings.TrimPrefix(fmt.Sprint(keys), "map"), all, sum
+}
+
+func TestCheckListsAffectedVersions(t *testing.T) {
+	const every = "[appended copy deleted* large multipart replaced replaced* small]"
+	f := newFixture(t)
+	old := f.fill()
+	await := func(prefix, want string, down int) (all []bucketcheck.Result) {
+		t.Helper()
+		// A replica may still be storing a write, and a busy node may exceed the short timeout.
+		testwait.Until(t, time.Minute, want, func() error {
+			got, results, sum := f.check(prefix, time.Second)
+			if all = results; got != want || len(sum.Unavailable) != down || sum.Partial != (down > 2) {
+				return fmt.Errorf("got %s and %+v", got, sum)
+			}
+			return nil
+		})
+		return all
+	}
+	await("", "[healthy 2:"+every+"]", 0)
+	await("repl", "[healthy 2:[replaced replaced*]]", 0)
+
+	f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
+	await("", "[reduced 0:"+every+"]", 2)
+	f.put("written later", large) // The fallback stores full copies, which need no other shards.
+
+	f.must(nil, f.Stop(1))
+	all := await("", "[no quorum -1:[replaced small written later] unreadable -1:[appended copy deleted* large multipart replaced*]]", 3)
+	if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: large, State: bucketcheck.Unreadable, Spare: -1}); !slices.Contains(all, want) {
+		t.Errorf("%+v lacks %+v", all, want)
+	}
+}
+
+func TestCheckPagesAndErrors(t *testing.T) {
+	f := newFixture(t)
+	const keys = 260 // The listing needs two pages.
+	var puts []*client.Future[client.Result]
+	for i := range keys {
+		puts = append(puts, f.s.PutAsync(t.Context(), name(fmt.Sprintf("%03d", i)), content(1), 1, client.PutOptions{}, nil))
+	}
+	for _, p := range puts {
+		f.must(p.Wait(t.Context()))
+	}
+	if _, all, _ := f.check("", time.Minute); len(all) != keys || !slices.IsSortedFunc(all, func(a, b bucketcheck.Result) int { return strings.Compare(a.Key, b.Key) }) {
+		t.Errorf("got %d results, want %d in the order of their keys", len(all), keys)
+	}
+	for want, o := range map[foci.Kind]bucketcheck.Options{
+		foci.Busy:     {Bucket: bucket},
+		foci.NotFound: {Bucket: "absent"},
+		foci.Invalid:  {Bucket: bucket, Prefix: strings.Repeat("x", foci.MaxKeyLen+1)},
+	} {
+		o.Timeout = time.Minute
+		_, err := bucketcheck.Run(t.Context(), f.client, o, func(bucketcheck.Result) error { return foci.Errorf(foci.Busy, "the output is blocked") })
+		if foci.KindOf(err) != want {
+			t.Errorf("got %v, want the kind %v", err, want)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// The kinds of findings about erasure coding.
+const (
+	MissingShards Kind = "missing shards" // a backend has shards to rebuild
+	CrowdedNode   Kind = "crowded node"   // a node holds more groups of a bucket than the bucket's code tolerates
+)
+
+func (e *examination) shards(n *client.NodeStatus) {
+	for i := range n.Node.Backends {
+		b := &n.Node.Backends[i]
+		remedy := "do not stop or replace another node or disk until foci repair run --wait succeeds"
+		if b.LostRecords > 0 {
+			remedy = "bring back the failed nodes or disks, and do not refill them; list the affected objects with foci bucket check BUCKET; " +
+				"if the disks are permanently lost, overwrite or delete these objects, and run foci gc"
+		}
+		if why := topology.ShardProblem(b); why != "" {
+			e.add(MissingShards, n.Name+" "+b.Dir, why, remedy)
+		}
+	}
+}
+
+// crowdedNodes returns a finding for each node whose outage alone stops a bucket with erasure coding. Buckets with the same
+// code and groups share a finding. Buckets that are returning to replication are skipped.
+func (p *placement) crowdedNodes() (found []Finding) {
+	alike := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(p.Buckets)) {
+		if s := p.SchemeOf(name); s != nil && !p.Buckets[name].Removed && (s.IsCoding() || s.State == erasure.Growing) {
+			key := fmt.Sprint(s.Code, s.Groups)
+			alike[key] = append(alike[key], name)
+		}
+	}
+	for _, names := range slices.SortedFunc(maps.Values(alike), slices.Compare) {
+		s := p.SchemeOf(names[0])
+		for i := range p.Nodes {
+			held := slices.DeleteFunc(slices.Clone(s.Groups), func(g foci.Group) bool { return !slices.Contains(p.nodesOf[g], p.Nodes[i].ID) })
+			if tolerated := len(s.Groups) - foci.Quorum.Need(len(s.Groups)); len(held) > tolerated {
+				found = append(found, crowded(p.Nodes[i].Name, names, s, held, tolerated))
+			}
+		}
+	}
+	return found
+}
+
+func crowded(node string, buckets []string, s *erasure.Scheme, held []foci.Group, tolerated int) Finding {
+	subject := "bucket " + buckets[0]
+	if len(buckets) > 1 {
+		subject += fmt.Sprintf(" and %d more", len(buckets)-1)
+	}
+	why := fmt.Sprintf("the node holds groups %s of %s, but code %v tolerates the outage of only %d: the node's outage stops reads and writes",
+		layout.GroupList(held), subject, s.Code, tolerated)
+	if len(held) > int(s.Code.Parity) {
+		why += ", and objects are lost if the node is lost"
+	}
+	return Finding{CrowdedNode, node, why, fmt.Sprintf(
+		"move %d of these groups to other nodes: run foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove for the group's backends on %s", len(held)-tolerated, node)}
+}

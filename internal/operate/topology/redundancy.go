@@ -1,0 +1,80 @@
+package topology
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+)
+
+// CodeText returns "replicated", a code such as "4+2", or a code with a transitional state, such as "4+2 (growing)".
+func CodeText(r *client.Redundancy) string {
+	switch {
+	case r.Code == "":
+		return r.State
+	case r.State == "coding":
+		return r.Code
+	}
+	return r.Code + " (" + r.State + ")"
+}
+
+// RatioText formats the bytes on disk per byte stored. It returns "-" for a bucket without content.
+func RatioText(r *client.Redundancy) string {
+	if r.ContentBytes == 0 {
+		return "-"
+	}
+	return strconv.FormatFloat(r.DiskPerByte, 'f', 2, 64)
+}
+
+// ToleranceText says how many more disks or nodes may fail.
+func ToleranceText(t client.Tolerance) string {
+	if t.Disks < 0 || t.Nodes < 0 {
+		return "none, too many have failed"
+	}
+	text := display.Plural(t.Disks, "disk") + " or " + display.Plural(t.Nodes, "node")
+	if t.Disks < t.Nodes { // Fewer disks than nodes may fail only if several nodes share a disk.
+		text += " (nodes share a disk)"
+	}
+	return text
+}
+
+// RedundancyProblems returns a sentence for each reason why a bucket's redundancy is reduced or its figures are uncertain.
+func RedundancyProblems(bucket string, r *client.Redundancy) (problems []string) {
+	if r.LostRecords > 0 || r.Tolerance.Disks < 0 {
+		problems = append(problems, "some objects cannot be read at the moment: list them with foci bucket check "+bucket)
+	}
+	if r.MissingShards > 0 {
+		problems = append(problems, fmt.Sprintf("%s must be rebuilt: see foci repair status", display.Plural(int(r.MissingShards), "missing shard")))
+	}
+	if r.UnavailableBackends > 0 {
+		problems = append(problems, fmt.Sprintf("the size on disk is an estimate, because %s did not report: see foci backend ls", display.Plural(r.UnavailableBackends, "backend")))
+	}
+	if r.Scanning {
+		problems = append(problems, "the backends are still counting the data that waits for conversion")
+	}
+	return problems
+}
+
+// ShardProblem describes the shards that a backend lacks. It returns "" if the backend lacks none.
+func ShardProblem(b *client.BackendReport) string {
+	switch missing := display.Plural(int(b.MissingShards), "missing shard"); {
+	case b.LostRecords > 0:
+		return fmt.Sprintf("the backend has %s, and cannot decode %s from the disks that respond", missing, display.Plural(int(b.LostRecords), "record"))
+	case b.MissingShards > 0:
+		return "the backend has yet to rebuild " + missing
+	}
+	return ""
+}
+
+// MissingShards returns the number of missing shards on the nodes that have responded.
+func MissingShards(nodes []client.NodeStatus) (missing int64) {
+	for i := range nodes {
+		if n := nodes[i].Node; n != nil {
+			for j := range n.Backends {
+				missing += n.Backends[j].MissingShards
+			}
+		}
+	}
+	return missing
+}
