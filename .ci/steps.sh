@@ -49,6 +49,20 @@ joined() {
   return $status
 }
 
+# together FIRST SECOND runs two functions at the same time, and fails if either fails. The output of SECOND
+# follows that of FIRST.
+together() {
+  local log job status=0
+  log=$(mktemp)
+  "$2" >"$log" 2>&1 </dev/null &
+  job=$!
+  "$1" || status=$?
+  wait "$job" || status=$?
+  cat "$log"
+  rm -f "$log"
+  return $status
+}
+
 # precompiled fills the build cache for the steps race and mutants.
 precompiled() {
   if command -v "${CC:-gcc}" >/dev/null; then
@@ -128,7 +142,7 @@ raced() {
   [ "${1:-}" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
   # The same applies to these tests, which take 10 to 30 s each under the detector.
   [ "${1:-}" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
-  CGO_ENABLED=1 go test -race -short -timeout 15m -tags invariants,poison -skip "$skip" "${concurrent[@]}"
+  CGO_ENABLED=1 go test -race -short -timeout 40m -tags invariants,poison -skip "$skip" "${concurrent[@]}"
 }
 
 # fuzzed SECONDS [N] runs the fuzz targets in sequence and divides SECONDS among them, so that adding
@@ -243,9 +257,16 @@ on_mounts() {
   return $status
 }
 
-# s3_clients tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which
+# s3_clients [TIMEOUT] tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which
 # the tests listed in test/s3clients/testdata/passing.txt must pass.
-s3_clients() { go -C test/s3clients test -count=1 -timeout 15m ./...; }
+s3_clients() { go -C test/s3clients test -count=1 -timeout "${1:-30m}" ./...; }
+
+# on_coded_buckets repeats a few tests of S3 clients and of mounts on buckets with the code 4+2. The nightly
+# part "coded" repeats all of them.
+on_coded_buckets() {
+  FOCI_CODED=1 go -C test/s3clients test -timeout 10m -run '^Test(AWS|AWSManager|AWSEncryption|Rclone|LockedVersionSurvives)$' . &&
+    FOCI_CODED=1 FOCI_FS=ci go test -timeout 10m -run '^Test(KillNode|SpaceReturns|EveryWayToStopStoresTheChanges)$' ./test/fs ./test/mount
+}
 
 # in_browser checks the types, lint rules and format of the console's scripts, and then tests the
 # console in headless Chromium. It also fails if a test is skipped.

@@ -10,6 +10,7 @@
 //	PATH=$PATH:~/peers/bin go run . -time 3s -runs 5
 //
 // With -versions, the command instead measures the cost of versions and copies, in Foci and MinIO.
+// With -erasure, it measures six nodes with the erasure code 4+2, in the same two systems.
 // docs/reference/performance.md describes the workloads.
 //
 // The command is a separate module, so that Foci does not depend on an S3 client.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -71,32 +72,49 @@ func (d distinct) ReadAt(p []byte, off int64) (int, error) {
 
 // measure puts objects of one size and gets them. It returns both rates.
 func (s *server) measure(ctx context.Context, content []byte, maxCalls int64, d time.Duration) (put, get float64, err error) {
-	key := func(i int64) string { return fmt.Sprintf("%d/%d", len(content), i) }
+	stored, put, err := s.putLoad(ctx, content, maxCalls, d)
+	if err == nil {
+		get, err = s.getLoad(ctx, len(content), stored, d)
+	}
+	return put, get, err
+}
+
+func objectKey(size int, i int64) string { return fmt.Sprintf("%d/%d", size, i) }
+
+// putLoad puts objects of one size, and returns their number and the rate.
+func (s *server) putLoad(ctx context.Context, content []byte, maxCalls int64, d time.Duration) (int64, float64, error) {
 	syscall.Sync() // flush the dirty pages of earlier loads so that they do not slow this load
-	stored, put, err := load(d, maxCalls, func(i int64) error {
+	return load(d, maxCalls, func(i int64) error {
 		body := io.NewSectionReader(distinct{content, i}, 0, int64(len(content)))
-		_, err := s.PutObject(ctx, bucket, key(i), body, body.Size(), minio.PutObjectOptions{DisableMultipart: true})
-		return err
-	})
-	if err != nil {
-		return 0, 0, fmt.Errorf("put: %w", err)
-	}
-	_, get, err = load(d, 1<<40, func(i int64) error {
-		o, err := s.GetObject(ctx, bucket, key(i%stored), minio.GetObjectOptions{})
-		if err != nil {
-			return err
+		if _, err := s.PutObject(ctx, bucket, objectKey(len(content), i), body, body.Size(), minio.PutObjectOptions{DisableMultipart: true}); err != nil {
+			return fmt.Errorf("put: %w", err)
 		}
-		defer o.Close()
-		n, err := io.Copy(io.Discard, o)
-		if err == nil && n != int64(len(content)) {
-			err = fmt.Errorf("%d bytes, want %d", n, len(content))
-		}
-		return err
+		return nil
 	})
+}
+
+// getLoad gets the objects that putLoad has stored, and returns the rate.
+func (s *server) getLoad(ctx context.Context, size int, stored int64, d time.Duration) (float64, error) {
+	_, rate, err := load(d, 1<<40, func(i int64) error { return s.getObject(ctx, size, i%stored) })
+	return rate, err
+}
+
+func (s *server) getObject(ctx context.Context, size int, i int64) error {
+	return s.get(ctx, objectKey(size, i), size, minio.GetObjectOptions{})
+}
+
+// get reads an object or a range, and checks its length.
+func (s *server) get(ctx context.Context, key string, want int, opts minio.GetObjectOptions) error {
+	o, err := s.GetObject(ctx, bucket, key, opts)
 	if err != nil {
-		return 0, 0, fmt.Errorf("get: %w", err)
+		return fmt.Errorf("get: %w", err)
 	}
-	return put, get, nil
+	defer o.Close()
+	n, err := io.Copy(io.Discard, o)
+	if err != nil || n != int64(want) {
+		return errors.Join(fmt.Errorf("get: %d of %d bytes", n, want), err)
+	}
+	return nil
 }
 
 // run starts a system and returns its put rate and get rate for each size.

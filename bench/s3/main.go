@@ -20,6 +20,8 @@ type options struct {
 	time time.Duration
 	runs int
 	foci string
+
+	codedMiB int64
 	versionOptions
 }
 
@@ -35,10 +37,18 @@ func main() {
 	flag.Int64Var(&o.folders, "folders", 300, "with -versions: number of folders to list")
 	flag.DurationVar(&o.fill, "fill", 10*time.Minute, "with -versions: time limit for Foci to write the older versions")
 	flag.DurationVar(&o.fillOthers, "fill-others", time.Minute, "with -versions: time limit for MinIO to write the older versions")
+	erasure := flag.Bool("erasure", false, "measure six nodes with the erasure code 4+2, in Foci and MinIO")
+	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
 	flag.Parse()
 	run := compare
-	if *versions {
+	switch {
+	case *versions && *erasure:
+		fmt.Fprintln(os.Stderr, "give either -versions or -erasure")
+		os.Exit(2)
+	case *versions:
 		run = compareVersions
+	case *erasure:
+		run = compareErasure
 	}
 	if err := run(context.Background(), os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -49,8 +59,8 @@ func main() {
 // compare measures the systems and prints the table. It alternates between the systems, so that
 // other activity on the machine affects them equally.
 func compare(ctx context.Context, out io.Writer, o options) error {
-	if o.runs < 1 || o.time < time.Millisecond {
-		return fmt.Errorf("-runs is %d and -time is %v: -runs must be at least 1, and -time at least 1ms", o.runs, o.time)
+	if err := o.validate(); err != nil {
+		return err
 	}
 	dir, foci, err := o.prepare()
 	if err != nil {
@@ -70,6 +80,13 @@ func compare(ctx context.Context, out io.Writer, o options) error {
 		}
 	}
 	return table(out, systems, runs)
+}
+
+func (o options) validate() error {
+	if o.runs < 1 || o.time < time.Millisecond {
+		return fmt.Errorf("-runs is %d and -time is %v: -runs must be at least 1, and -time at least 1ms", o.runs, o.time)
+	}
+	return nil
 }
 
 // prepare returns a new data directory, which the caller must remove, and the foci binary.

@@ -44,6 +44,7 @@ type server struct {
 	dir            string
 	port           int // first reserved port
 	access, secret string
+	pids           []int // pids lists the processes of the nodes, in the order of their start.
 	undo           []func()
 }
 
@@ -120,6 +121,7 @@ func (s *server) spawn(env []string, args ...string) error {
 	if err := c.Start(); err != nil {
 		return err
 	}
+	s.pids = append(s.pids, c.Process.Pid)
 	s.undo = append(s.undo, func() {
 		_ = c.Process.Kill() // the process may have exited already
 		_ = c.Wait()

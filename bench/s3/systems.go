@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,19 +24,22 @@ var others = []system{
 	{"SeaweedFS", "weed", startSeaweedFS},
 }
 
-// startFoci returns a function that starts three nodes. The first node serves S3.
-func startFoci(tls bool) func(*server) error {
+// startFoci returns a function that runs foci up with the given flags. The first node serves S3.
+func startFoci(tls bool, flags ...string) func(*server) error {
 	return func(s *server) error {
 		// XDG_CONFIG_HOME keeps these commands away from the user's CLI contexts. GOMAXPROCS lets each
 		// node use all CPUs, like the nodes of the other systems; foci up would give it half of them.
 		if err := errors.Join(os.Setenv("XDG_CONFIG_HOME", s.path("config")), os.Setenv("GOMAXPROCS", strconv.Itoa(runtime.NumCPU()))); err != nil {
 			return err
 		}
-		up, err := process.Up(s.binary, s.path("foci"), s.port+1, io.Discard, patience, "--s3", s.addr(0), fmt.Sprint("--insecure=", !tls))
+		up, err := process.Up(s.binary, s.path("foci"), s.port+1, io.Discard, patience, append([]string{"--s3", s.addr(0), fmt.Sprint("--insecure=", !tls)}, flags...)...)
 		if err != nil {
 			return err
 		}
 		s.undo = append(s.undo, func() { _ = up.Stop(patience) }) // Stop kills the process after the timeout
+		for _, n := range up.Nodes {
+			s.pids = append(s.pids, n.PID)
+		}
 		add := []string{"user", "add", "bench", "--json"}
 		if tls {
 			add = append(add, "--credential", s.path("foci/admin.credential"))
@@ -58,13 +62,16 @@ var minioEnv = []string{
 
 // startMinIO starts three nodes with two directories each, which gives three data shards and three
 // parity shards. This 2x storage overhead is the highest redundancy that MinIO offers.
-func startMinIO(s *server) (err error) {
+func startMinIO(s *server) error { return s.spawnMinIO(nodes, 2*nodes) }
+
+// spawnMinIO starts a cluster with the given numbers of nodes and directories, and further environment variables.
+func (s *server) spawnMinIO(nodes, dirs int, settings ...string) (err error) {
 	var drives []string
-	for i := range 2 * nodes {
+	for i := range dirs {
 		drives = append(drives, "http://"+s.addr(i%nodes)+s.path("drive%d", i))
 	}
 	for i := range nodes {
-		env := append([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv...) // otherwise MinIO rejects loopback addresses in a container
+		env := slices.Concat([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv, settings) // otherwise MinIO rejects loopback addresses in a container
 		err = errors.Join(err, s.spawn(env, append([]string{"server", "--quiet", "--address", s.addr(i)}, drives...)...))
 	}
 	return err

@@ -57,22 +57,32 @@ func compareVersions(ctx context.Context, out io.Writer, o options) error {
 	}
 	defer os.RemoveAll(dir)
 	systems := append([]system{{"Foci", foci, startFoci(false)}}, installed([]system{minioCluster})...)
+	return measureInTurn(out, systems, o.runs, func(i int, y system) ([]row, error) {
+		o := o
+		if i > 0 {
+			o.fill = o.fillOthers
+		}
+		return y.runVersions(ctx, dir, o)
+	})
+}
+
+// measureInTurn measures one system after the other, and prints the table of their rows.
+func measureInTurn(out io.Writer, systems []system, times int, measure func(int, system) ([]row, error)) error {
 	runs := make([][][]row, len(systems))
-	for run := range o.runs {
+	for run := range times {
 		for i, y := range systems {
-			o := o
-			if i > 0 {
-				o.fill = o.fillOthers
-			}
-			fmt.Fprintf(os.Stderr, "run %d of %d, %s\n", run+1, o.runs, y.name)
-			rows, err := y.runVersions(ctx, dir, o)
+			fmt.Fprintf(os.Stderr, "run %d of %d, %s\n", run+1, times, y.name)
+			rows, err := measure(i, y)
 			if err != nil {
 				return err
+			}
+			for i, r := range rows {
+				fmt.Fprintf(os.Stderr, "  %s: %s\n", r.name, cell([][]row{rows}, i))
 			}
 			runs[i] = append(runs[i], rows)
 		}
 	}
-	return versionsTable(out, systems, runs)
+	return rowTable(out, systems, runs)
 }
 
 // runVersions starts a system and runs each workload in a new versioned bucket. The large object
@@ -94,16 +104,13 @@ func (y system) runVersions(ctx context.Context, dir string, o options) (all []r
 		if err != nil {
 			return nil, s.explain(fmt.Errorf("workload %s: %w", w.bucket, err))
 		}
-		for i, r := range rows {
-			fmt.Fprintf(os.Stderr, "  %s: %s\n", r.name, cell([][]row{rows}, i))
-		}
 		all = append(all, rows...)
 	}
 	return all, nil
 }
 
-// versionsTable prints one column for each system.
-func versionsTable(out io.Writer, systems []system, runs [][][]row) error {
+// rowTable prints one column for each system.
+func rowTable(out io.Writer, systems []system, runs [][][]row) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	heading := []string{"work", "target"}
 	for _, y := range systems {

@@ -32,7 +32,7 @@ func newCluster(t *testing.T, settings string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, dir: t.TempDir()}
 	var err error
-	c.Cluster, err = process.NewCluster(binary, c.dir, testports.Reserve(t, 3), 3, settings)
+	c.Cluster, err = process.NewCodableCluster(binary, c.dir, testports.Reserve(t, 3), 3, settings)
 	must(t, err)
 	return c
 }
@@ -41,6 +41,9 @@ func newCluster(t *testing.T, settings string) *cluster {
 func (c *cluster) start(flags ...string) *cluster {
 	c.t.Helper()
 	c.startNodes().foci(append([]string{"fs", "create", "home"}, flags...)...)
+	if process.Coded() && len(c.Nodes) > 1 && !strings.Contains(c.foci("bucket", "stat", "home"), "4+2") {
+		c.t.Fatal("the file system does not have the default erasure code")
+	}
 	return c
 }
 
@@ -53,6 +56,9 @@ func (c *cluster) startNodes() *cluster {
 	})
 	for _, n := range c.Nodes {
 		must(c.t, n.Start(binary, patience))
+	}
+	if len(c.Nodes) > 1 { // TestGroupChanges starts with one node, and chooses its own groups.
+		must(c.t, c.ApplyCode(binary))
 	}
 	return c
 }

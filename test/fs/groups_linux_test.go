@@ -132,7 +132,7 @@ func (g *regrouping) changeUnderLoad(target []foci.Group) {
 // With FOCI_FS=ci, it does so only in the first stages.
 func (g *regrouping) changeAndKill(target []foci.Group) {
 	g.awaitServing()
-	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(g.t.Context(), 3*patience) // A change takes up to six steps.
 	defer cancel()
 	plan, err := g.admin.ChangeGroups(ctx, "", target, client.GroupOptions{AcceptLowerRedundancy: true})
 	must(g.t, err)

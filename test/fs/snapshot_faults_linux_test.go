@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/test/process"
 )
 
 // TestSnapshotScenarios does not run in parallel with the fault tests, whose time limits its load could break.
@@ -132,7 +133,8 @@ func scheduleWithoutMountAndWithoutOneNode(t *testing.T) {
 func fillWithSnapshots(t *testing.T, c *cluster, full syscall.Errno) {
 	m := c.mount()
 	var sizes []int
-	for _, size := range []int{4 << 20, 256 << 10} {
+	fill := func(size int) (grew bool) {
+		before := len(sizes)
 		for len(sizes) < 1000 {
 			err := writeSynced(m.path(fmt.Sprint(len(sizes))), content(len(sizes), size))
 			if errors.Is(err, full) {
@@ -141,7 +143,12 @@ func fillWithSnapshots(t *testing.T, c *cluster, full syscall.Errno) {
 			must(t, err)
 			sizes = append(sizes, size)
 		}
+		return len(sizes) > before
 	}
+	for fill(4<<20) && process.Coded() {
+		c.awaitShards()
+	}
+	fill(256 << 10)
 	c.snapshot("full")
 	removeEntries(t, m.Dir)
 	must(t, syncPath(m.Dir))

@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/test/process"
 )
 
 // openSegmentSlack is the space that the open segment of an idle node may use without holding any
@@ -72,6 +74,21 @@ func (c *cluster) diskUse() (bytes int64) {
 	return bytes
 }
 
+// awaitShards waits until a coded file system has replaced its full copies by shards, and has reclaimed their space.
+// Until then, the disks gain free space by themselves.
+func (c *cluster) awaitShards() {
+	c.t.Helper()
+	if !process.Coded() {
+		return
+	}
+	testwait.True(c.t, patience, "the blocks are stored as shards", func() bool {
+		var stat struct{ Redundancy client.Redundancy }
+		must(c.t, json.Unmarshal([]byte(c.foci("bucket", "stat", "home", "--json")), &stat))
+		return stat.Redundancy.WaitingBytes == 0
+	})
+	c.foci("gc", "--wait")
+}
+
 // startWithDisks starts a cluster in which each node has its own disk of the given size.
 func startWithDisks(t *testing.T, size string) *cluster {
 	c := newCluster(t, quickReclaim)
@@ -97,7 +114,12 @@ func TestDisksFillAfterClose(t *testing.T) {
 	t.Parallel()
 	c := startWithDisks(t, "100g")
 	m := c.mount()
-	must(t, writeSynced(m.path("old"), content(0, 48<<20)))
+	size := 48 << 20
+	if process.Coded() { // Each disk holds two of the six shards, which are half of the content.
+		size *= 2
+	}
+	must(t, writeSynced(m.path("old"), content(0, size)))
+	c.awaitShards()
 	f, err := os.Create(m.path("new"))
 	must(t, err)
 	for _, n := range c.Nodes {

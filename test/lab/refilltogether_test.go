@@ -13,8 +13,10 @@ import (
 
 // TestRecoveryByEqualTables refills an emptied disk by two equally good route tables, each
 // limited to the same rate: both carry their part.
+//
+// The test does not run in parallel. A node that waits for the CPU reads its buffered bytes in a burst, and
+// the resulting throughput sample favors one table for longer than the refill takes.
 func TestRecoveryByEqualTables(t *testing.T) {
-	t.Parallel()
 	const objects, size = 64, 1 << 20
 	l := New(t)
 	second := l.Network()

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/cli/mounting"
+	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
@@ -114,7 +115,10 @@ func newMachine(t *testing.T) *machine {
 func start(t *testing.T) *machine {
 	t.Helper()
 	m := newMachine(t)
-	c := process.StartCluster(t, binary, 1, "", patience)
+	c, err := process.NewCodableCluster(binary, t.TempDir(), testports.Reserve(t, 1), 1, "")
+	m.check(err)
+	c.StartNodes(t, binary, patience)
+	m.check(c.ApplyCode(binary))
 	m.node = c.Nodes[0]
 	m.foci("context", "add", "prod", "--remote", c.Remotes()[0])
 	m.fill()
@@ -124,6 +128,9 @@ func start(t *testing.T) *machine {
 func (m *machine) fill() {
 	m.t.Helper()
 	m.foci("fs", "create", "home")
+	if process.Coded() { // A bucket that its first object creates is replicated.
+		m.foci("bucket", "create", "photos")
+	}
 	m.stdin = "meow"
 	m.foci("put", "photos/2026/cat.jpg")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
-// Cluster is a set of foci serve processes on loopback. Each node is in its own group.
+// Cluster is a set of foci serve processes on loopback. No two nodes share a group.
 type Cluster struct {
 	Nodes []*Member
 	port  int
@@ -29,10 +29,18 @@ type Member struct {
 // NewCluster creates the node directories under dir, with a layout that binary generates. The
 // nodes listen on consecutive ports from port on. settings is added to each foci.toml.
 func NewCluster(binary, dir string, port, nodes int, settings string) (*Cluster, error) {
+	return newCluster(binary, dir, port, nodes, nodes, settings)
+}
+
+// newCluster is like NewCluster, and assigns the given number of groups to the nodes in turn.
+func newCluster(binary, dir string, port, nodes, groups int, settings string) (*Cluster, error) {
 	c := &Cluster{port: port}
 	plan := "cluster = \"test\"\n"
 	for i := range nodes {
 		plan += fmt.Sprintf("[[node]]\nname = \"n%d\"\naddr = [\"127.0.0.1:%d:2-0\"]\n[[node.backend]]\ngroup = %d\n", i+1, port+i, i+1)
+		for g := i + 1 + nodes; g <= groups; g += nodes {
+			plan += fmt.Sprintf("[[node.backend]]\ngroup = %d\ndir = %q\n", g, filepath.Join(dir, fmt.Sprint("n", i+1), fmt.Sprint("group", g)))
+		}
 	}
 	cmd := exec.Command(binary, "init", "--nodes", "-")
 	cmd.Stdin = strings.NewReader(plan)
@@ -66,6 +74,13 @@ func StartCluster(t testing.TB, binary string, nodes int, settings string, timeo
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.StartNodes(t, binary, timeout)
+	return c
+}
+
+// StartNodes starts all nodes. When the test ends, the nodes are killed, and their output is logged if the test failed.
+func (c *Cluster) StartNodes(t testing.TB, binary string, timeout time.Duration) {
+	t.Helper()
 	t.Cleanup(func() {
 		if c.Kill(); t.Failed() {
 			t.Logf("output of the nodes:\n%s", c.Said())
@@ -76,7 +91,6 @@ func StartCluster(t testing.TB, binary string, nodes int, settings string, timeo
 			t.Fatal(err)
 		}
 	}
-	return c
 }
 
 // Join starts an additional node that is not in the layout yet. The node finds the cluster through

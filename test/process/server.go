@@ -11,6 +11,8 @@ import (
 
 // Server is a process of foci serve or foci up.
 type Server struct {
+	Nodes []Node // Nodes lists the processes that foci up has started.
+
 	cmd   *exec.Cmd
 	ended chan struct{}
 }
@@ -43,6 +45,7 @@ func Start(cmd *exec.Cmd, stderr io.Writer, timeout time.Duration) (*Server, err
 		defer close(s.ended)
 		Events(stdout, func(e Event) {
 			if e.Event == Ready {
+				s.Nodes = e.Nodes
 				ready <- struct{}{}
 			}
 		})

@@ -101,7 +101,7 @@ func startWith(dir, settings string) (*cluster, error) {
 		return nil, err
 	}
 	c := &cluster{release: release}
-	if c.Cluster, err = process.NewCluster(binary, dir, port, nodes, settings); err != nil {
+	if c.Cluster, err = process.NewCodableCluster(binary, dir, port, nodes, settings); err != nil {
 		release()
 		return nil, err
 	}
@@ -119,6 +119,10 @@ func startWith(dir, settings string) (*cluster, error) {
 			c.stop()
 			return nil, fmt.Errorf("%w\n%s", err, c.Said())
 		}
+	}
+	if err := c.ApplyCode(binary); err != nil {
+		c.stop()
+		return nil, err
 	}
 	return c, nil
 }

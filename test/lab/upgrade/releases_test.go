@@ -65,6 +65,7 @@ func TestReleases(t *testing.T) {
 			run("groups", func(t *testing.T) { followsGroupChanges(t, old, current) })
 		}
 		if old.has == protection {
+			run("erasure coding", func(t *testing.T) { refusesCodedBuckets(t, old, current) })
 			run("format 2", func(t *testing.T) { upgradesFileSystems(t, old, current) })
 			run("format 2 with mounts", func(t *testing.T) { fencesMounts(t, old, current) })
 		}

@@ -30,6 +30,11 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	if r := putWithClass(); r.status != http.StatusNotImplemented || !bytes.Contains(r.body, []byte("foci upgrade finalize")) {
 		t.Errorf("a new feature before finalizing: %d %s", r.status, r.body)
 	}
+	const unfinalized = "foci upgrade finalize"
+	c.refuses(current, unfinalized, "bucket", "create", "coded", "--erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "fs", "create", "coded", "--erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "bucket", "set", "sealed", "--erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "layout", "erasure", "2+1", "--yes")
 	w.roll(old.binary, false)
 	w.paused(func() { d.compare(c, old.binary) })
 	w.roll(current, true)

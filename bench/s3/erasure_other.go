@@ -1,0 +1,13 @@
+//go:build !linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+func compareErasure(context.Context, io.Writer, options) error {
+	return errors.New("-erasure needs Linux, because it reads the disk counters in /proc")
+}

@@ -1,0 +1,46 @@
+package upgrade
+
+import (
+	"bytes"
+	"net/http"
+	"path/filepath"
+	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// refusesCodedBuckets checks that the commands and the gateway of an old release get an error in a coded bucket, and that
+// they can use the bucket again once it is replicated.
+func refusesCodedBuckets(t *testing.T, old release, current string) {
+	const refusal = "bucket media has erasure coding, which this client's release cannot use"
+	c := startRelease(t, release{has: old.has, binary: current})
+	alice := lines[user](t, c.run(old.binary, nil, "user", "add", "alice", "--json"))[0]
+	objects := map[string][]byte{"media/record": bytes.Repeat([]byte("record"), 100<<10), "media/chunks": bytes.Repeat([]byte("chunks"), 1<<20)}
+	c.run(old.binary, nil, "bucket", "create", "media")
+	for key, content := range objects {
+		c.run(old.binary, content, "put", key)
+	}
+	gateway := c.startGateway(old.binary)
+	testwait.Until(t, patience, "the gateway has the layout from before the conversion", func() error {
+		_, err := c.succeed(gateway, alice, "GET", "/media/record", nil)
+		return err
+	})
+
+	c.run(current, nil, "bucket", "set", "media", "--erasure", "2+1", "--yes", "--wait")
+	for key := range objects {
+		c.refuses(old.binary, refusal, "get", key)
+		c.refuses(old.binary, refusal, "put", key)
+		c.refuses(old.binary, refusal, "rm", key)
+		if r, err := c.sendTo(gateway, alice, "GET", "/"+key, nil); err != nil || r.status != http.StatusForbidden {
+			t.Errorf("the old gateway returned status %d and %.200q for %s, want status 403: %v", r.status, r.body, key, err)
+		}
+	}
+	c.refuses(old.binary, refusal, "backup", filepath.Join(t.TempDir(), "backup"))
+	c.run(old.binary, []byte("replicated"), "put", "other/object")
+	must(t, same(c.run(old.binary, nil, "get", "other/object"), []byte("replicated")))
+
+	c.run(current, nil, "bucket", "set", "media", "--erasure", "off", "--yes", "--wait")
+	for key, content := range objects {
+		must(t, same(c.run(old.binary, nil, "get", key), content))
+	}
+}
