@@ -25,7 +25,7 @@ func (s *File) Cached(at uint32) bool { return vfs.Cached(s.f, int64(at)) }
 // ReadAhead asks the kernel to prefetch the blocks that hold n payload bytes at off. Without it, reading a long
 // payload block by block would wait for the disk on every block.
 func (s *File) ReadAhead(h *Head, off, n uint32) {
-	from, to := off/Block*Block, min((off+n+Block-1)/Block*Block, h.Length)
+	from, to := off/Block*Block, min(blocks(off+n)*Block, h.Length)
 	_ = s.f.Prefetch(int64(h.Offset+h.Len+from), int64(to-from))
 }
 
