@@ -94,7 +94,11 @@ func TestSweepDrops(t *testing.T) {
 	reopen("/backend/index")
 	compactNow(t, b)
 	reopen("/backend/index")
-	if after := logBytes(t, disk); after > before/4 {
+	// Compaction leaves out the open segment, whose size depends on how the puts were batched.
+	noError(t, b.compaction.running.Load().sealOpen())
+	compactNow(t, b)
+	reopen("/backend/index")
+	if after := logBytes(t, disk); after > before/20 {
 		t.Errorf("the log has %d bytes after compaction, and had %d", after, before)
 	}
 }
