@@ -12,7 +12,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -23,8 +25,6 @@ var sixGroups = []foci.Group{1, 2, 3, 4, 5, 6}
 type codedCluster struct {
 	*movingCluster
 	full [6]atomic.Bool // full makes the writes to a node's segments fail.
-	// superseded lists the records of versions that were stored again. Each group drops such a record at its own time.
-	superseded []foci.Version
 }
 
 func startCodedCluster(t *testing.T, bucket client.BucketOptions) *codedCluster {
@@ -46,7 +46,7 @@ func startCodedCluster(t *testing.T, bucket client.BucketOptions) *codedCluster 
 
 func coded42() client.BucketOptions { return client.BucketOptions{Groups: sixGroups, Erasure: "4+2"} }
 
-// forms counts the large records of the bucket "moving" in a group, by form. It fails if a shard has the wrong position.
+// forms counts the needed large records of the bucket "moving" in a group, by form. It fails if a shard has the wrong position.
 func (c *codedCluster) forms(g foci.Group) (counts [record.FormUnwritten + 1]int, _ error) {
 	for _, n := range c.Nodes {
 		if n == nil {
@@ -65,7 +65,7 @@ func (c *codedCluster) forms(g foci.Group) (counts [record.FormUnwritten + 1]int
 					if s := r.Entry.Shard; s.Form == record.FormShard && foci.Group(s.Position)+1 != g {
 						return counts, fmt.Errorf("group %d holds shard %d", g, s.Position)
 					}
-					if r.Bucket == "moving" && l.Needs(lb, r.ID.Prefix()) && !slices.Contains(c.superseded, r.Entry.Version) {
+					if r.Bucket == "moving" && l.Needs(lb, r.ID.Prefix()) && !isSuperseded(n, lb.ID, r.ID, &r.Entry) {
 						counts[r.Entry.Shard.Form]++
 					}
 				}
@@ -73,6 +73,18 @@ func (c *codedCluster) forms(g foci.Group) (counts [record.FormUnwritten + 1]int
 		}
 	}
 	return counts, nil
+}
+
+// isSuperseded reports whether a record has lost to another ballot, or its version has been stored again. Besides an undelete, any
+// change that finds a lagging replica stores the previous version again. Each group drops such a record at its own time.
+func isSuperseded(n *node.Node, backend foci.BackendID, id foci.ID, e *record.Entry) bool {
+	b := n.OwnBackend(backend)
+	state, err := b.ReplicaState(id)
+	if err != nil || !e.Op.IsVersioned() || !e.Version.Less(state.Base) {
+		return false
+	}
+	set, err := b.VersionSet(&wire.VersionSet{ID: id})
+	return err == nil && !slices.ContainsFunc(set.Rows, func(row wire.VersionRow) bool { return row.At == e.Version })
 }
 
 // awaitForm waits until the given groups hold the same number of large records, all in one form.

@@ -62,9 +62,7 @@ func (c *codedCluster) changeCodedRecords(prefix string) {
 	if c.want[storedVersion{moving(prefix + "async"), r.VersionID}] = updated; len(updated) != mediumSize+1 {
 		c.t.Errorf("the update saw %d bytes, want %d", len(updated)-1, mediumSize)
 	}
-	restored, err := c.session.Undelete(ctx, moving(prefix+"versions"))
-	c.must(nil, err)
-	c.superseded = append(c.superseded, restored.Cursor)
+	c.must(c.session.Undelete(ctx, moving(prefix+"versions")))
 	if info, err := c.session.Stat(ctx, moving(prefix+"versions")); err != nil || info.Size != mediumSize {
 		c.t.Errorf("the undeleted object has %d bytes (%v), want %d", info.Size, err, mediumSize)
 	}
