@@ -57,7 +57,8 @@ func TestFlippedBits(t *testing.T) {
 	c.put("unread", 1<<20) // Only the scrub can find this object's damage.
 	c.awaitShards()
 	c.damage("unread", 1, 4)
-	_, _ = c.try("scrub", "--wait") // The command fails if the repair is slower than the scrub.
+	_, _ = c.try("scrub", "--wait")         // The command fails if the repair is slower than the scrub.
+	c.eventually("repair", "run", "--wait") // Otherwise the repair would wait for its period of one minute.
 	c.awaitBackends("the damaged shards are repaired", func(b *client.BackendReport) bool { return b.Damaged == 0 && b.Scrubbed > 0 })
 	c.awaitShards()
 	c.foci("scrub", "--wait")
