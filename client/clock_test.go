@@ -90,12 +90,16 @@ func newRecord(n foci.Name, op record.Op, at time.Time, payload string) record.R
 	return r
 }
 
-// send gives a node a record as it is.
-func (c *timed) send(i int, l *mesh.Link, s wire.Store) error {
+// send sends a record to a node unchanged, and returns the node's decision. Like a client, send resends the record while the
+// node responds with Busy, which the node does until it has reached the other owners.
+func (c *timed) send(i int, l *mesh.Link, s wire.Store) (err error) {
 	s.Target = wire.Target{Epoch: c.Layout.Epoch, Group: foci.Group(i + 1)}
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 	defer cancel()
-	_, err := l.Call(ctx, foci.Reg, wire.MethodStore, s.Append(nil), s.Record.Payload)
+	soon(c.t, "the node decides about the record", func() bool {
+		_, err = l.Call(ctx, foci.Reg, wire.MethodStore, s.Append(nil), s.Record.Payload)
+		return !errors.Is(err, foci.Busy)
+	})
 	return err
 }
 
