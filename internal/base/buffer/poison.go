@@ -13,7 +13,11 @@ const Poisoned = true
 // poison is the byte value that overwrites freed buffers.
 const poison = 0xDB
 
-var pattern = bytes.Repeat([]byte{poison}, sizes[len(sizes)-1])
+// block is the unit of fill and intact. They assign and compare arrays, because the race detector checks
+// calls of copy and conversions to string even in a norace function.
+type block [256]byte
+
+var pattern = block(bytes.Repeat([]byte{poison}, len(block{})))
 
 // mark records whether a buffer is free.
 type mark struct{ free atomic.Bool }
@@ -33,15 +37,23 @@ func (m *mark) freed(b []byte) {
 //
 //go:norace
 func fill(b []byte) {
-	for len(b) > 0 {
-		b = b[copy(b, pattern):]
+	for ; len(b) >= len(pattern); b = b[len(pattern):] {
+		*(*block)(b) = pattern
 	}
+	copy(b, pattern[:])
 }
 
 // intact reports whether b still holds the poison pattern. It also bypasses the race detector.
 //
 //go:norace
-func intact(b []byte) bool { return string(b) == string(pattern[:len(b)]) }
+func intact(b []byte) bool {
+	for ; len(b) >= len(pattern); b = b[len(pattern):] {
+		if *(*block)(b) != pattern {
+			return false
+		}
+	}
+	return bytes.Equal(b, pattern[:len(b)])
+}
 
 // taken checks that b, the memory of a buffer being reused, was not modified while it was free.
 func (m *mark) taken(b []byte) {
