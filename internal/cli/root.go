@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/diagcmd"
 	"github.com/foci-store/foci/internal/cli/fscmd"
+	"github.com/foci-store/foci/internal/cli/jobcmd"
 	"github.com/foci-store/foci/internal/cli/objectcmd"
 )
 
@@ -102,6 +103,7 @@ var commandGroups = []struct {
 	{"Objects", objectcmd.Commands},
 	{"Buckets and users", bucketcmd.Commands},
 	{"File systems", fscmd.Commands},
+	{"Imports, mirrors and events", jobcmd.Commands},
 	{"Cluster", clustercmd.Commands},
 	{"Diagnostics", diagcmd.Commands},
 }

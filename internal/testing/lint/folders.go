@@ -12,10 +12,12 @@ var folderOrder = [][]string{
 	{"internal/storage", "internal/transport"},
 	{"internal/cluster"},
 	{"client", "internal/node"},
+	{"internal/remote"},
 	{"internal/filesys", "internal/s3"},
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.
 	{"internal/backup", "client/focifs", "internal/node/metrics"},
+	{"internal/jobs"},
 	{"internal/operate"},
 	{"internal/console"},
 	{"internal/cli"},

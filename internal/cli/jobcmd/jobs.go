@@ -1,0 +1,9 @@
+package jobcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cli/command"
+)
+
+func jobsCommand(a *command.App) *cobra.Command { return &cobra.Command{Use: "jobs"} }
