@@ -1,0 +1,18 @@
+// Package mirror keeps a bucket copied to another Foci cluster or to an S3 store.
+//
+// A mirror works on keys, not on operations. For each key that the change feed reports, a [Target] reads
+// the key's state from a quorum and makes the destination match. A full comparison does the same for every
+// key that either side lists. It runs when the mirror starts, and after the feed has lost history.
+//
+// Every target keeps these invariants:
+//
+//  1. Only a successful quorum read of a key can cause a deletion or a delete marker. A listing never does.
+//  2. Without [Spec.Delete], no content at the destination is destroyed, except that an unversioned
+//     destination gets the source's new content in place of the mirror's own copy.
+//  3. Content that the mirror did not write is never deleted or overwritten, whatever the options say.
+//  4. Syncing a key whose destination matches writes nothing, so repeats are harmless and loops come to rest.
+//  5. Encrypted content is stored unencrypted only with [Spec.AllowPlaintext].
+//
+// The package starts goroutines only within a call, to work on several keys or parts at once. Its
+// mutexes are leaves.
+package mirror

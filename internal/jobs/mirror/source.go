@@ -1,0 +1,59 @@
+package mirror
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"iter"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// Source is the bucket that a mirror copies.
+type Source struct {
+	Client *client.Client
+	// Session reads from a quorum, and returns the stored bytes of objects with customer keys.
+	Session *client.Session
+	Bucket  string
+}
+
+// NewSource returns the source for a bucket.
+func NewSource(c *client.Client, bucket string) *Source {
+	return &Source{Client: c, Session: c.Session(client.SessionOptions{Read: foci.Quorum, CustomerSealed: true}), Bucket: bucket}
+}
+
+// Name returns the name of a key in the source.
+func (s *Source) Name(key string) foci.Name { return foci.Name{Bucket: s.Bucket, Key: key} }
+
+// Settings returns the bucket's current settings. It sends no request.
+func (s *Source) Settings() client.Bucket { return s.Client.Bucket(s.Bucket) }
+
+// Keys lists the source as [Target.Keys] lists the destination.
+func (s *Source) Keys(ctx context.Context, after string) iter.Seq2[Listed, error] {
+	return Digests(s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{AfterKey: after}))
+}
+
+// Digests reduces a listing of versions to one item for each key. A digest covers the IDs, times, sizes
+// and metadata of the key's versions, but neither their locks nor their encryption.
+func Digests(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[Listed, error] {
+	return func(yield func(Listed, error) bool) {
+		key, h := "", sha256.New()
+		flush := func() bool { return key == "" || yield(Listed{Key: key, Digest: [16]byte(h.Sum(nil))}, nil) }
+		for v, err := range versions {
+			if err != nil {
+				yield(Listed{}, err)
+				return
+			}
+			if v.Key != key {
+				if !flush() {
+					return
+				}
+				key = v.Key
+				h.Reset()
+			}
+			fmt.Fprintf(h, "%s %v %v %t %d %d %s\n", v.ID, v.Cursor, v.Written, v.DeleteMarker, v.Size, len(v.Meta), v.Meta)
+		}
+		flush()
+	}
+}

@@ -1,0 +1,118 @@
+package mirror
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// Spec is the part of a job's definition that belongs to mirrors.
+type Spec struct {
+	// ID is 16 random hex digits. It tells this mirror's copies from all other data at the destination.
+	ID string `json:"id"`
+	// Bucket is the bucket at the destination.
+	Bucket string `json:"bucket"`
+	// Delete also copies permanent deletions.
+	Delete bool `json:"delete,omitempty"`
+	// Adopt accepts a destination that holds other data.
+	Adopt bool `json:"adopt,omitempty"`
+	// AllowPlaintext copies encrypted objects even if the destination cannot encrypt them.
+	AllowPlaintext bool `json:"allow_plaintext,omitempty"`
+	// SkipEncrypted leaves out the encrypted objects that the destination cannot store encrypted. Without
+	// it, their keys fail.
+	SkipEncrypted bool `json:"skip_encrypted,omitempty"`
+}
+
+// Target is the destination bucket of one mirror. Its methods are safe for concurrent use, but the caller
+// never syncs one key twice at the same time. A method's error is shown to the administrator.
+type Target interface {
+	// Prepare runs once, when the mirror is added. It creates a missing bucket like the source's bucket. It
+	// refuses the source itself, and a bucket that holds data unless [Spec.Adopt] is set. The notes say what
+	// the destination cannot keep.
+	Prepare(ctx context.Context) (notes []string, err error)
+	// Check reads the bucket's settings, and fails if the destination is unreachable or the bucket is gone.
+	// It runs before the first Keys, Sync or Verify, every few seconds afterwards, and after a key has failed.
+	// While Check fails, the mirror waits and blames no key.
+	Check(ctx context.Context) error
+	// Keys yields, in byte order, each key after the given key that has a version or a delete marker. An
+	// incomplete listing ends with an error.
+	Keys(ctx context.Context, after string) iter.Seq2[Listed, error]
+	// Sync reads one key from the source and makes the destination match. If it returns nil, the destination
+	// has acknowledged the state that the source had when the call began, or a later state.
+	Sync(ctx context.Context, w Work) error
+	// Verify compares one key and changes nothing. With content set, it also reads and compares the bytes.
+	Verify(ctx context.Context, key string, content bool) ([]Difference, error)
+	// Close releases the connections.
+	Close() error
+}
+
+// Listed is one key of a listing.
+type Listed struct {
+	Key string
+	// Digest covers all versions of the key; see [Digests]. A comparison skips a key whose digests are equal,
+	// unless the source has object lock. The zero value equals nothing.
+	Digest [16]byte
+}
+
+// Work says what may have changed in one key. The key's current version may always have changed.
+type Work struct {
+	Key string
+	// Full requires a comparison of all versions with their tags and locks. The other fields are then empty.
+	Full bool
+	// Added holds the IDs ([client.ObjectVersion.Cursor]) of new versions and delete markers. An ID can be
+	// lower than the IDs of copied versions, and can belong to a write that never took effect.
+	Added []foci.Version
+	// Updated holds the IDs of versions whose content, metadata or lock may have changed.
+	Updated []foci.Version
+	// Deleted holds the IDs of versions that may have been deleted permanently.
+	Deleted []foci.Version
+	// DeletedThrough, unless it is zero, says that all versions up to this ID may have been deleted.
+	DeletedThrough foci.Version
+}
+
+// DifferenceKind classifies a [Difference].
+type DifferenceKind string
+
+// The kinds of differences. Only Missing and Differs mean that the mirror is incomplete.
+const (
+	Missing DifferenceKind = "missing" // the destination lacks a version or a delete marker
+	Differs DifferenceKind = "differs" // the content, tags, lock or current version differ
+	Kept    DifferenceKind = "kept"    // the source has deleted something that the destination keeps
+	Foreign DifferenceKind = "foreign" // the destination has data that this mirror did not write
+	Skipped DifferenceKind = "skipped" // the mirror leaves out an encrypted version; see [Spec.SkipEncrypted]
+)
+
+// Difference is one finding of a verification.
+type Difference struct {
+	Key  string         `json:"key"`
+	Kind DifferenceKind `json:"kind"`
+	// Version is a version ID of the source, or of the destination if the source has no such version.
+	Version string `json:"version_id,omitempty"`
+	Detail  string `json:"detail,omitempty"`
+}
+
+// ErrOtherData returns the error with which Prepare refuses a bucket that holds the given key.
+func ErrOtherData(bucket, key string) error {
+	err := foci.Errorf(foci.Conflict, "the destination bucket %s holds other data, such as the key %q", bucket, foci.Clip(key))
+	return withFix(err, "choose an empty bucket, or add --adopt to keep that data and mirror next to it")
+}
+
+// withFix adds a remedy to an error.
+func withFix(err error, fix string) error {
+	return &foci.Error{Kind: foci.KindOf(err), Msg: err.Error(), Fix: fix, Err: foci.Cause(err)}
+}
+
+// FileSystemTarget is the destination of a mirror whose source holds a file system. Prepare, Check and
+// Close work as in [Target].
+type FileSystemTarget interface {
+	Prepare(ctx context.Context) (notes []string, err error)
+	Check(ctx context.Context) error
+	// Round copies one consistent snapshot, unless nothing has changed. The destination then has every change
+	// that was durable before the returned time. An interrupted round leaves the previous snapshot usable.
+	Round(ctx context.Context) (through time.Time, err error)
+	// Verify reports how the destination differs from the last copied snapshot.
+	Verify(ctx context.Context, content bool, report func(Difference)) error
+	Close() error
+}
