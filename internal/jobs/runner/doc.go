@@ -1,0 +1,2 @@
+// Package runner runs the mirrors and notification rules of a cluster.
+package runner

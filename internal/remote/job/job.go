@@ -1,0 +1,183 @@
+// Package job stores the definitions and the progress of the jobs that a cluster runs: mirrors and
+// notification rules. Package runner runs the jobs. Every call requires administrator rights.
+//
+// The reserved bucket [Bucket] holds these objects:
+//
+//	definitions   all definitions, changed by compare-and-set
+//	state/ID      a job's cursor and status, written with the fence of the job's lock
+//	retry/ID      a job's failing keys, written with the same fence
+//	lock/ID       the lock that a node holds while it runs the job
+//	.sessions/*   the leases of package lock
+//
+// The package has no goroutines that outlive a call, and no locks.
+package job
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// Bucket holds the objects of all jobs. Only nodes and administrators can read or write it.
+const Bucket = rights.Reserved + "jobs"
+
+// Definitions is the object that holds all definitions.
+var Definitions = foci.Name{Bucket: Bucket, Key: "definitions"}
+
+// Limits of the definitions.
+const (
+	MaxJobs = 1000     // MaxJobs limits the jobs of a cluster.
+	MaxName = 400      // MaxName limits a job's name, in bytes.
+	MaxSpec = 16 << 10 // MaxSpec limits Job.Spec, in bytes.
+)
+
+// Kind selects the code that runs a job.
+type Kind string
+
+// The kinds of jobs. The names are stored.
+const (
+	// Mirror follows the change feed, and compares the whole bucket when the feed is not enough.
+	Mirror Kind = "mirror"
+	// FileSystemMirror runs once per Job.Interval, and uses no feed.
+	FileSystemMirror Kind = "fs-mirror"
+	// Notification follows the change feed, and delivers every change.
+	Notification Kind = "notification"
+)
+
+// Job is the definition of a job.
+type Job struct {
+	// Name is unique in the cluster. [RuleName] returns the name of a notification rule.
+	Name string `json:"name"`
+	Kind Kind   `json:"kind"`
+	// Bucket and Prefix select the source keys. Locks also reports changes of retention and legal holds.
+	// Name, Kind and these three fields never change.
+	Bucket string `json:"bucket"`
+	Prefix string `json:"prefix,omitempty"`
+	Locks  bool   `json:"locks,omitempty"`
+	// Destination is the name of the destination.
+	Destination string `json:"destination"`
+	// Owner is the user who defined the job. It is empty for an administrator.
+	Owner string `json:"owner,omitempty"`
+	// Interval is the time between two rounds of a FileSystemMirror.
+	Interval time.Duration `json:"interval_ns,omitempty"`
+	// Spec holds the settings of the job's kind. It must not hold secrets.
+	Spec   json.RawMessage `json:"spec,omitempty"`
+	Paused bool            `json:"paused,omitempty"`
+
+	// The store sets the fields below.
+
+	// ID is random and never reused. It stays the same for as long as the job exists.
+	ID      string    `json:"id"`
+	Created time.Time `json:"created"`
+	Start   Start     `json:"start"`
+	// CompareAsked is the time of the latest call of [Store.Compare].
+	CompareAsked time.Time `json:"compare_asked,omitzero"`
+	// Resumed is the time of the latest call of [Store.Resume].
+	Resumed time.Time `json:"resumed,omitzero"`
+	// Restored reports that the job came from a backup and has not been resumed.
+	Restored bool `json:"restored,omitempty"`
+}
+
+// Start is the point from which a job follows its bucket. A job gets a new Start when it is resumed
+// after a restore, or after its bucket was removed and created again.
+type Start struct {
+	// Number is 1 for a new job, and rises with each new Start.
+	Number int                 `json:"number"`
+	Time   time.Time           `json:"time"`
+	Cursor client.ChangeCursor `json:"cursor,omitempty"`
+	// Marker is the version of the record that makes the bucket exist. A later bucket with the same name
+	// has another marker, so it does not inherit the job.
+	Marker foci.Version `json:"marker"`
+}
+
+// RuleName returns the job name of a bucket's notification rule.
+func RuleName(bucket, ruleID string) string { return bucket + "/" + ruleID }
+
+// RuleID returns the ID of a notification rule within its bucket.
+func (j *Job) RuleID() string { return strings.TrimPrefix(j.Name, j.Bucket+"/") }
+
+// FeedOptions returns the options of the job's change feed.
+func (j *Job) FeedOptions(cursor client.ChangeCursor) client.ChangeOptions {
+	return client.ChangeOptions{Prefix: j.Prefix, Locks: j.Locks, Cursor: cursor}
+}
+
+// sameSource reports whether a cursor of one job is valid for the other job.
+func (j *Job) sameSource(other *Job) bool {
+	return j.Kind == other.Kind && j.Bucket == other.Bucket && j.Prefix == other.Prefix && j.Locks == other.Locks
+}
+
+// Validate checks the fields that a caller sets.
+func (j *Job) Validate() error {
+	if err := foci.ValidateBucket(j.Bucket); err != nil {
+		return err
+	}
+	why := ""
+	switch {
+	case j.Name == "" || len(j.Name) > MaxName || !utf8.ValidString(j.Name) || strings.ContainsFunc(j.Name, unicode.IsControl):
+		return foci.Errorf(foci.Invalid, "%q is not a valid job name: want 1 to %d bytes of UTF-8 without control characters", foci.Clip(j.Name), MaxName)
+	case len(j.Spec) > MaxSpec:
+		return foci.Errorf(foci.TooLarge, "job %s: the settings have %d bytes, the limit is %d", j.Name, len(j.Spec), MaxSpec)
+	case j.Kind != Mirror && j.Kind != FileSystemMirror && j.Kind != Notification:
+		why = "the kind of job is unknown"
+	case j.Kind == Notification && (j.RuleID() == j.Name || j.RuleID() == ""):
+		why = "the name of a notification rule must have the form BUCKET/ID"
+	case j.Kind != Notification && strings.Contains(j.Name, "/"):
+		why = "the name of a mirror must not contain a slash"
+	case rights.IsReserved(j.Bucket):
+		why = "the bucket is reserved for the cluster"
+	case len(j.Prefix) > foci.MaxKeyLen || !utf8.ValidString(j.Prefix):
+		why = "the prefix must be valid UTF-8 and no longer than a key"
+	case j.Destination == "":
+		why = "the job needs a destination"
+	case j.Kind == FileSystemMirror && j.Interval < time.Second:
+		why = "the interval must be at least one second"
+	case j.Kind != FileSystemMirror && j.Interval != 0:
+		why = "only the mirror of a file system has an interval"
+	case len(j.Spec) > 0 && !json.Valid(j.Spec):
+		why = "the settings are not valid JSON"
+	default:
+		return nil
+	}
+	return &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: why}
+}
+
+// definitions is the stored form of [Definitions]. The jobs are sorted by name.
+type definitions struct {
+	Jobs []Job `json:"jobs"`
+}
+
+// parseDefinitions accepts unknown kinds, so that one job of a later release does not stop the others.
+func parseDefinitions(text []byte) ([]Job, error) {
+	var d definitions
+	if len(text) == 0 {
+		return nil, nil
+	}
+	if err := json.Unmarshal(text, &d); err != nil {
+		return nil, damaged(Definitions, err)
+	}
+	return d.Jobs, nil
+}
+
+func damaged(n foci.Name, err error) error {
+	return &foci.Error{Kind: foci.Internal, Where: n.String(), Msg: "the record is not valid", Err: err, Fix: "remove the record with foci rm"}
+}
+
+// Restored returns the content that a restore must store as [Definitions], given the content in the
+// backup. Every job is paused, so that a restored copy of a cluster does not write to the destinations of the
+// original. A restore must skip all other objects of [Bucket].
+func Restored(backedUp []byte) ([]byte, error) {
+	jobs, err := parseDefinitions(backedUp)
+	if err != nil {
+		return nil, err
+	}
+	for i := range jobs {
+		jobs[i].Paused, jobs[i].Restored, jobs[i].Start.Cursor = true, true, ""
+	}
+	return json.Marshal(definitions{jobs})
+}

@@ -1,0 +1,101 @@
+package job
+
+import (
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+)
+
+// Rules returns the notification rules of a bucket, sorted by name. It omits the rules of a removed bucket with
+// the same name.
+func (s Store) Rules(ctx context.Context, bucket string) ([]Job, error) {
+	all, err := s.List(ctx)
+	if all = slices.DeleteFunc(all, func(j Job) bool { return !j.isRuleOf(bucket) }); len(all) == 0 {
+		return nil, err
+	}
+	marker, err := s.marker(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(all, func(j Job) bool { return !j.belongsTo(marker) }), nil
+}
+
+func (j *Job) isRuleOf(bucket string) bool { return j.Kind == Notification && j.Bucket == bucket }
+
+// belongsTo reports whether the job is defined for the bucket that has the given marker. A restore gives
+// markers new versions, so a restored job belongs to any bucket with its bucket's name.
+func (j *Job) belongsTo(marker foci.Version) bool { return j.Restored || j.Start.Marker == marker }
+
+// SetRules atomically replaces all notification rules of a bucket. See [Store.EditRules].
+func (s Store) SetRules(ctx context.Context, bucket string, rules []Job) error {
+	return s.EditRules(ctx, bucket, func([]Job) ([]Job, error) { return rules, nil })
+}
+
+// EditRules atomically replaces the notification rules of a bucket with the result of change, which receives
+// the present rules and may be called several times. Each rule needs the kind Notification and a name from
+// [RuleName].
+//
+// A rule continues an old rule that has the same prefix and either the same name, or the same destination and
+// settings. The rule then keeps the old rule's position, undelivered events and pause. Any other rule covers the
+// writes that begin after EditRules has returned.
+func (s Store) EditRules(ctx context.Context, bucket string, change func(old []Job) ([]Job, error)) error {
+	return s.edit(ctx, func(all []Job) ([]Job, error) {
+		marker, err := s.marker(ctx, bucket)
+		if err != nil {
+			return nil, err
+		}
+		old := slices.DeleteFunc(slices.Clone(all), func(j Job) bool { return !j.isRuleOf(bucket) || !j.belongsTo(marker) })
+		rules, err := change(slices.Clone(old))
+		if err != nil {
+			return nil, err
+		}
+		if len(rules) == 0 && len(old) == 0 {
+			return nil, errUnchanged
+		}
+		if rules, err = s.continueRules(ctx, bucket, old, rules); err != nil {
+			return nil, err
+		}
+		// The rules of a removed bucket may still be delivering. They stay unless their names are needed.
+		all = slices.DeleteFunc(all, func(j Job) bool {
+			_, unused := find(rules, j.Name)
+			return j.isRuleOf(bucket) && (j.belongsTo(marker) || unused == nil)
+		})
+		return append(all, rules...), nil
+	})
+}
+
+// continueRules returns the definitions to store for the wanted rules.
+func (s Store) continueRules(ctx context.Context, bucket string, old, wanted []Job) ([]Job, error) {
+	rules := slices.Clone(wanted)
+	for i := range rules {
+		r := &rules[i]
+		if err := r.Validate(); err != nil {
+			return nil, err
+		}
+		if _, err := find(rules[:i], r.Name); err == nil || !r.isRuleOf(bucket) {
+			return nil, foci.Errorf(foci.Invalid, "rule %q: each rule must have its own ID, and must belong to bucket %s", r.RuleID(), bucket)
+		}
+		r.ID = ""
+	}
+	sameName := func(a, b *Job) bool { return a.Name == b.Name }
+	sameEvents := func(a, b *Job) bool { return a.Destination == b.Destination && sameJSON(a.Spec, b.Spec) }
+	for _, same := range []func(a, b *Job) bool{sameName, sameEvents} {
+		for i := range rules {
+			r := &rules[i]
+			if k := slices.IndexFunc(old, func(o Job) bool { return r.ID == "" && r.sameSource(&o) && same(r, &o) }); k >= 0 {
+				o := old[k]
+				r.ID, r.Created, r.Start, r.CompareAsked, r.Paused, r.Restored = o.ID, o.Created, o.Start, o.CompareAsked, o.Paused, o.Restored
+				old = slices.Delete(old, k, k+1)
+			}
+		}
+	}
+	for i := range rules {
+		if rules[i].ID == "" {
+			if err := s.prepare(ctx, &rules[i]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return rules, nil
+}

@@ -1,0 +1,283 @@
+package job
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+)
+
+// Store reads and changes the jobs of a cluster. It is safe for concurrent use. The nodes notice a change
+// within about two seconds.
+type Store struct {
+	// Session must have administrator rights, as a node's own session has.
+	Session *client.Session
+}
+
+// maxRecord limits a record that the store reads, in bytes.
+const maxRecord = 64 << 20
+
+// read returns the content of a record, or nil if the record does not exist.
+func (s Store) read(ctx context.Context, n foci.Name) ([]byte, error) {
+	r, err := s.Session.Get(ctx, n, client.GetOptions{})
+	if foci.KindOf(err) == foci.NotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	return io.ReadAll(io.LimitReader(r, maxRecord))
+}
+
+// Available reports whether the cluster's feature level allows jobs.
+func (s Store) Available() bool {
+	l := peer.Of(s.Session.Client()).Layout()
+	return l != nil && l.Allows(feature.Recovery)
+}
+
+// List returns all jobs, sorted by name.
+func (s Store) List(ctx context.Context) ([]Job, error) {
+	text, err := s.read(ctx, Definitions)
+	if err != nil {
+		return nil, err
+	}
+	return parseDefinitions(text)
+}
+
+// Get returns one job, or fails with NotFound.
+func (s Store) Get(ctx context.Context, name string) (Job, error) {
+	all, err := s.List(ctx)
+	if err != nil {
+		return Job{}, err
+	}
+	i, err := find(all, name)
+	if err != nil {
+		return Job{}, err
+	}
+	return all[i], nil
+}
+
+func find(all []Job, name string) (int, error) {
+	if i := slices.IndexFunc(all, func(j Job) bool { return j.Name == name }); i >= 0 {
+		return i, nil
+	}
+	return 0, &foci.Error{Kind: foci.NotFound, Where: "job " + foci.Clip(name), Msg: "there is no such job", Fix: "run foci jobs to list the jobs"}
+}
+
+// errUnchanged ends an edit that has nothing to write.
+var errUnchanged = errors.New("unchanged")
+
+// edit changes the definitions atomically. It may call change several times.
+func (s Store) edit(ctx context.Context, change func(all []Job) ([]Job, error)) error {
+	_, err := s.Session.Update(ctx, Definitions, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+		all, err := parseDefinitions(old)
+		if err == nil {
+			all, err = change(all)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(all) > MaxJobs {
+			return nil, &foci.Error{Kind: foci.TooLarge, Msg: "the cluster has too many mirrors and notification rules", Fix: "list them with foci jobs, and remove some"}
+		}
+		slices.SortFunc(all, func(a, b Job) int { return strings.Compare(a.Name, b.Name) })
+		return json.Marshal(definitions{all})
+	})
+	if errors.Is(err, errUnchanged) {
+		return nil
+	}
+	return err
+}
+
+// Create defines a job for an existing bucket, and returns the stored definition. The job covers every
+// write that begins after Create has returned. Create fails with PreconditionFailed if the name is in use.
+//
+// Unless check is nil, it receives the other jobs, and can refuse the new job atomically.
+func (s Store) Create(ctx context.Context, j Job, check func(others []Job) error) (Job, error) {
+	if err := s.prepare(ctx, &j); err != nil {
+		return Job{}, err
+	}
+	err := s.edit(ctx, func(all []Job) ([]Job, error) {
+		if _, err := find(all, j.Name); err == nil {
+			return nil, &foci.Error{Kind: foci.PreconditionFailed, Where: "job " + j.Name, Msg: "the job already exists", Fix: "use another name"}
+		}
+		if check != nil {
+			if err := check(all); err != nil {
+				return nil, err
+			}
+		}
+		return append(all, j), nil
+	})
+	return j, err
+}
+
+// prepare validates a new job, and sets the fields that belong to the store.
+func (s Store) prepare(ctx context.Context, j *Job) (err error) {
+	if err := j.Validate(); err != nil {
+		return err
+	}
+	j.Start, j.CompareAsked, j.Restored = Start{}, time.Time{}, false
+	j.Start, err = s.nextStart(ctx, j)
+	j.ID, j.Created = strings.ToLower(rand.Text()), j.Start.Time
+	return err
+}
+
+// nextStart binds a job to the present bucket, and starts its feed.
+func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
+	start := Start{Number: j.Start.Number + 1, Time: time.Now().UTC()}
+	if _, err := s.Session.StatBucket(ctx, j.Bucket); err != nil { // The reads also refresh an outdated layout.
+		return start, err
+	}
+	if !s.Available() {
+		return start, feature.Recovery.Refuse("a mirror or a notification rule")
+	}
+	if j.Kind != FileSystemMirror {
+		feed, err := s.Session.Changes(ctx, j.Bucket, j.FeedOptions(""))
+		if err != nil {
+			return start, err
+		}
+		start.Cursor = feed.Cursor()
+	}
+	for {
+		var err error
+		if start.Marker, err = s.marker(ctx, j.Bucket); err != nil || !start.Marker.IsZero() {
+			return start, err
+		}
+		_, err = s.Session.Put(ctx, reserved.Name(reserved.Marker, j.Bucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
+		if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
+			return start, err
+		}
+	}
+}
+
+// marker returns the version of a bucket's marker, or zero if the bucket has no marker.
+func (s Store) marker(ctx context.Context, bucket string) (foci.Version, error) {
+	info, err := s.Session.Stat(ctx, reserved.Name(reserved.Marker, bucket))
+	if foci.KindOf(err) == foci.NotFound {
+		return foci.Version{}, nil
+	}
+	return info.Version, err
+}
+
+// BucketRemoved reports whether the job's bucket has been removed since the job's start. A bucket with the
+// same name may exist again.
+func (s Store) BucketRemoved(ctx context.Context, j *Job) (bool, error) {
+	marker, err := s.marker(ctx, j.Bucket)
+	return err == nil && marker != j.Start.Marker, err
+}
+
+// Update changes a job's destination, owner, interval, settings or pause. The job keeps its position and its
+// failing keys. A mirror compares its bucket again if the destination or the settings change. Update may call
+// change several times.
+func (s Store) Update(ctx context.Context, name string, change func(j *Job) error) (updated Job, err error) {
+	err = s.edit(ctx, func(all []Job) ([]Job, error) {
+		i, err := find(all, name)
+		if err != nil {
+			return nil, err
+		}
+		old := all[i]
+		updated = old
+		if err := change(&updated); err != nil {
+			return nil, err
+		}
+		if !updated.sameSource(&old) || updated.Name != old.Name || updated.ID != old.ID {
+			return nil, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the name and the source of a job cannot change", Fix: "remove the job and create a new job"}
+		}
+		if updated.Kind == Mirror && (updated.Destination != old.Destination || !sameJSON(updated.Spec, old.Spec)) {
+			updated.askCompare()
+		}
+		all[i] = updated
+		return all, updated.Validate()
+	})
+	return updated, err
+}
+
+func sameJSON(a, b json.RawMessage) bool {
+	x, _ := json.Marshal(a) // Marshal compacts the text. Validate reports invalid JSON.
+	y, _ := json.Marshal(b)
+	return string(x) == string(y)
+}
+
+// askCompare raises CompareAsked, even if this process's clock is behind that of an earlier request.
+func (j *Job) askCompare() {
+	now := time.Now().UTC()
+	if !now.After(j.CompareAsked) {
+		now = j.CompareAsked.Add(time.Nanosecond)
+	}
+	j.CompareAsked = now
+}
+
+// Compare makes a mirror compare its whole bucket with the destination and retry its failing keys. It makes a
+// notification rule retry its failing keys, and a file system mirror run a round. The request counts as lag
+// until the work is done, so [Store.AwaitDelivered] waits for it.
+func (s Store) Compare(ctx context.Context, name string) error {
+	_, err := s.Update(ctx, name, func(j *Job) error { j.askCompare(); return nil })
+	return err
+}
+
+// Pause stops a job and keeps its position. Use [Store.AwaitStopped] to wait until the job has stopped.
+func (s Store) Pause(ctx context.Context, name string) error {
+	_, err := s.Update(ctx, name, func(j *Job) error { j.Paused = true; return nil })
+	return err
+}
+
+// Resume continues a job. A job that was restored from a backup, or whose bucket was removed, starts again with
+// the present bucket: a mirror compares the whole bucket, and a notification rule sends a gap event.
+func (s Store) Resume(ctx context.Context, name string) error {
+	old, err := s.Get(ctx, name)
+	if err != nil {
+		return err
+	}
+	start := old.Start
+	removed, err := s.BucketRemoved(ctx, &old)
+	if removed || old.Restored {
+		start, err = s.nextStart(ctx, &old)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = s.Update(ctx, name, func(j *Job) error {
+		if j.ID == old.ID && j.Start.Number < start.Number {
+			j.Start, j.Restored = start, false
+		}
+		j.Paused, j.Resumed = j.Restored, time.Now().UTC()
+		return nil
+	})
+	return err
+}
+
+// Remove removes a job with its undelivered changes, and returns the removed definition. It changes nothing at
+// the destination. The nodes remove the job's other records later.
+func (s Store) Remove(ctx context.Context, name string) (removed Job, err error) {
+	err = s.edit(ctx, func(all []Job) ([]Job, error) {
+		i, err := find(all, name)
+		if err != nil {
+			return nil, err
+		}
+		removed = all[i]
+		return slices.Delete(all, i, i+1), nil
+	})
+	return removed, err
+}
+
+// Retire removes a job unless the job has been replaced or started again.
+func (s Store) Retire(ctx context.Context, j *Job) error {
+	return s.edit(ctx, func(all []Job) ([]Job, error) {
+		i := slices.IndexFunc(all, func(o Job) bool { return o.ID == j.ID && o.Start.Number == j.Start.Number })
+		if i < 0 {
+			return nil, errUnchanged
+		}
+		return slices.Delete(all, i, i+1), nil
+	})
+}
