@@ -1,0 +1,25 @@
+// Package mirrorplan decides which requests make one key of an S3 store match the key in a Foci bucket.
+//
+// S3 lets a writer choose neither the ID nor the position of a version, so a mirror can only append versions
+// and delete them. Each copy carries a [Stamp] in its metadata, which names the mirror and the source's
+// version. The destination therefore holds the mirror's whole state. Delete markers have no metadata, so a
+// plan matches them by counting the markers between two copies.
+//
+// The caller must do the following, in order:
+//
+//  1. Read the destination's versions, newest first. It may stop after a copy that is a [Key.Boundary].
+//  2. Read the source's versions from a quorum, down to the boundary's version. If the source's current
+//     version is older than the boundary, start again with a lower boundary. The source comes second, so that
+//     a copy which another runner has just written never looks like the copy of a deleted version.
+//  3. Call [Key.Plan], and perform the steps in order. Stop at the first step that fails.
+//
+// A plan keeps these invariants:
+//
+//  1. It deletes or replaces only content with this mirror's stamp.
+//  2. It puts no delete marker directly on content that the source never had.
+//  3. It copies no version that has already passed through this mirror, and no version whose original is at
+//     the destination. Mirrors that form a loop therefore come to rest.
+//  4. After all of its steps, the next plan has no steps.
+//
+// The package starts no goroutines and takes no locks.
+package mirrorplan
