@@ -98,8 +98,11 @@ type Step struct {
 	Copy   int          // Copy is an index of Key.Copies, for Remove.
 }
 
-// Pair says that a copy holds a version. The fields are indexes of Key.Source and Key.Copies.
-type Pair struct{ Source, Copy int }
+// Pair says that a copy holds a version.
+type Pair struct {
+	Source, Copy int  // Source and Copy are indexes of Key.Source and Key.Copies.
+	Upstream     bool // Upstream reports that the source's version was copied from the destination.
+}
 
 // Plan is the result of comparing a key.
 type Plan struct {

@@ -77,7 +77,7 @@ func (p *planner) match() {
 			p.matchOther(&e, byOrigin)
 		}
 		if e.source >= 0 {
-			p.Pairs = append(p.Pairs, Pair{e.source, i})
+			p.Pairs = append(p.Pairs, Pair{e.source, i, e.upstream})
 		}
 		p.entries, p.high = append(p.entries, e), later(p.high, e.high)
 	}
@@ -99,7 +99,7 @@ func (p *planner) matchOther(e *entry, byOrigin map[Origin][]int) {
 	}
 	for _, j := range same {
 		v := &p.Source[j]
-		e.source, e.high, e.upstream, p.held[j] = j, v.ID, c.Stamp.hops() <= v.Stamp.hops(), true
+		e.source, e.high, e.upstream, p.held[j] = j, v.ID, c.Stamp.hops() < max(v.Stamp.hops(), 1), true
 	}
 	if len(same) == 0 {
 		p.Foreign = append(p.Foreign, e.copy)
