@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/runner"
 )
 
 // Source is the bucket that a mirror copies.
@@ -16,6 +17,8 @@ type Source struct {
 	// Session reads from a quorum, and returns the stored bytes of objects with customer keys.
 	Session *client.Session
 	Bucket  string
+	// Progress belongs to the running job. It is nil in Prepare and Verify.
+	Progress runner.Progress
 }
 
 // NewSource returns the source for a bucket.
@@ -25,6 +28,13 @@ func NewSource(c *client.Client, bucket string) *Source {
 
 // Name returns the name of a key in the source.
 func (s *Source) Name(key string) foci.Name { return foci.Name{Bucket: s.Bucket, Key: key} }
+
+// Report shows an activity in the job's status. A long copy must call it at least once a minute.
+func (s *Source) Report(activity string) {
+	if s.Progress != nil {
+		s.Progress.Report(activity)
+	}
+}
 
 // Settings returns the bucket's current settings. It sends no request.
 func (s *Source) Settings() client.Bucket { return s.Client.Bucket(s.Bucket) }

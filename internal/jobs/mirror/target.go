@@ -14,6 +14,8 @@ type Spec struct {
 	ID string `json:"id"`
 	// Bucket is the bucket at the destination.
 	Bucket string `json:"bucket"`
+	// Created is when the mirror was added.
+	Created time.Time `json:"created"`
 	// Delete also copies permanent deletions.
 	Delete bool `json:"delete,omitempty"`
 	// Adopt accepts a destination that holds other data.
@@ -33,14 +35,15 @@ type Target interface {
 	// the destination cannot keep.
 	Prepare(ctx context.Context) (notes []string, err error)
 	// Check reads the bucket's settings, and fails if the destination is unreachable or the bucket is gone.
-	// It runs before the first Keys, Sync or Verify, every few seconds afterwards, and after a key has failed.
+	// It runs before the first Keys, Sync or Verify, and again when its result is a few seconds old.
 	// While Check fails, the mirror waits and blames no key.
 	Check(ctx context.Context) error
 	// Keys yields, in byte order, each key after the given key that has a version or a delete marker. An
 	// incomplete listing ends with an error.
 	Keys(ctx context.Context, after string) iter.Seq2[Listed, error]
 	// Sync reads one key from the source and makes the destination match. If it returns nil, the destination
-	// has acknowledged the state that the source had when the call began, or a later state.
+	// has acknowledged the state that the source had when the call began, or a later state. An error
+	// that concerns only this key must be marked with runner.Refused.
 	Sync(ctx context.Context, w Work) error
 	// Verify compares one key and changes nothing. With content set, it also reads and compares the bytes.
 	Verify(ctx context.Context, key string, content bool) ([]Difference, error)

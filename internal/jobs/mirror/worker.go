@@ -1,0 +1,111 @@
+package mirror
+
+import (
+	"context"
+	"encoding/hex"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/runner"
+)
+
+// checkInterval is how long a worker trusts the result of [Target.Check].
+const checkInterval = 5 * time.Second
+
+// worker connects a target to the runner.
+type worker struct {
+	src    *Source
+	target Target
+
+	mu      sync.Mutex // mu is held during a check, so that concurrent keys share the check.
+	checked time.Time
+}
+
+func (w *worker) Close() error { return w.target.Close() }
+
+// check runs [Target.Check] unless a recent check has succeeded. An idle mirror sends no requests.
+func (w *worker) check(ctx context.Context) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.checked) < checkInterval {
+		return nil
+	}
+	err := w.target.Check(ctx)
+	if err == nil {
+		w.checked = time.Now()
+	}
+	return err
+}
+
+// Apply implements [runner.Mirror].
+func (w *worker) Apply(ctx context.Context, work *runner.Work) error {
+	if err := w.check(ctx); err != nil {
+		return err
+	}
+	return w.target.Sync(ctx, workOf(work))
+}
+
+func workOf(from *runner.Work) Work {
+	w := Work{Key: from.Key}
+	if from.Full {
+		return Work{Key: w.Key, Full: true}
+	}
+	for _, c := range from.Changes {
+		id, err := foci.ParseVersion(string(c.VersionID))
+		switch {
+		case c.Kind == client.ChangeRemove, c.Kind == client.ChangeLock && err != nil:
+			return Work{Key: w.Key, Full: true}
+		case err != nil: // The bucket is not versioned, so only the current version can have changed.
+		case c.Kind == client.ChangePut, c.Kind == client.ChangeDeleteMarker:
+			w.Added = append(w.Added, id)
+		case c.Kind != client.ChangeVersionDelete:
+			w.Updated = append(w.Updated, id)
+		case !c.AndOlder:
+			w.Deleted = append(w.Deleted, id)
+		case w.DeletedThrough.Less(id):
+			w.DeletedThrough = id
+		}
+	}
+	return w
+}
+
+// positionEvery is the number of keys between two positions of a comparison.
+const positionEvery = 500
+
+// Compare implements [runner.Mirror]. A position is the last compared key in hex.
+func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
+	if err := w.check(ctx); err != nil {
+		return err
+	}
+	after, err := hex.DecodeString(c.Position())
+	if err != nil {
+		after = nil // Starting again is always safe.
+	}
+	n := 0
+	for p, err := range merge(w.src.Keys(ctx, string(after)), w.target.Keys(ctx, string(after))) {
+		if err == nil && (!p.equal || w.src.Settings().ObjectLock != nil) {
+			err = c.Check(ctx, p.key)
+		}
+		if err != nil {
+			return err
+		}
+		if n++; n%positionEvery == 0 {
+			c.Reached(hex.EncodeToString([]byte(p.key)))
+			w.src.Report("comparing the bucket with the destination")
+		}
+	}
+	return ctx.Err()
+}
+
+// fileSystemWorker connects the target of a file system to the runner.
+type fileSystemWorker struct{ FileSystemTarget }
+
+// Sync implements [runner.Periodic].
+func (w fileSystemWorker) Sync(ctx context.Context) (time.Time, error) {
+	if err := w.Check(ctx); err != nil {
+		return time.Time{}, err
+	}
+	return w.Round(ctx)
+}
