@@ -1,0 +1,110 @@
+package jobwindow
+
+import (
+	"slices"
+	"time"
+)
+
+// Comparison is a comparison of a mirror's whole source with its destination.
+type Comparison struct {
+	// Since is no later than the acknowledgement of any change that only this comparison will find.
+	Since time.Time
+	// Reason is empty if no comparison is needed.
+	Reason string
+	// Position is where the comparison resumes, and Checked counts the keys that it has submitted.
+	Position string
+	Checked  uint64
+}
+
+// Needed reports whether c stands for a comparison.
+func (c Comparison) Needed() bool { return c.Reason != "" }
+
+// Ask handles an administrator's request of the given time, unless the window has seen the request. All failing keys
+// are retried, and a mirror gets a comparison.
+func (w *Window[C]) Ask(asked, now time.Time) {
+	if !asked.After(w.head.Asked) {
+		return
+	}
+	if w.isMirror() {
+		w.Lost(earlier(asked, now), "a comparison was requested", now)
+	}
+	if !w.recheck.inGrace(now) {
+		for _, e := range slices.Clone(w.delayed) {
+			w.hasten(e, now)
+		}
+	}
+	w.head.Asked = asked
+	w.mark()
+}
+
+// BeginComparison returns the comparison to run or to resume, if any. No comparison runs during a grace period,
+// because a former runner could overwrite a key that the comparison has passed.
+func (w *Window[C]) BeginComparison(now time.Time) (Comparison, bool) {
+	if w.recheck.inGrace(now) {
+		return Comparison{}, false
+	}
+	w.comparing = w.head.Comparison.Needed()
+	return w.head.Comparison, w.comparing
+}
+
+// Comparison returns the unfinished comparison without beginning it.
+func (w *Window[C]) Comparison() Comparison { return w.head.Comparison }
+
+// CanCheck reports whether the window has room for another key of a comparison. Half of the window is reserved for
+// the feed.
+func (w *Window[C]) CanCheck() bool {
+	return len(w.queues[checkLane]) < 8*w.cfg.Concurrency && w.pending < (w.cfg.MaxPending+1)/2
+}
+
+// Check adds a key that the running comparison has found.
+func (w *Window[C]) Check(key string) {
+	w.add(key, item[C]{full: true, since: w.head.Comparison.Since}, checkLane)
+	w.head.Comparison.Checked++
+}
+
+// Reached reports that the running comparison has submitted all keys before position.
+func (w *Window[C]) Reached(position string) {
+	w.head.Comparison.Position = position
+	w.mark()
+}
+
+// Compared reports that the running comparison has submitted all keys.
+func (w *Window[C]) Compared() {
+	w.head.Comparison, w.head.NextComparison, w.comparing = w.head.NextComparison, Comparison{}, false
+	w.mark()
+}
+
+// recheck holds the keys that a former runner may overwrite.
+type recheck struct {
+	at    time.Time // at is the end of the grace period.
+	from  Position  // from has the cursor to keep until all keys are submitted.
+	seen  map[string]bool
+	keys  []string
+	bytes int
+}
+
+func (r *recheck) inGrace(now time.Time) bool { return r != nil && now.Before(r.at) }
+
+func (r *recheck) remember(key string, now time.Time) {
+	if r.inGrace(now) && !r.seen[key] {
+		r.seen[key], r.keys, r.bytes = true, append(r.keys, key), r.bytes+recheckSize(key)
+	}
+}
+
+func recheckSize(key string) int { return len(key) + 64 }
+
+// submitRechecks queues the remembered keys after the grace period, as far as they fit.
+func (w *Window[C]) submitRechecks(now time.Time) {
+	r := w.recheck
+	if r == nil || r.inGrace(now) {
+		return
+	}
+	for r.seen = nil; len(r.keys) > 0 && w.CanCheck(); r.keys = r.keys[1:] {
+		w.add(r.keys[0], item[C]{full: true, since: r.at}, checkLane)
+		r.bytes -= recheckSize(r.keys[0])
+	}
+	if len(r.keys) == 0 {
+		w.recheck, w.head.Rechecking = nil, false
+		w.mark()
+	}
+}

@@ -1,0 +1,38 @@
+// Package jobwindow decides what a mirror or a notification rule delivers next, and which position it may save.
+//
+// A [Window] holds the work that a job has read and not yet delivered, grouped by key. The shell must:
+//
+//  1. Create the window with [New], from the saved position and the saved retry records.
+//  2. Pass each batch of the change feed to [Window.Read], and fetch the next batch only if [Window.CanRead].
+//  3. If [Window.BeginComparison] returns a comparison, pass its keys to [Window.Check] while [Window.CanCheck],
+//     pass its positions to [Window.Reached], and end it with [Window.Compared].
+//  4. After every call, and at the time of [Window.Wake], call [Window.Next] until it returns no task. Perform each
+//     task, and report its result to [Window.Finish].
+//  5. From time to time, take a [Window.Checkpoint]. If its revision is new, save [Window.Records] as they were at
+//     that moment. Save the checkpoint's position only after those records are durable.
+//
+// The window keeps these invariants:
+//
+//  1. Two tasks for one key never run at the same time. Work that arrives during a task gets a later task, because
+//     the running task may have read the key too early.
+//  2. All work before a checkpoint's position has been delivered or is in the retry records.
+//  3. A refused key is retried until it is delivered, and does not block other keys. When the retry records are
+//     full, the position stops.
+//  4. [Window.Through] is no later than the acknowledgement of any undelivered change.
+//  5. The memory is bounded by the configuration plus one batch.
+//
+// # Outages
+//
+// An error either concerns one key or may concern the whole destination. After errors of the second sort for
+// several keys in a row, the destination counts as down. The window then starts one task per backoff interval, as
+// a probe, and records nothing. A key that fails several times while other keys succeed counts as refused.
+//
+// # Takeovers
+//
+// A mirror's former runner may still be sending an old state of a key, which can overwrite a newer state. That
+// key has a change after the saved cursor, or a retry record. The window therefore remembers the keys that it reads
+// during a grace period, and checks them again afterwards. Until then, it keeps the saved cursor, so that another
+// takeover repeats the work. Retry records and comparisons wait for the end of the grace period.
+//
+// The package has no goroutines, locks or clock.
+package jobwindow
