@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -73,7 +74,10 @@ func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 		Rights  string     `json:"rights"`
 		Secrets []struct{} `json:"secrets"`
 	}
+	destination, isDestination := strings.CutPrefix(r.Name.Key, reserved.Destinations)
 	switch {
+	case isDestination && r.Name.Bucket == reserved.Bucket:
+		entry.Action, entry.Detail = describeDestination(destination, r)
 	case r.Op.IsTombstone():
 		entry.Action = "record.remove"
 	case r.Name.Bucket != reserved.Bucket || !strings.HasPrefix(r.Name.Key, reserved.Users) || json.Unmarshal(r.Payload, &user) != nil:
@@ -85,12 +89,30 @@ func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 	e.cfg.Audit.Change(entry, err)
 }
 
-// isAdministrative reports whether a record of a reserved bucket holds a user, a key, a bucket's marker
+// describeDestination returns the audit action and detail of a write to a destination's record.
+func describeDestination(name string, r *record.Record) (action string, detail any) {
+	var d struct {
+		Name    string   `json:"name"`
+		Kind    string   `json:"kind,omitempty"`
+		Address string   `json:"address,omitempty"`
+		Users   []string `json:"users,omitempty"`
+		Buckets []string `json:"buckets,omitempty"`
+	}
+	action = "destination.remove"
+	if !r.Op.IsTombstone() {
+		action = "destination.set"
+		_ = json.Unmarshal(r.Payload, &d) // A malformed record is logged with its name only.
+	}
+	d.Name = name
+	return action, d
+}
+
+// isAdministrative reports whether a record of a reserved bucket holds a user, a destination, a key, a bucket's marker
 // or setting, or the marker of a restore.
 func isAdministrative(n foci.Name) bool {
 	has := func(prefix string) bool { return strings.HasPrefix(n.Key, prefix) }
 	if n.Bucket != reserved.Bucket {
 		return n == rights.Restoring
 	}
-	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Marker) || slices.ContainsFunc(reserved.Settings[:], has)
+	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Destinations) || has(reserved.Marker) || slices.ContainsFunc(reserved.Settings[:], has)
 }

@@ -206,6 +206,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(rs.usage),                                          // usage.go
 		serve.On(asyncIfLocal(rs.objectLock)),                       // object_lock.go
 		serve.On(rs.backupKey),                                      // backup_key.go
+		serve.On(rs.openSecret),                                     // open_secret.go
 		serve.On(n.share),                                           // share.go
 		serve.On(rs.referenced),                                     // heads.go
 		serve.On(n.layouts.serveKeeper), serve.On(n.layouts.change), // keeper_calls.go, layouts.go

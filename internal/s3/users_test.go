@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/upload"
@@ -123,7 +124,7 @@ func TestUsersOutliveTheClusterKey(t *testing.T) {
 	}
 	keep := func(keys ...auth.Key) {
 		t.Helper()
-		if err := (&account.Resealer{Keys: auth.FixedKeys(keys...), Users: u}).Reseal(t.Context()); err != nil {
+		if err := (&sealing.Resealer{Keys: auth.FixedKeys(keys...), Session: u.Session}).Reseal(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -215,6 +216,6 @@ func TestGatewayKeyOfAnOldReleaseIsNotReplaced(t *testing.T) {
 	if err := u.Add(ctx, "late", rights.Data(), account.NewSecret()); err == nil || !bytes.Equal(oldRecord(), before) {
 		t.Fatalf("Add returned %v, and must wait for the nodes without changing the key", err)
 	}
-	check((&account.Resealer{Keys: auth.FixedKeys(account.Open), Users: u}).Reseal(t.Context()))
+	check((&sealing.Resealer{Keys: auth.FixedKeys(account.Open), Session: u.Session}).Reseal(t.Context()))
 	check(u.Add(t.Context(), "late", rights.Data(), account.NewSecret()))
 }

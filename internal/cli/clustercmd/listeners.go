@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/migrate"
@@ -114,7 +115,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 		migrate.Migrator{Session: own.Session(client.SessionOptions{})}.Run(ctx, n.ID(), event.Of(log, event.S3))
 	})
 	running.Go(func() {
-		(&account.Resealer{Keys: keys, Users: account.Users{Session: own.Session(client.SessionOptions{})}}).Run(ctx, event.Of(log, event.S3))
+		(&sealing.Resealer{Keys: keys, Session: own.Session(client.SessionOptions{})}).Run(ctx, event.Of(log, event.S3))
 	})
 	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
 	return func() {

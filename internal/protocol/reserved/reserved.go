@@ -39,7 +39,9 @@ const (
 // Records that belong to no bucket.
 const (
 	Users      = "user/"       // Users is followed by the name of a user.
-	GatewayKey = "gateway-key" // GatewayKey holds the key that encrypts the secrets of users.
+	GatewayKey = "gateway-key" // GatewayKey holds the key that encrypts the secrets of users and destinations.
+	// Destinations is followed by the name of an outside destination.
+	Destinations = "destination/"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.
 	FullMetadata = "full-metadata/"
 )

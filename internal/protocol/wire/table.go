@@ -58,6 +58,8 @@ var (
 
 	MethodBackupKey = define[BackupKey, Empty](52, "backupkey", state, Admins, relayed, slow)
 
+	MethodOpenSecret = define[OpenSecret, Empty](54, "opensecret", state, Admins, relayed, slow)
+
 	MethodSignLink = define[SignLink, Empty](53, "signlink", state, ByRights, slow)
 
 	// A Distribute request is served as the Store request inside it, whose handler checks the rights.

@@ -1,7 +1,20 @@
-// Package s3store talks to another S3 store.
+// Package s3store talks to another S3 store, for imports, mirrors and backups. It is a thin layer on minio-go.
+//
+// Most of the layer is an HTTP transport, so it also protects the calls that are made with [Store.Client]:
+//
+//   - A request fails if the store makes no progress for the stall timeout.
+//   - After a throttling response, all requests to the store pause.
+//   - An error document with the status 200 becomes an error response, which minio-go retries.
+//   - A redirect is never followed.
+//   - Request and response bodies share one bandwidth limit.
+//
+// The key pair comes only from the destination. The package reads no credential from the environment, from a
+// file or from a metadata service.
+//
+// Use [Store.List] instead of minio-go's listings, which end without an error when they are canceled, and take any
+// XML or HTML page for an empty bucket. Use [Store.Put] for uploads with bounded memory. [Classify] tells an
+// outage from an error that concerns one key.
+//
+// [Store.Put] starts goroutines for the parts of a large object, and waits for them. No lock is held with another
+// lock.
 package s3store
-
-import (
-	_ "github.com/minio/minio-go/v7"
-	_ "golang.org/x/time/rate"
-)

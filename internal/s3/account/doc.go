@@ -1,9 +1,7 @@
 // Package account manages the key pairs of S3 clients. There are two kinds of key pair.
 //
 // A user has a record in the reserved bucket with its rights and secrets. The secrets are sealed
-// (encrypted) with the public gateway key. The private gateway key is stored in the same bucket,
-// sealed with each cluster key. An administrator can therefore add users without the cluster key,
-// and a stolen disk reveals no secret.
+// (encrypted) by package sealing.
 //
 // A derived pair has no record. Its secret is derived from the cluster key and the access key. The
 // access key is the client's name followed by its encoded rights, as in "reader~cGhvdG9zPXI". The
@@ -12,6 +10,5 @@
 //
 // A user's record overrides derived pairs with the same name, even after the user is removed.
 //
-// The caller runs [Resealer.Run] on one goroutine.
 // Directory.mu is never held with another lock or during I/O.
 package account

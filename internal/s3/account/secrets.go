@@ -7,7 +7,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // ErrKeyLost reports that a server lacks the cluster key that protects a user's secrets.
@@ -15,6 +17,9 @@ var ErrKeyLost error = &foci.Error{
 	Kind: foci.NotReady, Msg: "the secret of this user is encrypted with a cluster key that the server does not have",
 	Fix: "ask an administrator to run foci doctor",
 }
+
+// purpose binds a secret to its user, so a secret that is copied into another user's record is useless.
+func purpose(name string) string { return "foci s3 secret " + name }
 
 // find returns the user with the given name, or nil if that user has never existed. A removed user has
 // no secrets.
@@ -53,7 +58,7 @@ func (b *Directory) find(ctx context.Context, name string, now time.Time) (*Clie
 // openSecrets returns the secrets of a user that the gateway keys can decrypt.
 func openSecrets(pairs []hpke.PrivateKey, name string, user *User) (secrets []string) {
 	for _, s := range user.Secrets {
-		if text, ok := unseal(pairs, purpose(name), s.Sealed); ok {
+		if text, ok := auth.UnsealAny(pairs, purpose(name), s.Sealed); ok {
 			secrets = append(secrets, string(text))
 		}
 	}
@@ -63,21 +68,11 @@ func openSecrets(pairs []hpke.PrivateKey, name string, user *User) (secrets []st
 // loadGatewayKeys returns the private gateway keys that the cluster keys can open. It also reports whether every
 // gateway key was opened.
 func (b *Directory) loadGatewayKeys(ctx context.Context, now time.Time) (pairs []hpke.PrivateKey, complete bool, err error) {
-	var r gatewayKeys
-	if _, err := b.users.load(ctx, gatewayRecord, &r); err != nil {
+	if pairs, complete, err = sealing.PrivateKeys(ctx, b.users.Session, b.keys, now); err != nil {
 		return nil, false, err
-	}
-	sealing, err := b.keys.SealingKeys(now)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, k := range r.all() {
-		if pair := k.open(sealing); pair != nil {
-			pairs = append(pairs, pair)
-		}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pairs = pairs
-	return pairs, len(pairs) == len(r.all()), nil
+	return pairs, complete, nil
 }

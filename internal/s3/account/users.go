@@ -1,20 +1,17 @@
 package account
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
-	"io"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -37,12 +34,7 @@ type User struct {
 }
 
 // Secret is the encrypted secret of a key pair. Only servers can decrypt it.
-type Secret struct {
-	Sealed []byte    `json:"sealed"`
-	Made   time.Time `json:"made"`
-	// Gateway is the public gateway key that sealed the secret. Older releases leave it empty.
-	Gateway []byte `json:"gateway,omitempty"`
-}
+type Secret = sealing.Secret
 
 const (
 	maxSecrets = 2 // the current secret, and the previous one during a rotation
@@ -105,15 +97,11 @@ func (u Users) renew(ctx context.Context, user *User, secret string, version foc
 	if err := CheckSecret(secret); err != nil {
 		return err
 	}
-	key, err := u.gateway(ctx, time.Now().Add(resealInterval+resealTimeout))
+	sealed, err := sealing.Seal(ctx, u.Session, purpose(user.Name), []byte(secret))
 	if err != nil {
 		return err
 	}
-	sealed, err := auth.Seal(key, purpose(user.Name), []byte(secret))
-	if err != nil {
-		return err
-	}
-	user.Secrets = append([]Secret{{sealed, time.Now().UTC(), key}}, user.Secrets...)
+	user.Secrets = append([]Secret{sealed}, user.Secrets...)
 	user.Secrets = user.Secrets[:min(len(user.Secrets), maxSecrets)]
 	return u.write(ctx, user, version)
 }
@@ -184,7 +172,7 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 // read returns the record of the named user, or nil if there is no such record.
 func (u Users) read(ctx context.Context, name string) (*User, foci.Version, error) {
 	user := new(User)
-	version, err := u.load(ctx, userRecord(name), user)
+	version, err := sealing.Load(ctx, u.Session, userRecord(name), user)
 	if version.IsZero() {
 		return nil, version, err
 	}
@@ -193,33 +181,22 @@ func (u Users) read(ctx context.Context, name string) (*User, foci.Version, erro
 }
 
 func (u Users) write(ctx context.Context, user *User, version foci.Version) error {
-	return u.save(ctx, userRecord(user.Name), user, version)
+	return sealing.Save(ctx, u.Session, userRecord(user.Name), user, version)
 }
 
-// load reads a record as JSON. The returned version is zero if the record does not exist.
-func (u Users) load(ctx context.Context, n foci.Name, v any) (foci.Version, error) {
-	r, err := u.Get(ctx, n, client.GetOptions{})
-	if err != nil {
-		if foci.KindOf(err) == foci.NotFound {
-			err = nil
+// LockedOut returns the users whose newest secret needs a cluster key that no responding node is known to have.
+func (u Users) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
+	lost, err := sealing.LostKeys(ctx, u.Session, nodes)
+	if err != nil || len(lost) == 0 {
+		return nil, err
+	}
+	for user, err := range u.All(ctx) {
+		if err != nil {
+			return nil, err
 		}
-		return foci.Version{}, err
+		if lost.Seals(user.Secrets[0]) {
+			names = append(names, user.Name)
+		}
 	}
-	defer r.Close()
-	text, err := io.ReadAll(r)
-	if err == nil && json.Unmarshal(text, v) != nil { // The JSON error is dropped because it might quote the record.
-		err = foci.Errorf(foci.Corrupt, "%v is not a record that this version of Foci can read", n)
-	}
-	return r.Version, err
-}
-
-// save writes a record only if the stored record still has the given version. If version is zero, the
-// record must not exist.
-func (u Users) save(ctx context.Context, n foci.Name, v any, version foci.Version) error {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return foci.Errorf(foci.Internal, "%v: %w", n, err)
-	}
-	_, err = u.Put(ctx, n, bytes.NewReader(text), int64(len(text)), client.PutOptions{IfAbsent: version.IsZero(), IfVersion: version})
-	return err
+	return names, nil
 }

@@ -3,6 +3,7 @@ package auth
 import (
 	"crypto/ecdh"
 	"crypto/hpke"
+	"fmt"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -54,4 +55,61 @@ func Seal(public []byte, purpose string, text []byte) ([]byte, error) {
 // Unseal decrypts the output of [Seal].
 func Unseal(key hpke.PrivateKey, purpose string, sealed []byte) ([]byte, error) {
 	return hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), []byte(purpose), sealed)
+}
+
+// UnsealAny is like [Unseal], but tries each of the keys.
+func UnsealAny(keys []hpke.PrivateKey, purpose string, sealed []byte) (text []byte, ok bool) {
+	for _, key := range keys {
+		if text, err := Unseal(key, purpose, sealed); err == nil {
+			return text, true
+		}
+	}
+	return nil, false
+}
+
+// GatewayPurpose is the purpose with which a private gateway key is sealed. The gateway key in turn seals
+// the secrets of S3 users and of destinations.
+const GatewayPurpose = "foci s3 gateway key"
+
+// OpenGatewayKey returns the private gateway key from any of its sealed copies. It returns nil if none of
+// the sealing keys opens a copy.
+func OpenGatewayKey(sealing []hpke.PrivateKey, copies [][]byte) hpke.PrivateKey {
+	for _, sealed := range copies {
+		if text, ok := UnsealAny(sealing, GatewayPurpose, sealed); ok {
+			if pair, err := SealingKEM().NewPrivateKey(text); err == nil {
+				return pair
+			}
+		}
+	}
+	return nil
+}
+
+// DestinationPurpose returns the purpose with which the secret of a destination is sealed. It never equals
+// the purpose of a user's secret or of a key.
+func DestinationPurpose(name, binding string) string {
+	return fmt.Sprintf("foci destination secret %q %q", name, binding)
+}
+
+// OpenDestination decrypts the secret of a destination, given the sealed copies of its gateway key. It
+// fails with NotReady if k cannot open the gateway key, and with Corrupt if the secret was sealed for another
+// name or binding.
+func (k *Keys) OpenDestination(now time.Time, name, binding string, gateway [][]byte, sealed []byte) ([]byte, error) {
+	sealing, err := k.SealingKeys(now)
+	if err != nil {
+		return nil, err
+	}
+	fail := &foci.Error{
+		Kind: foci.NotReady, Where: "destination " + foci.Clip(name), Msg: "the secret is encrypted with a cluster key that the node does not have",
+		Fix: "store the secret again with foci destination set " + foci.Clip(name) + " --secret FILE",
+	}
+	pair := OpenGatewayKey(sealing, gateway)
+	if pair == nil {
+		return nil, fail
+	}
+	text, err := Unseal(pair, DestinationPurpose(name, binding), sealed)
+	if err != nil {
+		fail.Kind, fail.Msg = foci.Corrupt, "the secret is damaged, or was stored for another name or address"
+		return nil, fail
+	}
+	return text, nil
 }

@@ -1,4 +1,4 @@
-package account
+package sealing
 
 import (
 	"bytes"
@@ -10,11 +10,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// gatewayKey is a key pair that seals users' secrets.
+// gatewayKey is a key pair that seals secrets.
 type gatewayKey struct {
 	Public  []byte `json:"public"`
 	Private []byte `json:"private"` // Private is sealed with the first cluster key.
@@ -28,7 +27,7 @@ type sealedCopy struct {
 	Private []byte `json:"private"`
 }
 
-// gatewayKeys is the record of the gateway keys. It is created with the first user.
+// gatewayKeys is the record of the gateway keys. It is created with the first secret.
 type gatewayKeys struct {
 	gatewayKey // The current key seals new secrets.
 	// Former lists the keys that were replaced because no node could open them, oldest first. Their
@@ -39,13 +38,7 @@ type gatewayKeys struct {
 // all returns the keys, oldest first.
 func (r *gatewayKeys) all() []*gatewayKey { return append(slices.Clip(r.Former), &r.gatewayKey) }
 
-var gatewayRecord = foci.Name{Bucket: upload.Reserved, Key: reserved.GatewayKey}
-
-// Data that is sealed for one purpose cannot be opened for another, so a secret that is copied into
-// another user's record is useless.
-const gatewayPurpose = "foci s3 gateway key"
-
-func purpose(name string) string { return "foci s3 secret " + name }
+var gatewayRecord = foci.Name{Bucket: reserved.Bucket, Key: reserved.GatewayKey}
 
 // sealGateway seals a gateway key for the given public sealing keys.
 func sealGateway(pair hpke.PrivateKey, sealing [][]byte) (gatewayKey, error) {
@@ -55,7 +48,7 @@ func sealGateway(pair hpke.PrivateKey, sealing [][]byte) (gatewayKey, error) {
 	}
 	k := gatewayKey{Public: pair.PublicKey().Bytes()}
 	for _, public := range sealing {
-		sealed, err := auth.Seal(public, gatewayPurpose, private)
+		sealed, err := auth.Seal(public, auth.GatewayPurpose, private)
 		if err != nil {
 			return gatewayKey{}, err
 		}
@@ -65,26 +58,13 @@ func sealGateway(pair hpke.PrivateKey, sealing [][]byte) (gatewayKey, error) {
 	return k, nil
 }
 
-// open returns the private gateway key, or nil if none of the sealing keys opens it.
-func (k *gatewayKey) open(sealing []hpke.PrivateKey) hpke.PrivateKey {
-	for _, c := range append([]sealedCopy{{Private: k.Private}}, k.Copies...) {
-		if text, ok := unseal(sealing, gatewayPurpose, c.Private); ok {
-			if pair, err := auth.SealingKEM().NewPrivateKey(text); err == nil {
-				return pair
-			}
-		}
+// sealed returns all sealed forms of the private key.
+func (k *gatewayKey) sealed() [][]byte {
+	all := [][]byte{k.Private}
+	for _, c := range k.Copies {
+		all = append(all, c.Private)
 	}
-	return nil
-}
-
-// unseal tries each of the keys.
-func unseal(keys []hpke.PrivateKey, purpose string, sealed []byte) (text []byte, ok bool) {
-	for _, key := range keys {
-		if text, err := auth.Unseal(key, purpose, sealed); err == nil {
-			return text, true
-		}
-	}
-	return nil, false
+	return all
 }
 
 // isSealedFor reports whether k has a copy for a public sealing key.
@@ -98,19 +78,19 @@ func (k *gatewayKey) mayOpenOn(n *client.NodeReport) bool {
 	return len(n.SealingKeys) == 0 || slices.ContainsFunc(n.SealingKeys, k.isSealedFor)
 }
 
-// gateway returns the public gateway key, with which secrets are sealed. It creates a gateway key if none
+// publicKey returns the public gateway key, with which secrets are sealed. It creates a gateway key if none
 // exists, or if no node can open the current key.
 //
 // A record from an older release does not say which cluster key opens it. Such a key counts as lost only if no
 // node has added its copies by the given time.
-func (u Users) gateway(ctx context.Context, resealedBy time.Time) ([]byte, error) {
+func publicKey(ctx context.Context, s *client.Session, resealedBy time.Time) ([]byte, error) {
 	var r gatewayKeys
-	version, err := u.load(ctx, gatewayRecord, &r)
+	version, err := Load(ctx, s, gatewayRecord, &r)
 	if err != nil {
 		return nil, err
 	}
 	var sealing [][]byte
-	for n := range u.Client().NodeStates(ctx) {
+	for n := range s.Client().NodeStates(ctx) {
 		if n.Node == nil || len(n.Node.SealingKey) == 0 {
 			continue
 		}
@@ -125,14 +105,14 @@ func (u Users) gateway(ctx context.Context, resealedBy time.Time) ([]byte, error
 		}
 	}
 	if sealing == nil {
-		return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that encrypts the secrets of S3 users")
+		return nil, foci.Errorf(foci.Unreachable, "cannot encrypt the secret: no node has reported the key that encrypts secrets")
 	}
 	if !version.IsZero() && len(r.Copies) == 0 && time.Now().Before(resealedBy) {
 		select {
 		case <-ctx.Done():
-			return nil, &foci.Error{Kind: foci.NotReady, Msg: "the nodes have not yet checked the key that encrypts the secrets of S3 users", Err: context.Cause(ctx), Fix: "try again"}
+			return nil, &foci.Error{Kind: foci.NotReady, Msg: "the nodes have not yet checked the key that encrypts secrets", Err: context.Cause(ctx), Fix: "try again"}
 		case <-time.After(keyCheckInterval):
-			return u.gateway(ctx, resealedBy)
+			return publicKey(ctx, s, resealedBy)
 		}
 	}
 	if lost := r.gatewayKey; !version.IsZero() {
@@ -143,37 +123,10 @@ func (u Users) gateway(ctx context.Context, resealedBy time.Time) ([]byte, error
 		r.gatewayKey, err = sealGateway(pair, sealing)
 	}
 	if err == nil {
-		err = u.save(ctx, gatewayRecord, &r, version)
+		err = Save(ctx, s, gatewayRecord, &r, version)
 	}
 	if foci.KindOf(err) == foci.PreconditionFailed { // Another process has changed the record first.
-		return u.gateway(ctx, resealedBy)
+		return publicKey(ctx, s, resealedBy)
 	}
 	return r.Public, err
-}
-
-// LockedOut returns the users whose newest secret needs a cluster key that no responding node is known to have.
-func (u Users) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
-	var r gatewayKeys
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n client.NodeStatus) bool { return n.Node == nil })
-	if version, err := u.load(ctx, gatewayRecord, &r); err != nil || version.IsZero() || len(nodes) == 0 {
-		return nil, err
-	}
-	lost := map[string]bool{} // lost is indexed by Secret.Gateway.
-	for i, k := range r.all() {
-		if !slices.ContainsFunc(nodes, func(n client.NodeStatus) bool { return k.mayOpenOn(n.Node) }) {
-			lost[string(k.Public)], lost[""] = true, lost[""] || i == 0
-		}
-	}
-	if len(lost) == 0 {
-		return nil, nil
-	}
-	for user, err := range u.All(ctx) {
-		if err != nil {
-			return nil, err
-		}
-		if lost[string(user.Secrets[0].Gateway)] {
-			names = append(names, user.Name)
-		}
-	}
-	return names, nil
 }

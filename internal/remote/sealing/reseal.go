@@ -1,4 +1,4 @@
-package account
+package sealing
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -26,8 +27,8 @@ const (
 // The new cluster key gets its copy in the first step of a rotation, and the old key loses its copy in the
 // last step. Nodes in neighboring steps overwrite each other's records, but always have a key in common.
 type Resealer struct {
-	Keys  *auth.Keys // Keys is nil if the cluster has no key.
-	Users Users
+	Keys    *auth.Keys // Keys is nil if the cluster has no key.
+	Session *client.Session
 
 	// seen holds the sealing keys of all cluster keys that this process has had. The process can therefore
 	// finish a rotation after the old key has left the file.
@@ -48,7 +49,7 @@ func (r *Resealer) Run(ctx context.Context, log *slog.Logger) {
 			if err := r.Reseal(ctx); err == nil {
 				sealed, last = keys, time.Now()
 			} else {
-				log.Debug("cannot maintain the key that encrypts the secrets of S3 users yet", "err", err)
+				log.Debug("cannot maintain the key that encrypts secrets yet", "err", err)
 			}
 		}
 		select {
@@ -68,7 +69,7 @@ func (r *Resealer) finish(ctx context.Context, sealed [][]byte, log *slog.Logger
 		return
 	}
 	if err := r.Reseal(ctx); err != nil {
-		log.Warn("the secrets of S3 users may still need the old cluster key; run foci doctor after the next start", "err", err)
+		log.Warn("the secrets of S3 users and destinations may still need the old cluster key; run foci doctor after the next start", "err", err)
 	}
 }
 
@@ -82,7 +83,7 @@ func (r *Resealer) Reseal(ctx context.Context) error {
 		return err
 	}
 	var record gatewayKeys
-	version, err := r.Users.load(ctx, gatewayRecord, &record)
+	version, err := Load(ctx, r.Session, gatewayRecord, &record)
 	if err != nil || version.IsZero() {
 		return err
 	}
@@ -90,7 +91,7 @@ func (r *Resealer) Reseal(ctx context.Context) error {
 	for _, k := range record.all() {
 		pair := r.opened[string(k.Public)]
 		if pair == nil {
-			pair = k.open(r.seen)
+			pair = auth.OpenGatewayKey(r.seen, k.sealed())
 		}
 		opened[string(k.Public)] = pair
 		if pair == nil || slices.EqualFunc(k.Copies, current, func(c sealedCopy, key []byte) bool { return bytes.Equal(c.For, key) }) {
@@ -104,7 +105,7 @@ func (r *Resealer) Reseal(ctx context.Context) error {
 	if r.opened = opened; !changed {
 		return nil
 	}
-	return r.Users.save(ctx, gatewayRecord, &record, version)
+	return Save(ctx, r.Session, gatewayRecord, &record, version)
 }
 
 // currentKeys returns the public sealing keys of the node, and remembers their private keys.

@@ -1,0 +1,219 @@
+package destination
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// Store reads and changes the destinations of a cluster. Its session must belong to a node or to an
+// administrator; otherwise every method fails with Denied. A Store caches nothing, and is safe for concurrent use.
+type Store struct {
+	session *client.Session
+	unseal  func(context.Context, *wire.OpenSecret) ([]byte, error)
+}
+
+// NewStore returns the Store of an administrator's command. Its Open method asks a node to decrypt the secret, and
+// the node records that request in its audit log.
+func NewStore(s *client.Session) *Store { return &Store{s, peer.Of(s.Client()).OpenSecret} }
+
+// OnNode returns the Store of a node, which decrypts secrets with its cluster keys. The keys argument is nil if
+// the cluster has no key.
+func OnNode(s *client.Session, keys *auth.Keys) *Store {
+	return &Store{s, func(_ context.Context, q *wire.OpenSecret) ([]byte, error) {
+		return keys.OpenDestination(time.Now(), q.Destination, q.Binding, q.GatewayKey, q.Sealed)
+	}}
+}
+
+// Opened is a destination with its decrypted secret.
+type Opened struct {
+	Destination
+	Secret Secret
+
+	store *Store // store receives a renewed Foci credential. It is nil if the value did not come from Open.
+}
+
+// record is the stored form of a destination.
+type record struct {
+	Destination
+	Secret *sealing.Secret `json:"secret,omitempty"`
+}
+
+func recordName(name string) foci.Name { return reserved.Name(reserved.Destinations, name) }
+
+// Get returns a destination without its secret. It fails with NotFound if the destination does not exist.
+func (s *Store) Get(ctx context.Context, name string) (*Destination, error) {
+	if err := CheckName(name); err != nil {
+		return nil, err
+	}
+	var r record
+	version, err := sealing.Load(ctx, s.session, recordName(name), &r)
+	d := &r.Destination
+	d.Name, d.Version, d.sealed = name, version, r.Secret
+	switch {
+	case err != nil:
+		return nil, explain(err)
+	case version.IsZero():
+		return nil, d.fail(foci.NotFound, "there is no such destination", "list the destinations with foci destination ls")
+	}
+	return d, nil
+}
+
+// explain rewords a denial, whose message names the reserved bucket.
+func explain(err error) error {
+	if foci.KindOf(err) != foci.Denied {
+		return err
+	}
+	return &foci.Error{Kind: foci.Denied, Msg: "destinations need an administrator's credential", Err: err}
+}
+
+// All returns the destinations in the order of their names.
+func (s *Store) All(ctx context.Context) (all []*Destination, err error) {
+	for item, err := range s.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Destinations}) {
+		if err != nil {
+			return nil, explain(err)
+		}
+		d, err := s.Get(ctx, strings.TrimPrefix(item.Key, reserved.Destinations))
+		switch {
+		case err == nil:
+			all = append(all, d)
+		case foci.KindOf(err) != foci.NotFound:
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Open returns a destination with its secret. It fails with NotFound if the destination does not exist, with
+// Invalid if kinds are given and the destination has another kind, and with NotReady if the nodes lack the cluster
+// key that protects the secret.
+func (s *Store) Open(ctx context.Context, name string, kinds ...Kind) (*Opened, error) {
+	d, err := s.Get(ctx, name)
+	if err == nil && len(kinds) > 0 {
+		err = d.Require(kinds...)
+	}
+	if err == nil {
+		err = d.Validate()
+	}
+	if err != nil {
+		return nil, err
+	}
+	o := &Opened{Destination: *d, store: s}
+	if d.sealed == nil {
+		return o, o.Secret.validate(d.Kind)
+	}
+	gateway, err := sealing.SealedKey(ctx, s.session, *d.sealed)
+	if err != nil {
+		return nil, err
+	}
+	gateway = gateway[:min(len(gateway), wire.MaxGatewayCopies)]
+	text, err := s.unseal(ctx, &wire.OpenSecret{Destination: name, Binding: d.binding(), GatewayKey: gateway, Sealed: d.sealed.Sealed})
+	if err != nil {
+		return nil, err
+	}
+	if json.Unmarshal(text, (*plainSecret)(&o.Secret)) != nil { // The JSON error is dropped because it might quote the secret.
+		return nil, d.fail(foci.Corrupt, "this version of Foci cannot read the secret", "upgrade Foci")
+	}
+	return o, nil
+}
+
+// Add creates a destination. It fails with PreconditionFailed if the name is taken.
+func (s *Store) Add(ctx context.Context, d Destination, secret Secret) error {
+	d.Created, d.Version = time.Now().UTC(), foci.Version{}
+	err := s.write(ctx, d, &secret)
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return d.fail(foci.PreconditionFailed, "the destination already exists", "change it with foci destination set "+d.Name)
+	}
+	return err
+}
+
+// Update changes a destination. It calls change with the current definition, and again whenever another request
+// has changed the record first. A nil secret keeps the stored secret, which is possible only if the address stays
+// the same. The name and the kind cannot change.
+func (s *Store) Update(ctx context.Context, name string, secret *Secret, change func(*Destination) error) error {
+	for {
+		old, err := s.Get(ctx, name)
+		if err != nil {
+			return err
+		}
+		d := *old
+		if err := change(&d); err != nil {
+			return err
+		}
+		switch {
+		case d.Name != old.Name || d.Kind != old.Kind:
+			return old.fail(foci.Invalid, "the name and the kind of a destination cannot change", "add another destination")
+		case secret == nil && old.sealed != nil && d.Address != old.Address:
+			return old.fail(foci.Invalid, "the stored secret is valid only for the current address", "supply the secret together with the new address")
+		}
+		d.Created, d.Version, d.sealed = old.Created, old.Version, old.sealed
+		if err := s.write(ctx, d, secret); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// write stores d if the record still has d's version. A nil secret keeps d's sealed secret.
+func (s *Store) write(ctx context.Context, d Destination, secret *Secret) (err error) {
+	if err := d.Validate(); err != nil {
+		return err
+	}
+	if !peer.Of(s.session.Client()).Layout().Allows(feature.Recovery) {
+		return feature.Recovery.Refuse("a destination")
+	}
+	r := record{d, d.sealed}
+	if secret != nil {
+		if r.Secret, err = s.seal(ctx, &d, *secret); err != nil {
+			return explain(err)
+		}
+	}
+	return explain(sealing.Save(ctx, s.session, recordName(d.Name), r, d.Version))
+}
+
+// seal encrypts a secret for d. It returns nil for the zero secret.
+func (s *Store) seal(ctx context.Context, d *Destination, secret Secret) (*sealing.Secret, error) {
+	if err := secret.validate(d.Kind); err != nil || secret.IsZero() {
+		return nil, err
+	}
+	text, err := json.Marshal(plainSecret(secret))
+	if err != nil || len(text) > MaxSecret+MaxSecret/2 { // Escapes make the JSON longer than the text.
+		return nil, malformedSecret(d.Kind)
+	}
+	sealed, err := sealing.Seal(ctx, s.session, auth.DestinationPurpose(d.Name, d.binding()), text)
+	return &sealed, err
+}
+
+// Remove deletes a destination and its secret. It fails with NotFound if the destination does not exist. The
+// caller must first check that no job uses the destination.
+func (s *Store) Remove(ctx context.Context, name string) error {
+	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
+		return err
+	}
+	_, err := s.session.Remove(ctx, recordName(name))
+	return err
+}
+
+// LockedOut returns the destinations whose secret needs a cluster key that no responding node is known to have.
+func (s *Store) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
+	lost, err := sealing.LostKeys(ctx, s.session, nodes)
+	if err != nil || len(lost) == 0 {
+		return nil, err
+	}
+	all, err := s.All(ctx)
+	for _, d := range all {
+		if d.sealed != nil && lost.Seals(*d.sealed) {
+			names = append(names, d.Name)
+		}
+	}
+	return names, err
+}

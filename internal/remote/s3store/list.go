@@ -1,0 +1,116 @@
+package s3store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"net/url"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// ListOptions selects the entries of a listing.
+type ListOptions struct {
+	Prefix string
+	After  string // After skips the keys up to and including this key, with all their versions.
+	// Versions lists all versions and delete markers. The versions of a key arrive newest first.
+	Versions bool
+	// Folders lists only one level. Each longer key is replaced by its prefix up to the next slash, which arrives
+	// after the objects of its page as an entry that has only a key.
+	Folders bool
+	// PageSize is the number of entries to request at a time. The default is the store's, usually 1,000.
+	PageSize int
+}
+
+// List yields the entries of a bucket in the store's order. It holds one page in memory.
+//
+// The sequence ends without an error only if the store has marked a page as the last one. A listing that fails,
+// is canceled or makes no progress yields an error as its last element. An empty page does not end a listing.
+func (s *Store) List(ctx context.Context, bucket string, o ListOptions) iter.Seq2[minio.ObjectInfo, error] {
+	return func(yield func(minio.ObjectInfo, error) bool) {
+		options := minio.ListObjectsOptions{
+			Prefix: o.Prefix, StartAfter: o.After, WithVersions: o.Versions, Recursive: !o.Folders, MaxKeys: o.PageSize, FetchOwner: new(false),
+		}
+		for {
+			p := new(pager)
+			more, err := s.listPages(ctx, bucket, options, p, yield)
+			switch {
+			case !more || err == nil && p.complete:
+				return
+			case err != nil || p.restartAfter == "":
+				yield(minio.ObjectInfo{}, s.Explain(cmp.Or(err, ctx.Err(), errIncomplete), "list", bucket, ""))
+				return
+			}
+			options.StartAfter = p.restartAfter
+		}
+	}
+}
+
+// listPages runs one listing of minio-go. The result more is false if yield has ended the listing.
+func (s *Store) listPages(ctx context.Context, bucket string, o minio.ListObjectsOptions, p *pager, yield func(minio.ObjectInfo, error) bool) (more bool, err error) {
+	ctx, p.stop = context.WithCancel(context.WithValue(ctx, pagerKey{}, p))
+	defer p.stop()
+	for entry := range s.Client.ListObjectsIter(ctx, bucket, o) {
+		if entry.Err != nil {
+			if p.restartAfter != "" && errors.Is(entry.Err, context.Canceled) {
+				break
+			}
+			return true, entry.Err
+		}
+		if !yield(entry, nil) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+var (
+	errIncomplete = errors.New("the listing ended before its last page")
+	errNotListing = errors.New("the response is not a page of a listing")
+	errNoProgress = errors.New("the listing is truncated, but the store names no new position at which to continue")
+)
+
+// pager validates the pages of one listing. The transport finds it in the request's context, and calls it on the
+// goroutine of the listing.
+type pager struct {
+	stop     context.CancelFunc // stop ends minio-go's listing after the current page.
+	complete bool               // complete reports whether the latest page is the last one.
+	// restartAfter is the key after which a new listing must continue, or empty.
+	restartAfter string
+}
+
+type pagerKey struct{}
+
+// accept validates the page that the store returned for a query.
+func (p *pager) accept(root string, page []byte, query url.Values) error {
+	truncated := element(page, "IsTruncated")
+	if root != "ListBucketResult" && root != "ListVersionsResult" && root != "ListObjectVersionsResult" || truncated != "true" && truncated != "false" {
+		return errNotListing
+	}
+	if query.Has("versions") && root == "ListBucketResult" { // The store has ignored the parameter.
+		return minio.ErrorResponse{StatusCode: 501, Code: "NotImplemented", Message: "the store cannot list versions"}
+	}
+	if p.complete = truncated == "false"; p.complete {
+		return nil
+	}
+	if !query.Has("versions") {
+		if next := element(page, "NextContinuationToken"); next == "" || next == query.Get("continuation-token") {
+			return errNoProgress
+		}
+		return nil
+	}
+	key, version := element(page, "NextKeyMarker"), element(page, "NextVersionIdMarker")
+	if element(page, "EncodingType") == "url" {
+		key, _ = url.QueryUnescape(key) // A malformed marker counts as missing.
+	}
+	if key == "" || key == query.Get("key-marker") && version == query.Get("version-id-marker") {
+		return errNoProgress
+	}
+	if version == "" && query.Get("version-id-marker") != "" {
+		// minio-go would combine the new key with the version ID of an earlier page, which can skip versions.
+		p.restartAfter = key
+		p.stop()
+	}
+	return nil
+}

@@ -1,0 +1,92 @@
+package s3store
+
+import (
+	"bytes"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"net/http"
+)
+
+// maxDocument limits a response that is not an object's content, in bytes. A page of 1,000 long keys is much smaller.
+const maxDocument = 16 << 20
+
+// inspect reads and validates a successful response, unless its body is an object's content. It gives an error
+// document an error status.
+func inspect(req *http.Request, res *http.Response) error {
+	if res.StatusCode/100 != 2 || req.Method == http.MethodHead {
+		return nil
+	}
+	pages, _ := req.Context().Value(pagerKey{}).(*pager)
+	query := req.URL.Query()
+	isPage := pages != nil && (query.Has("list-type") || query.Has("versions"))
+	// An object can have any content, including an error document, but it always has a modification time.
+	if !isPage && req.Method == http.MethodGet && res.Header.Get("Last-Modified") != "" {
+		return nil
+	}
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxDocument+1))
+	if err != nil {
+		return err
+	}
+	if len(body) > maxDocument {
+		return fmt.Errorf("the response is longer than %d MiB", maxDocument>>20)
+	}
+	_ = res.Body.Close() // The body has been read.
+	res.Body = io.NopCloser(bytes.NewReader(body))
+	switch root := rootElement(body); {
+	case root == "Error":
+		res.StatusCode = statusOf(element(body, "Code"))
+		res.Status = http.StatusText(res.StatusCode)
+	case isPage:
+		return pages.accept(root, body, query)
+	case root == "html" || root == "HTML":
+		return fmt.Errorf("the response is a web page, so the address does not lead to an S3 store")
+	}
+	return nil
+}
+
+// statusOf returns the status for an error code that arrived with the status 200. An unknown code counts as a
+// failure of the store, so the request is retried.
+func statusOf(code string) int {
+	switch code {
+	case "SlowDown":
+		return http.StatusServiceUnavailable
+	case "PreconditionFailed":
+		return http.StatusPreconditionFailed
+	case "ConditionalRequestConflict":
+		return http.StatusConflict
+	case "AccessDenied":
+		return http.StatusForbidden
+	case "NoSuchKey", "NoSuchVersion", "NoSuchUpload", "NoSuchBucket":
+		return http.StatusNotFound
+	case "InvalidPart", "InvalidPartOrder", "EntityTooSmall", "EntityTooLarge", "BadDigest", "InvalidRequest", "InvalidArgument":
+		return http.StatusBadRequest
+	}
+	return http.StatusInternalServerError
+}
+
+// rootElement returns the name of a document's first element, or "" if the text is not XML.
+func rootElement(text []byte) string {
+	if len(text) == 0 {
+		return ""
+	}
+	d := xml.NewDecoder(bytes.NewReader(text))
+	for {
+		token, err := d.RawToken()
+		if err != nil {
+			return ""
+		}
+		if start, ok := token.(xml.StartElement); ok {
+			return start.Name.Local
+		}
+	}
+}
+
+// element returns the text of the first element with the given name, or "". It is much faster than parsing the
+// whole document. Keys cannot imitate an element, because they are URL-encoded or escaped.
+func element(document []byte, name string) (text string) {
+	if i := bytes.Index(document, []byte("<"+name+">")); i >= 0 {
+		_ = xml.Unmarshal(document[i:], &text) // A malformed element counts as missing.
+	}
+	return text
+}
