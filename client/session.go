@@ -87,6 +87,8 @@ type Session struct {
 	shared bool
 	// deleting reports that the chunks of this view are a copy that a delete depends on.
 	deleting bool
+	// noFloor makes this view erase versions only one at a time.
+	noFloor bool
 	// lock is the object lock of the versions that this view writes.
 	lock record.Lock
 }
@@ -201,6 +203,7 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
 	cfg.Shared, cfg.Access = s.shared, wire.Access(s.opts.FileSystem)
+	cfg.NoFloor = s.noFloor
 	if s.deleting {
 		cfg.Access = wire.AccessCopy
 	}

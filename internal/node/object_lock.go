@@ -121,7 +121,7 @@ func (rs *replicaService) admitLocked(b *store.Backend, m *wire.Store, setting r
 // record. Lock records stay forever, and may use the space that is reserved for deletions.
 func (rs *replicaService) checkRoom(b *store.Backend, m *wire.Store) error {
 	r := &m.Record
-	if m.Repair || r.Op != record.OpVersion || r.Effect() != record.Adds {
+	if m.Repair || r.Op != record.OpVersion || m.Effect() != record.Adds {
 		return nil
 	}
 	ticket, err := rs.quotas.admit(b, m)

@@ -88,8 +88,8 @@ func (o *Operation) Read(now time.Duration, n foci.Name, next func(now time.Dura
 
 // Write replaces a record, provided that it is still in the state s. If the record has changed or the
 // outcome is unknown, Write continues with the step again instead of the step next.
-func (o *Operation) Write(now time.Duration, s Stored, payload []byte, next, again Step) quorum.Out {
-	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(len(payload))}, Payload: payload}
+func (o *Operation) Write(now time.Duration, s Stored, meta, payload []byte, next, again Step) quorum.Out {
+	rec := record.Record{Entry: record.Entry{Op: record.OpPut, Size: uint64(len(payload))}, Meta: meta, Payload: payload}
 	rec.Seal()
 	return o.propose(now, s.Name, paxos.Change{Record: rec, If: paxos.Condition{Absent: s.Missing(), Version: s.Base}}, next, again)
 }

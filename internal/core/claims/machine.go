@@ -60,7 +60,7 @@ func (o *operation) read(now time.Duration, next func(time.Duration, *snapshot) 
 
 // write stores the changed record s. See [casrecord.Operation.Write].
 func (o *operation) write(now time.Duration, s *snapshot, next, again casrecord.Step) quorum.Out {
-	return o.Write(now, s.stored, s.Append(nil), next, again)
+	return o.Write(now, s.stored, nil, s.Append(nil), next, again)
 }
 
 // NewRead returns a machine that reads an upload's reference record. If the record is missing, the

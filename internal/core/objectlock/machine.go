@@ -83,13 +83,14 @@ func (s scoped) declare(out quorum.Out) quorum.Out {
 // snapshot is a lock record as a read returned it.
 type snapshot struct {
 	Record
-	stored casrecord.Stored
+	version foci.Version // version is the ID of the version that the record protects.
+	stored  casrecord.Stored
 }
 
 // read reads the lock record of a version from a quorum.
 func (m *Machine) read(now time.Duration, version foci.Version, next stepWith[*snapshot]) quorum.Out {
 	return m.Read(now, RecordName(m.name, version), func(now time.Duration, stored casrecord.Stored, payload []byte) quorum.Out {
-		s := &snapshot{stored: stored}
+		s := &snapshot{version: version, stored: stored}
 		if !stored.Missing() && codec.Unmarshal(payload, &s.Record) != nil {
 			return m.Fail(foci.Errorf(foci.Corrupt, "the lock record of version %v is malformed or has an unknown format", version))
 		}
@@ -115,7 +116,7 @@ func (m *Machine) fetch(now time.Duration, id foci.ID, v foci.Version, wanted fu
 
 // write stores the changed record s. See [casrecord.Operation.Write].
 func (m *Machine) write(now time.Duration, s *snapshot, next, again step) quorum.Out {
-	return m.Write(now, s.stored, s.Append(nil), next, again)
+	return m.Write(now, s.stored, subjectMeta(m.name.Key, s.version), s.Append(nil), next, again)
 }
 
 // lockedError returns a refusal with the cause [foci.ErrLocked].

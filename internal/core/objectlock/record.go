@@ -19,6 +19,27 @@ func RecordName(n foci.Name, version foci.Version) foci.Name {
 	return foci.Name{Bucket: rights.LocksOf(n.Bucket), Key: hex.EncodeToString(codec.AppendVersion(id[:sha256.Size], version))}
 }
 
+// subjectFormat is the first byte of a lock record's metadata.
+const subjectFormat = 1
+
+// subjectMeta returns the metadata of a lock record, which names the version. The record's own key is a hash.
+func subjectMeta(key string, id foci.Version) []byte {
+	return append(codec.AppendVersion([]byte{subjectFormat}, id), key...)
+}
+
+// Subject returns the key and the version ID that a lock record protects, given the record's content metadata
+// (see [record.ContentMeta]). It reports false for a record that a node of release 0.4.0 wrote, which has no metadata.
+func Subject(meta []byte) (key string, id foci.Version, ok bool) {
+	fixed := len(subjectMeta("", id))
+	if len(meta) <= fixed || len(meta) > fixed+foci.MaxKeyLen || meta[0] != subjectFormat {
+		return "", id, false
+	}
+	if id = codec.NewReader(meta[1:fixed]).Version(); id.IsZero() {
+		return "", id, false
+	}
+	return string(meta[fixed:]), id, true
+}
+
 // Record is the content of a lock record. A missing record is like the zero value.
 type Record struct {
 	Lock record.Lock

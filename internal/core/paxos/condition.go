@@ -21,6 +21,9 @@ type Condition struct {
 	Revision foci.Version
 	// NoVersion requires that the object has neither content nor a delete marker.
 	NoVersion bool
+	// NoHistory requires that the object has neither content nor a versioned record. Unlike NoVersion,
+	// it fails after a version was added and erased.
+	NoHistory bool
 	// Fence requires that the object has not seen a greater token for the same lock. Fence can be
 	// combined with any other condition.
 	Fence record.Fence
@@ -35,6 +38,8 @@ func (c *Condition) holds(u *union) bool {
 		return u.replicaState.BaseOp.IsVersioned() && u.state().Newest == c.Revision
 	case c.NoVersion:
 		return !u.replicaState.Exists() && u.replicaState.BaseOp != record.OpMarker
+	case c.NoHistory:
+		return !u.replicaState.Exists() && !u.replicaState.BaseOp.IsVersioned()
 	case c.Absent:
 		return !u.replicaState.Exists()
 	case c.Is != nil:

@@ -12,11 +12,13 @@ import (
 // ordinary put, remove or append.
 type Edit struct {
 	Kind EditKind
-	// ID, Written and Null identify the version that Reinstate makes current.
+	// ID, Written and Null identify the version that Reinstate or Insert makes current.
 	ID, Written foci.Version
 	Null        bool
 	// NullID, if not zero, makes Describe record that the object has this null version.
 	NullID foci.Version
+	// Older makes Describe record that the object may have other versions.
+	Older bool
 	// Erase, if not zero, makes Describe erase this noncurrent version, but only if the change takes effect.
 	Erase foci.Version
 	// Above is a version that the change's ballot must exceed.
@@ -50,12 +52,17 @@ const (
 	// is a put, it must hold a copy of the content that the condition identifies; see
 	// [Proposer.NeedsCopy].
 	Convert
+	// Insert is like Reinstate, but the object does not have the version yet, or has it with older content.
+	Insert
 )
+
+// avoidsFloor reports whether versions with lower IDs may still be added to the object.
+func (p *Proposer) avoidsFloor() bool { return p.migrating || p.cfg.NoFloor }
 
 // successor returns the operation and header of the record that applies the change.
 func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	c, prev, u := &p.change, &p.union.header, p.union
-	h := record.VersionHeader{PrevID: prev.ID, Erased: prev.Replaces, NullID: prev.NullID, Older: prev.Older || p.migrating}
+	h := record.VersionHeader{PrevID: prev.ID, Erased: prev.Replaces, NullID: prev.NullID, Older: prev.Older || p.migrating || c.Edit.Older}
 	if u.replicaState.BaseOp.IsVersioned() {
 		h.Prev = u.replicaState.Base
 	}
@@ -68,10 +75,16 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	}
 	switch e := &c.Edit; {
 	case e.Kind == Clear:
-		if h.Older = p.migrating; !p.migrating && !p.cfg.Plan.Locked && !h.Prev.IsZero() { // otherwise versions with lower IDs may still be imported
+		if h.Older = p.avoidsFloor(); !h.Older && !p.cfg.Plan.Locked && !h.Prev.IsZero() {
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
 		}
 		op = record.OpEmpty
+	case e.Kind == Insert:
+		h.Older = h.Older || !prev.ID.IsZero() && prev.ID != e.ID
+		if prev.ID.IsZero() && h.Erased.ID.IsZero() { // Replicas may have destroyed this erasure with the tombstone.
+			h.Erased = prev.Erased
+		}
+		fallthrough
 	case e.Kind == Reinstate:
 		h.ID, h.Written, h.Null = e.ID, e.Written, e.Null
 		if e.Null {
@@ -96,7 +109,7 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 // next record must state them again. Otherwise a delayed Keep fact would bring a version back.
 func (p *Proposer) formerVersions() foci.Version {
 	switch u := p.union; {
-	case p.migrating, p.cfg.Plan.Locked, u.header.Older, !u.header.ID.IsZero(), mutant.On(mutant.FloorForgotten):
+	case p.avoidsFloor(), p.cfg.Plan.Locked, u.header.Older, !u.header.ID.IsZero(), mutant.On(mutant.FloorForgotten):
 		return foci.Version{}
 	case u.replicaState.BaseOp.IsVersioned():
 		return u.replicaState.Base

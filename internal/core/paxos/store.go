@@ -104,7 +104,9 @@ func (p *Proposer) store(now time.Duration, tombstone bool, l *record.Lineage, r
 	if changes && !mutant.On(mutant.JudgedAfresh) {
 		p.sent = append(p.sent, p.ballot)
 	}
-	w := quorum.NewRepeat(p.cfg, rec)
+	cfg := p.cfg
+	cfg.Adds = changes && p.change.Edit.Kind == Insert
+	w := quorum.NewRepeat(cfg, rec)
 	if p.following {
 		w, p.following = quorum.NewFollow(p.cfg, rec), false
 	}

@@ -52,7 +52,7 @@ func (p *Proposer) changeVersioned(now time.Duration) quorum.Out {
 		return p.confirm(now)
 	case c.Edit.Kind == Convert && c.Record.Op == record.OpPut:
 		return p.keep(now, []record.Record{c.Record}, c.Record.Meta)
-	case c.Edit.Kind == Clear && c.If.Is != nil && (p.migrating || p.cfg.Plan.Locked): // Only an erasure can delete the content.
+	case c.Edit.Kind == Clear && c.If.Is != nil && (p.avoidsFloor() || p.cfg.Plan.Locked): // Only an erasure can delete the content.
 		p.needsCopy = true
 		return p.fail(foci.Errorf(foci.TooLarge, "the object must be stored as one version before it is deleted"))
 	case c.Edit.Kind == Clear && c.If.Is != nil && p.mustConvert(u):
@@ -103,6 +103,8 @@ func (p *Proposer) release(now time.Duration) quorum.Out {
 		return p.endApplied(now, h.ID, p.ballot)
 	case !h.Replaces.ID.IsZero():
 		fact = h.Replaces.Record(c.Record.ID, c.Record.Name)
+	case c.Edit.Kind == Insert && h.ID != h.PrevID: // The version has no earlier record.
+		return p.End()
 	case !h.ID.IsZero() && c.Edit.Kind != Write:
 		fact = record.Keep{ID: h.ID, At: p.ballot}.Record(c.Record.ID, c.Record.Name)
 	default:

@@ -120,6 +120,9 @@ type Config struct {
 	CopiesStubs bool
 
 	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
+	Adds   bool // Adds is the value of [wire.Store.Adds] in the operation's writes.
+	// NoFloor makes the operation erase versions only one at a time, so that lower IDs can still be inserted.
+	NoFloor bool
 	// Access is the value of [wire.Store.Access] in the operation's writes.
 	Access wire.Access
 	// LockOptions is the value of [wire.Store.LockOptions] in the operation's writes.

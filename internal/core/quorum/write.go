@@ -243,7 +243,7 @@ func (w *Write) beginStore() {
 	for i, g := range w.cfg.Plan.Groups {
 		s := &stores[i]
 		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair, w.repair, w.rec
-		s.Shared, s.Access = w.cfg.Shared, w.cfg.Access
+		s.Shared, s.Adds, s.Access = w.cfg.Shared, w.cfg.Adds, w.cfg.Access
 		s.LockOptions, s.Guessed = w.cfg.LockOptions, w.guessed
 		w.ask(g, s)
 	}

@@ -28,7 +28,7 @@ func Exempt(s *wire.Store) bool {
 	if s.Repair || s.Inherited || s.Access >= wire.AccessAccepted || rights.IsReserved(s.Record.Name.Bucket) {
 		return true
 	}
-	effect := s.Record.Effect()
+	effect := s.Effect()
 	return effect != record.Adds && effect != record.Replaces
 }
 

@@ -102,7 +102,7 @@ func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next s
 		return o.store(now, record.Erasure{ID: id, AndOlder: andOlder}.Record(o.id, o.name), next)
 	}
 	switch {
-	case o.cfg.Plan.Migrating, o.cfg.Plan.Locked, !c.ID.IsZero() && c.ID.Less(id):
+	case o.cfg.NoFloor, o.cfg.Plan.Migrating, o.cfg.Plan.Locked, !c.ID.IsZero() && c.ID.Less(id):
 		return store(now, false)
 	case id == c.ID && !c.Header.Older:
 		return store(now, true)

@@ -1,4 +1,4 @@
-// Package versioning implements the client's side of reading, deleting and importing the versions
+// Package versioning implements the client's side of reading, deleting, inserting and importing the versions
 // of an object. Package paxos adds versions, package versionset is the replica's side, and
 // docs/internals/versions.md explains the whole protocol.
 //

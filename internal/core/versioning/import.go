@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// Import is a version that the S3 gateway of release 0.3.0 stored outside the object's log.
+// Import is a version that was stored outside the object's log: by another store, or by the S3 gateway of release 0.3.0.
 type Import struct {
 	Record  record.Record // a sealed put with the content and metadata, or a remove for a delete marker
 	ID      foci.Version

@@ -49,7 +49,8 @@ type operation struct {
 
 	changed   bool // a change was sent, so a failure leaves the outcome unknown
 	erasing   bool // the only change so far is an erasure that is being stored
-	offered   bool // an import has sent its record as the current version
+	offered   bool // an import has sent its record as the current version, or an insertion has sent its record
+	inserts   bool // the noncurrent versions that the operation stores are new to the object
 	needsCopy bool
 	restarts  int
 	err       error
@@ -89,7 +90,9 @@ func (o *operation) restart(now time.Duration, again step) quorum.Out {
 // store writes a fact or an imported record to a quorum. A replica that lacks the object's base
 // may refuse the record, so the caller must have read the object first.
 func (o *operation) store(now time.Duration, rec record.Record, next step) quorum.Out {
-	w := quorum.NewRepeat(o.cfg, rec)
+	cfg := o.cfg
+	cfg.Adds = o.inserts && rec.Op == record.OpVersion
+	w := quorum.NewRepeat(cfg, rec)
 	return o.Begin(now, w, func(now time.Duration) quorum.Out {
 		first := o.erasing
 		o.erasing = false
@@ -125,7 +128,7 @@ func (o *operation) propose(now time.Duration, c paxos.Change, next, again step)
 	return o.Begin(now, p, func(now time.Duration) quorum.Out {
 		_, err := p.Result()
 		o.changed = o.changed || !p.Untouched()
-		o.offered = o.offered || c.If.NoVersion && !p.Untouched()
+		o.offered = o.offered || (c.If.NoVersion || c.Edit.Kind == paxos.Insert) && !p.Untouched()
 		switch kind := foci.KindOf(err); {
 		case err == nil:
 			return next(now)

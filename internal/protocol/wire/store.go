@@ -40,6 +40,9 @@ type Store struct {
 	// has its shard, or when as many groups have a full copy as Level requires. Both fields are omitted if Spread is false.
 	Spread bool
 	Level  foci.Level
+	// Adds marks a version that is new to the object although its ID is older than its record; see [Store.Effect].
+	// It is omitted when false.
+	Adds bool
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
 
@@ -66,20 +69,34 @@ func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
-	locks := s.LockOptions != LockOptions{} || s.Guessed || s.Spread
+	locks := s.LockOptions != LockOptions{} || s.Guessed || s.Spread || s.Adds
 	if s.Access != AccessObject || locks {
 		b = append(b, byte(s.Access))
 	}
 	if locks {
 		b = codec.AppendBool(s.Lock.Append(append(b, 1)), s.Bypass)
 	}
-	if s.Guessed || s.Spread {
+	if s.Guessed || s.Spread || s.Adds {
 		b = codec.AppendBool(b, s.Guessed)
 	}
 	if s.Spread {
 		b = append(codec.AppendBool(b, true), byte(s.Level))
+	} else if s.Adds {
+		b = codec.AppendBool(b, false)
+	}
+	if s.Adds {
+		b = codec.AppendBool(b, true)
 	}
 	return b
+}
+
+// Effect is like [record.Record.Effect], but takes Adds into account. Without that field, a version with
+// a given ID would look like a version that is stored again, and would pass the quota and use the disk's reserve.
+func (s *Store) Effect() record.Effect {
+	if s.Adds && s.Record.Op == record.OpVersion {
+		return record.Adds
+	}
+	return s.Record.Effect()
 }
 
 // Decode reads the encoding that Append writes.
@@ -97,7 +114,7 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
-	if s.LockOptions, s.Guessed, s.Spread, s.Level = (LockOptions{}), false, false, 0; r.More() && r.U8() == 1 {
+	if s.LockOptions, s.Guessed, s.Spread, s.Level, s.Adds = (LockOptions{}), false, false, 0, false; r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
 		s.Guessed = readOptional(r)
@@ -106,6 +123,7 @@ func (s *Store) Decode(r *codec.Reader) {
 				r.Fail()
 			}
 		}
+		s.Adds = readOptional(r)
 	}
 	s.Checked, s.Inherited, s.Reform = false, false, false
 }

@@ -29,7 +29,7 @@ const smallRecordBytes = 16 << 10
 
 // spaceToLeave returns how much of the reserve must remain free after an item has been written.
 func (i *item) spaceToLeave(reserve int64) int64 {
-	deletes := i.store == nil || helpsDeleting(&i.store.Record)
+	deletes := i.store == nil || helpsDeleting(i.store)
 	switch {
 	case !deletes && shrinks(i.store):
 		return reserve / 2
@@ -51,8 +51,8 @@ func (i *item) spaceToLeave(reserve int64) int64 {
 func shrinks(s *wire.Store) bool { return s.Reform && s.Record.Length < s.From.Length(s.Record.Size) }
 
 // helpsDeleting reports whether a deletion or garbage collection may depend on the record.
-func helpsDeleting(r *record.Record) bool {
-	effect := r.Effect()
+func helpsDeleting(s *wire.Store) bool {
+	r, effect := &s.Record, s.Effect()
 	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket)
 }
 

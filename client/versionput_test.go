@@ -1,0 +1,109 @@
+package client_test
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+func pastID(day int) foci.Version {
+	return foci.Version{Time: time.Date(2020, 1, day, 0, 0, 0, 0, time.UTC).UnixNano(), Nonce: 7}
+}
+
+func textOf(id foci.Version) client.VersionID { return client.VersionID(id.String()) }
+
+func putVersion(t *testing.T, s *client.Session, key string, content []byte, o client.PutVersionOptions) (bool, error) {
+	return s.PutVersion(t.Context(), name(key), bytes.NewReader(content), int64(len(content)), o)
+}
+
+func TestPutVersion(t *testing.T) {
+	t.Parallel()
+	s, small, large := versionedSession(t), []byte("small"), bytes.Repeat([]byte("large"), 1<<20)
+	t.Run("any order", func(t *testing.T) {
+		checked(putVersion(t, s, "a", small, client.PutVersionOptions{ID: pastID(2), Meta: client.Meta([]byte("m"))}))(t)
+		checked(putVersion(t, s, "a", nil, client.PutVersionOptions{ID: pastID(4), DeleteMarker: true}))(t)
+		native := checked(s.Put(t.Context(), name("a"), bytes.NewReader(nil), 0, client.PutOptions{}))(t)
+		checked(putVersion(t, s, "a", large, client.PutVersionOptions{ID: pastID(1), Null: true}))(t)
+		checked(putVersion(t, s, "a", small, client.PutVersionOptions{ID: pastID(3), Null: true}))(t)
+		wantVersions(t, s, "a", native.VersionID, textOf(pastID(4)), textOf(pastID(3)), textOf(pastID(2)), client.NullVersion)
+		wantContent(t, s, "a", client.GetOptions{VersionID: client.NullVersion}, large)
+		wantContent(t, s, "a", client.GetOptions{At: time.Unix(0, pastID(2).Time+1)}, small)
+		if checked(s.PutVersion(t.Context(), name("a"), iotest.ErrReader(errors.New("read")), int64(len(large)), client.PutVersionOptions{ID: pastID(1)}))(t) {
+			t.Error("the version was stored twice")
+		}
+	})
+	t.Run("appended content", func(t *testing.T) {
+		for _, day := range []int{1, 2} {
+			checked(putVersion(t, s, "b", small, client.PutVersionOptions{ID: pastID(day)}))(t)
+		}
+		for _, day := range []int{1, 2} {
+			checked(putVersion(t, s, "b", []byte("small+"), client.PutVersionOptions{ID: pastID(day), Written: pastID(9)}))(t)
+			checked(putVersion(t, s, "b", small, client.PutVersionOptions{ID: pastID(day)}))(t)
+			wantContent(t, s, "b", client.GetOptions{VersionID: textOf(pastID(day))}, []byte("small+"))
+		}
+	})
+	t.Run("deleted IDs", func(t *testing.T) {
+		checked(putVersion(t, s, "c", small, client.PutVersionOptions{ID: pastID(3)}))(t)
+		checked(s.RetractVersion(t.Context(), name("c"), textOf(pastID(3))))(t)
+		_, err := putVersion(t, s, "c", small, client.PutVersionOptions{ID: pastID(3)})
+		wantKind(t, foci.Gone, err)
+		checked(putVersion(t, s, "c", small, client.PutVersionOptions{ID: pastID(2)}))(t)
+		checked(putVersion(t, s, "c", small, client.PutVersionOptions{ID: pastID(4)}))(t)
+		checked(s.DeleteVersion(t.Context(), name("c"), textOf(pastID(2))))(t)
+		_, err = putVersion(t, s, "c", large, client.PutVersionOptions{ID: pastID(1)})
+		wantKind(t, foci.Gone, err)
+		wantVersions(t, s, "c", textOf(pastID(4)))
+	})
+	t.Run("refusals", func(t *testing.T) {
+		for want, o := range map[foci.Kind]client.PutVersionOptions{
+			foci.ClockAhead: {ID: foci.Version{Time: time.Now().Add(time.Hour).UnixNano(), Nonce: 1}},
+			foci.Invalid:    {ID: pastID(1), Lock: client.ObjectLock{LegalHold: true}},
+			foci.Corrupt:    {ID: pastID(1), Meta: func() ([]byte, error) { return nil, foci.Errorf(foci.Corrupt, "wrong checksum") }},
+		} {
+			_, err := putVersion(t, s, "d", small, o)
+			wantKind(t, want, err)
+		}
+		_, err := s.PutVersion(t.Context(), foci.Name{Bucket: "plain", Key: "d"}, nil, 0, client.PutVersionOptions{ID: pastID(1)})
+		wantKind(t, foci.Invalid, err)
+		wantVersions(t, s, "d")
+	})
+	t.Run("object lock", func(t *testing.T) { putLockedVersions(t, s, large) })
+	t.Run("quota", func(t *testing.T) {
+		checked(0, s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Quota: &client.Quota{Bytes: 1}}))(t)
+		for _, key := range []string{"a", "new"} { // a noncurrent version and a current version
+			if _, err := putVersion(t, s, key, small, client.PutVersionOptions{ID: pastID(20)}); !errors.Is(err, foci.ErrQuotaExceeded) {
+				t.Errorf("%s: got %v, want an exceeded quota", key, err)
+			}
+		}
+	})
+}
+
+func putLockedVersions(t *testing.T, s *client.Session, large []byte) {
+	setting := client.BucketSettings{ObjectLock: &client.BucketLock{Mode: client.Compliance, Days: 1}}
+	checked(0, s.Client().SetBucket(t.Context(), name("").Bucket, setting))(t)
+	retained := client.ObjectLock{Mode: client.Compliance, RetainUntil: time.Now().Add(time.Hour).Truncate(time.Second)}
+	for _, c := range []struct {
+		day  int
+		lock client.ObjectLock
+	}{{2, retained}, {3, client.ObjectLock{}}, {1, client.ObjectLock{LegalHold: true}}} {
+		for range 2 {
+			checked(putVersion(t, s, "locked", large, client.PutVersionOptions{ID: pastID(c.day), Lock: c.lock}))(t)
+		}
+		got := checked(s.ObjectLock(t.Context(), name("locked"), textOf(pastID(c.day))))(t)
+		if got.Mode != c.lock.Mode || got.LegalHold != c.lock.LegalHold || !got.RetainUntil.Equal(c.lock.RetainUntil) {
+			t.Errorf("day %d: the lock is %+v, want %+v", c.day, got, c.lock)
+		}
+		if _, err := s.RetractVersion(t.Context(), name("locked"), textOf(pastID(c.day))); errors.Is(err, foci.ErrLocked) != (got.Mode != "" || got.LegalHold) {
+			t.Errorf("day %d: the deletion returned %v", c.day, err)
+		}
+	}
+	if _, err := putVersion(t, s, "locked", nil, client.PutVersionOptions{ID: pastID(2), Written: pastID(9)}); !errors.Is(err, foci.ErrLocked) {
+		t.Errorf("replacing locked content: got %v", err)
+	}
+	wantContent(t, s, "locked", client.GetOptions{}, large)
+}

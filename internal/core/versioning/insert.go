@@ -1,0 +1,163 @@
+package versioning
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// An insertion stores a version from another store under a given ID. It repeats these steps until the
+// object has the version:
+//
+//  1. Read the current version, and look up the ID in the version set.
+//  2. If the ID is higher than the current one, store the version by compare-and-set on the record that
+//     was read. The condition ensures that nobody has added and erased the ID since the lookup.
+//  3. Otherwise store it as a noncurrent version, and settle the object.
+//  4. If a concurrent deletion has missed the version and made an older one current, make it current.
+//
+// An insertion erases nothing and states no floor, so lower IDs can follow in any order.
+
+var (
+	errErased = &foci.Error{
+		Kind: foci.Gone, Msg: "the version ID cannot be used, because that version was deleted permanently, or the object's older versions were", Fix: "store the content as a new version",
+	}
+	errUnversioned = &foci.Error{Kind: foci.Invalid, Msg: "the bucket does not keep versions", Fix: "enable versioning"}
+	errMigrating   = &foci.Error{Kind: foci.Busy, Msg: "the bucket's earlier versions are still being migrated", Fix: "try again when foci bucket stat no longer shows the migration"}
+	errImmutable   = &foci.Error{
+		Kind: foci.Denied, Msg: "the bucket has object lock, and already holds the version with older content", Fix: "store the content as a new version", Err: foci.Cause(foci.ErrLocked),
+	}
+)
+
+type insertion struct {
+	*Machine[bool]
+	v Import
+}
+
+// NewInsert returns a machine that gives an object the version v. The version is current if no version has a
+// higher ID. If the object has that ID with an older Written, the machine replaces the version's content. If the
+// object has another null version, v becomes an ordinary version.
+//
+// The result reports whether the object has the version. It is false only if v.Record.Op is zero and the record is
+// needed, so a caller can check before it uploads content. The machine fails with Gone if an erasure covers the ID.
+func NewInsert(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
+	cfg.NoFloor = true
+	m := &insertion{newMachine[bool](cfg, n), v}
+	m.inserts, m.start = true, m.read
+	return m.Machine
+}
+
+// Sent reports whether a replica may hold the record of an insertion, so that the record's chunks must stay.
+func (o *operation) Sent() bool { return o.offered }
+
+func (m *insertion) again(now time.Duration) quorum.Out { return m.restart(now, m.read) }
+
+func (m *insertion) read(now time.Duration) quorum.Out {
+	return m.versioned(now, foci.Version{}, func(now time.Duration, c Current) quorum.Out {
+		switch {
+		case m.cfg.Plan.Versioning == record.VersioningOff:
+			return m.fail(errUnversioned)
+		case m.cfg.Plan.Migrating:
+			return m.fail(errMigrating)
+		case !c.State.BaseOp.IsVersioned():
+			return m.add(now, &c)
+		}
+		return m.settledScan(now, Range{Only: m.v.ID}, func(now time.Duration, page Page) quorum.Out { return m.decide(now, &c, &page) })
+	})
+}
+
+func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out {
+	id, held := m.v.ID, page.Live()
+	if c.ID == id {
+		held = &c.Version
+	}
+	switch {
+	case page.IsErased(id), c.Header.Replaces.Covers(id):
+		return m.settle(now, func(time.Duration, Current) quorum.Out {
+			m.changed = false
+			return m.fail(errErased)
+		})
+	case held == nil:
+		return m.add(now, c)
+	case held.Missing:
+		return m.storeNoncurrent(now, c, held.Entry.Version, m.v.Null && c.Header.NullID == id)
+	case held.Header.Written.Less(m.v.Written):
+		return m.update(now, c, held)
+	case c.ID.Less(id):
+		return m.replace(now, c, held, m.again)
+	case c.ID == id && !m.cfg.Plan.Locked:
+		return m.present(now)
+	}
+	// An interrupted insertion may have left the fact on a minority, and object lock needs it on a quorum.
+	return m.store(now, record.Keep{ID: id, At: held.Entry.Version}.Record(m.id, m.name), m.present)
+}
+
+func (m *insertion) present(now time.Duration) quorum.Out { return m.finish(now, true) }
+
+// add stores a version that the object does not have.
+func (m *insertion) add(now time.Duration, c *Current) quorum.Out {
+	store := func(now time.Duration, null bool) quorum.Out {
+		if c.ID.Less(m.v.ID) {
+			return m.storeCurrent(now, c, null)
+		}
+		return m.storeNoncurrent(now, c, m.v.ID, null)
+	}
+	other := c.Header.NullID
+	if !m.v.Null || other.IsZero() || other == m.v.ID {
+		return store(now, m.v.Null)
+	}
+	return m.settledScan(now, Range{Only: other}, func(now time.Duration, page Page) quorum.Out {
+		return store(now, page.IsErased(other) && other != c.ID)
+	})
+}
+
+// update replaces the content of a version that has been appended to since it was inserted.
+func (m *insertion) update(now time.Duration, c *Current, held *Version) quorum.Out {
+	switch {
+	case m.cfg.Plan.Locked:
+		return m.fail(errImmutable)
+	case held.ID == c.ID:
+		return m.storeCurrent(now, c, held.Header.Null)
+	}
+	return m.storeNoncurrent(now, c, held.Entry.Version, held.Header.Null)
+}
+
+func (m *insertion) storeCurrent(now time.Duration, c *Current, null bool) quorum.Out {
+	v := &m.v
+	if v.Record.Op == 0 {
+		return m.finish(now, false)
+	}
+	change := paxos.Change{
+		Record: v.Record, If: paxos.Condition{Revision: c.Revision, NoHistory: c.Revision.IsZero()},
+		Edit: paxos.Edit{Kind: paxos.Insert, ID: v.ID, Written: v.Written, Null: null, Above: v.Written},
+	}
+	return m.propose(now, change, func(now time.Duration) quorum.Out {
+		if m.cfg.Plan.Locked { // The next round stores the Keep fact.
+			return m.again(now)
+		}
+		return m.present(now)
+	}, m.read)
+}
+
+// storeNoncurrent stores the version in a record just above the given version.
+func (m *insertion) storeNoncurrent(now time.Duration, c *Current, above foci.Version, null bool) quorum.Out {
+	v, at := &m.v, above
+	if v.Record.Op == 0 {
+		return m.finish(now, false)
+	}
+	if at.Nonce += 1 + m.cfg.Nonce()>>32; at.Less(above) {
+		at.Time++
+	}
+	// The current record must lie above the new one, and its header must account for the version.
+	if edit := (paxos.Edit{Above: at, Older: true}); !at.Less(c.State.Base) || !c.Header.Older || null && c.Header.NullID != v.ID {
+		if null {
+			edit.NullID = v.ID
+		}
+		return m.describeCurrent(now, c, c.Meta, edit, m.again, m.read)
+	}
+	m.cfg.AddSalt(&v.Record)
+	m.offered = true
+	return m.storeOlder(now, v.Record, at, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: null}, m.settled(m.again))
+}
