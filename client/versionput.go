@@ -67,7 +67,7 @@ func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size
 
 func (o *PutVersionOptions) check(size, now int64) error {
 	switch {
-	case o.ID.Time <= 0 || o.ID.Nonce == 0 || o.Written.Less(o.ID):
+	case o.ID.Time <= 0 || o.ID.Nonce == 0 || o.Written.Time < o.ID.Time:
 		return foci.Errorf(foci.Invalid, "a version needs an ID with a time after 1970 and a nonce, and its content cannot be older than its ID")
 	case o.Written.Time > now+int64(foci.MaxClockAhead):
 		return &foci.Error{
@@ -87,6 +87,7 @@ func (o *PutVersionOptions) check(size, now int64) error {
 func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOptions) (sent bool, err error) {
 	n, chunked := c.name, c.size > foci.MaxPayload || s.putsChunk(c, c.size)
 	v := versioning.Import{ID: o.ID, Written: o.Written, Null: o.Null}
+	v.Record.Size = uint64(c.size)
 	if locks := o.Lock != (ObjectLock{}); chunked || locks && !s.client.layout.Load().IsLocked(n.Bucket) {
 		present, _, err := s.insert(ctx, n, &v) // The request also refreshes the layout.
 		if err == nil && locks && !s.client.layout.Load().IsLocked(n.Bucket) {

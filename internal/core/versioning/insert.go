@@ -83,7 +83,7 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 		return m.add(now, c)
 	case held.Missing:
 		return m.storeNoncurrent(now, c, held.Entry.Version, m.v.Null && c.Header.NullID == id)
-	case held.Header.Written.Less(m.v.Written):
+	case m.v.supersedes(held):
 		return m.update(now, c, held)
 	case c.ID.Less(id):
 		return m.replace(now, c, held, m.again)
@@ -92,6 +92,13 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 	}
 	// An interrupted insertion may have left the fact on a minority, and object lock needs it on a quorum.
 	return m.store(now, record.Keep{ID: id, At: held.Entry.Version}.Record(m.id, m.name), m.present)
+}
+
+// supersedes reports whether v has later content than the held version. A delayed append to unversioned content
+// changes only the nonce of Written.
+func (v *Import) supersedes(held *Version) bool {
+	old := held.Header.Written
+	return old.Time < v.Written.Time || old.Time == v.Written.Time && old != v.Written && held.Entry.Size < v.Record.Size
 }
 
 func (m *insertion) present(now time.Duration) quorum.Out { return m.finish(now, true) }
