@@ -1,10 +1,15 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/core/feed"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // ChangeKind says what a [Change] did to its object.
@@ -26,6 +31,16 @@ const (
 	// ChangeLock may have changed the retention or the legal hold of a version. See [ChangeOptions.Locks].
 	ChangeLock
 )
+
+var changeKindNames = [...]string{"unknown", "put", "remove", "delete marker", "version update", "version delete", "lock"}
+
+// String returns the name used in output.
+func (k ChangeKind) String() string {
+	if int(k) >= len(changeKindNames) {
+		k = 0
+	}
+	return changeKindNames[k]
+}
 
 // Change reports that an object has changed. A read that begins afterwards sees this change or a later one.
 // A feed can report a change more than once, and can report a write that failed or was replaced at once.
@@ -66,7 +81,7 @@ type ChangeBatch struct {
 	// Cursor resumes the feed after this batch. Save it only after handling this batch and all earlier batches.
 	Cursor ChangeCursor
 	// Through is a time on this process's clock. This batch and the earlier batches hold every change that was
-	// acknowledged before that time, except for gaps. It stops advancing while too few groups respond.
+	// acknowledged by a quorum before that time, except for gaps. It stops advancing while too few groups respond.
 	Through time.Time
 	// Gap reports that the cluster has lost a part of the history since the previous batch, for example because
 	// it has destroyed tombstones that the feed had not read. List the prefix to find the missed changes.
@@ -75,16 +90,120 @@ type ChangeBatch struct {
 
 // ChangeFeed follows the changes below a prefix. It holds no resources in the cluster, so it need not be
 // closed, and a slow reader delays no write. It is not safe for concurrent use.
-type ChangeFeed struct{}
-
-// Changes starts or resumes a change feed for a bucket. It requires the right to list the prefix, and feature level 3.
-func (s *Session) Changes(ctx context.Context, bucket string, o ChangeOptions) (*ChangeFeed, error) {
-	return nil, foci.Errorf(foci.Invalid, "the change feed is not written yet")
+type ChangeFeed struct {
+	session  *Session
+	filter   feed.Filter
+	follower *feed.Follower
+	cluster  string
+	pause    time.Duration // pause is the time between the previous round and the next.
+	ended    time.Time     // ended is when the previous round ended.
 }
 
-// Cursor returns the position after the last batch, or the start of the feed.
-func (f *ChangeFeed) Cursor() ChangeCursor { return "" }
+const (
+	minFeedPause     = 50 * time.Millisecond
+	maxFeedPause     = 500 * time.Millisecond
+	feedHeartbeat    = time.Second // feedHeartbeat is how long Next waits for a change.
+	feedRoundTimeout = 10 * time.Second
+)
+
+// Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket, and feature level 3.
+// It fails with Invalid if the cursor is damaged or belongs to another feed, and with NoQuorum if a new feed
+// cannot reach a quorum of groups.
+func (s *Session) Changes(ctx context.Context, bucket string, o ChangeOptions) (*ChangeFeed, error) {
+	f := &ChangeFeed{session: s, filter: feed.Filter{Bucket: bucket, Prefix: o.Prefix, Locks: o.Locks}}
+	if err := f.open(ctx, o.Cursor); err != nil {
+		return nil, f.annotate(err)
+	}
+	return f, nil
+}
+
+func (f *ChangeFeed) open(ctx context.Context, cursor ChangeCursor) error {
+	l := f.session.client.peer.Layout()
+	switch err := foci.ValidateBucket(f.filter.Bucket); {
+	case err != nil:
+		return err
+	case len(f.filter.Prefix) > foci.MaxKeyLen:
+		return foci.Errorf(foci.Invalid, "the prefix has %d bytes, and a key has at most %d", len(f.filter.Prefix), foci.MaxKeyLen)
+	case l == nil:
+		return membership.NoLayout()
+	case !l.Allows(feature.Recovery):
+		return feature.Recovery.Refuse("the change feed")
+	}
+	if f.cluster = l.Cluster; cursor != "" {
+		c, err := f.parseCursor(cursor)
+		f.follower = feed.Resume(f.filter, &c)
+		return err
+	}
+	for f.follower = feed.Start(f.filter); !f.follower.Started(); { // A round starts nothing if the layout changes.
+		if _, err := f.round(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *ChangeFeed) annotate(err error) error {
+	return annotate("follow", foci.Name{Bucket: f.filter.Bucket, Key: f.filter.Prefix}, err)
+}
 
 // Next waits for the next batch. While nothing changes, it returns an empty batch about once a second, with
-// a later cursor. After an error, Next can be called again and loses nothing.
-func (f *ChangeFeed) Next(ctx context.Context) (ChangeBatch, error) { return ChangeBatch{}, nil }
+// a later cursor. It fails with NoQuorum while too few groups respond. After an error, Next can be called again
+// and loses nothing.
+func (f *ChangeFeed) Next(ctx context.Context) (ChangeBatch, error) {
+	for began := time.Now(); ; {
+		select {
+		case <-time.After(f.pause - time.Since(f.ended)):
+		case <-ctx.Done():
+		}
+		b, err := f.round(ctx)
+		switch f.ended = time.Now(); {
+		case b.More:
+			f.pause = 0
+		case len(b.Changes) > 0:
+			f.pause = minFeedPause
+		default:
+			f.pause = min(max(2*f.pause, minFeedPause), maxFeedPause)
+		}
+		if err != nil {
+			return ChangeBatch{}, f.annotate(err)
+		}
+		if len(b.Changes) > 0 || b.Gap || time.Since(began) >= feedHeartbeat {
+			return f.batchOf(&b), nil
+		}
+	}
+}
+
+// round runs one round of the follower. A round that fails has no changes.
+func (f *ChangeFeed) round(ctx context.Context) (feed.Batch, error) {
+	if ctx.Err() != nil {
+		return feed.Batch{}, canceled(context.Cause(ctx))
+	}
+	s, bucket := f.session, f.filter.Bucket
+	cfg, err := s.configWithDeadline(foci.Name{Bucket: bucket}, foci.ID{}, foci.Quorum, s.deadlineAfter(context.WithoutCancel(ctx), feedRoundTimeout))
+	if err != nil {
+		return feed.Batch{}, err
+	}
+	l := s.client.peer.Layout() // The plan must come from the same layout as the owners.
+	epoch, _ := l.PlannedBy(bucket)
+	cfg.Plan = l.PlanFor(bucket, epoch, l.GroupsOf(bucket))
+	r := f.follower.Round(cfg, feedLayout{l, bucket})
+	s.run(ctx, r, s.op(foci.ID{}, wire.Scope{}, bucket, foci.Reg, cfg.Deadline))
+	b, err := r.Result()
+	if err != nil && ctx.Err() != nil {
+		err = canceled(context.Cause(ctx))
+	}
+	return b, err
+}
+
+func (f *ChangeFeed) batchOf(b *feed.Batch) ChangeBatch {
+	batch := ChangeBatch{Cursor: f.Cursor(), Through: time.Unix(0, b.Through), Gap: b.Gap}
+	for i := range b.Changes {
+		c := &b.Changes[i]
+		change := Change{Key: cmp.Or(c.Subject, c.Key), Kind: ChangeKind(c.Kind), Version: c.At, Null: c.Null, AndOlder: c.AndOlder, Size: int64(c.Size)}
+		if !c.ID.IsZero() {
+			change.VersionID = VersionID(c.ID.String())
+		}
+		batch.Changes = append(batch.Changes, change)
+	}
+	return batch
+}

@@ -109,7 +109,7 @@ func (l *request) init(o *Operation, a *quorum.Ask) txn.Target {
 		l.long = m.Inline > maxShortBody
 	case *wire.Fetch:
 		l.long = m.MaxBytes > maxShortBody
-	case *wire.List, *wire.VersionSet:
+	case *wire.List, *wire.VersionSet, *wire.Changes, *wire.Locate:
 		l.long = true
 	case *wire.Hint:
 		l.hint = !m.Now

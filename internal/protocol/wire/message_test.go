@@ -44,6 +44,10 @@ func samples() []codec.Message {
 		&HintReply{Epoch: 3},
 		&Fetch{Target: target, ID: foci.ID{1}, From: v, To: v, Limit: 10, Offset: 1, MaxBytes: 1 << 20, Scope: ObjectScope(name)},
 		&FetchReply{Epoch: 3, Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true, Since: v},
+		&Changes{Target: target, Bucket: "photos", Prefix: "2026/", Locks: true, From: LogCursor{Birth: foci.Birth{1}, Next: 9, Base: 7}},
+		&ChangesReply{Epoch: 3, Records: []Changed{{Key: "k", Kind: ChangeVersionDelete, Size: 5, Fact: true, AndOlder: true}}, Drained: true, Watermarks: 8},
+		&Locate{Target: target, Bucket: "photos", Records: []Changed{{Key: "k", Subject: "s", Kind: ChangeLock, Null: true}}},
+		&Located{Epoch: 3, Records: []Presence{Absent, Settled}},
 		&List{Target: target, Bucket: "photos", Prefix: "2026/", After: "2026/0", Limit: 100, Delimiter: "/", Removed: true, Describe: SecondHalf},
 		&ListReply{Epoch: 3, Keys: []Listed{
 			{Key: "2026/a.jpg", ReplicaState: replicaState, Tag: Tag{Content: Chunked, Hash: record.Hash{8}}, Described: true, Meta: []byte("meta")}, {Key: "2026/b/c.jpg", ReplicaState: replicaState, Skips: true},

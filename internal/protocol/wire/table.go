@@ -43,6 +43,9 @@ var (
 
 	MethodInspect = define[Inspect, Inspected](58, "inspect", data, ByRights, relayed, slow)
 
+	MethodChanges = define[Changes, ChangesReply](59, "changes", data, ByRights, relayed, slow)
+	MethodLocate  = define[Locate, Located](60, "locate", data, ByRights, relayed, slow)
+
 	MethodAwait = define[Await, Awaited](32, "await", data, ByRights, relayed)
 
 	MethodSums        = define[Sums, SumsReply](22, "sums", recovery, Members, relayed, slow)

@@ -56,7 +56,8 @@ func TestRelayable(t *testing.T) {
 		"buckets by reg", "buckets by bulk", "buckets by recovery", "prepare by reg", "prepare by bulk", "prepare by recovery",
 		"await by reg", "await by bulk", "await by recovery", "versions by reg", "versions by bulk", "versions by recovery",
 		"referenced by recovery", "lock by reg", "lock by bulk", "lock by recovery", "usage by reg", "usage by bulk", "usage by recovery", "backupkey by state",
-		"inspect by reg", "inspect by bulk", "inspect by recovery")
+		"inspect by reg", "inspect by bulk", "inspect by recovery", "changes by reg", "changes by bulk", "changes by recovery",
+		"locate by reg", "locate by bulk", "locate by recovery")
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

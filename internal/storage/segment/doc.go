@@ -67,7 +67,7 @@ type Record struct {
 	Kind      Kind
 	Epoch     foci.Epoch // layout epoch under which an Object was admitted; 0: unknown
 	Copy      bool       // a compaction copy, whose location replaces that of the original
-	Ballot    bool       // reserved for compare-and-set
+	Origin    Pos        // where a copied Object first arrived, or the latest such position of the tombstones below a Watermark; zero: unknown
 	Absolute  bool       // a Watermark that is set, not raised; Size holds its Drops
 	Encrypted bool       // Extension is an encryption envelope, and the content hash may not describe the stored bytes
 	Extension []byte     // at most MaxExtension bytes
@@ -82,6 +82,9 @@ type Loc struct {
 	Head    uint32 // bytes of head; the payload follows
 	Length  uint32 // bytes of payload
 }
+
+// Start is the position before the record.
+func (l Loc) Start() Pos { return Pos{Segment: l.Segment, Offset: l.Offset} }
 
 // End is the position after the record and its padding.
 func (l Loc) End() Pos { return Pos{Segment: l.Segment, Offset: l.end()} }

@@ -22,6 +22,15 @@ func (h *Head) Loc(segment uint64) Loc {
 	return Loc{Segment: segment, Offset: h.Offset, Head: h.Len, Length: h.Length}
 }
 
+// Arrival returns the position at which the backend first stored the record, or a later position. number is the
+// record's segment.
+func (h *Head) Arrival(number uint64) Pos {
+	if h.Origin != (Pos{}) {
+		return h.Origin
+	}
+	return h.Loc(number).Start()
+}
+
 func (h *Head) end() uint32 { return h.Loc(0).end() }
 
 // intact reports whether b matches its checksums. b holds whole payload blocks starting at the
@@ -95,7 +104,7 @@ func (h *Head) plausible() bool {
 // parseNumbers decodes the fields that precede the names. ok is false if they are invalid.
 func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	flags := b[13]
-	h.Manifest, h.Copy, h.Ballot, h.Absolute = flags&flagManifest != 0, flags&flagCopy != 0, flags&flagBallot != 0, flags&flagAbsolute != 0
+	h.Manifest, h.Copy, h.Absolute = flags&flagManifest != 0, flags&flagCopy != 0, flags&flagAbsolute != 0
 	h.Encrypted = flags&flagEncrypted != 0
 	s.id, s.bucket = flags&flagID != 0, int(b[14])
 	rest := b[15:]
@@ -118,6 +127,9 @@ func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	meta, ext := uint64(0), uint64(0)
 	if flags&flagMore != 0 {
 		meta, ext = number(), number()
+	}
+	if flags&flagOrigin != 0 {
+		h.Origin = Pos{Segment: number(), Offset: uint32(number())}
 	}
 	if ok && b[12]&15 == shardObject {
 		rest, ok = h.parseShard(rest, uint32(payload))

@@ -57,7 +57,7 @@ func (g *Header) parseOldHead(b []byte, offset uint32, names bool) (h Head, ok b
 	flags := b[18]
 	h.Manifest = flags&flagManifest != 0
 	if g.Format > 1 {
-		h.Copy, h.Ballot, h.Absolute = flags&flagCopy != 0, flags&flagBallot != 0, flags&flagAbsolute != 0
+		h.Copy, h.Absolute = flags&flagCopy != 0, flags&flagAbsolute != 0
 		h.Epoch = foci.Epoch(le.Uint64(b[72:]))
 	}
 	h.parts(b, &s, names)

@@ -30,8 +30,8 @@ var _ = [idSize]byte(foci.ID{})
 const (
 	flagManifest = 1 << iota
 	flagCopy
-	flagBallot
-	flagID // the id is stored; otherwise it is derived from the name
+	flagOrigin // the origin follows the other numbers
+	flagID     // the id is stored; otherwise it is derived from the name
 	flagAbsolute
 	flagSize // the content size differs from the payload length and is stored separately
 	flagMore // lengths of metadata and extension follow; otherwise there is neither
@@ -117,6 +117,9 @@ func (r *Record) shape() shape {
 	if r.storesMore() {
 		s.fixed += varintLen(uint64(s.meta)) + varintLen(uint64(s.ext))
 	}
+	if r.Origin != (Pos{}) {
+		s.fixed += varintLen(r.Origin.Segment) + varintLen(uint64(r.Origin.Offset))
+	}
 	if !r.Shard.IsFull() {
 		s.fixed += record.ShardSize
 	}
@@ -164,6 +167,9 @@ func appendHead(b []byte, r *Record, salt, offset, synced uint32) []byte {
 	if flags&flagMore != 0 {
 		b = binary.AppendUvarint(b, uint64(len(r.Meta)))
 		b = binary.AppendUvarint(b, uint64(len(r.Extension)))
+	}
+	if flags&flagOrigin != 0 {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, r.Origin.Segment), uint64(r.Origin.Offset))
 	}
 	if !r.Shard.IsFull() {
 		b = r.Shard.Append(b)
@@ -215,7 +221,7 @@ func (r *Record) flags() (f uint8) {
 	}{
 		{r.Manifest, flagManifest},
 		{r.Copy, flagCopy},
-		{r.Ballot, flagBallot},
+		{r.Origin != Pos{}, flagOrigin},
 		{r.storesID(), flagID},
 		{r.Absolute, flagAbsolute},
 		{r.storesSize(), flagSize},

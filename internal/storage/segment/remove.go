@@ -83,10 +83,19 @@ func (c *Files) Pin(number uint64) (*Reading, error) { return c.enter(number) }
 // onDamage returns an error, Walk stops with the error. If onDamage is nil, Walk stops with
 // Corrupt.
 func (s *File) Walk(from, end uint32, fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
+	return s.walk(&walker{end: end, at: from}, fn, onDamage)
+}
+
+// Skim is like Walk, but reads less ahead. Use it for a few records that may have large payloads.
+func (s *File) Skim(from, end uint32, fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
+	return s.walk(&walker{end: end, at: from, skim: true}, fn, onDamage)
+}
+
+func (s *File) walk(w *walker, fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
 	info, err := s.f.Stat()
 	if err != nil {
 		return err
 	}
-	w := &walker{file: s, size: uint32(min(info.Size(), MaxSize*2)), end: end, at: from}
+	w.file, w.size = s, uint32(min(info.Size(), MaxSize*2))
 	return w.all(fn, onDamage)
 }

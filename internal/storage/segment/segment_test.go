@@ -131,7 +131,7 @@ func TestWhatAHeadSays(t *testing.T) {
 	hint := &Record{Kind: Hint}
 	hint.ID, hint.Entry.Size = foci.ID{8}, 3
 	moved := object(2, 10)
-	moved.Epoch, moved.Copy, moved.Ballot, moved.Extension = 1<<40, true, true, bytes.Repeat([]byte{9}, MaxExtension)
+	moved.Epoch, moved.Copy, moved.Origin, moved.Extension = 1<<40, true, Pos{Segment: 300, Offset: 1 << 29}, bytes.Repeat([]byte{9}, MaxExtension)
 	absolute := &Record{Kind: Watermark, Absolute: true}
 	records := []*Record{chunk, hint, moved, absolute, {Kind: Mark}}
 	for i, loc := range write(t, w, true, records...) {
@@ -140,7 +140,7 @@ func TestWhatAHeadSays(t *testing.T) {
 		h, err := f.Read(loc)
 		must(t, err)
 		got, want := &h.Record, records[i]
-		if got.Kind != want.Kind || got.ID != want.ID || got.Epoch != want.Epoch || got.Copy != want.Copy || got.Ballot != want.Ballot ||
+		if got.Kind != want.Kind || got.ID != want.ID || got.Epoch != want.Epoch || got.Copy != want.Copy || got.Origin != want.Origin ||
 			got.Absolute != want.Absolute || !bytes.Equal(got.Extension, want.Extension) || !bytes.Equal(got.Meta, want.Meta) {
 			t.Errorf("record %d: %+v, want %+v", i, got, want)
 		}

@@ -8,6 +8,9 @@ import (
 // window is how much of a segment is read at a time; it holds any head.
 const window = 256 << 10
 
+// skimWindow is the smaller window of [File.Skim]. It also holds any head.
+const skimWindow = 2 * MaxHead
+
 // walker iterates over the record heads of one segment, skipping payloads.
 type walker struct {
 	file *File
@@ -19,6 +22,7 @@ type walker struct {
 
 	buf  []byte // bytes read from the file, starting at offset base
 	base uint32
+	skim bool // skim selects skimWindow.
 }
 
 func (c *Chain) walk(number uint64, from uint32) (*walker, error) {
@@ -64,7 +68,11 @@ func (w *walker) read(at, n uint32) ([]byte, error) {
 func (w *walker) peek(at, n uint32) ([]byte, error) {
 	if at < w.base || at+n > w.base+uint32(len(w.buf)) && w.base+uint32(len(w.buf)) < w.size {
 		if w.buf == nil {
-			w.buf = make([]byte, min(window, w.size))
+			size := uint32(window)
+			if w.skim {
+				size = skimWindow
+			}
+			w.buf = make([]byte, min(size, w.size))
 		}
 		got, err := readAt(w.file.f, w.buf[:cap(w.buf)], int64(at))
 		if err != nil {

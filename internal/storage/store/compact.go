@@ -27,6 +27,7 @@ type sweep struct {
 	// The kinds of control records that the segment has:
 	epoch, watermark bool
 	hints            map[Hint]bool
+	destroyed        segment.Pos // destroyed is the latest origin of the watermarks.
 
 	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
 	// extend the backend's retention during the sweep.
@@ -143,7 +144,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 		return err
 	}
 	rec := complete.Record
-	rec.Copy = true
+	rec.Copy, rec.Origin = true, w.k.opts.origin(complete.Arrival(w.number))
 	return w.send(item{rec: &rec, from: loc, cached: seen})
 }
 
@@ -218,6 +219,7 @@ func (k *compactor) remove(number, bytes uint64) error {
 	if err := k.health.flushIndex(); err != nil {
 		return err
 	}
+	k.reader.visible.noteRemoval(segment.Pos{Segment: number, Offset: uint32(bytes)})
 	if err := k.reader.files.Remove(number, k.closing); err != nil {
 		return err
 	}

@@ -64,6 +64,9 @@ func (w *sweep) rewriteCost(h *segment.Head, loc segment.Loc) (bytes uint64, err
 			w.epoch, bytes = true, loc.Space()
 		}
 	case segment.Watermark:
+		if w.destroyed.Less(h.Origin) {
+			w.destroyed = h.Origin
+		}
 		if !w.watermark {
 			w.watermark, bytes = true, uint64(len(w.k.reader.visible.watermarks.Load().Ranges()))*loc.Space()
 		}
@@ -92,7 +95,7 @@ func (w *sweep) beginsLog() bool {
 func (w *sweep) rewriteWatermarks() error {
 	for _, r := range w.k.reader.visible.watermarks.Load().Ranges() {
 		rec := watermarkRecord(r.From, r.To, r.Watermark.Version)
-		rec.Copy, rec.Absolute = true, true
+		rec.Copy, rec.Absolute, rec.Origin = true, true, w.destroyed
 		if err := w.send(item{rec: rec}); err != nil {
 			return err
 		}
@@ -115,6 +118,7 @@ func (c *committer) admitRewrittenControl(batch *commitBatch, it *item) {
 				continue
 			}
 			rec := absoluteRecord(r)
+			rec.Origin = it.rec.Origin
 			c.log.Append(rec)
 		}
 	default:

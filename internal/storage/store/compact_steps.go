@@ -59,7 +59,7 @@ func (w *sweep) shrinkToFit() (*sweep, error) {
 		}
 		// The epoch and the watermarks are rewritten only once for the whole segment.
 		step.epoch, step.watermark, w.epoch, w.watermark = w.epoch, w.watermark, false, false
-		step.hasControl = w.hasControl
+		step.hasControl, step.destroyed = w.hasControl, w.destroyed
 		if i == 0 {
 			return step, nil
 		}
@@ -105,6 +105,7 @@ func (w *sweep) cutOff() error {
 		err = w.k.health.flushIndex()
 	}
 	if err == nil {
+		w.k.reader.visible.noteRemoval(segment.Pos{Segment: w.number, Offset: w.sealed})
 		err = w.k.reader.files.Shorten(w.k.manifest, w.number, w.from)
 	}
 	if err == nil {

@@ -97,8 +97,12 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
+	arrival, err := g.reader.latestArrival(ids, versions)
+	if err != nil {
+		return nil, err
+	}
 	from, to := g.rangeToRaise(ids)
-	if err := g.watermarks.Raise(from, to, newest); err != nil {
+	if err := g.watermarks.raise(from, to, newest, g.history.opts.origin(arrival)); err != nil {
 		return nil, err
 	}
 	gone = make([]bool, len(ids))

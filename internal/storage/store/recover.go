@@ -165,6 +165,7 @@ func (b *Backend) install(r *replayer, segments int) {
 	b.visible.live.store(maps.Clone(r.plan.live.bySegment))
 	b.visible.segment.Store(r.meta.Cursor.Segment)
 	b.visible.offset.Store(uint64(r.meta.Cursor.Offset))
+	b.visible.removals.Store(&removals{intact: r.meta.Cursor})
 	b.visible.watermarks.Store(&r.meta.Watermarks)
 	b.ranges.forgotten.Store(&r.forgotten)
 	b.ranges.sweptAt.Store(uint64(r.sweptAt))

@@ -63,9 +63,12 @@ func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
 	}
 	// Write the record as a compaction copy, so that it replaces the original.
 	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.visible.currentEpoch(), Record: *r}
-	if original, err := g.reader.logHead(&r.ID, from); err == nil {
+	arrival := from.Start()
+	if original, err := g.reader.head(&r.ID, from); err == nil {
 		rec.Epoch = original.Epoch // A sweep must still recognize a record from an earlier membership.
+		arrival = original.Arrival(from.Segment)
 	}
+	rec.Origin = g.forms.opts.origin(arrival)
 	ciphertext, err := g.reader.encryptCopy(rec)
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ func (c *committer) replaceForm(batch *commitBatch, o *pendingObject, it *item, 
 		c.refuse(it, err)
 		return
 	}
-	rec.Copy, it.replacesForm = true, true
+	rec.Copy, rec.Origin, it.replacesForm = true, c.opts.origin(old.Loc.Start()), true
 	moved := placed{Placed: index.Place(r, c.log.Append(rec)), batch: batch, live: live}
 	if err := c.plan.move(batch.rows, o, r, old, moved, &batch.totals); err != nil {
 		panic(err) // as in appendRecord

@@ -19,6 +19,9 @@ type visibleState struct {
 	watermarks atomic.Pointer[index.Watermarks]
 	epoch      atomic.Uint64
 
+	// removals describes what compaction has removed from the log.
+	removals atomic.Pointer[removals]
+
 	segmentCount atomic.Uint64 // number of segments in the manifest
 }
 

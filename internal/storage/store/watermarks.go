@@ -2,8 +2,10 @@ package store
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/feed"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // WatermarkStore reads and raises the watermarks of the backend's id ranges. A raise is a record in
@@ -17,6 +19,18 @@ type WatermarkStore struct {
 // Newest returns the newest watermark of the ids in tokenRanges.
 func (w *WatermarkStore) Newest(tokenRanges []ring.TokenRange) foci.Version {
 	return w.visible.watermarks.Load().Newest(tokenRanges)
+}
+
+// Sum returns the sum of [feed.WatermarkSum] over the token ranges.
+func (w *WatermarkStore) Sum(tokenRanges []ring.TokenRange) (sum uint64) {
+	for _, r := range w.visible.watermarks.Load().Ranges() {
+		for _, a := range tokenRanges {
+			if part, ok := (ring.TokenRange{First: r.From, Last: r.To}).Within(a); ok {
+				sum += feed.WatermarkSum(part, r.Watermark.Version)
+			}
+		}
+	}
+	return sum
 }
 
 // RaiseRanges raises the watermark to v in those parts of the token ranges that have a lower
@@ -38,10 +52,17 @@ func (w *WatermarkStore) RaiseRanges(tokenRanges []ring.TokenRange, v foci.Versi
 // destroying records in that range with versions up to v. It returns when the change is durable.
 // Every call changes the watermark; see [record.Watermark.Raise].
 func (w *WatermarkStore) Raise(from, to uint64, v foci.Version) error {
+	return w.raise(from, to, v, segment.Pos{})
+}
+
+// raise is Raise with an origin for the watermark's record.
+func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.Pos) error {
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
 	}
-	return commitControl(w.queue, w.health, item{rec: watermarkRecord(from, to, v)})
+	rec := watermarkRecord(from, to, v)
+	rec.Origin = origin
+	return commitControl(w.queue, w.health, item{rec: rec})
 }
 
 // Watermark returns the watermark of the id's range.
