@@ -2,6 +2,7 @@ package objectcmd
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,18 +16,34 @@ import (
 func watchCommand(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	var changes int
+	var recursive bool
+	var cursorFile string
 	c := &cobra.Command{
 		Use:   "watch KEY",
-		Short: "Show an object's changes as they happen",
+		Short: "Show the changes of an object or a prefix as they happen",
 		Long: `Print the current version and size of the object KEY (bucket/key), and print them again after each
 change. If several changes happen in quick succession, only the last may be shown.
+
+With -r, KEY is a bucket or bucket/prefix. The command then prints the changes of all keys that begin with the prefix, each at least once.
+A line that begins with "gap" means that some changes are missing, so list the prefix again. With --cursor, the command saves its position in a
+file, and continues there the next time.
 
   # Follow an object until Ctrl-C
   foci watch config/web
   # Wait for the next change, then download the object
-  foci watch config/web --changes 1 && foci get config/web -o web.conf`,
+  foci watch config/web --changes 1 && foci get config/web -o web.conf
+  # Follow a prefix, and miss nothing between runs
+  foci watch -r photos/2026/ --cursor photos.cursor --json`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
+			if recursive {
+				bucket, prefix, _ := strings.Cut(command.WithoutScheme(args[0]), "/")
+				w := prefixWatch{app: a, bucket: bucket, prefix: prefix, cursorFile: cursorFile, limit: changes}
+				return r.Session(c.Context(), a, func(s *client.Session) error { return w.run(c.Context(), s) })
+			}
+			if cursorFile != "" {
+				return command.Usagef("--cursor needs -r")
+			}
 			name, err := command.ParseName(args[0])
 			if err != nil {
 				return err
@@ -37,6 +54,8 @@ change. If several changes happen in quick succession, only the last may be show
 	r.Add(a, c)
 	c.ValidArgsFunction = r.CompleteKeys
 	c.Flags().IntVar(&changes, "changes", 0, "exit after this many changes; 0 runs until interrupted")
+	c.Flags().BoolVarP(&recursive, "recursive", "r", false, "follow all keys that begin with the prefix")
+	c.Flags().StringVar(&cursorFile, "cursor", "", "with -r: continue from the position in this `file`, and keep the file up to date")
 	return c
 }
 

@@ -259,6 +259,9 @@ func (c *client) restartProcess() {
 	c.shell.kill()
 	c.shell = newShell(c)
 	c.proc.Start()
+	if m := c.following; m != nil && m.runner != nil && m.runner.client == c {
+		c.runMirror(true)
+	}
 	c.After(c.Between(0, 100*time.Millisecond), c.proc.During(c.next))
 }
 

@@ -53,6 +53,7 @@ type cluster struct {
 	uploads        uploadState
 	regrouping     regroupState
 	coding         codeState
+	following      *mirror // following is nil in a run without a mirror.
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -82,7 +83,7 @@ func drawGroups(seed uint64) int {
 func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)).IntN(16) == 0 }
 
 func newCluster(seed uint64, v Mutant) *cluster {
-	world, forwards := engine.New(seed, 0x666f6369), seed >= Forwards
+	world, forwards, feeds := engine.New(seed, 0x666f6369), seed%Feeds >= Forwards, seed >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
 	c := &cluster{
@@ -95,14 +96,12 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},
 		appliedStores:      map[*wire.Store]bool{},
 	}
+	if feeds {
+		c.following = newMirror()
+	}
 	first := c.firstLayout()
 	c.layouts = map[foci.Epoch]*layout{1: first}
-	c.Loss = c.Rand.Float64() * 0.06
-	c.Doubled = c.Rand.Float64() * 0.1
-	c.Slow = c.Rand.Float64() * 0.08
-	c.busyRate = c.Rand.Float64() * 0.04
-	c.slowSyncRate = c.Rand.Float64() * c.Rand.Float64() * 0.4
-	c.relayFailureRate = c.Rand.Float64() * 0.03
+	c.drawRates()
 	c.stallDoublings = []int{-1, -1, -1, -1, 2}[c.Rand.IntN(5)]
 	c.detectsSkew = c.Chance(0.2)
 	c.pageSize = 1 + c.Rand.IntN(5)
@@ -139,6 +138,16 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	return c
 }
 
+// drawRates picks how often messages, requests and fsyncs fail or are slow.
+func (c *cluster) drawRates() {
+	c.Loss = c.Rand.Float64() * 0.06
+	c.Doubled = c.Rand.Float64() * 0.1
+	c.Slow = c.Rand.Float64() * 0.08
+	c.busyRate = c.Rand.Float64() * 0.04
+	c.slowSyncRate = c.Rand.Float64() * c.Rand.Float64() * 0.4
+	c.relayFailureRate = c.Rand.Float64() * 0.03
+}
+
 // firstLayout returns the layout of epoch 1, without owners. It adds unused groups if the run changes groups.
 func (c *cluster) firstLayout() *layout {
 	l := &layout{changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
@@ -161,7 +170,7 @@ func (c *cluster) firstLayout() *layout {
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),
-		Direct:  c.versioned || c.journal || c.regroups,
+		Direct:  c.versioned || c.journal || c.regroups || c.following != nil,
 		Linked:  c.Rand.IntN(5) == 0,
 		Eager:   c.Rand.IntN(2) == 0,
 		Alike:   drawAlike(seed),

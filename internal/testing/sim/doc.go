@@ -63,6 +63,13 @@
 // restart may give a node a release that cannot forward. Payloads are small, so these runs do not
 // cover send windows or transfer progress; the tests of core/operation do.
 //
+// # Mirrors
+//
+// Adding [Feeds] to a seed runs the same workload, without links or relays, while one client mirrors the bucket (core/feed and
+// core/jobwindow). Logs are compacted, the runner pauses or is replaced while it still writes, and the destination is down or
+// refuses a key. Whenever the runner reports a lag, the destination must have every record that a quorum acknowledged earlier.
+// In the end, the destination must equal the source.
+//
 // # Reproducibility
 //
 // The seed determines every event, so a failing run can be replayed. A [Mutant] disables one

@@ -173,7 +173,7 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants, FeedMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -200,7 +200,7 @@ func TestMutantsSearch(t *testing.T) {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
 	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants) {
+	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants, FeedMutants) {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
@@ -222,6 +222,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Codes
 			case slices.Contains(ForwardMutants, v):
 				first = Forwards
+			case slices.Contains(FeedMutants, v):
+				first = max(Feeds, caughtBy[v]-caughtBy[v]%Swaps)
 			case slices.Contains(RegroupMutants, v): // keep the workload of the known seed
 				first = max(Regroups, caughtBy[v]-caughtBy[v]%Swaps)
 			}

@@ -115,6 +115,9 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 		return
 	}
 	aimed := m.(wire.Aimed)
+	if n.serveFeed(aimed, reply) {
+		return
+	}
 	id := aimed.About()
 	if m, ok := m.(*wire.Sums); ok {
 		id, _ = m.TokenRanges[0].IDs()

@@ -66,6 +66,7 @@ type Counts struct {
 	Steps                int
 	Regroup              RegroupCounts
 	Code                 CodeCounts
+	Feed                 FeedCounts
 	Links                simmesh.Counts
 }
 
@@ -77,10 +78,11 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers returns the integer fields of c, c.Regroup, c.Code and c.Links, by name.
+// numbers returns the integer fields of c, c.Regroup, c.Code, c.Feed and c.Links, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, v := range []reflect.Value{reflect.ValueOf(c).Elem(), reflect.ValueOf(&c.Regroup).Elem(), reflect.ValueOf(&c.Code).Elem(), reflect.ValueOf(&c.Links).Elem()} {
+	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.Links} {
+		v := reflect.ValueOf(part).Elem()
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {
 				all[v.Type().Field(i).Name] = v.Field(i)
@@ -125,6 +127,11 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	if err := c.readBack(); err != nil {
 		return c.report(), err
 	}
+	if c.following != nil {
+		if err := c.verifyMirror(); err != nil {
+			return c.report(), err
+		}
+	}
 	if err := c.verify(); err != nil {
 		return c.report(), err
 	}
@@ -143,7 +150,7 @@ func (c *cluster) runWithFaults() {
 		c.After(0, c.scheduleAmbushes)
 	}
 	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
-	if c.versioned || c.regroups {
+	if c.versioned || c.regroups || c.following != nil {
 		c.calmDown()
 	}
 	if c.codes {
@@ -153,6 +160,9 @@ func (c *cluster) runWithFaults() {
 	}
 	if c.versioned {
 		c.beginVersions()
+	}
+	if c.following != nil {
+		c.beginMirror()
 	}
 	c.beginAhead()
 	c.beginTimestampFaults()

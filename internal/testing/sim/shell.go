@@ -173,9 +173,12 @@ func (s *shell) replan(o *operation.Operation) {
 	s.do(s.machine.Replan(nil, s.Now, o, p))
 }
 
-// ended records a write whose replica request was reported to have had no effect.
+// ended records a write that a replica has acknowledged, or whose replica request was reported to have had no effect.
 func (s *shell) ended(asked codec.Message, o txn.Outcome) {
-	if m, ok := asked.(*wire.Store); ok && o.Err != nil && !o.MayApply {
+	switch m, ok := asked.(*wire.Store); {
+	case ok && o.Err == nil:
+		s.noteAck(m)
+	case ok && !o.MayApply:
 		s.rejectedStores = append(s.rejectedStores, m)
 	}
 }

@@ -140,7 +140,8 @@ func TestFaultsHappen(t *testing.T) {
 	}
 	for name, n := range numbers(&sum) {
 		_, codes := reflect.TypeFor[CodeCounts]().FieldByName(name)
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes { // see TestRegroupsHappen and TestCodesHappen
+		_, feeds := reflect.TypeFor[FeedCounts]().FieldByName(name)
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds { // Other tests check these counts.
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
@@ -156,7 +157,7 @@ func TestFaultsHappen(t *testing.T) {
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
 	for i := range uint64(48) {
-		seed := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes}[i%6] + i/6
+		seed := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups}[i%7] + i/7
 		a, errA := Run(seed, Correct)
 		b, errB := Run(seed, Correct)
 		if errA != nil || errB != nil {

@@ -24,6 +24,7 @@ type store struct {
 	epoch       foci.Epoch               // newest durable epoch record
 	logged      foci.Epoch               // newest epoch record, synced or not
 	checkpoints [ranges]*checkpoint      // checkpoints of incoming transfers; each is immutable
+	order       segmentLog
 }
 
 // pending is a record that was written and not yet fsynced.
@@ -225,7 +226,11 @@ func (s *store) take(p *pending) (bool, error) {
 	if p.replaces {
 		s.objects[p.rec.ID] = without(s.log(p.rec.ID), func(r *record.Record) bool { return r.Version == p.rec.Version })
 	}
-	return s.apply(&p.rec)
+	dup, err := s.apply(&p.rec)
+	if !dup && err == nil {
+		s.order.add(&p.rec, s.order.end)
+	}
+	return dup, err
 }
 
 func (s *store) apply(r *record.Record) (bool, error) {
@@ -267,7 +272,7 @@ func (s *store) crash(keep int) {
 	for _, p := range s.unsynced[:keep] {
 		_, _ = s.take(p)
 	}
-	s.unsynced, s.logged = nil, s.epoch
+	s.unsynced, s.logged, s.order.intact = nil, s.epoch, s.order.end
 	s.restart()
 	if s.mutant == VoidForgotten {
 		for id, l := range s.objects {
@@ -294,6 +299,7 @@ func (s *store) drop(id foci.ID, agreedState *record.ReplicaState) {
 	if !v.Same(agreedState) || s.inFlight(id) || s.hasSeparateFence(id) {
 		return
 	}
+	s.noteDestroyed(id)
 	delete(s.objects, id)
 	s.watermark[rangeOf(id)] = s.watermark[rangeOf(id)].Raise(v.Newest)
 }
@@ -346,7 +352,7 @@ func (s *store) clone() *store {
 	for id, l := range s.objects {
 		c.objects[id] = without(l, func(*record.Record) bool { return false })
 	}
-	c.promises = s.promises.copied()
+	c.promises, c.order = s.promises.copied(), s.order.copied()
 	c.restart()
 	return &c
 }
