@@ -122,10 +122,12 @@ func describeKeep(c *wire.Changed, r, kept *record.Record) bool {
 	return h.Imported && !mutant.On(mutant.ImportsUnreported)
 }
 
-// dropFloor removes the Erasure that precedes the first version of an object. That fact deletes no version.
+// dropFloor removes an Erasure that only r implies and whose ID is not a version's. Such a fact precedes the first version
+// of an object, and the tombstone after the last version.
 func (p *Page) dropFloor(r *record.Record, h *record.VersionHeader) {
 	all := p.reply.Records
-	if len(all) == 0 || !h.PrevID.IsZero() || !h.Erased.AndOlder {
+	isFloor := h.PrevID.IsZero() || !r.Op.HoldsVersion() && h.Erased.ID == h.Prev && h.Prev != h.PrevID
+	if len(all) == 0 || !isFloor || !h.Erased.AndOlder {
 		return
 	}
 	if last := &all[len(all)-1]; last.Key == r.Name.Key && last.AndOlder && last.ID == h.Erased.ID {
