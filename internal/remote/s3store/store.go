@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -42,6 +43,9 @@ type Store struct {
 	transport *transport
 	memory    *semaphore.Weighted
 	maxMemory int64
+	attempts  int
+	lookup    minio.BucketLookupType
+	locations sync.Map // locations caches the location of each bucket that [Store.Fetch] has used.
 }
 
 // New returns the Store of a destination of the kind s3. It sends no request. A destination without a secret
@@ -60,10 +64,11 @@ func New(d *destination.Opened, o Options) (*Store, error) {
 	s := &Store{name: d.Name, transport: newTransport(d.TLS(), o), maxMemory: cmp.Or(o.Memory, defaultMemory)}
 	s.memory = semaphore.NewWeighted(s.maxMemory)
 	lookup := map[destination.Addressing]minio.BucketLookupType{destination.PathStyle: minio.BucketLookupPath, destination.VirtualHost: minio.BucketLookupDNS}
+	s.lookup, s.attempts = lookup[d.Addressing], cmp.Or(o.Attempts, defaultAttempts)
 	s.Client, err = minio.New(address.Host, &minio.Options{
 		Creds:  credentials.NewStaticV4(d.Secret.AccessKey, d.Secret.SecretKey, d.Secret.Token),
-		Secure: address.Scheme == "https", Region: d.Region, BucketLookup: lookup[d.Addressing],
-		Transport: s.transport, MaxRetries: cmp.Or(o.Attempts, defaultAttempts),
+		Secure: address.Scheme == "https", Region: d.Region, BucketLookup: s.lookup,
+		Transport: s.transport, MaxRetries: s.attempts,
 	})
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "destination " + d.Name, Msg: "the address cannot be used", Err: err}

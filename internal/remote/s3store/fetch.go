@@ -1,0 +1,109 @@
+package s3store
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
+)
+
+const (
+	emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+	retryPause  = 200 * time.Millisecond
+)
+
+// Fetch sends a GET or HEAD request for a bucket or an object, and returns the successful response as the store sent
+// it. The caller must close the body. The key, the query and the header may be empty.
+//
+// minio-go addresses and signs the request. Its own calls interpret responses: they drop the XML elements that
+// they do not know, decode metadata, and fail for an object whose Expires header is not a date.
+func (s *Store) Fetch(ctx context.Context, method, bucket, key string, query url.Values, header http.Header) (*http.Response, error) {
+	for attempt := 1; ; attempt++ {
+		res, err := s.fetchOnce(ctx, method, bucket, key, query, header)
+		if err == nil {
+			res.Body = &download{res.Body, s, bucket, key}
+			return res, nil
+		}
+		if attempt < s.attempts && Classify(err) == Down && storeWide[Code(err)] == "" {
+			pause := retryPause << min(attempt-1, 4)
+			select {
+			case <-time.After(pause/2 + rand.N(pause/2)):
+				continue
+			case <-ctx.Done():
+				err = ctx.Err()
+			}
+		}
+		return nil, s.Explain(err, strings.ToLower(method), bucket, key)
+	}
+}
+
+func (s *Store) fetchOnce(ctx context.Context, method, bucket, key string, query url.Values, header http.Header) (*http.Response, error) {
+	at, err := s.locate(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	req, err := http.NewRequestWithContext(ctx, method, at.url+s3utils.EncodePath(key), nil)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := s.Client.GetCreds()
+	if err != nil {
+		return nil, err
+	}
+	req.URL.RawQuery = s3utils.QueryEncode(query)
+	maps.Copy(req.Header, header)
+	req.Header.Set("X-Amz-Content-Sha256", emptySHA256)
+	res, err := s.transport.RoundTrip(signer.SignV4(*req, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, at.region))
+	if err != nil || res.StatusCode/100 == 2 {
+		return res, err
+	}
+	defer res.Body.Close()
+	var failure minio.ErrorResponse
+	_ = xml.NewDecoder(io.LimitReader(res.Body, bufferSize)).Decode(&failure) // A response to HEAD has no body.
+	failure.StatusCode, failure.Message = res.StatusCode, cmp.Or(failure.Message, http.StatusText(res.StatusCode))
+	return nil, failure
+}
+
+// location says where the requests for a bucket go.
+type location struct {
+	url    string // url ends with a slash.
+	region string
+}
+
+// locate asks minio-go for the address of a bucket. The library reveals an address only as a presigned URL, which
+// needs a key pair, so locate uses a client with a placeholder and drops the signature.
+func (s *Store) locate(ctx context.Context, bucket string) (location, error) {
+	if at, ok := s.locations.Load(bucket); ok {
+		return at.(location), nil
+	}
+	region, err := s.Client.GetBucketLocation(ctx, bucket)
+	if err != nil {
+		return location{}, err
+	}
+	endpoint := s.Client.EndpointURL()
+	offline, err := minio.New(endpoint.Host, &minio.Options{
+		Creds: credentials.NewStaticV4("none", "none", ""), Secure: endpoint.Scheme == "https", Region: region, BucketLookup: s.lookup, Transport: s.transport,
+	})
+	if err != nil {
+		return location{}, err
+	}
+	u, err := offline.Presign(ctx, http.MethodGet, bucket, "", time.Minute, nil)
+	if err != nil {
+		return location{}, err
+	}
+	u.RawQuery = ""
+	at := location{url: strings.TrimSuffix(u.String(), "/") + "/", region: region}
+	s.locations.Store(bucket, at)
+	return at, nil
+}
