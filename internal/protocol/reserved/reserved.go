@@ -21,6 +21,7 @@ const (
 	ACL               = "acl/"
 	CORS              = "cors/"
 	Encryption        = "encryption/"
+	Import            = "import/" // Import records what foci import has done with the bucket.
 	Lifecycle         = "lifecycle/"
 	Ownership         = "ownership/"
 	Policy            = "policy/"
@@ -50,7 +51,7 @@ const (
 // An interrupted removal must not leave a public ACL without the policy that restricts it,
 // a public policy without its public access block, or lifecycle rules without the versioning that
 // makes their deletions reversible.
-var Settings = [...]string{ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption}
+var Settings = [...]string{ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import}
 
 // CacheTime is how long a gateway may use a setting, or assume that a bucket exists, after
 // it has read the record.

@@ -1,0 +1,20 @@
+// Package importer copies buckets from another S3 store into Foci, with their versions and settings.
+//
+// [Run] imports one bucket at a time, in these steps:
+//
+//  1. It creates the bucket, and copies the settings (bucket.go and settings.go).
+//  2. It joins the source's listing with Foci's listing by key (walk.go).
+//  3. For each key, a planner finds the missing versions and chooses their IDs (plan.go).
+//  4. A worker streams each missing version into Foci, oldest first. The version is committed only after its
+//     content has been verified (copy.go and verify.go).
+//
+// These invariants hold:
+//
+//  1. A run depends on no local state. Each copy identifies its original (identity.go), so a run resumes any earlier run.
+//  2. Without [Options.Overwrite], no newer write in Foci is replaced or hidden, and no lock is weakened.
+//  3. A copy is deleted only with [Options.Delete], and only after a second request has confirmed that its original is gone.
+//  4. Everything that is not carried over is reported as a [Finding].
+//
+// The caller's goroutine reads both listings, and starts up to [Options.Parallel] workers. The only mutex
+// serializes the calls of [Options.Report].
+package importer

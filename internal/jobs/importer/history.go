@@ -1,0 +1,135 @@
+package importer
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+)
+
+// history records what earlier runs from one source did with a bucket. The histories of a bucket are stored as one
+// JSON object in the reserved bucket, by source, and are removed with the bucket.
+type history struct {
+	// Began is the time of the first run, in ns since 1970. It is a part of the origin.
+	Began int64 `json:"began"`
+	// Shared reports that the bucket had objects before the first run.
+	Shared bool `json:"shared,omitempty"`
+	// Settings has a hash of each setting as the import last stored it.
+	Settings map[string]string `json:"settings,omitempty"`
+}
+
+func (b *bucket) sourceName() string { return b.source.name + "/" + b.from }
+
+// loadHistory reads the history of the import, or begins one.
+func (b *bucket) loadHistory(ctx context.Context) error {
+	all, _, err := b.readHistories(ctx)
+	if err != nil {
+		return err
+	}
+	if b.history = all[b.sourceName()]; b.history == nil {
+		b.history = &history{Began: time.Now().UnixNano()}
+		for _, err := range b.session.ListVersions(ctx, b.to, client.ListVersionsOptions{Limit: 1}) {
+			if b.history.Shared = true; err != nil {
+				return err
+			}
+		}
+		if err := b.saveHistory(ctx, nil); err != nil {
+			return err
+		}
+	}
+	b.origin = origin(fmt.Sprint(b.sourceName(), " ", b.history.Began))
+	return nil
+}
+
+func (b *bucket) readHistories(ctx context.Context) (map[string]*history, foci.Version, error) {
+	all := map[string]*history{}
+	r, err := b.session.Get(ctx, reserved.Name(reserved.Import, b.to), client.GetOptions{})
+	if foci.KindOf(err) == foci.NotFound {
+		return all, foci.Version{}, nil
+	}
+	if err != nil {
+		return nil, foci.Version{}, err
+	}
+	defer r.Close()
+	if err := json.NewDecoder(io.LimitReader(r, foci.MaxPayload)).Decode(&all); err != nil || all == nil {
+		return nil, foci.Version{}, foci.Errorf(foci.Corrupt, "the record of earlier imports into bucket %s cannot be read: %v", b.to, err)
+	}
+	return all, r.Version, nil
+}
+
+// remember records that Foci has the source's value of each given setting. An empty value means an absent setting.
+func (b *bucket) remember(ctx context.Context, settings map[string]string) error {
+	changed := map[string]string{}
+	for name, value := range settings {
+		if sum := settingHash(value); sum != b.history.Settings[name] {
+			changed[name] = sum
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	return b.saveHistory(ctx, changed)
+}
+
+// saveHistory adds the hashes of settings to the stored history. If another process began the history first, its
+// history takes the place of b.history.
+func (b *bucket) saveHistory(ctx context.Context, hashes map[string]string) error {
+	if b.DryRun {
+		return nil
+	}
+	// Without a marker, the bucket could vanish with its last object and leave the history to the next bucket of that name.
+	_, err := b.session.Put(ctx, reserved.Name(reserved.Marker, b.to), bytes.NewReader(nil), 0, client.PutOptions{IfAbsent: true})
+	if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
+		return err
+	}
+	for {
+		all, version, err := b.readHistories(ctx)
+		if err != nil {
+			return err
+		}
+		if stored := all[b.sourceName()]; stored != nil {
+			b.history = stored
+		}
+		if b.history.Settings == nil {
+			b.history.Settings = map[string]string{}
+		}
+		maps.Copy(b.history.Settings, hashes)
+		all[b.sourceName()] = b.history
+		text, _ := json.Marshal(all) // These types always have an encoding.
+		_, err = b.session.Put(ctx, reserved.Name(reserved.Import, b.to), bytes.NewReader(text), int64(len(text)), client.PutOptions{IfAbsent: version.IsZero(), IfVersion: version})
+		if foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// settingHash returns "" for an absent setting.
+func settingHash(value string) string {
+	if value == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(value))
+	return hex.EncodeToString(sum[:12])
+}
+
+// follows reports whether a setting in Foci must change to the source's value. It reports a finding instead if
+// someone has changed the setting in Foci. An empty value means an absent setting.
+func (b *bucket) follows(name, have, want string) bool {
+	switch imported := b.history.Settings[name]; {
+	case have == want, want == "" && imported == "":
+		return false
+	case settingHash(have) == imported, b.Overwrite:
+		return true
+	}
+	b.reportf(Kept, "the setting %q was changed in Foci and differs from the source; use --overwrite to replace it", name)
+	return false
+}

@@ -1,0 +1,104 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+)
+
+// run is the state that all buckets of an import share.
+type run struct {
+	*Options
+	source     *source
+	session    *client.Session
+	catalog    *catalog.Catalog
+	masterKeys []string
+
+	stop    context.CancelCauseFunc
+	outages atomic.Int64 // outages counts the consecutive failures that were not specific to one key.
+
+	reporting sync.Mutex
+}
+
+// Run imports buckets with a session that has administrator rights. It reports the keys and the buckets that it
+// cannot import as findings of the kind [Failed], and continues. It returns an error only if the run ended early.
+func Run(ctx context.Context, store *s3store.Store, s *client.Session, o *Options) error {
+	if !peer.Of(s.Client()).Layout().Allows(feature.Recovery) {
+		return feature.Recovery.Refuse("an import")
+	}
+	if err := s.Client().CheckEncryption(ctx, o.Encryption); err != nil {
+		return err
+	}
+	from := &source{store: store, name: store.Name()}
+	r := &run{Options: o, source: from, session: s, catalog: catalog.New(s, time.Now)}
+	ctx, r.stop = context.WithCancelCause(ctx)
+	defer r.stop(nil)
+	var err error
+	if r.masterKeys, err = s.Client().EncryptionKeys(ctx); err != nil {
+		return err
+	}
+	names := []string{o.Bucket}
+	if o.Bucket == "" {
+		if names, err = from.buckets(ctx); err != nil {
+			return fmt.Errorf("cannot list the buckets of %s, so name one bucket to import: %w", from.name, err)
+		}
+	}
+	for _, name := range names {
+		b := &bucket{run: r, from: name, to: cmp.Or(o.Into, name)}
+		err := b.copyAll(ctx)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err != nil {
+			b.report(Finding{Kind: Failed, Message: err.Error()})
+		}
+	}
+	return nil
+}
+
+// masterKey returns the encryption for content that the source encrypts under a KMS key, or under its own key if
+// kmsKey is empty. The result is zero if the cluster has neither a master key of that name nor a default key.
+func (r *run) masterKey(kmsKey string) client.Encryption {
+	for _, name := range [...]string{iam.MasterKeyName(kmsKey), client.DefaultKey} {
+		if slices.Contains(r.masterKeys, name) {
+			return client.Encryption{Key: name}
+		}
+	}
+	return client.Encryption{}
+}
+
+var errNoMasterKey = errors.New("the source encrypts the content, but the cluster has no default master key; configure one, choose a key with --encrypt, or use --allow-plaintext")
+
+// maxOutages is the number of consecutive failures after which a run stops, instead of waiting for a timeout on
+// each remaining key.
+const maxOutages = 32
+
+// noteResult stops the run if one of the stores seems to be down or full.
+func (r *run) noteResult(err error) {
+	switch {
+	case err == nil:
+		r.outages.Store(0)
+	case isOutage(err) && r.outages.Add(1) == maxOutages:
+		r.stop(fmt.Errorf("the import stopped after %d failures in a row; fix the cause and run the command again to resume: %w", maxOutages, err))
+	}
+}
+
+func isOutage(err error) bool {
+	if errors.Is(err, foci.ErrQuotaExceeded) {
+		return true
+	}
+	return slices.Contains([]foci.Kind{foci.Unreachable, foci.NoQuorum, foci.OutcomeUnknown, foci.Busy, foci.ReadOnly, foci.Stalled}, foci.KindOf(err))
+}
