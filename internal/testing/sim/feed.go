@@ -40,7 +40,7 @@ type mirror struct {
 	records     []jobwindow.Record[wire.Changed]
 	destination map[string]*mirrored
 	downUntil   time.Duration
-	refused     string // refused is a key that the destination rejects.
+	refusedKey  string // refusedKey is a key that the destination rejects.
 	runner      *mirrorRunner
 	catchingUp  bool // catchingUp reports that the runner continues although the faults have ended.
 	feedOracle
@@ -85,7 +85,7 @@ func (c *cluster) disturbMirror() {
 	case 0:
 		m.downUntil = c.Now + c.UpTo(time.Second)
 	case 1:
-		m.refused = []string{"", c.keys[c.Rand.IntN(len(c.keys))]}[c.Rand.IntN(2)]
+		m.refusedKey = []string{"", c.keys[c.Rand.IntN(len(c.keys))]}[c.Rand.IntN(2)]
 	case 2:
 		if m.runner != nil {
 			m.runner.idleUntil = c.Now + c.UpTo(2*time.Second)
@@ -140,7 +140,10 @@ func (r *mirrorRunner) tick() {
 	}
 	if r.window != nil {
 		r.deliver()
-		if r.checkLag(r.window.Through()); r.Chance(0.3) {
+		if p, _ := r.window.Checkpoint(); !p.Rechecking {
+			r.checkLag(r.window.Through())
+		}
+		if r.Chance(0.3) {
 			r.saved, _ = r.window.Checkpoint()
 			r.records = r.window.Records()
 		}
@@ -215,7 +218,7 @@ func (r *mirrorRunner) write(key string, m *mirrored, err error) {
 		switch {
 		case err != nil || r.Now < r.downUntil:
 			result = jobwindow.Result{Outcome: jobwindow.Failed, Reason: "down"}
-		case key == r.refused:
+		case key == r.refusedKey:
 			result = jobwindow.Result{Outcome: jobwindow.Refused, Reason: "refused"}
 			r.Feed.Rejected++
 		default:

@@ -158,29 +158,52 @@ func (c *cluster) isHeld(r *record.Record) bool {
 	return holders > len(c.members())/2
 }
 
-// verifyMirror lets the mirror catch up, and compares the destination with the source.
+// verifyMirror lets the mirror catch up, and compares the destination with the source. A read may store a confirmation of
+// the content, so the comparison counts only once the logs have stopped growing.
 func (c *cluster) verifyMirror() error {
-	m, cl := c.following, c.clients[0]
-	m.catchingUp, m.refused, m.downUntil = true, "", 0
-	cl.runMirror(true)
+	const rounds = 5
+	m := c.following
+	m.refusedKey, m.downUntil = "", 0
+	for range rounds {
+		before := c.logLength()
+		if err := c.catchUp(); err != nil {
+			return err
+		}
+		var differ feedOracle
+		for _, key := range c.keys {
+			c.clients[0].readKey(key, func(source *mirrored, err error) {
+				if have := m.destination[key]; err != nil || have == nil || !have.equals(source) {
+					differ.fail(key, "the destination has %+v, and the source has %+v (%v)", have, source, err)
+				}
+			})
+		}
+		if err := c.drain(); err != nil {
+			return err
+		}
+		if differ.err == nil || c.logLength() == before {
+			return differ.err
+		}
+	}
+	return livenessError("the logs still grow after %d comparisons with the mirror", rounds)
+}
+
+func (c *cluster) logLength() (sum wire.LogPosition) {
+	for _, n := range c.nodes {
+		sum += n.disk.order.end
+	}
+	return sum
+}
+
+// catchUp runs the mirror until its lag has passed the present.
+func (c *cluster) catchUp() error {
+	m := c.following
+	m.catchingUp = true
+	c.clients[0].runMirror(true)
 	since, until, limit := c.mirrorTime(), c.Now+2*maxDrain, c.Ran+maxSteps
 	caughtUp := func() bool { return m.runner.window != nil && m.runner.window.Through().After(since) }
 	c.Run(func() bool { return m.err == nil && !caughtUp() && c.Now < until && c.Ran < limit })
-	if m.catchingUp = false; m.err != nil {
-		return m.err
-	}
-	if !caughtUp() {
+	if m.catchingUp = false; m.err == nil && !caughtUp() {
 		return livenessError("the mirror has not caught up: %+v", m.runner.follower.Cursor())
-	}
-	for _, key := range c.keys {
-		cl.readKey(key, func(source *mirrored, err error) {
-			if have := m.destination[key]; err != nil || have == nil || !have.equals(source) {
-				m.fail(key, "the destination has %+v, and the source has %+v (%v)", have, source, err)
-			}
-		})
-	}
-	if err := c.drain(); err != nil {
-		return err
 	}
 	return m.err
 }
