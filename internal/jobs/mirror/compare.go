@@ -55,9 +55,6 @@ const verifiers = 16
 
 // verify compares every key, and returns the number of keys. It calls report for one difference at a time.
 func verify(ctx context.Context, src *Source, t Target, content bool, report func(Difference)) (keys int, err error) {
-	if err := t.Check(ctx); err != nil {
-		return 0, err
-	}
 	var mu sync.Mutex
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(verifiers + 1)

@@ -16,14 +16,11 @@ const checkInterval = 5 * time.Second
 
 // worker connects a target to the runner.
 type worker struct {
-	src    *Source
-	target Target
+	*connection
 
 	mu      sync.Mutex // mu is held during a check, so that concurrent keys share the check.
 	checked time.Time
 }
-
-func (w *worker) Close() error { return w.target.Close() }
 
 // check runs [Target.Check] unless a recent check has succeeded. An idle mirror sends no requests.
 func (w *worker) check(ctx context.Context) error {
@@ -100,12 +97,12 @@ func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
 }
 
 // fileSystemWorker connects the target of a file system to the runner.
-type fileSystemWorker struct{ FileSystemTarget }
+type fileSystemWorker struct{ *connection }
 
 // Sync implements [runner.Periodic].
 func (w fileSystemWorker) Sync(ctx context.Context) (time.Time, error) {
 	if err := w.Check(ctx); err != nil {
 		return time.Time{}, err
 	}
-	return w.Round(ctx)
+	return w.fs.Round(ctx)
 }

@@ -1,0 +1,113 @@
+package mirror
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/remote/s3store"
+)
+
+// SpecOf returns the settings of a mirror. It fails with Invalid for any other job.
+func SpecOf(j *job.Job) (spec Spec, err error) {
+	if j.Kind != job.Mirror && j.Kind != job.FileSystemMirror {
+		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the job is not a mirror", Fix: "run foci mirror ls to list the mirrors"}
+	}
+	if err := json.Unmarshal(j.Spec, &spec); err != nil || spec.ID == "" || spec.Bucket == "" {
+		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the mirror's settings are not valid", Fix: "remove the mirror and add it again"}
+	}
+	return spec, nil
+}
+
+// connection is the destination of a mirror. Exactly one of its targets is set.
+type connection struct {
+	endpoint
+	src     *Source
+	target  Target
+	fs      FileSystemTarget
+	cluster *destination.Cluster // cluster is nil for an S3 store.
+}
+
+// endpoint is the part that [Target] and [FileSystemTarget] share.
+type endpoint interface {
+	Prepare(ctx context.Context) (notes []string, err error)
+	Check(ctx context.Context) error
+	Close() error
+}
+
+func (c *connection) Close() error {
+	err := c.endpoint.Close()
+	if c.cluster != nil {
+		err = errors.Join(err, c.cluster.Close())
+	}
+	return err
+}
+
+// s3Attempts is how often a request to an S3 store is sent. The runner repeats a failed key anyway.
+const s3Attempts = 3
+
+// connect opens the destination of a mirror. The logger may be nil.
+func connect(ctx context.Context, c *client.Client, all *destination.Store, j *job.Job, log *slog.Logger) (*connection, error) {
+	spec, err := SpecOf(j)
+	if err != nil {
+		return nil, err
+	}
+	d, err := all.Open(ctx, j.Destination, destination.S3, destination.Foci)
+	if err != nil {
+		return nil, err
+	}
+	conn := &connection{src: NewSource(c, j.Bucket)}
+	if d.Kind == destination.Foci {
+		return conn, conn.dial(ctx, d, j.Kind, spec, log)
+	}
+	if j.Kind == job.FileSystemMirror {
+		err := foci.Errorf(foci.Invalid, "bucket %s holds a file system, which only another Foci cluster can mount", j.Bucket)
+		return nil, withFix(err, "mirror it to a destination of the kind foci, or back it up with foci backup")
+	}
+	store, err := s3store.New(d, s3store.Options{Attempts: s3Attempts})
+	if err != nil {
+		return nil, err
+	}
+	conn.target, err = newS3Target(conn.src, store, spec)
+	conn.endpoint = conn.target
+	return conn, err
+}
+
+// dialTimeout limits the attempt to connect to another cluster.
+const dialTimeout = 15 * time.Second
+
+func (c *connection) dial(ctx context.Context, d *destination.Opened, kind job.Kind, spec Spec, log *slog.Logger) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	if c.cluster, err = d.Dial(ctx, log); err != nil {
+		return err
+	}
+	if kind == job.FileSystemMirror {
+		c.fs = newFileSystemTarget(c.src, c.cluster.Client, spec)
+		c.endpoint = c.fs
+	} else {
+		c.target = newFociTarget(c.src, c.cluster.Client, spec)
+		c.endpoint = c.target
+	}
+	return nil
+}
+
+// Open is the [runner.Open] of both kinds of mirrors.
+func Open(ctx context.Context, env runner.Env) (runner.Worker, error) {
+	all := destination.OnNode(env.Client.Session(client.SessionOptions{}), env.Keys)
+	c, err := connect(ctx, env.Client, all, &env.Job, env.Log)
+	if err != nil {
+		return nil, err
+	}
+	if c.src.Progress = env.Progress; c.fs != nil {
+		return fileSystemWorker{c}, nil
+	}
+	return &worker{connection: c}, nil
+}

@@ -1,0 +1,153 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/tags"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mirrorplan"
+	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// tagsOf returns an object's tags. It returns no tags and false if minio-go would drop them silently.
+func tagsOf(a *objmeta.Attributes) (map[string]string, bool) {
+	if a.Tags == "" {
+		return nil, true
+	}
+	values, err := url.ParseQuery(a.Tags)
+	m := map[string]string{}
+	for name := range values {
+		m[name] = values.Get(name)
+	}
+	if _, invalid := tags.NewTags(m, true); err != nil || invalid != nil {
+		return nil, false
+	}
+	return m, true
+}
+
+func tagSum(tags map[string]string) (sum mirrorplan.Sum) {
+	if len(tags) == 0 {
+		return sum
+	}
+	return mirrorplan.SumOf(queryOf(tags))
+}
+
+// attributeChanges says which attributes of a copy must change.
+type attributeChanges struct {
+	tags      bool
+	retention client.ObjectLock // retention has no mode if the copy's retention suffices.
+	tighten   bool              // tighten reports that a governance retention becomes a compliance retention.
+	hold      minio.LegalHoldStatus
+}
+
+// compareAttributes compares the tags and the lock of a copy with its version.
+func (k *s3Key) compareAttributes(ctx context.Context, p mirrorplan.Pair) (c attributeChanges, err error) {
+	id, want := k.Copies[p.Copy].ID, &k.details[p.Source]
+	info, err := k.stat(ctx, id)
+	if err != nil {
+		return c, err
+	}
+	// Not every store reports the number of tags.
+	if !want.badTags && (want.tags != mirrorplan.Sum{} || info.UserTagCount > 0 || !k.work.Full) {
+		have, err := k.store.Client.GetObjectTagging(ctx, k.spec.Bucket, k.work.Key, minio.GetObjectTaggingOptions{VersionID: k.versionID(id)})
+		switch {
+		case err == nil:
+			c.tags = tagSum(have.ToMap()) != want.tags
+		case s3store.Classify(err) != s3store.Unsupported || want.tags != mirrorplan.Sum{}:
+			return c, k.failedOn(err, "read the tags of")
+		}
+	}
+	lock, err := k.sourceLock(ctx, p.Source)
+	have, _ := objmeta.ParseLock(info.Metadata) // A malformed lock counts as missing.
+	c.tighten = lock.Mode == client.Compliance && have.Mode == client.Governance
+	if c.tighten || have.RetainUntil.Before(lock.RetainUntil) {
+		c.retention = lock
+		if have.RetainUntil.After(lock.RetainUntil) {
+			c.retention.RetainUntil = have.RetainUntil
+		}
+		if have.Mode == client.Compliance && have.RetainUntil.After(time.Now()) {
+			c.retention.Mode = have.Mode
+		}
+	}
+	switch {
+	case lock.LegalHold && !have.LegalHold:
+		c.hold = minio.LegalHoldEnabled
+	case lock.HoldReleased && have.LegalHold && k.Owns(&k.Copies[p.Copy]):
+		c.hold = minio.LegalHoldDisabled
+	}
+	return c, err
+}
+
+// sourceLock returns the lock that a copy needs. S3 accepts no date in the past, and minio-go sends whole
+// seconds.
+func (k *s3Key) sourceLock(ctx context.Context, i int) (client.ObjectLock, error) {
+	if !k.to.locked {
+		return client.ObjectLock{}, nil
+	}
+	lock, err := k.src.Session.ObjectLock(ctx, k.src.Name(k.work.Key), k.sourceID(i))
+	if !lock.RetainUntil.After(time.Now()) {
+		lock.Mode, lock.RetainUntil = "", time.Time{}
+	} else if rounded := lock.RetainUntil.Add(time.Second - 1).Truncate(time.Second); rounded.UTC().Year() <= 9999 {
+		lock.RetainUntil = rounded
+	} else {
+		lock.RetainUntil = lock.RetainUntil.Truncate(time.Second)
+	}
+	return lock, sourceFailed(err)
+}
+
+// addLock gives an upload the lock of its version.
+func (k *s3Key) addLock(ctx context.Context, i int, o *s3store.PutOptions) error {
+	lock, err := k.sourceLock(ctx, i)
+	o.Mode, o.RetainUntilDate = minio.RetentionMode(objmeta.ModeName(lock.Mode)), lock.RetainUntil
+	if lock.LegalHold {
+		o.LegalHold = minio.LegalHoldEnabled
+	}
+	return err
+}
+
+// syncAttributes updates the tags and the lock of a copy if they may have changed. It never shortens a
+// retention. A copy that another mirror wrote gets new tags only if the source's tags have just changed.
+func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
+	to, updated := &k.Copies[p.Copy], slices.Contains(k.work.Updated, k.Source[p.Source].ID)
+	if p.Upstream || !updated && !k.work.Full {
+		return nil
+	}
+	change, err := k.compareAttributes(ctx, p)
+	c, bucket, key, id := k.store.Client, k.spec.Bucket, k.work.Key, k.versionID(to.ID)
+	if err == nil && change.retention.Mode != "" {
+		mode := minio.RetentionMode(objmeta.ModeName(change.retention.Mode))
+		o := minio.PutObjectRetentionOptions{VersionID: id, Mode: &mode, RetainUntilDate: &change.retention.RetainUntil, GovernanceBypass: change.tighten}
+		err = k.failedOn(c.PutObjectRetention(ctx, bucket, key, o), "set the retention of")
+	}
+	if err == nil && change.hold != "" {
+		err = k.failedOn(c.PutObjectLegalHold(ctx, bucket, key, minio.PutObjectLegalHoldOptions{VersionID: id, Status: &change.hold}), "set the legal hold of")
+	}
+	if err == nil && change.tags && (updated || k.Owns(to)) {
+		err = k.copyTags(ctx, p.Source, id)
+	}
+	return err
+}
+
+func (k *s3Key) copyTags(ctx context.Context, i int, id string) error {
+	v, err := k.src.Session.StatVersion(ctx, k.src.Name(k.work.Key), k.sourceID(i))
+	if err != nil || v.Cursor != k.Source[i].ID {
+		return cmp.Or(sourceFailed(err), errChanged)
+	}
+	c, bucket, key := k.store.Client, k.spec.Bucket, k.work.Key
+	m, _ := tagsOf(objmeta.Decode(v.Meta)) // The next sync reports tags that cannot be sent.
+	if len(m) == 0 {
+		return k.failedOn(c.RemoveObjectTagging(ctx, bucket, key, minio.RemoveObjectTaggingOptions{VersionID: id}), "remove the tags of")
+	}
+	set, err := tags.NewTags(m, true)
+	if err == nil {
+		err = c.PutObjectTagging(ctx, bucket, key, set, minio.PutObjectTaggingOptions{VersionID: id})
+	}
+	return k.failedOn(err, "set the tags of")
+}

@@ -1,0 +1,308 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"net/url"
+	"regexp"
+	"slices"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mirrorplan"
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// stampName is the user metadata that holds a [mirrorplan.Stamp].
+const stampName = "foci-mirror"
+
+// maxVersions limits the versions of one key that are compared at once.
+const maxVersions = 100_000
+
+// s3Key is one attempt to sync or verify a key.
+type s3Key struct {
+	*s3Target
+	to   *s3Settings
+	work Work
+	mirrorplan.Key
+
+	details []s3Details // details has one element for each element of Source.
+	// current describes the destination's current content. Its ETag is empty if there is none.
+	current minio.ObjectInfo
+	// removed reports that the last step was a permanent deletion, so the current content is not known.
+	removed bool
+	// listed reports that Copies comes from a listing. bounded reports that older copies may be missing.
+	listed, bounded bool
+}
+
+// s3Details holds the facts about a version that a plan does not need.
+type s3Details struct {
+	null, customer bool
+	tags           mirrorplan.Sum // tags is zero if the version has no tags.
+	badTags        bool           // badTags reports that the tags cannot be sent.
+}
+
+func (t *s3Target) newKey(w Work) *s3Key {
+	to := t.settings.Load()
+	return &s3Key{s3Target: t, to: to, work: w, Key: mirrorplan.Key{Mirror: t.id, Delete: t.spec.Delete, Versioned: to.versioned}}
+}
+
+// floor returns the lowest ID that the work concerns.
+func (k *s3Key) floor() foci.Version {
+	w := &k.work
+	// Without versioning, the source deletes its null version implicitly.
+	if w.Full || k.Delete && (!w.DeletedThrough.IsZero() || k.src.Settings().Versioning != client.VersioningEnabled) {
+		return foci.Version{}
+	}
+	ids := slices.Concat(w.Added, w.Updated, []foci.Version{{Time: math.MaxInt64}})
+	if k.Delete { // A version can have several copies, so the boundary must lie below the version.
+		for _, id := range slices.Concat(w.Updated, w.Deleted) {
+			ids = append(ids, foci.Version{Time: id.Time - 1})
+		}
+	}
+	return slices.MinFunc(ids, foci.Version.Compare)
+}
+
+// read reads both sides in the order that package mirrorplan requires. For a new version, it reads only the
+// destination's current version and the source's newest versions.
+func (k *s3Key) read(ctx context.Context) error {
+	floor, list := k.floor(), false
+	for {
+		if err := k.readCopies(ctx, floor, list); err != nil {
+			return err
+		}
+		var low foci.Version
+		if k.bounded {
+			low = k.Copies[0].Stamp.Version
+		}
+		current, err := k.readSource(ctx, low)
+		switch {
+		case err != nil:
+			return err
+		case k.bounded && len(k.Source) == 0: // The source has deleted its newest versions.
+			floor = current
+		case k.Versioned && !k.listed && len(k.Copies) == 0 && (len(k.Source) != 1 || k.Source[0].Marker):
+			list = true // Not every store reports a delete marker in its response to HEAD.
+		default:
+			return nil
+		}
+	}
+}
+
+// readCopies reads the destination's versions down to the first boundary for floor.
+func (k *s3Key) readCopies(ctx context.Context, floor foci.Version, list bool) error {
+	k.Copies, k.current, k.listed, k.bounded = nil, minio.ObjectInfo{}, false, false
+	info, err := k.store.Stat(ctx, k.spec.Bucket, k.work.Key, minio.StatObjectOptions{})
+	switch {
+	case err == nil:
+		top := k.copyOf(&info)
+		k.current, k.Copies = info, []mirrorplan.Copy{top}
+		k.known.remember(k.work.Key, top)
+		if !k.Versioned || k.known.get(k.work.Key, top.ID).oldest {
+			return nil
+		}
+		if k.bounded = k.Boundary(&top, floor); k.bounded {
+			return nil
+		}
+	case s3store.Classify(err) != s3store.NotFound:
+		return k.failed(err, "stat", k.work.Key)
+	case !k.Versioned || !info.IsDeleteMarker && !list:
+		return nil
+	}
+	return k.listCopies(ctx, floor)
+}
+
+// copiesPage is the size of a page of one key's versions. The rest of a page holds other keys.
+const copiesPage = 50
+
+func (k *s3Key) listCopies(ctx context.Context, floor foci.Version) error {
+	key := k.work.Key
+	k.Copies, k.listed = nil, true
+	for entry, err := range k.store.List(ctx, k.spec.Bucket, s3store.ListOptions{Prefix: key, Versions: true, PageSize: copiesPage}) {
+		if err != nil {
+			return k.failed(err, "list", key)
+		}
+		if entry.Key != key {
+			break
+		}
+		c, err := k.describe(ctx, &entry)
+		if err != nil {
+			return err
+		}
+		if k.Copies = append(k.Copies, c); len(k.Copies) > maxVersions {
+			return errTooManyVersions
+		}
+		if k.bounded = k.Boundary(&c, floor); k.bounded {
+			break
+		}
+	}
+	hasContent := len(k.Copies) > 0 && !k.Copies[0].Marker
+	if hasContent != (k.current.ETag != "") || hasContent && k.Copies[0].ID != cmp.Or(k.current.VersionID, mirrorplan.NullID) {
+		return fmt.Errorf("%w: the destination's listing does not match its current version", errChanged)
+	}
+	slices.Reverse(k.Copies)
+	return nil
+}
+
+var errTooManyVersions = runner.Refused(&foci.Error{
+	Kind: foci.TooLarge, Msg: fmt.Sprintf("the key has more than %d versions to compare", maxVersions), Fix: "expire old versions on both sides with a lifecycle rule",
+})
+
+// describe reads the stamp of a listed version.
+func (k *s3Key) describe(ctx context.Context, entry *minio.ObjectInfo) (mirrorplan.Copy, error) {
+	id := cmp.Or(entry.VersionID, mirrorplan.NullID)
+	if entry.IsDeleteMarker {
+		return mirrorplan.Copy{ID: id, Marker: true, Adopted: k.spec.Adopt && entry.LastModified.Before(k.spec.Created)}, nil
+	}
+	if c := k.known.get(k.work.Key, id).copy; c != nil {
+		return *c, nil
+	}
+	info, err := k.stat(ctx, id)
+	if err != nil {
+		return mirrorplan.Copy{}, err
+	}
+	c := k.copyOf(&info)
+	c.ID = id
+	k.known.remember(k.work.Key, c)
+	k.src.Report("comparing the versions of " + k.work.Key)
+	return c, nil
+}
+
+// stat reads the headers of a version that the destination had a moment ago.
+func (k *s3Key) stat(ctx context.Context, id string) (minio.ObjectInfo, error) {
+	if k.current.ETag != "" && cmp.Or(k.current.VersionID, mirrorplan.NullID) == id {
+		return k.current, nil
+	}
+	info, err := k.store.Stat(ctx, k.spec.Bucket, k.work.Key, minio.StatObjectOptions{VersionID: k.versionID(id)})
+	return info, k.failedOn(err, "stat")
+}
+
+// versionID returns the ID by which a request selects a copy.
+func (k *s3Key) versionID(id string) string {
+	if !k.Versioned {
+		return ""
+	}
+	return id
+}
+
+// failedOn is like failed, for a request that relies on what the attempt has read.
+func (k *s3Key) failedOn(err error, op string) error {
+	if class := s3store.Classify(err); class == s3store.NotFound || class == s3store.PreconditionFailed {
+		return fmt.Errorf("%w: %w", errChanged, k.failed(err, op, k.work.Key))
+	}
+	return k.failed(err, op, k.work.Key)
+}
+
+// md5ETag matches the ETags that derive from the content.
+var md5ETag = regexp.MustCompile(`^[0-9a-f]{32}(-[0-9]+)?$`)
+
+func (k *s3Key) copyOf(info *minio.ObjectInfo) mirrorplan.Copy {
+	etag := info.ETag
+	if e := info.Metadata.Get("X-Amz-Server-Side-Encryption"); e != "" && e != "AES256" || !md5ETag.MatchString(etag) {
+		etag = "" // The ETag is not a hash of the content.
+	}
+	return mirrorplan.Copy{
+		ID: cmp.Or(info.VersionID, mirrorplan.NullID), Fingerprint: mirrorplan.Fingerprint(info.Size, info.ETag),
+		Stamp: stampOf(info.Metadata.Get("X-Amz-Meta-"+stampName), k.work.Key, info.Size, etag),
+	}
+}
+
+// stampOf returns the stamp in an object's metadata, or nil if the stamp belongs to another object.
+func stampOf(text, key string, size int64, etag string) *mirrorplan.Stamp {
+	if s := mirrorplan.ParseStamp(text); s != nil && s.Describes(key, size, etag) {
+		return s
+	}
+	return nil
+}
+
+// readSource reads the versions whose IDs are at least low, and returns the ID of the current version.
+func (k *s3Key) readSource(ctx context.Context, low foci.Version) (current foci.Version, err error) {
+	k.Source, k.details = nil, nil
+	name := k.src.Name(k.work.Key)
+	if name.Validate() != nil { // Only the destination can have such a key.
+		return current, nil
+	}
+	for v, err := range k.src.Session.Versions(ctx, name) {
+		if err != nil {
+			return current, err
+		}
+		if current.IsZero() {
+			current = v.Cursor
+		}
+		if v.Cursor.Less(low) {
+			break
+		}
+		info := objmeta.VersionInfo(name.Bucket, &v)
+		version, details, _ := k.versionOf(&info, v.Cursor)
+		version.Marker = v.DeleteMarker
+		if k.Source, k.details = append(k.Source, version), append(k.details, details); len(k.Source) > maxVersions {
+			return current, errTooManyVersions
+		}
+		if !k.Versioned || v.Cursor == low {
+			break
+		}
+	}
+	slices.Reverse(k.Source)
+	slices.Reverse(k.details)
+	return current, nil
+}
+
+// versionOf describes a version of the source. The result is the same for a listed and for an opened version.
+func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Version, s3Details, *objmeta.Attributes) {
+	info := *from
+	info.Appends = 0 // A listed version has no such count. The changed size shows an append.
+	a := objmeta.Of(&info)
+	etag := a.ETag(&info)
+	v := mirrorplan.Version{
+		ID: id, Fingerprint: mirrorplan.Fingerprint(info.Size, etag), Stamp: stampOf(a.Metadata[stampName], info.Name.Key, info.Size, etag),
+		Sum: mirrorplan.SumOf(info.Written, info.Size, a.ContentType, a.CacheControl, a.ContentDisposition, a.ContentEncoding,
+			a.ContentLanguage, a.Expires, a.Redirect, queryOf(a.Metadata)),
+		Skip: info.Encryption.Customer || k.spec.SkipEncrypted && k.exposes(info.Encryption),
+	}
+	tags, ok := tagsOf(a)
+	return v, s3Details{null: info.VersionID == client.NullVersion, customer: info.Encryption.Customer, tags: tagSum(tags), badTags: !ok}, a
+}
+
+// exposes reports whether a copy of content with the given encryption would need a permission that the
+// mirror lacks.
+func (k *s3Key) exposes(e client.Encryption) bool {
+	return !e.IsZero() && k.to.encryption == nil && !k.spec.AllowPlaintext
+}
+
+// queryOf encodes a map in a canonical form.
+func queryOf(m map[string]string) string {
+	q := url.Values{}
+	for name, value := range m {
+		q.Set(name, value)
+	}
+	return q.Encode()
+}
+
+// sourceID returns the ID that selects exactly one version of the source.
+func (k *s3Key) sourceID(i int) client.VersionID {
+	if k.details[i].null {
+		return client.NullVersion
+	}
+	return client.VersionID(k.Source[i].ID.String())
+}
+
+// sourceFailed classifies an error from reading a version that the source had a moment ago.
+func sourceFailed(err error) error {
+	switch kind := foci.KindOf(err); {
+	case err == nil:
+		return nil
+	case kind == foci.NotFound:
+		return fmt.Errorf("%w: %w", errChanged, err)
+	case kind == foci.Gone:
+		return runner.Refused(fmt.Errorf("%w: %w", errChanged, err))
+	case kind == foci.Corrupt:
+		return runner.Refused(err)
+	}
+	return err
+}
