@@ -84,10 +84,11 @@ type Action uint8
 
 // The actions.
 const (
-	Put      Action = iota + 1 // copy a version that the destination lacks
-	PutAgain                   // copy a version again, to make it current
-	Mark                       // add a delete marker
-	Remove                     // delete a copy or a delete marker permanently
+	Put       Action = iota + 1 // copy a version that the destination lacks
+	PutAgain                    // copy a version again, to make it current
+	Mark                        // add a delete marker
+	MarkAgain                   // add a delete marker that hides no content; MinIO ignores such a request
+	Remove                      // delete a copy or a delete marker permanently
 )
 
 // Step is one request to the destination.

@@ -157,7 +157,11 @@ func (p *planner) put(a Action, i int) {
 }
 
 func (p *planner) mark() {
-	p.Steps = append(p.Steps, Step{Action: Mark})
+	a := Mark
+	if n := len(p.entries); n == 0 || p.entries[n-1].marker {
+		a = MarkAgain
+	}
+	p.Steps = append(p.Steps, Step{Action: a})
 	p.entries = append(p.entries, entry{copy: -1, marker: true, source: -1})
 }
 

@@ -112,7 +112,7 @@ func (m *mirror) step() bool {
 	}
 	s := m.steps[0]
 	switch m.steps = m.steps[1:]; s.Action {
-	case Mark:
+	case Mark, MarkAgain:
 		m.to.add("", nil)
 	case Remove:
 		m.to.remove(m.key.Copies[s.Copy].ID)

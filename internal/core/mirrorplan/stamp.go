@@ -15,12 +15,13 @@ type Sum [8]byte
 
 // SumOf hashes a list of strings and numbers.
 func SumOf(values ...any) Sum {
-	h := sha256.New()
+	var b []byte
 	for _, v := range values {
 		text := fmt.Sprint(v)
-		fmt.Fprintf(h, "%d:%s", len(text), text)
+		b = fmt.Appendf(b, "%d:%s", len(text), text)
 	}
-	return Sum(h.Sum(nil))
+	sum := sha256.Sum256(b)
+	return Sum(sum[:])
 }
 
 // Fingerprint identifies content by the values that every S3 store lists.

@@ -77,6 +77,9 @@ func s3Histories(rig func(client.BucketSettings) *s3Rig) {
 	} {
 		key := fmt.Sprintf("dir %d/ü+?%%", i)
 		for r, want := range map[*s3Rig]string{keeping: c.keeping, deleting: c.deleting} {
+			if r.proxied.minIO { // MinIO stores no delete marker that hides nothing.
+				want = strings.TrimPrefix(strings.ReplaceAll(want, "- -", "-"), "- ")
+			}
 			for script := range strings.SplitSeq(c.history, "|") {
 				r.sync(r.edit(key, script))
 			}

@@ -52,6 +52,7 @@ type s3Site struct {
 type s3Endpoint struct {
 	url    string
 	secret destination.Secret
+	minIO  bool
 }
 
 func (e s3Endpoint) store(t *testing.T) *s3store.Store {
@@ -64,7 +65,7 @@ func (e s3Endpoint) store(t *testing.T) *s3store.Store {
 
 func s3StartMinIO(t *testing.T) s3Endpoint {
 	m := process.StartMinIO(t)
-	return s3Endpoint{m.URL, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey}}
+	return s3Endpoint{m.URL, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey}, true}
 }
 
 func newS3Site(t *testing.T, change func(*node.Config)) *s3Site {
@@ -87,7 +88,7 @@ func newS3Site(t *testing.T, change func(*node.Config)) *s3Site {
 	t.Cleanup(func() { s3Must(t, gateway.Close()) })
 	pair, err := account.NewPair(account.Open, "tester", rights.Data())
 	s3Must(t, err)
-	return &s3Site{cluster: cluster, client: c, gateway: s3Endpoint{"http://" + gateway.Addr().String(), destination.Secret{AccessKey: pair.AccessKey, SecretKey: pair.SecretKey}}}
+	return &s3Site{cluster: cluster, client: c, gateway: s3Endpoint{"http://" + gateway.Addr().String(), destination.Secret{AccessKey: pair.AccessKey, SecretKey: pair.SecretKey}, false}}
 }
 
 // s3Together runs subtests at the same time. They wait more than they compute, so the limit of t.Parallel is
@@ -132,7 +133,7 @@ func (s *s3Site) rig(t *testing.T, to s3Endpoint, settings client.BucketSettings
 	r := &s3Rig{s3Site: s, t: t, proxy: s3fault.Start(t, to.url)}
 	r.from = s3Bucket{s.gateway.store(t), t, t.Context(), fmt.Sprint("source-", n)}
 	r.to = s3Bucket{to.store(t), t, t.Context(), fmt.Sprint("copy-", n)}
-	r.src, r.proxied = NewSource(s.client, r.from.name), s3Endpoint{r.proxy.URL, to.secret}
+	r.src, r.proxied = NewSource(s.client, r.from.name), s3Endpoint{r.proxy.URL, to.secret, to.minIO}
 	s.layout.Lock()
 	defer s.layout.Unlock()
 	r.from.create(false)
@@ -159,12 +160,12 @@ func (r *s3Rig) with(spec Spec) *s3Rig {
 
 func (r *s3Rig) try(w Work) error { return r.target.Sync(r.t.Context(), w) }
 
-// sync syncs a key twice, and checks that the second time writes nothing.
+// sync syncs a key twice, and checks that the second time changes nothing.
 func (r *s3Rig) sync(w Work) {
 	r.t.Helper()
 	s3Must(r.t, r.try(w))
-	before := r.writes()
-	if s3Must(r.t, r.try(w)); r.writes() != before {
+	puts, versions := r.proxy.Count(s3fault.Put, s3fault.Complete), len(r.to.versions(w.Key))
+	if s3Must(r.t, r.try(w)); r.proxy.Count(s3fault.Put, s3fault.Complete) != puts || len(r.to.versions(w.Key)) != versions {
 		r.t.Fatalf("repeating %+v changed the destination to [%s]", w, r.to.history(w.Key))
 	}
 }
