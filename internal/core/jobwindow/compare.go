@@ -20,10 +20,10 @@ type Comparison struct {
 func (c Comparison) Needed() bool { return c.Reason != "" }
 
 // Ask handles an administrator's request of the given time, unless the window has seen the request. All failing keys
-// are retried, and a mirror gets a comparison.
-func (w *Window[C]) Ask(asked, now time.Time) {
+// are retried, and a mirror gets a comparison. Ask reports whether the request was new.
+func (w *Window[C]) Ask(asked, now time.Time) bool {
 	if !asked.After(w.head.Asked) {
-		return
+		return false
 	}
 	if w.isMirror() {
 		w.Lost(earlier(asked, now), "a comparison was requested", now)
@@ -35,6 +35,7 @@ func (w *Window[C]) Ask(asked, now time.Time) {
 	}
 	w.head.Asked = asked
 	w.mark()
+	return true
 }
 
 // BeginComparison returns the comparison to run or to resume, if any. No comparison runs during a grace period,

@@ -274,8 +274,8 @@ func (w *Window[C]) Through() time.Time {
 	return t
 }
 
-// FeedThrough returns the time up to which the window has read the feed.
-func (w *Window[C]) FeedThrough() time.Time { return w.head.CursorTime }
+// Empty reports whether all work that the window has received is delivered.
+func (w *Window[C]) Empty() bool { return len(w.entries) == 0 }
 
 func earlier(a, b time.Time) time.Time {
 	if b.Before(a) {

@@ -38,8 +38,8 @@ type State struct {
 	Comparison *Comparison `json:"comparison,omitempty"`
 	// CompareSeen is the latest Job.CompareAsked that the runner has acted on.
 	CompareSeen time.Time `json:"compare_seen,omitzero"`
-	// Recheck is the cursor from which a mirror must replay the feed because of a takeover, or empty.
-	Recheck client.ChangeCursor `json:"recheck,omitempty"`
+	// Rechecking reports that a mirror has yet to check the keys that changed around a takeover.
+	Rechecking bool `json:"rechecking,omitempty"`
 	// Target identifies the address of the destination to which the job has delivered.
 	Target string `json:"target,omitempty"`
 	// Memo belongs to the job's worker.
@@ -147,6 +147,17 @@ func (s Store) save(ctx context.Context, n foci.Name, fence client.Fence, v any)
 // State returns the saved state of the job with the given ID. The state is zero if the job has never run.
 func (s Store) State(ctx context.Context, id string) (State, error) {
 	return load[State](ctx, s, record(StatePrefix, id))
+}
+
+// ClaimState returns a job's state, and makes sure that no earlier holder of the lock can change the state any more.
+// A damaged state counts as zero, so that the job starts again from its definition.
+func (s Store) ClaimState(ctx context.Context, id string, fence client.Fence) (state State, err error) {
+	n := record(StatePrefix, id)
+	_, err = s.Session.Update(ctx, n, client.UpdateOptions{Fence: fence}, func(old []byte, _ *client.Info) ([]byte, error) {
+		state, _ = parse[State](n, old)
+		return old, nil
+	})
+	return state, err
 }
 
 // SaveState saves a job's state. It fails with PreconditionFailed if a later holder of the lock has written.

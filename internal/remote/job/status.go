@@ -77,7 +77,7 @@ func StatusOf(j Job, state State, now time.Time) Status {
 	}
 	s := Status{
 		Name: j.Name, ID: j.ID, Kind: j.Kind, Bucket: j.Bucket, Prefix: j.Prefix, Destination: j.Destination,
-		Through: state.Through, Counts: state.Counts, Rechecking: state.Recheck != "", Activity: state.Activity, Job: j, State: state,
+		Through: state.Through, Counts: state.Counts, Rechecking: state.Rechecking, Activity: state.Activity, Job: j, State: state,
 	}
 	if j.CompareAsked.After(state.CompareSeen) && j.CompareAsked.Before(s.Through) {
 		s.Through = j.CompareAsked
@@ -116,7 +116,7 @@ func (s *Status) health(now time.Time) (Health, string) {
 		return after(state.ProblemSince, StuckAfter, Failing), state.Problem
 	case state.Failing > 0:
 		return after(state.FailingSince, StuckAfter, Failing), display.Plural(state.Failing, "key") + " cannot be delivered"
-	case s.Lag >= j.Interval+StuckAfter && now.Sub(state.Progressed) >= j.Interval+StuckAfter:
+	case min(s.Lag, now.Sub(state.Progressed), now.Sub(j.Resumed)) >= j.Interval+StuckAfter:
 		return Stuck, "the job has made no progress for " + age(now, state.Progressed)
 	}
 	return Running, ""

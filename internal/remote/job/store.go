@@ -177,6 +177,21 @@ func (s Store) BucketRemoved(ctx context.Context, j *Job) (bool, error) {
 	return err == nil && marker != j.Start.Marker, err
 }
 
+// RemovalTime returns when the job's bucket was removed, or the zero time if the cluster has not kept that time.
+func (s Store) RemovalTime(ctx context.Context, j *Job) (time.Time, error) {
+	found := false
+	for e, err := range s.Session.History(ctx, reserved.Name(reserved.Marker, j.Bucket)) {
+		if err != nil {
+			return time.Time{}, err
+		}
+		if found {
+			return time.Unix(0, e.Version.Time), nil
+		}
+		found = e.Version == j.Start.Marker
+	}
+	return time.Time{}, nil
+}
+
 // Update changes a job's destination, owner, interval, settings or pause. The job keeps its position and its
 // failing keys. A mirror compares its bucket again if the destination or the settings change. Update may call
 // change several times.

@@ -1,0 +1,169 @@
+package runner
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+const (
+	// pollInterval is the time between two checks of the definitions.
+	pollInterval = 2 * time.Second
+	// contenders is the number of nodes that queue for a job's lock.
+	contenders = 2
+	// sweepDelay is the time from a change of the definitions until the records of removed jobs are removed.
+	sweepDelay    = 30 * time.Second
+	sweepInterval = time.Hour
+)
+
+// Runner runs a node's share of the cluster's jobs.
+type Runner struct {
+	// Client must have administrator rights.
+	Client *client.Client
+	// Keys opens the secrets of destinations. It is nil in a cluster without a key.
+	Keys *auth.Keys
+	// Log may be nil.
+	Log *slog.Logger
+	// Kinds has the function that opens the workers of each kind.
+	Kinds map[job.Kind]Open
+	// Node is this node's name.
+	Node string
+	// Others returns the names of the other nodes that are up. If Others is nil, this node queues for every job.
+	Others func() []string
+}
+
+// host is a running [Runner].
+type host struct {
+	Runner
+	store  job.Store
+	leases leases
+}
+
+// Run runs jobs until ctx ends. It then saves their positions and releases their locks.
+func (r Runner) Run(ctx context.Context) {
+	r.Log = cmp.Or(r.Log, slog.New(slog.DiscardHandler))
+	store := job.Store{Session: r.Client.Session(client.SessionOptions{})}
+	p := poller{host: &host{Runner: r, store: store, leases: leases{session: store.Session}}, slots: map[string]*slot{}}
+	defer p.running.Wait()
+	for ok := true; ok; ok = sleep(ctx, pollInterval) {
+		if store.Available() {
+			p.refresh(ctx)
+			p.assign(ctx)
+			p.sweep(ctx)
+		}
+	}
+}
+
+// poller follows the definitions. Only the goroutine of Run uses it.
+type poller struct {
+	*host
+	jobs    []job.Job
+	version foci.Version // version is no newer than the definitions in jobs.
+	failed  bool         // failed reports that the last read has failed and was logged.
+	sweepAt time.Time    // sweepAt is zero in a cluster that has never had a job.
+	slots   map[string]*slot
+	running sync.WaitGroup
+}
+
+// refresh reads the definitions if they have changed. After an error, the jobs continue as they were.
+func (p *poller) refresh(ctx context.Context) {
+	info, err := p.store.Session.Stat(ctx, job.Definitions)
+	if foci.KindOf(err) == foci.NotFound {
+		err = nil
+	}
+	if err == nil && info.Version != p.version {
+		var jobs []job.Job
+		if jobs, err = p.store.List(ctx); err == nil {
+			p.jobs, p.version, p.sweepAt = jobs, info.Version, time.Now().Add(sweepDelay)
+		}
+	}
+	if err != nil && !p.failed && ctx.Err() == nil && (len(p.jobs) > 0 || foci.KindOf(err) == foci.Internal) {
+		p.Log.Warn("cannot read the definitions of mirrors and notification rules", "err", err)
+	}
+	p.failed = err != nil
+}
+
+// assign starts, updates and stops the slots.
+func (p *poller) assign(ctx context.Context) {
+	var others []string
+	if p.Others != nil && len(p.jobs) > 0 {
+		others = p.Others()
+	}
+	active := make(map[string]order, len(p.jobs))
+	for _, j := range p.jobs {
+		if !j.Paused && p.Kinds[j.Kind] != nil {
+			active[j.ID] = order{job: j, rank: rank(j.ID, p.Node, others)}
+		}
+	}
+	for id, s := range p.slots {
+		switch o, ok := active[id]; {
+		case s.ended.Load():
+			delete(p.slots, id)
+		case !ok || o.rank >= contenders && !s.holding.Load():
+			s.stop()
+		default:
+			s.order.Store(&o)
+		}
+	}
+	for id, o := range active {
+		if p.slots[id] == nil && o.rank < contenders {
+			ctx, stop := context.WithCancel(ctx)
+			s := &slot{host: p.host, stop: stop}
+			s.order.Store(&o)
+			p.slots[id] = s
+			p.running.Go(func() { s.contend(ctx) })
+		}
+	}
+}
+
+// sweep removes unused records when that is due, on one of the nodes.
+func (p *poller) sweep(ctx context.Context) {
+	if p.sweepAt.IsZero() || time.Now().Before(p.sweepAt) {
+		return
+	}
+	p.sweepAt = time.Now().Add(sweepInterval)
+	if p.Others != nil && rank("", p.Node, p.Others()) > 0 {
+		return
+	}
+	p.running.Go(func() {
+		if err := p.store.Sweep(ctx); err != nil && ctx.Err() == nil {
+			p.Log.Info("cannot remove the records of removed jobs yet", "err", err)
+		}
+	})
+}
+
+// rank returns how many of the other nodes a job prefers to node. Rendezvous hashing spreads the jobs over the nodes,
+// and a node that comes or goes affects only its own jobs.
+func rank(id, node string, others []string) (ahead int) {
+	score := func(node string) []byte {
+		sum := sha256.Sum256([]byte(id + "/" + node))
+		return sum[:]
+	}
+	own := score(node)
+	for _, other := range others {
+		if bytes.Compare(score(other), own) > 0 {
+			ahead++
+		}
+	}
+	return ahead
+}
+
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
