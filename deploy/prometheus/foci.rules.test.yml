@@ -100,3 +100,36 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: b, group: "2"}
             exp_annotations: {summary: "A backend of group 2 on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}
+  - name: a stuck job raises one alert for all nodes, and a paused job raises one after six hours
+    interval: 1m
+    input_series:
+      - {series: 'foci_job_stuck{instance="a", name="photos"}', values: '0x10 1x490'}
+      - {series: 'foci_job_stuck{instance="b", name="photos"}', values: '0x10 1x490'}
+      - {series: 'foci_job_lag_seconds{instance="a", name="photos"}', values: '0+60x500'}
+      - {series: 'foci_job_interval_seconds{instance="a", name="photos"}', values: '0x500'}
+      - {series: 'foci_job_stuck{instance="a", name="paused"}', values: '0x500'}
+      - {series: 'foci_job_lag_seconds{instance="a", name="paused"}', values: '0+60x500'}
+      - {series: 'foci_job_interval_seconds{instance="a", name="paused"}', values: '0x500'}
+      - {series: 'foci_job_lag_seconds{instance="a", name="daily"}', values: '0+60x500'}
+      - {series: 'foci_job_interval_seconds{instance="a", name="daily"}', values: '86400x500'}
+      - {series: 'foci_jobs_readable{instance="a"}', values: '1x30 0x30'}
+      - {series: 'foci_jobs_readable{instance="b"}', values: '0x60'}
+    alert_rule_test:
+      - {alertname: FociJobStuck, eval_time: 12m}
+      - eval_time: 20m
+        alertname: FociJobStuck
+        exp_alerts:
+          - exp_labels: {severity: ticket, name: photos}
+            exp_annotations: {summary: "The mirror or notification rule photos is stuck. Run foci jobs show."}
+      - {alertname: FociJobBehind, eval_time: 5h}
+      - eval_time: 7h
+        alertname: FociJobBehind
+        exp_alerts:
+          - exp_labels: {severity: ticket, name: paused}
+            exp_annotations: {summary: "The mirror or notification rule paused is over six hours behind. Run foci jobs show."}
+      - {alertname: FociJobsUnknown, eval_time: 30m}
+      - eval_time: 50m
+        alertname: FociJobsUnknown
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "No node can read the status of mirrors and notification rules. Run foci jobs."}

@@ -120,6 +120,26 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A change of groups is stuck on {{ $labels.instance }}. Run foci doctor."
+      - alert: FociJobStuck
+        expr: max by (job, name) (foci_job_stuck) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The mirror or notification rule {{ $labels.name }} is stuck. Run foci jobs show."
+      - alert: FociJobBehind
+        expr: >-
+          max by (job, name) (foci_job_lag_seconds - foci_job_interval_seconds) > 6 * 3600
+          unless on (job, name) foci_job_stuck == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The mirror or notification rule {{ $labels.name }} is over six hours behind. Run foci jobs show."
+      - alert: FociJobsUnknown
+        expr: max by (job) (foci_jobs_readable) == 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "No node can read the status of mirrors and notification rules. Run foci jobs."
       - alert: FociVersionsDiffer
         expr: count(count by (version) (foci_build_info)) > 1
         for: 1d

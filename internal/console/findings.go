@@ -117,5 +117,6 @@ func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d dia
 	}
 	d.Findings = append(d.Findings, doctor.Health(nodes, l, time.Now())...)
 	d.Findings = append(d.Findings, doctor.Groups(s.monitor.peer.Layout(), nodes)...)
+	d.Findings = append(d.Findings, doctor.Jobs(s.jobStatuses())...)
 	return d
 }

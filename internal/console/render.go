@@ -63,6 +63,7 @@ var sections = []section{
 	{"nodes", "Nodes", "/nodes"},
 	{"buckets", "Buckets", "/buckets"},
 	{"filesystems", "File systems", "/filesystems"},
+	{"jobs", "Jobs", "/jobs"},
 	{"users", "Users", "/users"},
 }
 

@@ -55,6 +55,7 @@ type Server struct {
 	session *client.Session
 	rights  rights.Rights
 	monitor *monitor
+	jobs    *source[[]*jobCard]
 
 	guard     guard
 	mux       *http.ServeMux
@@ -174,6 +175,7 @@ func (s *Server) route() {
 	s.routeBuckets()
 	s.routeBucketAdmin()
 	s.routeFileSystems()
+	s.routeJobs()
 	s.routeUsers()
 	s.routeLive()
 	s.page("/", func(http.ResponseWriter, *http.Request) error {

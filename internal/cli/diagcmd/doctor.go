@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
@@ -14,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 func doctorCommand(a *command.App) *cobra.Command {
@@ -45,6 +47,7 @@ has one of these kinds:
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
   snapshots           a file system's snapshot schedule keeps failing
+  stuck job           a mirror or a notification rule is stuck, or is paused after a restore
   versions            nodes run different versions
 
 The exit status is 1 if there are any findings.
@@ -56,17 +59,29 @@ The exit status is 1 if there are any findings.
 	}, func(ctx context.Context, cl *client.Client) error { return runDoctor(ctx, a, cl) })
 }
 
-// schedulesTimeout keeps a file system without a quorum from delaying the other findings.
-const schedulesTimeout = 5 * time.Second
+// readTimeout keeps a bucket without a quorum from delaying the other findings.
+const readTimeout = 5 * time.Second
 
 func failingSchedules(ctx context.Context, a *command.App, cl *client.Client, l *layout.Layout) []doctor.Finding {
-	ctx, cancel := context.WithTimeout(ctx, schedulesTimeout)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	failing, err := fsadmin.FailingSchedules(ctx, cl, l)
 	if err != nil {
 		a.Message("not all snapshot schedules were checked: %v", err)
 	}
 	return doctor.Schedules(failing)
+}
+
+func stuckJobs(ctx context.Context, a *command.App, cl *client.Client) []doctor.Finding {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	all, err := job.Store{Session: cl.Session(client.SessionOptions{})}.Statuses(ctx)
+	if errors.Is(err, foci.Denied) {
+		a.Message("mirrors and notification rules were not checked, because that needs an administrator's credential")
+	} else if err != nil {
+		a.Message("mirrors and notification rules were not checked: %v", err)
+	}
+	return doctor.Jobs(all)
 }
 
 func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
@@ -95,6 +110,7 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	found = append(found, doctor.Groups(snapshot, nodes)...)
 	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
 	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
+	found = append(found, stuckJobs(ctx, a, cl)...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.WithNodeNames(f.Why)

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"context"
 	"crypto/rand"
 	"flag"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -51,7 +53,7 @@ func TestScrape(t *testing.T) {
 			t.Errorf("%s is missing", m.name)
 		}
 	}
-	for _, want := range []string{"go_goroutines ", "process_resident_memory_bytes ", `foci_mesh_link_up{peer="b"} 1`, `foci_node_info{id="`} {
+	for _, want := range []string{"go_goroutines ", "process_resident_memory_bytes ", `foci_mesh_link_up{peer="b"} 1`, `foci_node_info{id="`, `foci_job_stuck{name="photos"} 1`, `foci_job_lag_seconds{name="photos"} 90`} {
 		if !strings.Contains(text, "\n"+want) {
 			t.Errorf("no line begins with %s", want)
 		}
@@ -107,8 +109,12 @@ func TestErasureCoding(t *testing.T) {
 	}
 }
 
-// withS3 is a node that has answered an S3 client.
+// withS3 is a node that has answered an S3 client, in a cluster with a job.
 type withS3 struct{ Source }
+
+func (withS3) Jobs(context.Context) ([]job.Status, error) {
+	return []job.Status{{Name: "photos", Health: job.Stuck, Lag: 90 * time.Second}}, nil
+}
 
 func (withS3) S3Calls() map[S3Call]latency.Counts {
 	return map[S3Call]latency.Counts{{Operation: "PutObject", Status: 200}: {}}

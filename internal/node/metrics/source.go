@@ -44,6 +44,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.mesh(out)
 	c.txns(out)
 	c.audit(out)
+	c.jobs(out)
 	if s, ok := c.source.(S3Source); ok {
 		for call, took := range s.S3Calls() {
 			s3Calls.emitCounts(out, &took, call.Operation, strconv.Itoa(call.Status))

@@ -119,8 +119,8 @@ func (j *Job) Validate() error {
 	}
 	why := ""
 	switch {
-	case j.Name == "" || len(j.Name) > MaxName || !utf8.ValidString(j.Name) || strings.ContainsFunc(j.Name, unicode.IsControl):
-		return foci.Errorf(foci.Invalid, "%q is not a valid job name: want 1 to %d bytes of UTF-8 without control characters", foci.Clip(j.Name), MaxName)
+	case j.Name == "" || len(j.Name) > MaxName || !utf8.ValidString(j.Name) || strings.ContainsFunc(j.Name, func(r rune) bool { return !unicode.IsPrint(r) }):
+		return foci.Errorf(foci.Invalid, "%q is not a valid job name: want 1 to %d bytes of printable UTF-8", foci.Clip(j.Name), MaxName)
 	case len(j.Spec) > MaxSpec:
 		return foci.Errorf(foci.TooLarge, "job %s: the settings have %d bytes, the limit is %d", j.Name, len(j.Spec), MaxSpec)
 	case j.Kind != Mirror && j.Kind != FileSystemMirror && j.Kind != Notification:

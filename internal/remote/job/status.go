@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -68,6 +69,21 @@ func (s *Status) Source() string {
 		return s.Bucket
 	}
 	return s.Bucket + "/" + s.Prefix
+}
+
+// Work describes what the job is doing besides following its feed, or returns "".
+func (s *Status) Work() string {
+	var parts []string
+	if s.Comparing != "" {
+		parts = append(parts, fmt.Sprintf("comparing all keys because %s (%s to copy so far)", s.Comparing, display.Plural(int(s.Checked), "key")))
+	}
+	if s.Rechecking {
+		parts = append(parts, "checking recent keys again after a takeover")
+	}
+	if s.Activity != "" {
+		parts = append(parts, s.Activity)
+	}
+	return strings.Join(parts, "; ")
 }
 
 // StatusOf computes a job's status from its definition and its saved state.

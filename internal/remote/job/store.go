@@ -161,13 +161,14 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	}
 }
 
-// marker returns the version of a bucket's marker, or zero if the bucket has no marker.
+// marker returns the version with which a bucket's marker was written, or zero if the bucket has no marker. It does not
+// use Stat, whose version also changes when a compare-and-set only confirms the marker.
 func (s Store) marker(ctx context.Context, bucket string) (foci.Version, error) {
-	info, err := s.Session.Stat(ctx, reserved.Name(reserved.Marker, bucket))
-	if foci.KindOf(err) == foci.NotFound {
-		return foci.Version{}, nil
+	o, err := s.Session.StatChange(ctx, reserved.Bucket, client.Change{Key: reserved.Marker + bucket})
+	if err != nil || !o.Exists {
+		return foci.Version{}, err
 	}
-	return info.Version, err
+	return o.Newest, nil
 }
 
 // BucketRemoved reports whether the job's bucket has been removed since the job's start. A bucket with the
@@ -179,15 +180,16 @@ func (s Store) BucketRemoved(ctx context.Context, j *Job) (bool, error) {
 
 // RemovalTime returns when the job's bucket was removed, or the zero time if the cluster has not kept that time.
 func (s Store) RemovalTime(ctx context.Context, j *Job) (time.Time, error) {
-	found := false
+	removals := []client.Op{client.OpRemove, client.OpClear, client.OpFencedClear, client.OpStrictClear}
+	found := false // A history that has the marker's creation also has all later records.
 	for e, err := range s.Session.History(ctx, reserved.Name(reserved.Marker, j.Bucket)) {
 		if err != nil {
 			return time.Time{}, err
 		}
-		if found {
+		if found && slices.Contains(removals, e.Op) {
 			return time.Unix(0, e.Version.Time), nil
 		}
-		found = e.Version == j.Start.Marker
+		found = found || e.Version == j.Start.Marker
 	}
 	return time.Time{}, nil
 }

@@ -1,0 +1,122 @@
+package jobcmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+// printJob prints a job's status as JSON, or else one line that says what has happened to the job.
+func printJob(a *command.App, s *job.Status, happened string) error {
+	return a.Print(s, func() error { return a.Line("%s: %s", command.Printable(s.Name), happened) })
+}
+
+func pauseJob(a *command.App) *cobra.Command {
+	return namedJob(a, &cobra.Command{
+		Use: "pause NAME", Short: "Stop a job and keep its position",
+		Long: `Pause a job, and wait until its node has stopped it. The lag grows while the job is paused. After a
+long pause, a mirror compares its whole bucket, and a notification rule may send a gap event.
+
+  # Pause the mirror photos
+  foci jobs pause photos`,
+	}, func(ctx context.Context, jobs job.Store, name string) error {
+		if err := jobs.Pause(ctx, name); err != nil {
+			return err
+		}
+		ended := a.Waiting("waiting for the job to stop")
+		s, err := jobs.AwaitStopped(ctx, name)
+		if ended(); err != nil {
+			return err
+		}
+		return printJob(a, &s, string(s.Health))
+	})
+}
+
+func resumeJob(a *command.App) *cobra.Command {
+	return namedJob(a, &cobra.Command{
+		Use: "resume NAME", Short: "Continue a paused job",
+		Long: `Continue a paused job from its position. A job that was restored from a backup, or whose bucket was
+removed and created again, has no position: a mirror compares its whole bucket, and a notification
+rule sends a gap event.
+
+  # Resume the mirror photos
+  foci jobs resume photos`,
+	}, func(ctx context.Context, jobs job.Store, name string) error {
+		if err := jobs.Resume(ctx, name); err != nil {
+			return err
+		}
+		s, err := jobs.Status(ctx, name)
+		if err != nil {
+			return err
+		}
+		return printJob(a, &s, "resumed")
+	})
+}
+
+func retryJob(a *command.App) *cobra.Command {
+	return namedJob(a, &cobra.Command{
+		Use: "retry NAME", Short: "Retry a job's failing keys now",
+		Long: `Retry a job's failing keys without waiting for their next attempt, which can be ten minutes away. A
+mirror also compares its whole bucket with the destination, and the mirror of a file system starts a
+round. The command does not wait for the result.
+
+  # Retry the keys of the mirror photos after fixing the destination's policy
+  foci jobs retry photos`,
+	}, func(ctx context.Context, jobs job.Store, name string) error {
+		if err := jobs.Compare(ctx, name); err != nil {
+			return err
+		}
+		s, err := jobs.Status(ctx, name)
+		if err != nil {
+			return err
+		}
+		if s.Health == job.Paused {
+			return printJob(a, &s, "will retry when it is resumed")
+		}
+		return printJob(a, &s, "retrying")
+	})
+}
+
+func waitJob(a *command.App) *cobra.Command {
+	return namedJob(a, &cobra.Command{
+		Use: "wait NAME", Short: "Wait until all changes so far have arrived",
+		Long: `Wait until every change that was acknowledged before this command has arrived at the destination.
+The command keeps waiting while keys fail, and fails if the job is paused. For the mirror of a file
+system, it starts a round.
+
+  # Wait at most ten minutes for the mirror photos
+  foci jobs wait photos --timeout 10m`,
+	}, func(ctx context.Context, jobs job.Store, name string) error {
+		ended := a.Waiting("waiting for the job to catch up")
+		s, err := jobs.Drain(ctx, name, time.Now())
+		if ended(); err != nil {
+			return err
+		}
+		return printJob(a, &s, "all changes until "+command.FormatTime(s.Through)+" have arrived")
+	})
+}
+
+func removeJob(a *command.App) *cobra.Command {
+	return namedJob(a, &cobra.Command{
+		Use: "rm NAME", Short: "Remove a job and drop its undelivered changes",
+		Long: `Remove a mirror or a notification rule. Its undelivered changes are dropped, and the data at the
+destination stays. The job stops within a few seconds.
+
+  # Remove the notification rule thumbs of the bucket photos
+  foci jobs rm photos/thumbs`,
+	}, func(ctx context.Context, jobs job.Store, name string) error {
+		j, err := jobs.Remove(ctx, name)
+		if err != nil {
+			return err
+		}
+		removed := struct {
+			Name string   `json:"name"`
+			Kind job.Kind `json:"kind"`
+		}{j.Name, j.Kind}
+		return a.Print(removed, func() error { return a.Line("%s: removed", command.Printable(name)) })
+	})
+}

@@ -1,0 +1,64 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+const (
+	jobsInterval = 3 * time.Second // jobsInterval is the time between two polls of the jobs.
+	// shownFailures is the number of failing keys that a card lists, and jobsWithFailures limits the cards that list any.
+	shownFailures    = 20
+	jobsWithFailures = 20
+)
+
+// jobCard describes one mirror or notification rule.
+type jobCard struct {
+	job.Status
+	Failures []job.Failure
+}
+
+// Badge returns the style of the job's state.
+func (c *jobCard) Badge() string {
+	return map[job.Health]string{job.Running: "ok", job.Paused: "info", job.Waiting: "warn", job.Failing: "warn", job.Stuck: "bad"}[c.Health]
+}
+
+func (s *Server) routeJobs() {
+	s.jobs = newSource(s.monitor, jobsInterval, s.pollJobs)
+	s.fragment("job-list", func(ctx context.Context, _ url.Values) (any, error) { return s.jobs.get(ctx), nil })
+	s.page("/jobs", s.adminOnly("Viewing jobs", func(w http.ResponseWriter, r *http.Request) error {
+		return s.render(w, r, view{Title: "Jobs", Nav: "jobs", Template: "jobs", Data: s.jobs.get(r.Context())})
+	}))
+}
+
+func (s *Server) pollJobs(ctx context.Context) ([]*jobCard, error) {
+	if !s.rights.Allows(rights.Admin, "") {
+		return nil, nil
+	}
+	store := job.Store{Session: s.session}
+	all, err := store.Statuses(ctx)
+	cards, listed := make([]*jobCard, len(all)), 0
+	for i := range all {
+		c := &jobCard{Status: all[i]}
+		if cards[i] = c; c.Failing > 0 && listed < jobsWithFailures {
+			listed++
+			failures, _ := store.Failures(ctx, c.ID) // Without the keys, the card still has their number.
+			c.Failures = append(c.Failures, failures[:min(len(failures), shownFailures)]...)
+		}
+	}
+	return cards, err
+}
+
+// jobStatuses returns the latest status of the jobs without waiting, and keeps them polled.
+func (s *Server) jobStatuses() (all []job.Status) {
+	s.jobs.demand()
+	for _, c := range s.jobs.peek().Value {
+		all = append(all, c.Status)
+	}
+	return all
+}

@@ -1,0 +1,41 @@
+package doctor
+
+import (
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+// StuckJob is the kind of finding for a mirror or a notification rule that is stuck, or that a restore has left paused.
+const StuckJob Kind = "stuck job"
+
+// Jobs returns the findings for mirrors and notification rules. A reason can quote a key or a destination's
+// response, so the reason is escaped.
+func Jobs(all []job.Status) (found []Finding) {
+	for i := range all {
+		s := &all[i]
+		name := shellWord(s.Name)
+		remedy := "see foci jobs show " + name + " and fix the cause; the job retries by itself"
+		switch {
+		case s.Job.Restored:
+			remedy = "once the original cluster has stopped using the destination, run foci jobs resume " + name + "; or run foci jobs rm " + name
+		case s.Health != job.Stuck:
+			continue
+		case s.Node == "":
+			remedy = "check that the default groups accept writes, and look for the job's name in the logs of the nodes"
+		}
+		found = append(found, Finding{StuckJob, string(s.Kind) + " " + s.Name, display.Text(s.Reason) + "; the lag is " + s.Lag.Round(time.Second).String(), remedy})
+	}
+	return found
+}
+
+// shellWord quotes a name for a command that an administrator may paste. The owner of a bucket chooses the names of
+// its notification rules.
+func shellWord(name string) string {
+	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./") == "" {
+		return name
+	}
+	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
+}
