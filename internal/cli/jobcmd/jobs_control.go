@@ -2,7 +2,6 @@ package jobcmd
 
 import (
 	"context"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -92,7 +91,7 @@ system, it starts a round.
   foci jobs wait photos --timeout 10m`,
 	}, func(ctx context.Context, jobs job.Store, name string) error {
 		ended := a.Waiting("waiting for the job to catch up")
-		s, err := jobs.Drain(ctx, name, time.Now())
+		s, err := jobs.Drain(ctx, name)
 		if ended(); err != nil {
 			return err
 		}

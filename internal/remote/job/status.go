@@ -2,14 +2,12 @@ package job
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 )
 
@@ -182,47 +180,4 @@ func (s Store) Statuses(ctx context.Context) ([]Status, error) {
 		return nil, err
 	}
 	return all, nil
-}
-
-// awaitInterval is the time between two reads of a status that a caller waits for.
-const awaitInterval = 200 * time.Millisecond
-
-func (s Store) await(ctx context.Context, name string, done func(*Status) (bool, error)) (Status, error) {
-	var last Status
-	for {
-		status, err := s.Status(ctx, name)
-		if err == nil {
-			last = status
-			if ok, err := done(&last); ok || err != nil {
-				return last, err
-			}
-		} else if ctx.Err() == nil && !errors.Is(err, foci.NoQuorum) {
-			return last, err
-		}
-		select {
-		case <-time.After(awaitInterval):
-		case <-ctx.Done():
-			msg := fmt.Sprintf("stopped waiting for the job, which is %s with a lag of %s", last.Health, last.Lag.Round(time.Second))
-			return last, &foci.Error{Kind: foci.Canceled, Where: "job " + name, Msg: msg, Err: context.Cause(ctx), Fix: "run foci jobs show for details"}
-		}
-	}
-}
-
-// AwaitDelivered waits until every change that was acknowledged before t has arrived, and every earlier request
-// for a comparison is done. It fails if the job is paused.
-func (s Store) AwaitDelivered(ctx context.Context, name string, t time.Time) (Status, error) {
-	return s.await(ctx, name, func(s *Status) (bool, error) {
-		if s.Through.After(t) {
-			return true, nil
-		}
-		if s.Health == Paused {
-			return false, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the job is paused and has not caught up", Fix: "resume it with foci jobs resume"}
-		}
-		return false, nil
-	})
-}
-
-// AwaitStopped waits until no node runs a job. Call it after [Store.Pause].
-func (s Store) AwaitStopped(ctx context.Context, name string) (Status, error) {
-	return s.await(ctx, name, func(s *Status) (bool, error) { return s.Node == "" || !s.Job.Paused, nil })
 }

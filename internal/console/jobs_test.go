@@ -1,0 +1,34 @@
+package console
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+func TestJobsPage(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 1), t.Context()
+	admin, reader := c.console(t, "*=rw,admin"), c.console(t, "*=r")
+	admin.await(t, "/jobs", "No jobs")
+
+	const markup = `"><script>`
+	store := job.Store{Session: admin.server.session}
+	if _, err := store.Session.RegisterBucket(ctx, "photos"); err != nil {
+		t.Fatal(err)
+	}
+	j, err := store.Create(ctx, job.Job{Name: "m" + markup, Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far"}, nil)
+	old := time.Now().Add(-time.Hour)
+	state := job.State{Start: 1, Node: "n1", Saved: time.Now().Add(time.Hour), Through: old, Counts: job.Counts{Failing: 1}, FailingSince: old}
+	failures := []job.Failure{{Key: "k" + markup, Reason: "refused\u202e" + markup, Failed: old}}
+	if err := errors.Join(err, store.SaveFailures(ctx, j.ID, client.Fence{}, failures), store.SaveState(ctx, j.ID, client.Fence{}, &state)); err != nil {
+		t.Fatal(err)
+	}
+	admin.await(t, "/jobs", "stuck</span>", "1 key cannot be delivered", `refused\u202e`).wantNot(t, markup, "\u202e")
+	admin.await(t, "/", "stuck job", "foci jobs show").wantNot(t, markup)
+	reader.get(t, "/jobs").want(t, http.StatusForbidden, "needs administrator rights")
+}

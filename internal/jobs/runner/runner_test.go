@@ -1,0 +1,250 @@
+package runner_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+var (
+	errDown    = errors.New("connection refused")
+	errRefused = runner.Refused(errors.New("the key is\nnot allowed"))
+)
+
+// The stories mostly wait for timers, so they all run at once, whatever the limit of t.Parallel is.
+func TestRunner(t *testing.T) {
+	shared := newRig(t)
+	shared.start(t, "n1")
+	var stories sync.WaitGroup
+	for name, story := range map[string]func(*testing.T, *rig){
+		"a refused key":                   refusedKey,
+		"an outage":                       outage,
+		"a new address":                   newAddress,
+		"events survive in retry records": recordedEvents,
+		"a rule's bucket is replaced":     replacedBucketOfRule,
+		"a mirror's bucket is replaced":   replacedBucketOfMirror,
+		"rounds":                          rounds,
+		"a late request after a takeover": lateRequest,
+		"a clean handover":                cleanHandover,
+		"a restore":                       restore,
+	} {
+		stories.Go(func() { t.Run(name, func(t *testing.T) { story(t, shared) }) })
+	}
+	stories.Wait()
+}
+
+func refusedKey(t *testing.T, r *rig) {
+	f := r.bucket(t, "refused")
+	f.put("old", "1")
+	f.fail("bad", errRefused)
+	f.define(job.Mirror).put("bad", "2")
+	acknowledged := time.Now()
+	f.put("new", "3")
+	s := f.await("the cursor passes the key", func(s *job.Status) bool {
+		return s.Failing == 1 && s.Pending == 0 && s.Comparing == "" && s.State.CursorTime.After(acknowledged) && len(f.objects) == 2
+	})
+	failures := must(r.Failures(t.Context(), s.ID))
+	if s.Health != job.Failing || s.Through.After(acknowledged) || len(failures) != 1 || failures[0].Key != "bad" || failures[0].Reason != "the key is not allowed" {
+		t.Errorf("the status is %+v with the failures %+v", s, failures)
+	}
+	f.fail("", nil)
+	check(r.Compare(t.Context(), f.name))
+	if s := f.drain("bad:2 new:3 old:1"); s.Health != job.Running || len(must(r.Failures(t.Context(), s.ID))) > 0 {
+		t.Errorf("the status is %+v", s)
+	}
+}
+
+func outage(t *testing.T, r *rig) {
+	f := r.bucket(t, "outage")
+	f.locked(func() { f.intercept = func(context.Context, string) error { panic("a bug in the worker") } })
+	f.define(job.Mirror).put("a", "1")
+	f.await("the panic is shown", func(s *job.Status) bool { return strings.Contains(s.Reason, "bug") })
+	f.fail("", errDown)
+	for _, key := range []string{"b", "c", "d", "e"} {
+		f.put(key, "1")
+	}
+	s := f.await("the outage is shown", func(s *job.Status) bool {
+		return strings.Contains(s.Reason, "not accepting deliveries: connection refused")
+	})
+	if s.Health != job.Failing || s.Failing != 0 || s.Through.After(s.Job.Created) {
+		t.Errorf("the status is %+v", s)
+	}
+	f.fail("", nil)
+	f.drain("a:1 b:1 c:1 d:1 e:1")
+}
+
+func newAddress(t *testing.T, r *rig) {
+	f := r.bucket(t, "moved")
+	f.put("a", "1")
+	f.define(job.Mirror).drain("a:1")
+	f.locked(func() { clear(f.objects) })
+	move := func(d *destination.Destination) error { d.Address = "http://second.invalid"; return nil }
+	check(destination.OnNode(r.Session, nil).Update(t.Context(), "moved", &destination.Secret{}, move))
+	f.await("the object is copied again", func(*job.Status) bool { return f.objects["a"] == "1" })
+}
+
+func recordedEvents(t *testing.T, r *rig) {
+	ctx := t.Context()
+	f := r.bucket(t, "events")
+	check(r.Session.Client().SetBucket(ctx, "events", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	f.fail("bad", errRefused)
+	f.define(job.Notification)
+	for _, key := range []string{"bad", "good", "bad", "unwanted", "bad"} {
+		f.put(key, "1")
+	}
+	acknowledged := time.Now()
+	f.await("the cursor passes the key", func(s *job.Status) bool { return s.Failing == 1 && s.State.CursorTime.After(acknowledged) })
+	check(r.Pause(ctx, f.name))
+	s := must(r.AwaitStopped(ctx, f.name))
+	if _, err := r.Drain(ctx, f.name); err == nil || s.Health != job.Paused {
+		t.Errorf("a paused job has the status %+v, and Drain returns %v", s, err)
+	}
+	f.fail("", nil)
+	f.put("while paused", "1")
+	check(r.Resume(ctx, f.name))
+	f.drain("")
+	f.locked(func() {
+		if len(f.events) != 5 || f.gaps != 0 {
+			t.Errorf("got the events %v and %d gaps", f.events, f.gaps)
+		}
+	})
+}
+
+// replace removes the bucket, whose only key is "old", and creates a bucket with the key "secret" in its place.
+func (f *fake) replace() {
+	must(f.Session.Remove(f.t.Context(), foci.Name{Bucket: f.bucket, Key: "old"}))
+	check(f.Session.Client().RemoveBucket(f.t.Context(), f.bucket, client.BucketOptions{}))
+	must(f.Session.RegisterBucket(f.t.Context(), f.bucket))
+	f.put("secret", "1")
+}
+
+func replacedBucketOfRule(t *testing.T, r *rig) {
+	f := r.bucket(t, "rule-replaced")
+	f.put("old", "1")
+	f.define(job.Notification).replace()
+	testwait.True(t, patience, "the rule removes itself", func() bool {
+		_, err := r.Get(t.Context(), f.name)
+		return errors.Is(err, foci.NotFound)
+	})
+	f.locked(func() {
+		removals := 0
+		for c := range f.events {
+			if c.Key != "old" {
+				t.Errorf("the rule has revealed %+v", c)
+			} else if c.Kind == client.ChangeRemove {
+				removals++
+			}
+		}
+		if removals != 1 {
+			t.Errorf("got the events %v, want the removal of the old key", f.events)
+		}
+	})
+}
+
+func replacedBucketOfMirror(t *testing.T, r *rig) {
+	f := r.bucket(t, "mirror-replaced")
+	f.put("old", "1")
+	f.define(job.Mirror).await("the comparison ends", func(*job.Status) bool { return f.compares == 1 && len(f.objects) == 1 })
+	f.replace()
+	f.await("the mirror stops", func(s *job.Status) bool {
+		return strings.Contains(s.Reason, "bucket was removed") && len(f.objects) == 1
+	})
+	check(r.Resume(t.Context(), f.name))
+	f.drain("old:1 secret:1")
+}
+
+func rounds(t *testing.T, r *rig) {
+	f := r.bucket(t, "rounds")
+	f.fail("", errDown)
+	f.define(job.FileSystemMirror).await("the error is shown", func(s *job.Status) bool { return s.Reason == errDown.Error() })
+	f.fail("", nil)
+	f.await("the first round ends", func(s *job.Status) bool { return s.Delivered == 1 && s.Health == job.Running })
+	check(r.Pause(t.Context(), f.name))
+	must(r.AwaitStopped(t.Context(), f.name))
+	check(r.Resume(t.Context(), f.name))
+	f.drain("rounds:11")
+}
+
+func lateRequest(t *testing.T, _ *rig) {
+	r := newRig(t)
+	f := r.bucket(t, "late")
+	sent := make(chan struct{})
+	hang := sync.OnceFunc(func() { close(sent) })
+	f.intercept = func(ctx context.Context, _ string) error { hang(); <-ctx.Done(); return ctx.Err() }
+	f.define(job.Mirror).put("k", "stale")
+	stop := r.start(t, "n1")
+	testwait.Receive(t, patience, "the first node sends the key", sent)
+	stop()
+	f.fail("", nil)
+	f.put("k", "fresh")
+	r.start(t, "n2")
+	f.await("the second node sends the key", func(s *job.Status) bool {
+		if f.objects["k"] != "fresh" {
+			return false
+		}
+		if s.Rechecking { // The first node's request arrives, unless this test is too late for the grace period.
+			f.objects["k"] = "stale"
+		}
+		return true
+	})
+	f.drain("k:fresh")
+}
+
+func cleanHandover(t *testing.T, _ *rig) {
+	r := newRig(t)
+	f := r.bucket(t, "handover")
+	f.define(job.Mirror).put("a", "1")
+	stop := r.start(t, "n1")
+	f.drain("a:1")
+	stop()
+	if s := must(r.Status(t.Context(), f.name)); s.Health != job.Waiting || !s.State.Settled {
+		t.Errorf("without a node, the status is %+v", s)
+	}
+	if left := must(r.Session.ListPage(t.Context(), job.Bucket, client.ListOptions{Prefix: ".sessions/"})); len(left.Items) > 0 {
+		t.Errorf("the node has left the leases %v", left.Items)
+	}
+	f.put("b", "2")
+	r.start(t, "n2")
+	s := f.drain("a:1 b:2")
+	f.locked(func() {
+		if s.Node != "n2" || f.compares != 1 {
+			t.Errorf("after %d comparisons, the status is %+v", f.compares, s)
+		}
+	})
+}
+
+func restore(t *testing.T, _ *rig) {
+	r, ctx := newRig(t), t.Context()
+	m, n := r.bucket(t, "mirror").define(job.Mirror), r.bucket(t, "rule").define(job.Notification)
+	m.put("a", "1")
+	definitions := must(r.Session.Get(ctx, job.Definitions, client.GetOptions{}))
+	restored := must(job.Restored(must(io.ReadAll(definitions))))
+	check(definitions.Close())
+	must(r.Session.Put(ctx, job.Definitions, bytes.NewReader(restored), -1, client.PutOptions{}))
+	if s := must(r.Status(ctx, m.name)); s.Health != job.Paused || len(must(r.Rules(ctx, "rule"))) != 1 {
+		t.Errorf("the status is %+v, or the rule is missing", s)
+	}
+	check(errors.Join(r.Resume(ctx, m.name), r.Resume(ctx, n.name)))
+
+	// The gap event must outlive the first node, which cannot deliver it.
+	n.fail("", errDown)
+	stop := r.start(t, "n1")
+	m.drain("a:1")
+	n.await("the gap event fails", func(s *job.Status) bool { return s.Errors > 0 })
+	stop()
+	n.fail("", nil)
+	r.start(t, "n2")
+	n.await("the gap event arrives", func(s *job.Status) bool { return n.gaps == 1 })
+}

@@ -1,0 +1,95 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+)
+
+// awaitInterval is the time between two reads of a status that a caller waits for.
+const awaitInterval = 200 * time.Millisecond
+
+func (s Store) await(ctx context.Context, name string, done func(*Status) (bool, error)) (Status, error) {
+	var last Status
+	for {
+		status, err := s.Status(ctx, name)
+		if err == nil {
+			last = status
+			if ok, err := done(&last); ok || err != nil {
+				return last, err
+			}
+		} else if ctx.Err() == nil && !errors.Is(err, foci.NoQuorum) {
+			return last, err
+		}
+		select {
+		case <-time.After(awaitInterval):
+		case <-ctx.Done():
+			msg := fmt.Sprintf("stopped waiting for the job, which is %s with a lag of %s", last.Health, last.Lag.Round(time.Second))
+			return last, &foci.Error{Kind: foci.Canceled, Where: "job " + name, Msg: msg, Err: context.Cause(ctx), Fix: "run foci jobs show for details"}
+		}
+	}
+}
+
+// AwaitDelivered waits until every change that was acknowledged before t has arrived, and every earlier request
+// for a comparison is done. It fails if the job is paused. The time t is on this process's clock.
+func (s Store) AwaitDelivered(ctx context.Context, name string, t time.Time) (Status, error) {
+	return s.await(ctx, name, func(status *Status) (bool, error) { return s.delivered(status, t) })
+}
+
+func (s Store) delivered(status *Status, t time.Time) (bool, error) {
+	if status.Through.After(s.onClockOf(status.State.Node, t)) && !status.Job.CompareAsked.After(status.State.CompareSeen) {
+		return true, nil
+	}
+	return false, refusePaused(status)
+}
+
+func refusePaused(s *Status) error {
+	if s.Health != Paused {
+		return nil
+	}
+	return &foci.Error{Kind: foci.Invalid, Where: "job " + s.Name, Msg: "the job is paused and has not caught up", Fix: "resume it with foci jobs resume"}
+}
+
+// onClockOf converts a local time to the latest time that a node's clock may have shown at that moment. It returns t if
+// the node's offset has not been measured.
+func (s Store) onClockOf(node string, t time.Time) time.Time {
+	p := peer.Of(s.Session.Client())
+	if n := p.Layout().NodeNamed(node); n != nil {
+		if offset, known := p.Paths().ClockOffset(n.ID); known {
+			return t.Add(offset.By + offset.Bound)
+		}
+	}
+	return t
+}
+
+// Drain prepares a failover. It waits until every change that was acknowledged before the call has arrived, and the
+// checks after a takeover are done. It makes a file system mirror run a round, and fails if the job is paused.
+func (s Store) Drain(ctx context.Context, name string) (Status, error) {
+	began := time.Now()
+	first, err := s.Status(ctx, name)
+	if err == nil {
+		err = refusePaused(&first)
+	}
+	if err == nil && first.Kind == FileSystemMirror {
+		err = s.Compare(ctx, name)
+	}
+	if err != nil {
+		return first, err
+	}
+	return s.await(ctx, name, func(status *Status) (bool, error) {
+		// The comparison with the first save guards against a local clock that is far behind.
+		if status.Rechecking || !status.Through.After(first.State.Saved) && status.Kind != FileSystemMirror {
+			return false, refusePaused(status)
+		}
+		return s.delivered(status, began)
+	})
+}
+
+// AwaitStopped waits until no node runs a job. Call it after [Store.Pause].
+func (s Store) AwaitStopped(ctx context.Context, name string) (Status, error) {
+	return s.await(ctx, name, func(s *Status) (bool, error) { return s.Node == "" || !s.Job.Paused, nil })
+}
