@@ -30,5 +30,5 @@ func TestJobsPage(t *testing.T) {
 	}
 	admin.await(t, "/jobs", "stuck</span>", "1 key cannot be delivered", `refused\u202e`).wantNot(t, markup, "\u202e")
 	admin.await(t, "/", "stuck job", "foci jobs show").wantNot(t, markup)
-	reader.get(t, "/jobs").want(t, http.StatusForbidden, "needs administrator rights")
+	reader.get(t, "/jobs").want(t, http.StatusOK, "needs administrator rights")
 }

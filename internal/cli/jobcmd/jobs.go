@@ -3,9 +3,12 @@ package jobcmd
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -110,7 +113,9 @@ func namedJob(a *command.App, c *cobra.Command, do func(ctx context.Context, job
 // jobDetail is the output of foci jobs show.
 type jobDetail struct {
 	job.Status
-	FailingKeys []failingKey `json:"failing_keys"`
+	// Settings holds the settings of the job's kind.
+	Settings    json.RawMessage `json:"settings,omitempty"`
+	FailingKeys []failingKey    `json:"failing_keys"`
 }
 
 type failingKey struct {
@@ -142,7 +147,7 @@ these keys until they arrive. The JSON output always includes all of them.
 		if err != nil {
 			return err
 		}
-		d := jobDetail{status, make([]failingKey, len(failures))}
+		d := jobDetail{status, status.Job.Spec, make([]failingKey, len(failures))}
 		for i, f := range failures {
 			d.FailingKeys[i] = failingKey{f.Key, f.Failed, f.Attempts, f.Reason}
 		}
@@ -150,14 +155,38 @@ these keys until they arrive. The JSON output always includes all of them.
 	})
 }
 
+// settingRows lists the settings of any kind of job by their JSON names.
+func (d *jobDetail) settingRows() (rows [][]string) {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(d.Settings, &fields) // Settings of another form appear only in the JSON output.
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		label, value := strings.ReplaceAll(name, "_", " "), string(fields[name])
+		_ = json.Unmarshal(fields[name], &value) // A value that is not a string stays JSON.
+		switch name {
+		case "id", "created":
+		case "bucket":
+			rows = append(rows, []string{"destination bucket", value})
+		default:
+			rows = append(rows, []string{label, command.Printable(value)})
+		}
+	}
+	if d.Job.Interval > 0 {
+		rows = append(rows, []string{"interval", d.Job.Interval.String()})
+	}
+	return rows
+}
+
 func (d *jobDetail) print(a *command.App, allKeys bool) error {
 	rows := [][]string{
 		{"name", command.Printable(d.Name)}, {"kind", string(d.Kind)}, {"source", command.Printable(d.Source())},
-		{"destination", d.Destination}, {"state", string(d.Health)}, {"node", cmp.Or(d.Node, "-")},
+		{"destination", d.Destination},
+	}
+	rows = append(append(rows, d.settingRows()...), [][]string{
+		{"state", string(d.Health)}, {"node", cmp.Or(d.Node, "-")},
 		{"lag", formatLag(d.Lag)}, {"complete until", command.FormatTime(d.Through)},
 		{"pending keys", strconv.Itoa(d.Pending)}, {"failing keys", strconv.Itoa(d.Failing)},
 		{"totals", fmt.Sprintf("%d delivered, %s, %s", d.Delivered, command.Plural(int(d.Errors), "failed attempt"), command.Plural(int(d.Gaps), "gap"))},
-	}
+	}...)
 	if work := d.Work(); work != "" {
 		rows = append(rows, []string{"activity", work})
 	}

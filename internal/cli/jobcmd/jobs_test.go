@@ -23,7 +23,7 @@ func TestJobsCommands(t *testing.T) {
 	}
 	defer cl.Close()
 	store := job.Store{Session: cl.Session(client.SessionOptions{})}
-	j, err := store.Create(ctx, job.Job{Name: "photos", Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far"}, nil)
+	j, err := store.Create(ctx, job.Job{Name: "photos", Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far", Spec: []byte(`{"bucket":"copy"}`)}, nil)
 	old := time.Now().Add(-2 * time.Hour)
 	var failures []job.Failure
 	for i := range 25 {
@@ -36,7 +36,7 @@ func TestJobsCommands(t *testing.T) {
 
 	clitest.WantOutput(t, true, `photos +fs-mirror +photos +far +stuck +2h\d+m\d+s +0 +25 +-`, "jobs")
 	clitest.WantOutput(t, true, `"state":"stuck".*"lag_ns":\d+.*"failing":25`, "jobs", "ls", "--json")
-	clitest.WantOutput(t, true, `(?s)reason: no node has run the job.*"k\\x1b0": failing since .*3 attempts\n  denied\\x1b\[2J.*5 more`, "jobs", "show", "photos")
+	clitest.WantOutput(t, true, `(?s)destination bucket +copy\n.*reason: no node has run the job.*"k\\x1b0": failing since .*3 attempts\n  denied\\x1b\[2J.*5 more`, "jobs", "show", "photos")
 	clitest.WantOutput(t, true, `"key":"k\\u001b24"`, "jobs", "show", "photos", "--json")
 	clitest.WantOutput(t, false, `stuck job: fs-mirror photos: no node has run the job`, "doctor")
 	clitest.WantOutput(t, true, `photos: paused`, "jobs", "pause", "photos")
