@@ -101,8 +101,8 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 	return f, err
 }
 
-// startTasks migrates the S3 versions of earlier releases, reseals the secrets of S3 users and runs the snapshot
-// schedules, in the background. Every node runs these tasks, because they are needed even if no node serves S3.
+// startTasks migrates the S3 versions of earlier releases, reseals secrets, and runs the snapshot schedules and the
+// jobs, in the background. Every node runs these tasks, because they are needed even if no node serves S3.
 func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), err error) {
 	keys, err := c.Keys(nil) // The node logs the errors of this file.
 	if err != nil {
@@ -118,6 +118,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 		(&sealing.Resealer{Keys: keys, Session: own.Session(client.SessionOptions{})}).Run(ctx, event.Of(log, event.S3))
 	})
 	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
+	running.Go(func() { runJobs(ctx, n, own, keys, log) })
 	return func() {
 		cancel()
 		running.Wait()
