@@ -8,7 +8,7 @@ import (
 
 // Position is the part of a job's progress that is saved in one write.
 type Position struct {
-	// Cursor resumes the feed, and CursorTime is the feed's Through at that point.
+	// Cursor resumes the feed, and CursorTime is no later than the feed's Through at that point.
 	Cursor     string
 	CursorTime time.Time
 	// Comparison is the unfinished comparison, if any. NextComparison must follow it.
@@ -32,7 +32,7 @@ const maxMarks = 64
 func (w *Window[C]) mark() {
 	m := mark{w.seq, w.head}
 	if w.recheck != nil {
-		m.position.Cursor, m.position.CursorTime = w.recheck.from.Cursor, w.recheck.from.CursorTime
+		m.position.Cursor, m.position.CursorTime = w.recheck.cursor, w.recheck.since
 	}
 	if n := len(w.marks); n > 0 && w.marks[n-1].seq == m.seq {
 		w.marks = w.marks[:n-1]

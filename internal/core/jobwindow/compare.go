@@ -77,11 +77,12 @@ func (w *Window[C]) Compared() {
 
 // recheck holds the keys that a former runner may overwrite.
 type recheck struct {
-	at    time.Time // at is the end of the grace period.
-	from  Position  // from has the cursor to keep until all keys are submitted.
-	seen  map[string]bool
-	keys  []string
-	bytes int
+	at     time.Time // at is the end of the grace period.
+	cursor string    // cursor is the position to keep until all keys are submitted.
+	since  time.Time // since is no later than any change that the former runner can undo.
+	seen   map[string]bool
+	keys   []string
+	bytes  int
 }
 
 func (r *recheck) inGrace(now time.Time) bool { return r != nil && now.Before(r.at) }
@@ -101,7 +102,7 @@ func (w *Window[C]) submitRechecks(now time.Time) {
 		return
 	}
 	for r.seen = nil; len(r.keys) > 0 && w.CanCheck(); r.keys = r.keys[1:] {
-		w.add(r.keys[0], item[C]{full: true, since: r.at}, checkLane)
+		w.add(r.keys[0], item[C]{full: true, since: r.since}, checkLane)
 		r.bytes -= recheckSize(r.keys[0])
 	}
 	if len(r.keys) == 0 {

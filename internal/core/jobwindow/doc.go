@@ -32,7 +32,8 @@
 // A mirror's former runner may still be sending an old state of a key, which can overwrite a newer state. That
 // key has a change after the saved cursor, or a retry record. The window therefore remembers the keys that it reads
 // during a grace period, and checks them again afterwards. Until then, it keeps the saved cursor, so that another
-// takeover repeats the work. Retry records and comparisons wait for the end of the grace period.
+// takeover repeats the work, and [Window.Through] does not advance. Retry records and comparisons wait for the end of
+// the grace period.
 //
 // The package has no goroutines, locks or clock.
 package jobwindow

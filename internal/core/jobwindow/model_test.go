@@ -194,9 +194,6 @@ func (m *model) check() {
 	if m.w.pending > m.cfg.MaxPending+7 || len(m.w.marks) > maxMarks || m.w.recordBytes > m.cfg.MaxRecordBytes {
 		m.t.Fatalf("%d pending items, %d marks and %d bytes of records exceed the limits", m.w.pending, len(m.w.marks), m.w.recordBytes)
 	}
-	if p, _ := m.w.Checkpoint(); m.mirror && p.Rechecking {
-		return // A former runner may have overwritten a delivered state.
-	}
 	through := m.w.Through()
 	for i, c := range m.log {
 		if c.at.Before(through) && !m.arrived(i) {

@@ -108,10 +108,14 @@ func New[C comparable](cfg Config[C], saved Position, records []Record[C], grace
 	w.safe = w.head
 	due := now
 	if w.head.Rechecking {
-		w.recheck, due = &recheck{at: graceEnd, from: w.head, seen: map[string]bool{}}, graceEnd
+		due = graceEnd
 	}
 	for i := range records {
 		w.restore(&records[i], due)
+	}
+	if w.head.Rechecking {
+		w.recheck = &recheck{at: graceEnd, cursor: saved.Cursor, since: w.Through(), seen: map[string]bool{}}
+		w.safe.CursorTime = w.recheck.since
 	}
 	return w
 }
@@ -261,6 +265,9 @@ func (w *Window[C]) Running() int { return w.running }
 // Through returns a time before which every acknowledged change has been delivered. The job's lag is its age.
 func (w *Window[C]) Through() time.Time {
 	t := w.head.CursorTime
+	if w.recheck != nil {
+		t = earlier(t, w.recheck.since)
+	}
 	for _, c := range []Comparison{w.head.Comparison, w.head.NextComparison} {
 		if c.Needed() {
 			t = earlier(t, c.Since)
