@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -13,7 +14,10 @@ import (
 )
 
 // jobKinds has the workers of the jobs that a node can run.
-var jobKinds = map[job.Kind]runner.Open{}
+var jobKinds = map[job.Kind]runner.Open{
+	job.Mirror:           mirror.Open,
+	job.FileSystemMirror: mirror.Open,
+}
 
 // runJobs runs the node's share of the mirrors and notification rules until ctx ends.
 func runJobs(ctx context.Context, n *node.Node, own *client.Client, keys *auth.Keys, log *slog.Logger) {
