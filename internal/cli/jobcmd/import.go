@@ -1,9 +1,161 @@
 package jobcmd
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/jobs/importer"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
-func importCommand(a *command.App) *cobra.Command { return &cobra.Command{Use: "import"} }
+const importHelp = `Copy buckets from another S3 store into this cluster. STORE is the name of an S3 destination; see
+foci destination add. Without BUCKET, all buckets are imported. The content passes through this
+machine, and the command needs an administrator's credential.
+
+An import keeps versions and delete markers in order, with their times, ETags, metadata, tags,
+checksums, retention and legal holds. Versions get new IDs. It also copies each bucket's versioning,
+object lock, default encryption, policy, CORS rules, tags and lifecycle rules. The lifecycle rules
+are disabled until a run with --enable-lifecycle. Content is verified before it becomes visible.
+
+Run the command again to resume it, or to copy only the changes. Without --overwrite, it never
+replaces or hides a newer write in Foci. Without --delete, it deletes nothing.
+
+The output lists everything that was not carried over, and with --verbose also each copy. The exit
+status is 1 if data is missing.
+
+  # List the public grants, irreversible locks and problems, and change nothing
+  foci import old --dry-run
+  # Import one bucket at no more than 50 MiB per second
+  foci import old/photos --bandwidth 50MiB
+  # Import a bucket under another name
+  foci import old/Team_Files team-files
+  # Copy the last changes after the applications have stopped writing to the old store
+  foci import old --delete --enable-lifecycle`
+
+// maxImportParallel bounds --parallel. Each large object in progress holds about 20 MiB of memory.
+const maxImportParallel = 256
+
+func importCommand(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o importer.Options
+	var bandwidth settings.Size
+	c := &cobra.Command{
+		Use:   "import STORE[/BUCKET[/PREFIX]] [NEW-NAME]",
+		Short: "Copy buckets with their versions and settings from another S3 store",
+		Long:  importHelp,
+		Args:  command.UsageArgs(cobra.RangeArgs(1, 2)),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := parseImportArgs(args, &o)
+			if err != nil {
+				return err
+			}
+			o.Encryption, o.Why = r.Encrypt.Encryption, command.Invocation()
+			return r.Session(c.Context(), a, func(s *client.Session) error {
+				d, err := destination.NewStore(s).Open(c.Context(), name, destination.S3)
+				if err != nil {
+					return err
+				}
+				store, err := s3store.New(d, s3store.Options{BytesPerSecond: int64(bandwidth)})
+				if err != nil {
+					return err
+				}
+				defer store.Close()
+				return runImport(c.Context(), a, store, s, &o)
+			})
+		},
+	}
+	f := c.Flags()
+	f.BoolVarP(&o.DryRun, "dry-run", "n", false, "list public grants, irreversible locks and problems, and change nothing")
+	f.BoolVar(&o.Overwrite, "overwrite", false, "let the source's objects, tags, locks and settings replace newer changes in Foci")
+	f.BoolVar(&o.Delete, "delete", false, "permanently delete imported objects and versions that the source no longer has")
+	f.BoolVar(&o.Quick, "quick", false, "compare only the listings, and skip the tags and locks of versions that Foci already has")
+	f.BoolVar(&o.EnableLifecycle, "enable-lifecycle", false, "enable the lifecycle rules that the source has enabled, once a bucket is complete")
+	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for a store whose ETags are not MD5 sums")
+	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store objects that the source encrypts in plain text if the cluster has no default master key")
+	f.IntVar(&o.Parallel, "parallel", 16, "number of keys to copy concurrently")
+	f.Var(&bandwidth, "bandwidth", "most bytes per second to read from the source, such as 50MiB (default: no limit)")
+	r.Add(a, c)
+	r.AddEncrypt(c)
+	return c
+}
+
+// parseImportArgs validates the command line, and returns the name of the destination.
+func parseImportArgs(args []string, o *importer.Options) (name string, err error) {
+	if strings.Contains(args[0], "://") {
+		return "", command.Usagef("the source is a URL: define the store with foci destination add, and then use its name, as in foci import NAME/BUCKET")
+	}
+	name, rest, _ := strings.Cut(args[0], "/")
+	o.Bucket, o.Prefix, _ = strings.Cut(rest, "/")
+	switch {
+	case o.Parallel < 1 || o.Parallel > maxImportParallel:
+		return "", command.Usagef("--parallel %d: want 1 to %d", o.Parallel, maxImportParallel)
+	case o.Bucket == "" && (rest != "" || len(args) == 2):
+		return "", command.Usagef("%.80q names no bucket: want STORE/BUCKET", args[0])
+	case len(args) == 2:
+		o.Into = strings.TrimSuffix(command.WithoutScheme(args[1]), "/")
+		err = importer.CheckBucketName(o.Into)
+	}
+	return name, command.Usage(cmp.Or(destination.CheckName(name), err))
+}
+
+// importResult is the last line of the output of foci import --json.
+type importResult struct {
+	Kind string `json:"kind"` // Kind is "summary".
+	importer.Summary
+	DryRun  bool    `json:"dry_run,omitempty"`
+	Seconds float64 `json:"seconds"`
+}
+
+func runImport(ctx context.Context, a *command.App, store *s3store.Store, s *client.Session, o *importer.Options) error {
+	o.Progress = new(importer.Progress)
+	display := showImport(a, o.Progress)
+	var printErr error
+	o.Report = func(f importer.Finding) {
+		if routine := f.Kind == importer.Copied || f.Kind == importer.Updated; !routine || a.Verbose {
+			printErr = cmp.Or(printErr, display.print(&f))
+		}
+	}
+	err := importer.Run(ctx, store, s, o)
+	display.finish()
+	result := importResult{Kind: "summary", Summary: o.Progress.Summary(), DryRun: o.DryRun, Seconds: time.Since(display.began).Seconds()}
+	if err != nil && result.Buckets == 0 {
+		return err
+	}
+	printErr = cmp.Or(printErr, a.Print(result, func() error { return a.Line("%s", result.text()) }))
+	switch {
+	case ctx.Err() != nil:
+		return fmt.Errorf("the import is incomplete; run the command again to resume it: %w", context.Cause(ctx))
+	case err == nil && result.Failed > 0:
+		err = command.ErrReported
+	}
+	return cmp.Or(printErr, err)
+}
+
+func (r *importResult) text() string {
+	text := fmt.Sprintf("%s: %d copied (%v), %d unchanged", command.Plural(int(r.Buckets), "bucket"), r.Copied, settings.Size(r.Bytes), r.Unchanged)
+	for _, c := range []struct {
+		n    int64
+		kind importer.Kind
+	}{
+		{r.Updated, importer.Updated}, {r.Removed, importer.Removed}, {r.Kept, importer.Kept}, {r.Extra, importer.Extra},
+		{r.Unverified, importer.Unverified}, {r.Omitted, importer.Omitted},
+	} {
+		if c.n > 0 {
+			text += fmt.Sprintf(", %d %s", c.n, c.kind)
+		}
+	}
+	text += fmt.Sprintf(", %d failed", r.Failed)
+	if r.DryRun {
+		return "dry run, nothing was changed; " + text
+	}
+	return text + fmt.Sprintf(" in %.1f s", r.Seconds)
+}

@@ -77,13 +77,10 @@ func canonicalTags(text string) string {
 	return tags.Encode()
 }
 
-// tagsEdited reports whether another client than the import has set the tags of an object.
+// tagsEdited reports whether a client other than the import has set the tags of an object.
 func tagsEdited(a *objmeta.Attributes) bool {
 	_, imported, ok := parseLabel(a.Upload)
-	if !ok {
-		return a.Tags != ""
-	}
-	return hash32(a.Tags) != imported && !strings.HasSuffix(a.Tags, updatedTags)
+	return (!ok || hash32(a.Tags) != imported) && !strings.HasSuffix(a.Tags, updatedTags)
 }
 
 // held is a version, a delete marker or an unversioned object in Foci.

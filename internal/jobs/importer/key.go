@@ -224,6 +224,8 @@ func (k *keySync) removeLeftovers(ctx context.Context, leftovers []*held) error 
 			f.Version = h.id
 		}
 		switch {
+		case !k.Delete && len(k.listed) > 0 && h == &k.have[len(k.have)-1]:
+			f.Message = "deleted at the source, so the copy hides the source's current version; use --delete to delete the copy too"
 		case !k.Delete:
 		case k.incomplete:
 			f.Message = "deleted at the source; the copy stays until the key's other versions are imported"

@@ -97,7 +97,7 @@ func (r *run) noteResult(err error) {
 }
 
 func isOutage(err error) bool {
-	if errors.Is(err, foci.ErrQuotaExceeded) {
+	if errors.Is(err, foci.ErrQuotaExceeded) || s3store.Code(err) != "" && s3store.Classify(err) == s3store.Down {
 		return true
 	}
 	return slices.Contains([]foci.Kind{foci.Unreachable, foci.NoQuorum, foci.OutcomeUnknown, foci.Busy, foci.ReadOnly, foci.Stalled}, foci.KindOf(err))

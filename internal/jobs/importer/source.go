@@ -89,7 +89,7 @@ func (s *source) versionsOf(ctx context.Context, bucket, key string, versions bo
 func (s *source) send(ctx context.Context, method, bucket, key string, query url.Values, h http.Header) (*http.Response, error) {
 	res, err := s.store.Fetch(ctx, method, bucket, key, query, h)
 	if foci.KindOf(err) == foci.Denied && s3store.Classify(err) == s3store.Refused {
-		return nil, fmt.Errorf("%w (%s); check the rights of the destination's key pair", errDenied, s3store.Code(err))
+		return nil, fmt.Errorf("%w (%s); check the rights of the destination's key pair", errDenied, cmp.Or(s3store.Code(err), "status 403"))
 	}
 	if err != nil {
 		return nil, err
