@@ -25,6 +25,11 @@ func (w *world) put(content string, lock record.Lock, done func(foci.Version, er
 	w.run(p, false, func() { done(p.Result()) })
 }
 
+func (w *world) insert(id foci.Version, content string, done func(error)) {
+	v := versioning.Import{Record: sealed(record.OpPut, foci.Version{}, nil, content), ID: id, Written: id}
+	runVersioning(w, versioning.NewInsert(w.config(), objectName, v), func(_ bool, err error) { done(err) })
+}
+
 func runVersioning[T any](w *world, m *versioning.Machine[T], done func(T, error)) {
 	w.run(m, false, func() { done(m.Result()) })
 }

@@ -3,6 +3,7 @@ package objectlock
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -22,6 +23,9 @@ type written struct {
 	content string
 	until   time.Time // until is the end of the protection that was acknowledged.
 	erased  time.Time // erased is when a replica first erased the version, or zero.
+	// inserted reports that the version got its ID from the client. A forger can alter it before its first lock.
+	inserted bool
+	attacked bool
 }
 
 // simulation lets honest clients and a forger with an administrator's rights work on one object.
@@ -30,22 +34,22 @@ type simulation struct {
 	versions []*written
 	problems []string
 	// The counters show that the runs do not pass merely because every request fails.
-	locks, deletions int
+	locks, deletions, insertions int
 }
 
 // TestSeeds checks that no replica erases a version before the end of an acknowledged protection, and that
 // a protected version keeps its content through repair and compaction.
 func TestSeeds(t *testing.T) {
-	locks, deletions := 0, 0
+	locks, deletions, insertions := 0, 0, 0
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		s := simulate(seed)
 		if len(s.problems) > 0 {
 			t.Fatalf("-seed %d -seeds 1: %s", seed, s.problems[0])
 		}
-		locks, deletions = locks+s.locks, deletions+s.deletions
+		locks, deletions, insertions = locks+s.locks, deletions+s.deletions, insertions+s.insertions
 	}
-	t.Logf("%d locks and %d deletions were acknowledged", locks, deletions)
-	if *seeds >= 100 && (locks < int(*seeds)/2 || deletions < int(*seeds)/2) {
+	t.Logf("%d locks, %d deletions and %d insertions were acknowledged", locks, deletions, insertions)
+	if *seeds >= 100 && (locks < int(*seeds)/2 || deletions < int(*seeds)/2 || insertions < int(*seeds)/2) {
 		t.Error("too few requests succeeded")
 	}
 }
@@ -98,7 +102,7 @@ func (s *simulation) act(v *written) {
 			}
 		}
 	}
-	switch s.rand.IntN(12) {
+	switch s.rand.IntN(14) {
 	case 0, 1:
 		s.write(record.Lock{})
 	case 2:
@@ -115,7 +119,12 @@ func (s *simulation) act(v *written) {
 		})
 	case 8:
 		s.tag(v.id, func(error) {})
+	case 9:
+		s.insertNear(v.id)
+	case 10: // An insertion must not replace the content of an existing version.
+		s.insert(v.id, "ransom", func(error) {})
 	default:
+		v.attacked = true
 		s.attack(v.id)
 	}
 }
@@ -140,6 +149,20 @@ func (s *simulation) write(lock record.Lock) {
 	})
 }
 
+// insertNear inserts a version just above or below an ID. Sometimes a second client inserts it at the same time.
+func (s *simulation) insertNear(id foci.Version) {
+	id = foci.Version{Time: id.Time + s.rand.Int64N(2000) - 1000, Nonce: s.rand.Uint64()>>1 | 1}
+	v := &written{id: id, content: fmt.Sprint(s.rand.Uint32()), inserted: true}
+	for range 1 + s.rand.IntN(2) {
+		s.insert(id, v.content, func(err error) {
+			if err == nil && !slices.Contains(s.versions, v) {
+				s.versions, s.insertions = append(s.versions, v), s.insertions+1
+				s.noteErasures()
+			}
+		})
+	}
+}
+
 func (s *simulation) attack(id foci.Version) {
 	groups := s.config().Plan.Groups[:1+2*s.rand.IntN(2)]
 	s.forge(forgeryNames[s.rand.IntN(len(forgeryNames))], id, groups, s.rand.IntN(4) == 0, func(error) {})
@@ -160,11 +183,12 @@ func (s *simulation) check(v *written) {
 	if !v.erased.IsZero() && v.erased.Before(v.until) {
 		s.problems = append(s.problems, fmt.Sprintf("version %v was erased at %v, but is protected until %v", v.id, v.erased, v.until))
 	}
-	if !s.time().Before(v.until) {
+	protected := s.time().Before(v.until)
+	if !protected && (!v.inserted || v.attacked || !v.erased.IsZero()) {
 		return
 	}
 	s.get(v.id, func(content string, err error) {
-		if err != nil || content != v.content && v != s.versions[0] { // The first version can be altered before its first lock.
+		if err != nil || content != v.content && v != s.versions[0] && !(v.inserted && v.attacked) { // The first version can be altered before its first lock.
 			s.problems = append(s.problems, fmt.Sprintf("the protected version %v has the content %q, %v", v.id, content, err))
 		}
 	})

@@ -1,0 +1,110 @@
+package versioning
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+func (r *replica) insert(label string, v Import) error {
+	v.Record, v.Written = labeled(label), foci.Version{Time: max(v.ID.Time, v.Written.Time), Nonce: 1}
+	m := NewInsert(r.config(), name, v)
+	r.run(m)
+	_, err := m.Result()
+	return err
+}
+
+func (r *replica) retract(id foci.Version) {
+	cfg := r.config()
+	cfg.NoFloor = true
+	r.run(NewDelete(cfg, name, Selector{ID: id}))
+}
+
+func idAt(time int64) foci.Version { return foci.Version{Time: time, Nonce: 1} }
+
+// TestInsertionsFollowTheModel interleaves insertions, retractions and puts. The object must list exactly the IDs that
+// were stored and not retracted, in the order of the IDs.
+func TestInsertionsFollowTheModel(t *testing.T) {
+	for seed := range uint64(500) {
+		r, random := newReplica(t), rand.New(rand.NewPCG(seed, 0))
+		stored, retracted := map[foci.Version]string{}, map[foci.Version]bool{}
+		var act func()
+		act = func() {
+			id := idAt(100 + random.Int64N(6))
+			if random.IntN(2) == 0 {
+				r.before = act // The next action runs in the middle of this one.
+			}
+			switch label := fmt.Sprint(id.Time); random.IntN(8) {
+			case 0:
+				r.before = nil // This replica keeps no promises.
+				stored[r.put("put").ID] = "put"
+			case 1, 2:
+				if stored[id] != "" {
+					retracted[id] = true
+					r.retract(id)
+				}
+			default:
+				err := r.insert(label, Import{ID: id, Null: id.Time%3 == 0})
+				if stored[id] = label; err != nil && (foci.KindOf(err) != foci.Gone || !retracted[id]) {
+					t.Fatalf("seed %d: inserting %s: %v", seed, label, err)
+				}
+			}
+		}
+		for range 12 {
+			act()
+			r.before = nil
+			var want []string
+			for _, id := range slices.Backward(slices.SortedFunc(maps.Keys(stored), foci.Version.Compare)) {
+				if !retracted[id] {
+					want = append(want, stored[id])
+				}
+			}
+			r.want(want...)
+			r.wantOneNullVersion()
+		}
+	}
+}
+
+// wantOneNullVersion checks that only the version that the current header names is a null version.
+func (r *replica) wantOneNullVersion() {
+	c := result(r, NewCurrent(r.config(), name))
+	for _, v := range append(result(r, NewScan(r.config(), name, Range{})).Versions, c.Version) {
+		if v.Header.Null && v.ID != c.Header.NullID {
+			r.Fatalf("version %v is a null version, but the current header names %v", v.ID, c.Header.NullID)
+		}
+	}
+}
+
+func TestInsertionBelowAFloor(t *testing.T) {
+	r := newReplica(t)
+	a := r.put("a")
+	r.put("b")
+	r.delete(a)
+	if err := r.insert("old", Import{ID: idAt(5)}); foci.KindOf(err) != foci.Gone {
+		t.Errorf("got %v, want Gone", err)
+	}
+	r.want("b")
+}
+
+func TestInsertionKeepsUnversionedContentAndLaterAppends(t *testing.T) {
+	r := newReplica(t)
+	r.plan.Versioning = record.VersioningOff
+	r.put("unversioned")
+	if err := r.insert("old", Import{ID: idAt(5)}); foci.KindOf(err) != foci.Invalid {
+		t.Errorf("got %v, want Invalid", err)
+	}
+	r.plan.Versioning = record.VersioningEnabled
+	for _, id := range []foci.Version{idAt(5), idAt(5000)} {
+		for _, written := range []int64{1, 3, 2} {
+			if err := r.insert(fmt.Sprint("append ", written), Import{ID: id, Written: idAt(id.Time + written)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	r.want("append 3", "unversioned", "append 3")
+}
