@@ -106,6 +106,9 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	}
 	size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
 	rows := [][]string{{"file system", s.Name}, {"groups", layout.GroupList(s.Groups)}, {"state", fileSystemState(s)}}
+	if s.Mirrored {
+		a.Message("a mirror writes to this file system: mount it with --read-only, or end the mirror with foci fs promote %s", s.Name)
+	}
 	switch s.State {
 	case fsadmin.Ready:
 		if s.Upgrading {
@@ -114,7 +117,9 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 		rows = append(rows, []string{"format", strconv.Itoa(s.Format)})
 		rows = append(rows, []string{"created", command.FormatTime(s.Created)}, []string{"lease TTL", s.TTL.String()}, []string{"trash grace", s.Grace.String()})
 	case fsadmin.Unfinished:
-		a.Message("the file system has no superblock: repeat the interrupted foci fs create, foci fs rm or foci restore")
+		if !s.Mirrored {
+			a.Message("the file system has no superblock: repeat the interrupted foci fs create, foci fs rm or foci restore")
+		}
 	case fsadmin.Damaged:
 		a.Message("the superblock is damaged: run foci scrub, or restore a backup")
 	}

@@ -107,6 +107,9 @@ func SetSchedule(ctx context.Context, c *client.Client, bucket string, s fsforma
 	if _, err := requireCatalog(ctx, c, bucket); err != nil {
 		return ScheduleStatus{}, err
 	}
+	if err := volume.RefuseReplica(ctx, c, bucket); err != nil {
+		return ScheduleStatus{}, err
+	}
 	catalog, err := editSchedule(ctx, c, bucket, func(catalog *fsformat.Catalog) {
 		if catalog.Schedule != s {
 			catalog.Schedule, catalog.Attempts = s, fsformat.Attempts{Since: time.Now().UnixNano()}

@@ -184,7 +184,7 @@ func (h *heldSpace) countBlocks(ctx context.Context) error {
 		keys = append(keys, b.Key())
 	}
 	slices.Sort(keys)
-	return listSkipping(ctx, h.session, h.bucket, fsformat.BlockPrefix, func(item client.Item) (skipTo string, more bool) {
+	return ListSkipping(ctx, h.session, h.bucket, fsformat.BlockPrefix, func(item client.Item) (skipTo string, more bool) {
 		b, _ := fsformat.ParseBlockKey(item.Key)
 		h.charge(item.Size, h.blocks[b], func(s *fsformat.Snapshot) bool { return s.Follows(b) })
 		for len(keys) > 0 && keys[0] <= item.Key {
@@ -209,8 +209,8 @@ func (h *heldSpace) countSavedPages(ctx context.Context) error {
 	return nil
 }
 
-// listSkipping calls each for the objects with a prefix, until each returns false. It may leave out the keys up to skipTo.
-func listSkipping(ctx context.Context, s *client.Session, bucket, prefix string, each func(client.Item) (skipTo string, more bool)) error {
+// ListSkipping calls each for the objects with a prefix, until each returns false. It may leave out the keys up to skipTo.
+func ListSkipping(ctx context.Context, s *client.Session, bucket, prefix string, each func(client.Item) (skipTo string, more bool)) error {
 	const batch = 1000
 	for after, listed := "", batch; listed == batch; {
 		listed = 0

@@ -116,9 +116,13 @@ func (s Scheduler) Sweep(ctx context.Context, bucket string) error {
 	if found, err := s.findLeftovers(ctx, bucket); err != nil || !found {
 		return unlessMissing(err)
 	}
-	return withSession(ctx, s.Client, bucket, schedulerPurpose, func(v *volume.Volume) error {
+	err := withSession(ctx, s.Client, bucket, schedulerPurpose, func(v *volume.Volume) error {
 		return v.Do(ctx, func(c *mount.Call) error { return c.Reclaim(false) })
 	})
+	if errors.Is(err, volume.ErrReplica) { // The mirror frees the space.
+		return nil
+	}
+	return err
 }
 
 func (s Scheduler) findLeftovers(ctx context.Context, bucket string) (found bool, err error) {
@@ -145,7 +149,7 @@ func (s Scheduler) findLeftovers(ctx context.Context, bucket string) (found bool
 		if found || err != nil {
 			break
 		}
-		err = listSkipping(ctx, session(s.Client), bucket, prefix, func(item client.Item) (skipTo string, more bool) {
+		err = ListSkipping(ctx, session(s.Client), bucket, prefix, func(item client.Item) (skipTo string, more bool) {
 			if span, ok := fsformat.ParseSpanKey(prefix, item.Key); ok {
 				skipTo, found = span.KeyPrefix(prefix)+"~", !catalog.Needs(span)
 			}

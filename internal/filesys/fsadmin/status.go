@@ -38,6 +38,8 @@ type Summary struct {
 	Grace   time.Duration `json:"trash_grace_ns"`
 	// Upgrading reports that an upgrade to format 2 is running or was interrupted.
 	Upgrading bool `json:"upgrading,omitempty"`
+	// Mirrored reports that the file system is the read-only destination of a mirror.
+	Mirrored bool `json:"mirrored,omitempty"`
 
 	// Objects and Bytes describe one replica of the bucket, with the metadata and the trash.
 	Objects   int64 `json:"objects"`
@@ -121,6 +123,7 @@ func Summarize(ctx context.Context, c *client.Client, bucket string) (Summary, e
 	case !errors.Is(err, volume.ErrNotFormatted):
 		return s, err
 	}
+	s.Mirrored = volume.IsFenced(c, bucket) && errors.Is(volume.RefuseReplica(ctx, c, bucket), volume.ErrReplica)
 	u, err := session(c).Usage(ctx, bucket)
 	if err != nil {
 		return s, err
@@ -160,7 +163,7 @@ func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err e
 	if s.Snapshots, err = snapshotStatus(ctx, c, bucket); err != nil {
 		return s, err
 	}
-	if s.State == Ready {
+	if s.State == Ready && !s.Mirrored {
 		if s.Inodes, err = inodes(ctx, c, bucket); err != nil {
 			return s, err
 		}

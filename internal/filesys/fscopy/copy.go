@@ -24,6 +24,10 @@ type Options struct {
 	// Everything also copies the trash, the held lists and the pages of named snapshots. In format 1, the trash is
 	// always copied.
 	Everything bool
+	// Limited protects a node from the bucket's writers. It bounds the memory of the copy, and sets [volume.Options.Limited].
+	Limited bool
+	// Progress, if not nil, is called for each object that is read.
+	Progress func()
 }
 
 // Copy holds a file system's metadata as of one moment.
@@ -41,6 +45,8 @@ type Copy struct {
 	Generation fsformat.Generation
 	Catalog    fsformat.Catalog
 
+	options Options
+	memory  int64 // memory estimates the bytes that the copy keeps outside the spool.
 	session *client.Session
 	spool   spool
 	objects map[string]stored
@@ -62,6 +68,7 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Cop
 		return nil, err
 	}
 	s := newCopy(c, f)
+	s.options = o
 	began := time.Now()
 	err = s.copyFrozen(ctx, c, o)
 	if s.Paused = time.Since(began); err == nil && s.Generation != 0 {
@@ -90,7 +97,7 @@ func (s *Copy) copyFrozen(ctx context.Context, c *client.Client, o Options) erro
 	s.Time = time.Now()
 	// Read the sessions before the pages. Otherwise a recovery between the two reads could make a valid page
 	// look disowned; see fsformat.Session.Disowns.
-	if err := Fetch(ctx, s.session, s.bucket, fsformat.SessionPrefix, s.addSession); err != nil {
+	if err := s.fetch(ctx, fsformat.SessionPrefix, s.addSession); err != nil {
 		return err
 	}
 	if !s.Super.Format2 {
@@ -110,7 +117,7 @@ func (s *Copy) copyFrozen(ctx context.Context, c *client.Client, o Options) erro
 // addAll copies the objects that have one of the prefixes.
 func (s *Copy) addAll(ctx context.Context, prefixes ...string) error {
 	for _, prefix := range prefixes {
-		if err := Fetch(ctx, s.session, s.bucket, prefix, s.add); err != nil {
+		if err := s.fetch(ctx, prefix, s.add); err != nil {
 			return err
 		}
 	}
@@ -128,7 +135,7 @@ func (s *Copy) addSession(o Object) error {
 	} else {
 		s.Sessions[id] = session
 	}
-	return nil
+	return s.spend(len(o.Data))
 }
 
 func (s *Copy) add(o Object) error {

@@ -14,13 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
-const (
-	// parallelReads is how many objects Fetch reads at a time.
-	parallelReads = 64
-	// maxObject bounds the memory for one object. The objects of a file system are far smaller.
-	maxObject = 256 << 20
-)
-
 // Object is the result of reading one object.
 type Object struct {
 	Key     string
@@ -40,21 +33,25 @@ func Get(ctx context.Context, s *client.Session, n foci.Name) ([]byte, foci.Vers
 
 // GetObject is like [Get], but returns an Object. It does not set the field Err.
 func GetObject(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
-	o, err := get(ctx, s, n)
+	return usualReads.getObject(ctx, s, n)
+}
+
+func (l readLimits) getObject(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
+	o, err := l.get(ctx, s, n)
 	if volume.IsDamaged(err) && foci.KindOf(err) != foci.Corrupt {
 		err = &foci.Error{Kind: foci.Corrupt, Where: n.String(), Msg: "no replica has an intact copy", Err: foci.Cause(err)}
 	}
 	return o, err
 }
 
-func get(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
+func (l readLimits) get(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
 	o := Object{Key: n.Key}
 	r, err := s.Get(ctx, n, client.GetOptions{})
 	if err != nil {
 		return o, err
 	}
 	defer func() { _ = r.Close() }() // The object was only read.
-	if o.Version, o.SealedWith = r.Version, r.Encryption.Key; r.Size > maxObject {
+	if o.Version, o.SealedWith = r.Version, r.Encryption.Key; r.Size > l.size {
 		return o, foci.Errorf(foci.Corrupt, "%v has %d bytes, which is too large for an object of a file system", n, r.Size)
 	}
 	o.Data = make([]byte, r.Size)
@@ -65,19 +62,23 @@ func get(ctx context.Context, s *client.Session, n foci.Name) (Object, error) {
 // Fetch reads the objects whose keys have a prefix, and calls each for one object at a time, in no
 // particular order. It skips objects that are removed while it runs.
 func Fetch(ctx context.Context, s *client.Session, bucket, prefix string, each func(Object) error) error {
-	return fetchKeys(ctx, s, bucket, func(yield func(string, error) bool) {
+	return usualReads.fetchKeys(ctx, s, bucket, listKeys(ctx, s, bucket, prefix), each)
+}
+
+func listKeys(ctx context.Context, s *client.Session, bucket, prefix string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
 		for item, err := range s.List(ctx, bucket, client.ListOptions{Prefix: prefix}) {
 			if !yield(item.Key, err) {
 				return
 			}
 		}
-	}, each)
+	}
 }
 
 // fetchKeys is like [Fetch] for a sequence of keys.
-func fetchKeys(ctx context.Context, s *client.Session, bucket string, keys iter.Seq2[string, error], each func(Object) error) error {
+func (l readLimits) fetchKeys(ctx context.Context, s *client.Session, bucket string, keys iter.Seq2[string, error], each func(Object) error) error {
 	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(parallelReads)
+	eg.SetLimit(l.objects)
 	var mu sync.Mutex
 	var listed error
 	for key, err := range keys {
@@ -85,7 +86,7 @@ func fetchKeys(ctx context.Context, s *client.Session, bucket string, keys iter.
 			break
 		}
 		eg.Go(func() error {
-			o, err := getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: key})
+			o, err := l.getCurrent(ctx, s, foci.Name{Bucket: bucket, Key: key})
 			if err != nil && foci.KindOf(err) == foci.NotFound {
 				return nil
 			}
@@ -102,9 +103,9 @@ func fetchKeys(ctx context.Context, s *client.Session, bucket string, keys iter.
 }
 
 // getCurrent is like GetObject, but starts again if the object is replaced and compacted during the read.
-func getCurrent(ctx context.Context, s *client.Session, n foci.Name) (o Object, err error) {
+func (l readLimits) getCurrent(ctx context.Context, s *client.Session, n foci.Name) (o Object, err error) {
 	for range 5 {
-		if o, err = GetObject(ctx, s, n); foci.KindOf(err) != foci.Gone {
+		if o, err = l.getObject(ctx, s, n); foci.KindOf(err) != foci.Gone {
 			break
 		}
 	}

@@ -56,7 +56,7 @@ func openFreezer(ctx context.Context, c *client.Client, bucket string, o Options
 	f.patience = cmp.Or(o.Patience, defaultPatience) + 3*f.Super.TTL
 	opening, cancel := context.WithTimeout(ctx, f.patience)
 	defer cancel()
-	if f.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose}); err != nil {
+	if f.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose, Limited: o.Limited}); err != nil {
 		if foci.KindOf(err) == foci.Denied {
 			err = &foci.Error{
 				Kind: foci.Denied, Where: "file system " + bucket, Msg: "pausing the mounts needs the right to write to the bucket",

@@ -45,10 +45,10 @@ func (s *Copy) copySnapshot(ctx context.Context, o Options) error {
 	if err := s.addAll(ctx, prefixes...); err != nil {
 		return err
 	}
-	if err := Fetch(ctx, s.session, s.bucket, fsformat.PagePrefix, s.addPage); err != nil {
+	if err := s.fetch(ctx, fsformat.PagePrefix, s.addPage); err != nil {
 		return err
 	}
-	err := fetchKeys(ctx, s.session, s.bucket, s.savedKeys(snapshots), func(o Object) error {
+	err := s.reads().fetchKeys(ctx, s.session, s.bucket, s.savedKeys(snapshots), func(o Object) error {
 		if o.Err != nil {
 			return nil // An unreadable saved page counts as missing, and affects only the snapshots that need it.
 		}
@@ -69,8 +69,9 @@ func (s *Copy) copySnapshot(ctx context.Context, o Options) error {
 func (s *Copy) addPage(o Object) error {
 	id, ok := fsformat.ParsePageKey(o.Key)
 	if p, err := fsformat.DecodePage(id, o.Data); ok && err == nil {
-		if p.Rows, s.headers[id] = nil, &p; p.Generation > s.Generation {
-			return nil
+		p.Rows, s.headers[id] = nil, &p
+		if err := s.spend(spanMemory * len(p.Saved)); err != nil || p.Generation > s.Generation {
+			return err
 		}
 	}
 	return s.add(o)

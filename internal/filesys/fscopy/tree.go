@@ -66,7 +66,7 @@ func ContentOf(p *fsformat.Page) (c Content) {
 type Tree struct {
 	Blocks []fsformat.BlockID // Blocks are sorted.
 	// Damaged counts the pages that are missing or malformed. If it is not zero, the tree includes all blocks and
-	// pages of the bucket, because the damaged pages may refer to any of them.
+	// pages of the bucket, because the damaged pages may refer to any of them. A limited copy omits those blocks.
 	Damaged int
 
 	pages  map[fsformat.PageID]bool
@@ -81,7 +81,7 @@ func (s *Copy) Tree(ctx context.Context) (t Tree, err error) {
 			err = cmp.Or(s.addToTree(&t, id), context.Cause(ctx))
 		}
 	}
-	if t.Damaged > 0 && err == nil {
+	if t.Damaged > 0 && err == nil && !s.options.Limited {
 		err = s.ListBlocks(ctx, func(id fsformat.BlockID, _ int64) { t.Blocks = append(t.Blocks, id) })
 	}
 	if err == nil {
@@ -95,6 +95,10 @@ func (s *Copy) Tree(ctx context.Context) (t Tree, err error) {
 }
 
 func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
+	if _, visited := t.pages[id]; visited { // Only damage makes two rows refer to one page.
+		t.Damaged++
+		return nil
+	}
 	p, err := s.Page(id)
 	switch {
 	case errors.Is(err, ErrDisowned) && IsTop(id):
@@ -106,7 +110,10 @@ func (s *Copy) addToTree(t *Tree, id fsformat.PageID) error {
 		return err
 	}
 	c := ContentOf(p)
-	t.Blocks = append(t.Blocks, c.Blocks...)
+	if err := s.spend(blockMemory * len(c.Blocks)); err != nil {
+		return err
+	}
+	t.pages[id], t.Blocks = true, append(t.Blocks, c.Blocks...)
 	for _, row := range c.Rows {
 		if row.Kind() == fsformat.InodeRow {
 			t.inodes++

@@ -95,7 +95,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if o.Limited && (super.TTL < MinTTL || super.TTL > MaxTTL) { // The timers would keep the node busy, or overflow.
 		return nil, foci.Errorf(foci.Invalid, "file system %s has a lease TTL of %v, but the nodes need %v to %v", bucket, super.TTL, MinTTL, MaxTTL)
 	}
-	snapshot, err := findSnapshot(ctx, c, bucket, o.Snapshot)
+	snapshot, err := snapshotToShow(ctx, c, bucket, &super, &o)
 	if err != nil {
 		return nil, err
 	}
