@@ -62,7 +62,8 @@ func SecretHelp(k Kind) string {
 
 // ParseSecret parses the content of a secret's file, as [SecretHelp] describes it. It ignores byte order marks,
 // carriage returns, blank lines and the space around a line, and accepts UTF-16. For an S3 store it also accepts
-// one profile of an AWS credentials file, or assignments to AWS's environment variables. Errors never quote the text.
+// one profile of an AWS credentials file, assignments to AWS's environment variables, or the output of foci user add.
+// Errors never quote the text.
 func ParseSecret(k Kind, raw []byte) (Secret, error) {
 	text, err := files.DecodeText(raw)
 	if err != nil || len(text) > MaxSecret {
@@ -108,13 +109,17 @@ func secretOf(k Kind, lines []string) Secret {
 	return Secret{}
 }
 
-// awsSecret reads lines such as "aws_access_key_id = X" and "export AWS_ACCESS_KEY_ID=X", and reports whether it
-// found any. It returns the zero value if a field is set twice, as in a file with several profiles.
+// awsSecret reads lines such as "aws_access_key_id = X", "export AWS_ACCESS_KEY_ID=X" and "access_key X", and
+// reports whether it found any. It returns the zero value if a field is set twice, as in a file with several profiles.
 func awsSecret(lines []string) (s Secret, found bool) {
-	fields := map[string]*string{"aws_access_key_id": &s.AccessKey, "aws_secret_access_key": &s.SecretKey, "aws_session_token": &s.Token}
+	fields := map[string]*string{
+		"aws_access_key_id": &s.AccessKey, "aws_secret_access_key": &s.SecretKey, "aws_session_token": &s.Token,
+		"access_key": &s.AccessKey, "secret_key": &s.SecretKey,
+	}
 	for _, line := range lines {
-		name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
-		field := fields[strings.ToLower(strings.TrimSpace(name))]
+		line = strings.TrimPrefix(line, "export ")
+		end := max(0, strings.IndexAny(line, "= \t"))
+		field, value := fields[strings.ToLower(line[:end])], strings.TrimPrefix(strings.TrimSpace(line[end:]), "=")
 		if field == nil {
 			continue
 		}

@@ -69,6 +69,8 @@ func Classify(err error) Class {
 		return OK
 	case errors.As(err, new(localError)), errors.Is(err, context.Canceled):
 		return Local
+	case isUnsendable(err):
+		return Refused
 	case !errors.As(err, &r):
 		return Down
 	}
@@ -84,6 +86,15 @@ func Classify(err error) Class {
 		return NotFound
 	}
 	return Refused
+}
+
+// isUnsendable reports whether minio-go or package http refused to send a request because of its key or its
+// metadata. These errors have no type.
+func isUnsendable(err error) bool {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return strings.HasPrefix(err.Error(), "Object name ") || strings.HasPrefix(err.Error(), "net/http: invalid header field")
 }
 
 // Code returns the S3 error code of err, such as "NoSuchBucket". It returns "" if the store sent no code.
@@ -130,7 +141,10 @@ func (s *Store) Explain(err error, op, bucket, key string) error {
 	if err == nil || errors.As(err, new(*Error)) {
 		return err
 	}
-	e := &foci.Error{Op: op, Where: s.name + ":" + bucket, Err: &Error{err}, Fix: storeWide[Code(err)]}
+	e := &foci.Error{Op: op, Where: "destination " + s.name, Err: &Error{err}, Fix: storeWide[Code(err)]}
+	if bucket != "" {
+		e.Where = "dest://" + s.name + "/" + foci.Clip(bucket)
+	}
 	if key != "" {
 		e.Where += "/" + foci.Clip(key)
 	}
@@ -147,6 +161,8 @@ func (s *Store) Explain(err error, op, bucket, key string) error {
 		e.Kind, e.Msg = foci.Invalid, "the store does not support the request"
 	case r.StatusCode == http.StatusForbidden, r.StatusCode == http.StatusUnauthorized:
 		e.Kind, e.Msg = foci.Denied, "the store denied the request"
+	case isUnsendable(err), strings.HasPrefix(err.Error(), "Bucket name "):
+		e.Kind, e.Msg = foci.Invalid, "the request cannot be sent"
 	case class == Refused:
 		e.Kind, e.Msg = foci.Invalid, "the store refused the request"
 	case r.StatusCode/100 == 3:

@@ -23,6 +23,10 @@ const (
 	// of the bandwidth limit.
 	bufferSize = 64 << 10
 
+	// assemblyFactor extends the stall timeout while a store joins the parts of an upload or copies an object. Some
+	// stores send nothing during that work.
+	assemblyFactor = 10
+
 	minPause = 100 * time.Millisecond // minPause is the pause after the first throttling response.
 	maxPause = 10 * time.Second
 )
@@ -61,10 +65,10 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	x := t.begin(req.Context())
+	x := t.begin(req)
 	out := req.WithContext(x.ctx)
 	if req.Body != nil && req.Body != http.NoBody {
-		sent := &requestBody{x: x, body: req.Body}
+		sent := &requestBody{x: x, body: req.Body, unread: req.ContentLength}
 		defer sent.detach()
 		out.Body = sent
 	}
@@ -117,10 +121,11 @@ func (t *transport) observe(res *http.Response, now time.Time) {
 // exchange is one attempt with its stall timer. The timer runs only while the attempt waits for the store. It
 // does not run while the attempt waits for the caller or for the bandwidth limit.
 type exchange struct {
-	*transport
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	timer  *time.Timer
+	limiter *rate.Limiter
+	stall   time.Duration
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	timer   *time.Timer
 }
 
 // stallError reports that the store made no progress for the given time.
@@ -128,10 +133,13 @@ type stallError time.Duration
 
 func (e stallError) Error() string { return fmt.Sprintf("no progress for %v", time.Duration(e)) }
 
-func (t *transport) begin(ctx context.Context) *exchange {
-	x := &exchange{transport: t}
-	x.ctx, x.cancel = context.WithCancelCause(ctx)
-	x.timer = time.AfterFunc(t.stall, func() { x.cancel(stallError(t.stall)) })
+func (t *transport) begin(req *http.Request) *exchange {
+	x := &exchange{limiter: t.limiter, stall: t.stall}
+	if req.Method == http.MethodPost && req.URL.Query().Has("uploadId") || req.Header.Get("X-Amz-Copy-Source") != "" {
+		x.stall *= assemblyFactor
+	}
+	x.ctx, x.cancel = context.WithCancelCause(req.Context())
+	x.timer = time.AfterFunc(x.stall, func() { x.cancel(stallError(x.stall)) })
 	return x
 }
 
@@ -168,19 +176,24 @@ func (x *exchange) pay(n int) error {
 type requestBody struct {
 	x *exchange
 
-	mu   sync.Mutex
-	body io.ReadCloser // body is nil after detach.
+	mu     sync.Mutex
+	body   io.ReadCloser // body is nil after detach.
+	unread int64         // unread is negative if the length is unknown.
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.body == nil && b.unread == 0 { // Package http looks for the end, possibly after the response has arrived.
+		return 0, io.EOF
+	}
 	if b.body == nil {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	b.x.timer.Stop()
 	defer b.x.timer.Reset(b.x.stall)
 	n, err := b.body.Read(b.x.portion(p))
+	b.unread -= int64(n)
 	return n, cmp.Or(b.x.pay(n), err)
 }
 

@@ -1,0 +1,215 @@
+package destination
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// rig is a cluster of one node with a cluster key, and an administrator's view of it.
+type rig struct {
+	*Store
+	key  auth.Key
+	addr string
+}
+
+func startRig(t *testing.T, key auth.Key, level feature.Level) *rig {
+	c := checked(testcluster.New(testcluster.Config{
+		Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level,
+		Change: func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) },
+	}))(t)
+	t.Cleanup(func() { check(t, c.Close()) })
+	r := &rig{key: key, addr: c.Addrs[0]}
+	r.Store = r.as(t, "admin")
+	return r
+}
+
+// as returns the store of a client with the given rights.
+func (r *rig) as(t *testing.T, rights string) *Store {
+	credential := authtest.File(t, authtest.Authority(t, r.key), "tester", rights)
+	c := checked(client.Dial(t.Context(), client.Config{Remotes: []string{r.addr}, Credential: credential}))(t)
+	t.Cleanup(func() { check(t, c.Close()) })
+	return NewStore(c.Session(client.SessionOptions{}))
+}
+
+func (r *rig) read(t *testing.T, n foci.Name) []byte {
+	o := checked(r.session.Get(t.Context(), n, client.GetOptions{}))(t)
+	defer o.Close()
+	return checked(io.ReadAll(o))(t)
+}
+
+func (r *rig) put(t *testing.T, n foci.Name, text []byte) {
+	checked(r.session.Put(t.Context(), n, bytes.NewReader(text), int64(len(text)), client.PutOptions{}))(t)
+}
+
+var pair = Secret{AccessKey: "the-access-key", SecretKey: "the-secret-key"}
+
+func store(name string) Destination {
+	return Destination{Name: name, Kind: S3, Address: "https://first.example"}
+}
+
+func wantSecret(t *testing.T, s *Store, name string, want Secret) {
+	t.Helper()
+	if got := checked(s.Open(t.Context(), name))(t).Secret; got != want {
+		t.Errorf("destination %s has the secret %+v, want %+v", name, plainSecret(got), plainSecret(want))
+	}
+}
+
+func TestDestinationLifecycle(t *testing.T) {
+	t.Parallel()
+	r, ctx := startRig(t, auth.Key{1}, feature.Newest), t.Context()
+	check(t, r.Add(ctx, store("a"), pair))
+	check(t, r.Add(ctx, store("public"), Secret{}))
+	wantKind(t, foci.PreconditionFailed, r.Add(ctx, store("a"), pair))
+	wantKind(t, foci.Invalid, r.Add(ctx, Destination{Name: "unsigned", Kind: Webhook, Address: "https://h.example"}, Secret{}))
+	wantKind(t, foci.Invalid, r.Add(ctx, store("mixed"), Secret{SigningKey: "0123456789abcdef"}))
+	wantKind(t, foci.Invalid, failed(r.Open(ctx, "a", Webhook, NATS)))
+	wantSecret(t, r.Store, "public", Secret{})
+	wantSecret(t, OnNode(r.session, auth.FixedKeys(r.key)), "a", pair)
+
+	before := checked(r.Get(ctx, "a"))(t)
+	check(t, r.Update(ctx, "a", nil, func(d *Destination) error { d.Users = []string{"ann"}; return nil }))
+	if after := checked(r.Get(ctx, "a"))(t); after.Version == before.Version || len(after.Users) != 1 || !after.SecretSet().Equal(before.SecretSet()) {
+		t.Errorf("the update turned %+v into %+v", before, after)
+	}
+	wantSecret(t, r.Store, "a", pair)
+
+	move, next := func(d *Destination) error { d.Address = "https://second.example"; return nil }, Secret{AccessKey: "k", SecretKey: "s"}
+	wantKind(t, foci.Invalid, r.Update(ctx, "a", nil, move))
+	check(t, r.Update(ctx, "a", &next, move))
+	wantSecret(t, r.Store, "a", next)
+
+	check(t, r.Remove(ctx, "a"))
+	wantKind(t, foci.NotFound, r.Remove(ctx, "a"))
+	if all := checked(r.All(ctx))(t); len(all) != 1 || all[0].Name != "public" {
+		t.Errorf("the destinations are %v", all)
+	}
+	check(t, r.Add(ctx, store("a"), pair))
+}
+
+func TestDestinationSecretsAreSealed(t *testing.T) {
+	t.Parallel()
+	r, ctx := startRig(t, auth.Key{1}, feature.Newest), t.Context()
+	check(t, r.Add(ctx, store("a"), pair))
+	text, d := r.read(t, recordName("a")), checked(r.Get(ctx, "a"))(t)
+	if bytes.Contains(slices.Concat(text, d.sealed.Sealed), []byte("-key")) {
+		t.Errorf("the record is %s", text)
+	}
+	gateway := checked(sealing.SealedKey(ctx, r.session, *d.sealed))(t)
+
+	t.Run("only administrators", func(t *testing.T) {
+		writer := r.as(t, "*=rw")
+		wantKind(t, foci.Denied, failed(writer.Open(ctx, "a")))
+		wantKind(t, foci.Denied, failed(writer.All(ctx)))
+		wantKind(t, foci.Denied, writer.Add(ctx, store("b"), Secret{}))
+		wantKind(t, foci.Denied, failed(writer.unseal(ctx, &wire.OpenSecret{Destination: "a", Binding: d.binding(), GatewayKey: gateway, Sealed: d.sealed.Sealed})))
+	})
+	t.Run("only destinations", func(t *testing.T) {
+		user := checked(sealing.Seal(ctx, r.session, "foci s3 secret a", []byte("of a user")))(t)
+		for _, sealed := range [][]byte{user.Sealed, gateway[0]} {
+			wantKind(t, foci.Corrupt, failed(peer.Of(r.session.Client()).OpenSecret(ctx, &wire.OpenSecret{Destination: "a", GatewayKey: gateway, Sealed: sealed})))
+		}
+	})
+	t.Run("only under its name and address", func(t *testing.T) {
+		r.put(t, recordName("copy"), text)
+		wantKind(t, foci.Corrupt, failed(r.Open(ctx, "copy")))
+		r.put(t, recordName("a"), bytes.ReplaceAll(text, []byte("first"), []byte("other")))
+		wantKind(t, foci.Corrupt, failed(r.Open(ctx, "a")))
+	})
+	t.Run("a damaged record can be removed", func(t *testing.T) {
+		r.put(t, recordName("damaged"), []byte("{"))
+		check(t, r.Remove(ctx, "damaged"))
+	})
+}
+
+func TestDestinationsOutliveTheClusterKey(t *testing.T) {
+	t.Parallel()
+	old, next := auth.Key{1}, auth.Key{2}
+	r, ctx := startRig(t, old, feature.Newest), t.Context()
+	check(t, r.Add(ctx, store("a"), pair))
+	wantKind(t, foci.NotReady, failed(OnNode(r.session, auth.FixedKeys(next)).Open(ctx, "a")))
+	for _, keys := range [][]auth.Key{{old, next}, {next}} {
+		check(t, (&sealing.Resealer{Keys: auth.FixedKeys(keys...), Session: r.session}).Reseal(ctx))
+		wantSecret(t, OnNode(r.session, auth.FixedKeys(next)), "a", pair)
+	}
+	wantKind(t, foci.NotReady, failed(r.Open(ctx, "a"))) // The node still has only the old key.
+}
+
+// A cluster that restores from an S3 store has a destination, and therefore a gateway key, before the restore.
+func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
+	t.Parallel()
+	lost, fresh, ctx := startRig(t, auth.Key{1}, feature.Newest), startRig(t, auth.Key{2}, feature.Newest), t.Context()
+	check(t, lost.Add(ctx, store("restored"), pair))
+	check(t, fresh.Add(ctx, store("own"), pair))
+	fresh.put(t, recordName("restored"), lost.read(t, recordName("restored")))
+	keys := reserved.Name(reserved.GatewayKey, "")
+	check(t, sealing.AddFormer(ctx, fresh.session, lost.read(t, keys)))
+	merged := fresh.read(t, keys)
+	if check(t, sealing.AddFormer(ctx, fresh.session, lost.read(t, keys))); !bytes.Equal(merged, fresh.read(t, keys)) {
+		t.Error("a repeated merge changed the keys")
+	}
+	wantKind(t, foci.Corrupt, sealing.AddFormer(ctx, fresh.session, []byte(`{"former":[null]}`)))
+
+	wantSecret(t, fresh.Store, "own", pair)
+	wantKind(t, foci.NotReady, failed(fresh.Open(ctx, "restored")))
+	nodes := checked(fresh.as(t, "*=r,admin").session.Client().Nodes(ctx))(t)
+	if names := checked(fresh.LockedOut(ctx, nodes))(t); !slices.Equal(names, []string{"restored"}) {
+		t.Errorf("the locked out destinations are %q", names)
+	}
+	check(t, (&sealing.Resealer{Keys: auth.FixedKeys(fresh.key, lost.key), Session: fresh.session}).Reseal(ctx))
+	wantSecret(t, fresh.Store, "restored", pair)
+}
+
+func TestDestinationsNeedTheFeatureLevel(t *testing.T) {
+	t.Parallel()
+	err := startRig(t, auth.Key{1}, feature.Protection).Add(t.Context(), store("a"), pair)
+	if err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") {
+		t.Error(err)
+	}
+}
+
+func TestDialAnotherCluster(t *testing.T) {
+	t.Parallel()
+	here, there, ctx := startRig(t, auth.Key{1}, feature.Newest), startRig(t, auth.Key{2}, feature.Newest), t.Context()
+	add := func(t *testing.T, name string, credential []byte) *Opened {
+		check(t, here.Add(ctx, Destination{Name: name, Kind: Foci, Address: there.addr}, checked(ParseSecret(Foci, credential))(t)))
+		return checked(here.Open(ctx, name))(t)
+	}
+	t.Run("with the rights of the credential", func(t *testing.T) {
+		credential := checked(os.ReadFile(authtest.File(t, authtest.Authority(t, there.key), "mirror", "photos=rw")))(t)
+		c := checked(add(t, "dr", bytes.ReplaceAll(credential, []byte("\n"), []byte("\r\n"))).Dial(ctx, nil))(t)
+		defer c.Close()
+		s := c.Session(client.SessionOptions{})
+		checked(s.Put(ctx, foci.Name{Bucket: "photos", Key: "a"}, strings.NewReader("a"), 1, client.PutOptions{}))(t)
+		wantKind(t, foci.Denied, failed(s.Stat(ctx, foci.Name{Bucket: "docs", Key: "a"})))
+	})
+	t.Run("with the key of the wrong cluster", func(t *testing.T) {
+		wantKind(t, foci.Denied, failed(add(t, "wrong", here.key.Text()).Dial(ctx, nil)))
+	})
+	t.Run("a renewed credential is stored", func(t *testing.T) {
+		aging := checked(authtest.Authority(t, there.key).Client("mirror", rights.Data(), time.Now().Add(-80*24*time.Hour)))(t)
+		o := add(t, "aging", aging)
+		c := checked(o.Dial(ctx, nil))(t)
+		defer c.Close()
+		testwait.True(t, time.Minute, "the secret changes", func() bool { return checked(here.Open(ctx, "aging"))(t).Secret != o.Secret })
+		check(t, checked(checked(here.Open(ctx, "aging"))(t).Dial(ctx, nil))(t).Close())
+	})
+}

@@ -1,0 +1,138 @@
+package s3store_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/s3store"
+	"github.com/foci-store/foci/internal/s3"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/test/process"
+)
+
+// rig is a bucket in a real store, behind its own proxy.
+type rig struct {
+	*s3store.Store
+	t      *testing.T
+	proxy  *s3fault.Proxy
+	secret destination.Secret
+	bucket string
+}
+
+// scenarios run against every real store.
+var scenarios = map[string]func(*rig){
+	"odd keys": oddKeys, "versions": versionsAcrossPages, "broken listings": brokenListings,
+	"retried faults": retriedFaults, "classes": classes, "downloads": downloads,
+	"multipart": multipart, "conditions": conditions, "bad sources": badSources,
+}
+
+func runScenarios(t *testing.T, addr string, secret destination.Secret) {
+	var buckets atomic.Int32
+	for name, scenario := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &rig{t: t, proxy: s3fault.Start(t, addr), secret: secret, bucket: fmt.Sprint("bucket-", buckets.Add(1))}
+			r.Store = r.with(s3store.Options{})
+			check(t, r.Client.MakeBucket(t.Context(), r.bucket, minio.MakeBucketOptions{}))
+			scenario(r)
+		})
+	}
+}
+
+func TestMinIO(t *testing.T) {
+	t.Parallel()
+	m := process.StartMinIO(t)
+	runScenarios(t, m.Addr, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey})
+}
+
+func TestFociGateway(t *testing.T) {
+	t.Parallel()
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
+	check(t, err)
+	t.Cleanup(func() { check(t, c.Close()) })
+	users := account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})}
+	secret := destination.Secret{AccessKey: "tester", SecretKey: "the-secret-key"}
+	check(t, users.Add(t.Context(), secret.AccessKey, rights.Full(), secret.SecretKey))
+	gateway, err := s3.Serve(s3.Config{
+		Listen: "127.0.0.1:0", Session: users.Session, Ready: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
+		Clients: account.NewDirectory(nil, users), Denied: func(rights.Principal) error { return nil },
+	})
+	check(t, err)
+	t.Cleanup(func() { check(t, gateway.Close()) })
+	runScenarios(t, gateway.Addr().String(), secret)
+}
+
+// open returns the Store for an address on loopback.
+func open(t *testing.T, d destination.Destination, secret destination.Secret, o s3store.Options) *s3store.Store {
+	d.Name, d.Kind = "there", destination.S3
+	s, err := s3store.New(&destination.Opened{Destination: d, Secret: secret}, o)
+	check(t, err)
+	t.Cleanup(s.Close)
+	return s
+}
+
+func (r *rig) with(o s3store.Options) *s3store.Store {
+	return open(r.t, destination.Destination{Address: r.proxy.URL}, r.secret, o)
+}
+
+func (r *rig) tryPut(key string, content []byte, o s3store.PutOptions) (minio.UploadInfo, error) {
+	return r.Put(r.t.Context(), r.bucket, key, bytes.NewReader(content), int64(len(content)), o)
+}
+
+func (r *rig) put(key string, content []byte) minio.UploadInfo {
+	r.t.Helper()
+	info, err := r.tryPut(key, content, s3store.PutOptions{})
+	check(r.t, err)
+	return info
+}
+
+func (r *rig) get(key string) ([]byte, error) {
+	body, _, err := r.Get(r.t.Context(), r.bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	return io.ReadAll(body)
+}
+
+func (r *rig) wantContent(key string, want []byte) {
+	r.t.Helper()
+	if got, err := r.get(key); err != nil || !bytes.Equal(got, want) {
+		r.t.Errorf("%q has %d bytes that differ from the %d bytes that were put: %v", key, len(got), len(want), err)
+	}
+}
+
+func random(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
+	return b
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func failed[T any](_ T, err error) error { return err }
+
+func wantClass(t *testing.T, class s3store.Class, text string, err error) {
+	t.Helper()
+	if got := s3store.Classify(err); got != class || !strings.Contains(fmt.Sprint(err), text) {
+		t.Errorf("got class %d and %v, want class %d and %q", got, err, class, text)
+	}
+}
