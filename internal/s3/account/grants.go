@@ -10,12 +10,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// LeftoverGrants returns the policies and ACLs that still grant access to a removed user, such as
-// "the policy of bucket photos". Policies and ACLs identify users by name, so a new user of that
+// LeftoverGrants returns the policies, ACLs and destinations that still grant access to a removed user, such as
+// "the policy of bucket photos". All three identify users by name, so a new user of that
 // name inherits the access. LeftoverGrants returns nothing if the user exists or has never existed.
 func (u Users) LeftoverGrants(ctx context.Context, name string) ([]string, error) {
 	user, _, err := u.read(ctx, name)
@@ -38,7 +39,13 @@ func (u Users) LeftoverGrants(ctx context.Context, name string) ([]string, error
 			}
 		}
 	}
-	return found, nil
+	all, err := destination.NewStore(u.Session).All(ctx)
+	for _, d := range all {
+		if slices.Contains(d.Users, name) {
+			found = append(found, "destination "+d.Name)
+		}
+	}
+	return found, err
 }
 
 // grants reports whether a bucket's policy or ACL grants access to the named user. The record prefix
