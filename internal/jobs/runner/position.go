@@ -3,6 +3,7 @@ package runner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -32,7 +33,7 @@ func newFollower(ctx context.Context, r *run, target string) (*follower, error) 
 	failures, err := r.store.Failures(ctx, r.job.ID)
 	var lost jobwindow.Comparison // lost describes the changes that neither the feed nor a record will deliver.
 	switch {
-	case foci.KindOf(err) == foci.Internal:
+	case errors.Is(err, job.ErrDamaged):
 		lost = jobwindow.Comparison{Since: r.job.Start.Time, Reason: "the retry records were damaged"}
 	case err != nil:
 		return nil, err

@@ -172,7 +172,7 @@ func sameRun(a, b job.Job) bool {
 // destination leads elsewhere. Both are zero if the destination cannot be used. The worker reports the reason.
 func (r *run) readDestination(ctx context.Context, version *foci.Version) (target string, err error) {
 	d, err := destination.OnNode(r.store.Session, r.Keys).Get(ctx, r.job.Destination)
-	if k := foci.KindOf(err); k == foci.NotFound || k == foci.Invalid || k == foci.Internal {
+	if k := foci.KindOf(err); err != nil && (k == foci.NotFound || k == foci.Invalid || k == foci.Internal) {
 		return "", nil
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -86,7 +87,7 @@ func (p *poller) refresh(ctx context.Context) {
 			p.jobs, p.version, p.sweepAt = jobs, info.Version, time.Now().Add(sweepDelay)
 		}
 	}
-	if err != nil && !p.failed && ctx.Err() == nil && (len(p.jobs) > 0 || foci.KindOf(err) == foci.Internal) {
+	if err != nil && !p.failed && ctx.Err() == nil && (len(p.jobs) > 0 || errors.Is(err, job.ErrDamaged)) {
 		p.Log.Warn("cannot read the definitions of mirrors and notification rules", "err", err)
 	}
 	p.failed = err != nil

@@ -14,6 +14,8 @@ package job
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode"
@@ -164,8 +166,11 @@ func parseDefinitions(text []byte) ([]Job, error) {
 	return d.Jobs, nil
 }
 
+// ErrDamaged is the cause of the error for a record that cannot be decoded.
+var ErrDamaged = errors.New("the record is not valid")
+
 func damaged(n foci.Name, err error) error {
-	return &foci.Error{Kind: foci.Internal, Where: n.String(), Msg: "the record is not valid", Err: err, Fix: "remove the record with foci rm"}
+	return &foci.Error{Kind: foci.Internal, Where: n.String(), Msg: "cannot be read", Err: fmt.Errorf("%w: %w", ErrDamaged, err), Fix: "remove the record with foci rm"}
 }
 
 // Restored returns the content that a restore must store as [Definitions], given the content in the
