@@ -49,6 +49,9 @@ var handlers = map[string]handler{
 	"PutBucketLifecycleConfiguration": {rights.Write, on(bucketSettings, buckets.Settings.PutLifecycle)},
 	"DeleteBucketLifecycle":           {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.Lifecycle))},
 
+	"GetBucketNotificationConfiguration": {rights.Read, on(bucketNotifications, buckets.Notifications.Get)},
+	"PutBucketNotificationConfiguration": {rights.Write, on(bucketNotifications, buckets.Notifications.Put)},
+
 	"GetBucketWebsite":    {rights.Read, on(bucketSettings, buckets.UnsupportedSetting(s3err.NoSuchWebsite))},
 	"DeleteBucketWebsite": {rights.Write, on(bucketSettings, buckets.UnsupportedSetting(nil))},
 

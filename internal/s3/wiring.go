@@ -5,6 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/buckets"
 	"github.com/foci-store/foci/internal/s3/lookup"
 	"github.com/foci-store/foci/internal/s3/multipart"
+	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/s3/objects"
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/objwrite"
@@ -93,6 +94,10 @@ func bucketHandlers(c *call) buckets.Handlers {
 
 func bucketSettings(c *call) buckets.Settings {
 	return buckets.Settings{Req: &c.req, Catalog: c.server.catalog}
+}
+
+func bucketNotifications(c *call) buckets.Notifications {
+	return buckets.Notifications{Settings: bucketSettings(c), Access: &c.access, Store: notification.Store{Session: c.server.s}}
 }
 
 func bucketCORS(c *call) buckets.CORS {

@@ -145,7 +145,7 @@ var signedOnly = func() map[string]error {
 	for _, call := range [...]string{"PutBucketOwnershipControls", "DeleteBucketOwnershipControls"} {
 		all[call] = s3err.AccessDenied.With("s3:PutBucketOwnershipControls does not support Anonymous requests!")
 	}
-	for _, call := range [...]string{"CreateBucket", "PutBucketAcl", "PutObjectAcl", "SelectObjectContent"} {
+	for _, call := range [...]string{"CreateBucket", "PutBucketAcl", "PutObjectAcl", "SelectObjectContent", "PutBucketNotificationConfiguration"} {
 		all[call] = s3err.AccessDenied.With("Anonymous users cannot invoke this API. Please authenticate.")
 	}
 	return all

@@ -21,6 +21,7 @@ var actionForOperation = map[string]string{
 	"GetObjectLockConfiguration": "GetBucketObjectLockConfiguration", "PutObjectLockConfiguration": "PutBucketObjectLockConfiguration",
 	"GetBucketEncryption": "GetEncryptionConfiguration", "PutBucketEncryption": "PutEncryptionConfiguration", "DeleteBucketEncryption": "PutEncryptionConfiguration",
 	"GetBucketReplication": "GetReplicationConfiguration", "PutBucketReplication": "PutReplicationConfiguration", "DeleteBucketReplication": "PutReplicationConfiguration",
+	"GetBucketNotificationConfiguration": "GetBucketNotification", "PutBucketNotificationConfiguration": "PutBucketNotification",
 	"GetPublicAccessBlock": "GetBucketPublicAccessBlock", "PutPublicAccessBlock": "PutBucketPublicAccessBlock", "DeletePublicAccessBlock": "PutBucketPublicAccessBlock",
 }
 
@@ -29,6 +30,9 @@ var actionAliases = map[string]string{
 	"s3:getpublicaccessblock":    "s3:GetBucketPublicAccessBlock",
 	"s3:putpublicaccessblock":    "s3:PutBucketPublicAccessBlock",
 	"s3:deletepublicaccessblock": "s3:PutBucketPublicAccessBlock",
+
+	"s3:getbucketnotificationconfiguration": "s3:GetBucketNotification",
+	"s3:putbucketnotificationconfiguration": "s3:PutBucketNotification",
 }
 
 // versioned lists the actions that have a different name when the request has a version ID.

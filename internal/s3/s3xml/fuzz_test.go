@@ -12,6 +12,8 @@ func FuzzRequest(f *testing.F) {
 	f.Add("<CreateBucketConfiguration><LocationConstraint>EU</LocationConstraint></CreateBucketConfiguration>")
 	f.Add(`<!DOCTYPE a [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;">]><Delete><Object><Key>&b;</Key></Object></Delete>`)
 	f.Add("<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>")
+	f.Add("<NotificationConfiguration><QueueConfiguration><Queue>a</Queue><Event>b</Event><Filter><S3Key><FilterRule><Name>prefix</Name>" +
+		"<Value>c</Value></FilterRule></S3Key></Filter></QueueConfiguration></NotificationConfiguration>")
 	f.Add(strings.Repeat("<Delete>", 20))
 	f.Fuzz(func(t *testing.T, text string) {
 		if d, err := ReadDelete(strings.NewReader(text)); err == nil && len(d.Objects) > MaxDeletes {
@@ -19,6 +21,9 @@ func FuzzRequest(f *testing.F) {
 		}
 		if parts, err := ReadComplete(strings.NewReader(text), 3); err == nil && (len(parts) == 0 || len(parts) > 3) {
 			t.Errorf("%d parts", len(parts))
+		}
+		if queues, err := ReadNotifications(strings.NewReader(text), 2); err == nil && len(queues) > 2 {
+			t.Errorf("%d notification rules", len(queues))
 		}
 		_, _ = ReadCreateBucket(strings.NewReader(text))
 		_ = CheckCORSElements(strings.NewReader(text))
