@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/mirror"
+	"github.com/foci-store/foci/internal/jobs/notify"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -15,6 +16,7 @@ import (
 
 // jobKinds has the workers of the jobs that a node can run.
 var jobKinds = map[job.Kind]runner.Open{
+	job.Notification:     notify.Open,
 	job.Mirror:           mirror.Open,
 	job.FileSystemMirror: mirror.Open,
 }

@@ -1,0 +1,201 @@
+package notify
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/notification"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// event is one thing that happened to an object.
+type event struct {
+	name string
+	key  string
+	// versionID is empty in an unversioned bucket.
+	versionID client.VersionID
+	// write is the write that the event reports. For the deletion of a version, it is the version's ID.
+	write foci.Version
+	// after is zero unless the event is the deletion of a version. It is then the newest write of the key that preceded the deletion.
+	after foci.Version
+	time  time.Time
+	// size is nil unless the event reports new content. etag is empty if that content is gone.
+	size *int64
+	etag string
+	// restated reports that the change only stored the result of write again, so the event has probably been sent.
+	restated bool
+	// gapFrom is the start of the period in which events may have been lost. Only a gap has it.
+	gapFrom time.Time
+}
+
+// eventOf returns the event for a change, or false if the change causes no event. The caller must set the place and the time
+// of a version's deletion.
+func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event, bool) {
+	e := event{key: c.Key, write: c.Version}
+	if o.Versioned {
+		e.versionID = o.Version.ID
+	}
+	switch {
+	case !o.Applied || c.Kind == client.ChangeLock:
+		return e, false
+	case c.Kind == client.ChangeVersionDelete:
+		e.name = notification.Delete
+		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The outcome was read with this ID.
+	case o.Exists && !o.Version.DeleteMarker:
+		e.describe(b.Name, o)
+	case o.Exists:
+		e.name, e.write = notification.MarkerCreated, o.Version.Cursor
+	case !o.Versioned || c.VersionID == "" || c.Kind == client.ChangeRemove:
+		if e.name = notification.Delete; !o.Newest.IsZero() {
+			e.write = o.Newest
+		}
+	case c.Kind == client.ChangeDeleteMarker:
+		e.name = notification.MarkerCreated
+	case c.Kind == client.ChangePut:
+		e.name, e.size = notification.Put, &c.Size
+	default: // A deleted version had been stored again, and nothing says whether it had content.
+		return e, false
+	}
+	e.time = time.Unix(0, e.write.Time)
+	switch {
+	case c.Kind == client.ChangeVersionDelete:
+	case o.Versioned && c.VersionID != "":
+		e.restated = e.write.Less(c.Version) && c.Kind == client.ChangeVersionUpdate
+		// Unversioned content is stored again as the null version before its first change in a versioned bucket.
+		e.restated = e.restated || c.Null && e.write.Time == c.Version.Time && b.Versioning == client.VersioningEnabled
+	case o.Exists: // The object has new tags, or a compare-and-set has confirmed it.
+		e.restated = e.write.Time < o.Version.Cursor.Time
+	}
+	return e, true
+}
+
+// describe makes e report the content that an object or version has.
+func (e *event) describe(bucket string, o *client.ChangeOutcome) {
+	info := objmeta.VersionInfo(bucket, &o.Version)
+	a := objmeta.Of(&info)
+	e.name, e.size, e.etag, e.write = notification.Put, &info.Size, a.ETag(&info), o.Version.Written
+	if a.Joined != "" {
+		e.name = notification.Multipart
+	}
+	if e.write.IsZero() { // No group has the version's content.
+		e.write, e.size, e.etag = o.Version.Cursor, nil, ""
+	}
+	if appended := o.Version.Written != o.Version.Cursor; o.Versioned || appended {
+		return
+	}
+	// New tags or a new ACL rewrite an unversioned object, and save the time of the content's write in the metadata.
+	e.write = o.Newest
+	if i := slices.IndexFunc(o.Earlier, func(v foci.Version) bool { return v.Time == a.Written }); i >= 0 && a.Size != nil {
+		e.write = o.Earlier[i]
+	}
+}
+
+// id identifies an event of one job. Every node computes the same ID for the same event.
+type id [16]byte
+
+func (i id) String() string { return hex.EncodeToString(i[:]) }
+
+func (e *event) id(job string) id {
+	name := e.name
+	if name == notification.Multipart { // The upload is reported as a put once its version is deleted.
+		name = notification.Put
+	}
+	return idOf(job, e.key, name, e.write.String())
+}
+
+// sequencer returns 48 hexadecimal digits that sort the events of one key. The first 32 are the newest write of
+// the key when the event happened. The others are zero, or the time of a version's deletion, which puts the deletion
+// after that write and before the next write.
+func (e *event) sequencer() string {
+	if e.after.IsZero() {
+		return fmt.Sprintf("%X%016X", e.write.Bytes(), 0)
+	}
+	return fmt.Sprintf("%X%016X", e.after.Bytes(), e.time.UnixNano())
+}
+
+// The types below are the event message structure of S3, in its version 2.1.
+type (
+	message struct{ Records []eventRecord }
+
+	eventRecord struct {
+		EventVersion      string            `json:"eventVersion"`
+		EventSource       string            `json:"eventSource"`
+		Region            string            `json:"awsRegion"`
+		EventTime         string            `json:"eventTime"`
+		EventName         string            `json:"eventName"`
+		UserIdentity      identity          `json:"userIdentity"`
+		RequestParameters map[string]string `json:"requestParameters"`
+		ResponseElements  map[string]string `json:"responseElements"`
+		S3                s3Entity          `json:"s3"`
+		Gap               gapEntity         `json:"gap,omitzero"`
+	}
+
+	// gapEntity is an extension of Foci.
+	gapEntity struct {
+		From string `json:"from"`
+		To   string `json:"to"`
+	}
+
+	identity struct {
+		PrincipalID string `json:"principalId"`
+	}
+
+	s3Entity struct {
+		SchemaVersion   string       `json:"s3SchemaVersion"`
+		ConfigurationID string       `json:"configurationId"`
+		Bucket          bucketEntity `json:"bucket"`
+		Object          objectEntity `json:"object"`
+	}
+
+	bucketEntity struct {
+		Name          string   `json:"name"`
+		OwnerIdentity identity `json:"ownerIdentity"`
+		ARN           string   `json:"arn"`
+	}
+
+	objectEntity struct {
+		Key       string           `json:"key"`
+		Size      *int64           `json:"size,omitempty"`
+		ETag      string           `json:"eTag,omitempty"`
+		VersionID client.VersionID `json:"versionId,omitempty"`
+		Sequencer string           `json:"sequencer"`
+	}
+)
+
+// encode returns the event in S3's format. The logs do not record who made a request, so the fields that
+// describe the request are empty. They are present because some parsers require them.
+func (e *event) encode(bucket, rule string) []byte {
+	var gap gapEntity
+	if e.name == notification.Gap {
+		gap = gapEntity{formatTime(e.gapFrom), formatTime(e.time)}
+	}
+	body, _ := json.Marshal(message{[]eventRecord{{ // The message holds only strings and numbers.
+		EventVersion: "2.1", EventSource: "aws:s3", Region: "us-east-1", EventName: e.name, EventTime: formatTime(e.time), Gap: gap,
+		RequestParameters: map[string]string{"sourceIPAddress": ""},
+		ResponseElements:  map[string]string{"x-amz-request-id": "", "x-amz-id-2": ""},
+		S3: s3Entity{
+			SchemaVersion: "1.0", ConfigurationID: rule,
+			Bucket: bucketEntity{Name: bucket, OwnerIdentity: identity{iam.OwnerID}, ARN: "arn:aws:s3:::" + bucket},
+			Object: objectEntity{
+				Key:  strings.ReplaceAll(url.QueryEscape(e.key), "%2F", "/"),
+				Size: e.size, ETag: e.etag, VersionID: e.versionID, Sequencer: e.sequencer(),
+			},
+		},
+	}}})
+	return body
+}
+
+// testEvent returns the message with which S3 tests a destination.
+func testEvent(now time.Time) []byte {
+	return fmt.Appendf(nil, `{"Service":"Foci","Event":"s3:TestEvent","Time":%q}`, formatTime(now))
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

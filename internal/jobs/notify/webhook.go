@@ -1,0 +1,105 @@
+package notify
+
+import (
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/destination"
+)
+
+// maxResponse limits both the headers and the body that are read from a webhook's response, in bytes.
+const maxResponse = 64 << 10
+
+// webhook posts each event to a URL, and signs the request as the Standard Webhooks specification describes.
+type webhook struct {
+	url string
+	key []byte
+	// transport is used without an [http.Client], so no redirect is ever followed.
+	transport *http.Transport
+}
+
+func newWebhook(d *destination.Opened) *webhook {
+	return &webhook{url: d.Address, key: signingKey(d.Secret.SigningKey), transport: &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: sendTimeout}).DialContext,
+		TLSClientConfig: d.TLS(), TLSHandshakeTimeout: sendTimeout,
+		MaxConnsPerHost: runner.Concurrency, MaxIdleConnsPerHost: runner.Concurrency, IdleConnTimeout: 30 * time.Second,
+		MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
+	}}
+}
+
+// signingKey decodes a secret of the form whsec_BASE64, as the libraries of Standard Webhooks do. Any other secret
+// is the key itself.
+func signingKey(secret string) []byte {
+	if encoded, ok := strings.CutPrefix(secret, "whsec_"); ok {
+		if key, err := base64.StdEncoding.DecodeString(encoded); err == nil {
+			return key
+		}
+	}
+	return []byte(secret)
+}
+
+func signature(key []byte, id, timestamp string, body []byte) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(id + "." + timestamp + "."))
+	mac.Write(body)
+	return "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+}
+
+func (h *webhook) send(ctx context.Context, id string, body []byte) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	timestamp := strconv.FormatInt(time.Now().Unix(), 10)
+	req.Header = http.Header{
+		"Content-Type": {"application/json"}, "User-Agent": {"Foci"},
+		"Webhook-Id": {id}, "Webhook-Timestamp": {timestamp}, "Webhook-Signature": {signature(h.key, id, timestamp, body)},
+		// This header also lets the transport repeat a request if the server has just closed an idle connection.
+		"Idempotency-Key": {id},
+	}
+	res, err := h.transport.RoundTrip(req)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("the webhook did not respond within %v; it must respond first and do slow work afterwards", sendTimeout)
+	case err != nil:
+		return fmt.Errorf("cannot reach the webhook: %w", err)
+	}
+	defer res.Body.Close()
+	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, maxResponse)) // Only the status counts. Reading the body keeps the connection usable.
+	return statusError(res.StatusCode)
+}
+
+// statusError returns the error for a webhook's HTTP status, or nil. It quotes no text of the receiver, which
+// could repeat a secret.
+func statusError(status int) error {
+	err := errors.New(strings.TrimSpace(fmt.Sprintf("the webhook responded with %d %s", status, http.StatusText(status))))
+	switch {
+	case status/100 == 2:
+		return nil
+	case status/100 == 3:
+		return fmt.Errorf("%w, and redirects are not followed; set the destination's address to the final URL", err)
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		return fmt.Errorf("%w; check that the receiver has the destination's signing key and a correct clock", err)
+	case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity:
+		return runner.Refused(err)
+	}
+	return err
+}
+
+// Close implements [sender].
+func (h *webhook) Close() error {
+	h.transport.CloseIdleConnections()
+	return nil
+}

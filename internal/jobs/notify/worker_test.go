@@ -1,0 +1,364 @@
+package notify
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/notification"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+// rig is a bucket with a rule and a webhook. The test takes the runner's place, so it decides when the worker reads.
+type rig struct {
+	t      *testing.T
+	s      *client.Session
+	bucket string
+	env    runner.Env
+	worker runner.Notifier
+	feed   *client.ChangeFeed
+	// layoutChanges lets only one rig at a time change the layout.
+	layoutChanges *sync.Mutex
+
+	mu     sync.Mutex
+	events []eventRecord
+}
+
+func TestEvents(t *testing.T) {
+	t.Parallel()
+	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
+	check(t, err)
+	t.Cleanup(func() { check(t, cluster.Close()) })
+	s := client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{})
+	var layoutChanges sync.Mutex
+	for name, test := range map[string]func(*rig){
+		"unversioned": testUnversioned, "tags": testTags, "filter": testFilter, "versions": testVersions,
+		"deleted-versions": testDeletedVersions, "null-versions": testNullVersions, "failed-writes": testFailedWrites,
+		"gap": testGap, "permission": testPermission, "protected": testProtected, "compacted": testCompacted,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &rig{t: t, s: s, bucket: name, layoutChanges: &layoutChanges}
+			must(s.RegisterBucket(t.Context(), name))(t)
+			server := httptest.NewServer(r)
+			t.Cleanup(server.Close)
+			hook := destination.Destination{Name: name, Kind: destination.Webhook, Address: server.URL, Users: []string{"alice"}}
+			check(t, destination.NewStore(s).Add(t.Context(), hook, destination.Secret{SigningKey: testKey}))
+			test(r)
+		})
+	}
+}
+
+// must returns a function that fails the test on an error, and otherwise returns the value.
+func must[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		check(t, err)
+		return v
+	}
+}
+
+func (r *rig) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
+	body, _ := io.ReadAll(req.Body) // A short body fails the checks below.
+	var m message
+	h := req.Header
+	if err := json.Unmarshal(body, &m); err != nil || h.Get("Webhook-Signature") != signature([]byte(testKey), h.Get("Webhook-Id"), h.Get("Webhook-Timestamp"), body) {
+		r.t.Errorf("the request %v %s is not valid: %v", h, body, err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.events = append(r.events, m.Records...)
+}
+
+// start stores a rule as the user alice, and opens its worker.
+func (r *rig) start(rule notification.Rule) {
+	t, ctx := r.t, r.t.Context()
+	rule.ID, rule.ARN = "rule", notification.ARN(r.bucket, "webhook")
+	if rule.Events == nil {
+		rule.Events = []string{notification.AllCreated, notification.AllRemoved}
+	}
+	check(t, notification.Store{Session: r.s}.Edit(ctx, r.bucket, "alice", func([]notification.Rule) ([]notification.Rule, error) {
+		return []notification.Rule{rule}, nil
+	}))
+	j := must(job.Store{Session: r.s}.Get(ctx, job.RuleName(r.bucket, rule.ID)))(t)
+	r.env, r.feed = runner.Env{Job: j, Client: r.s.Client()}, must(r.s.Changes(ctx, r.bucket, j.FeedOptions(j.Start.Cursor)))(t)
+	r.open()
+}
+
+// open replaces the worker, as a takeover does.
+func (r *rig) open() {
+	w := must(Open(r.t.Context(), r.env))(r.t)
+	r.t.Cleanup(func() { _ = w.Close() })
+	r.worker = w.(runner.Notifier)
+}
+
+func (r *rig) notify(c client.Change) {
+	r.t.Helper()
+	if err := r.worker.Notify(r.t.Context(), &runner.Work{Key: c.Key, Changes: []client.Change{c}}); !errors.Is(err, runner.ErrSkipped) {
+		check(r.t, err)
+	}
+}
+
+// want passes all changes so far to the worker. It compares the new events, in the order of their keys and sequencers, with
+// lines of the form "NAME KEY [VERSION]", and returns them.
+func (r *rig) want(want ...string) []eventRecord {
+	r.t.Helper()
+	for now, batch := time.Now(), (client.ChangeBatch{}); batch.Through.Before(now); {
+		batch = must(r.feed.Next(r.t.Context()))(r.t)
+		for _, c := range batch.Changes {
+			if r.worker.Wants(c) {
+				r.notify(c)
+			}
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	events := r.events
+	r.events = nil
+	slices.SortFunc(events, func(a, b eventRecord) int {
+		return cmp.Or(strings.Compare(a.S3.Object.Key, b.S3.Object.Key), strings.Compare(a.S3.Object.Sequencer, b.S3.Object.Sequencer))
+	})
+	var got []string
+	for _, e := range events {
+		_, name, _ := strings.Cut(e.EventName, ":")
+		got = append(got, strings.TrimSpace(fmt.Sprint(name, " ", e.S3.Object.Key, " ", e.S3.Object.VersionID)))
+	}
+	if !slices.Equal(got, want) {
+		r.t.Fatalf("got the events\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+	return events
+}
+
+func (r *rig) name(key string) foci.Name { return foci.Name{Bucket: r.bucket, Key: key} }
+
+// put stores "content" with the given metadata, and returns the version ID.
+func (r *rig) put(key, meta string) string {
+	r.t.Helper()
+	return string(must(r.s.Put(r.t.Context(), r.name(key), strings.NewReader("content"), 7, client.PutOptions{Meta: client.Meta([]byte(meta))}))(r.t).VersionID)
+}
+
+func (r *rig) remove(key string) string {
+	r.t.Helper()
+	return string(must(r.s.Delete(r.t.Context(), r.name(key), client.Condition{}))(r.t).VersionID)
+}
+
+func (r *rig) deleteVersion(key, id string) {
+	r.t.Helper()
+	must(r.s.DeleteVersion(r.t.Context(), r.name(key), client.VersionID(id)))(r.t)
+}
+
+func (r *rig) set(s client.BucketSettings) {
+	r.t.Helper()
+	r.layoutChanges.Lock()
+	defer r.layoutChanges.Unlock()
+	check(r.t, r.s.Client().SetBucket(r.t.Context(), r.bucket, s))
+}
+
+// s3Meta is the metadata that the gateway stores for "content".
+const s3Meta = `{"size":7,"md5":"mgNkuembtIDdJeHwKEyFVQ=="}`
+
+func wantOrder(t *testing.T, earlier, later eventRecord) {
+	t.Helper()
+	if a, b := earlier.S3.Object.Sequencer, later.S3.Object.Sequencer; a >= b || len(a) != len(b) {
+		t.Errorf("the sequencer of %+v is not below that of %+v", earlier, later)
+	}
+}
+
+func testUnversioned(r *rig) {
+	t, ctx := r.t, r.t.Context()
+	r.put("before", "")
+	r.start(notification.Rule{})
+	r.put("dir/a b+ü", s3Meta)
+	r.put("k", "")
+	r.put("parts", `{"size":7,"etag":"abc-2"}`)
+	first := r.want("Put dir/a+b%2B%C3%BC", "Put k", "CompleteMultipartUpload parts")
+	if e, o := first[0], first[0].S3.Object; *o.Size != 7 || o.ETag != "9a0364b9e99bb480dd25e1f0284c8555" || e.S3.ConfigurationID != "rule" || e.S3.Bucket.Name != r.bucket {
+		t.Errorf("the event is %+v", e)
+	}
+	must(r.s.Append(ctx, r.name("k"), strings.NewReader("!"), 1))(t)
+	appended := r.want("Put k")[0]
+	if wantOrder(t, first[1], appended); *appended.S3.Object.Size != 8 {
+		t.Errorf("the size after an append is %d", *appended.S3.Object.Size)
+	}
+	r.put("k", "")
+	r.remove("k")
+	removed := r.want("Delete k")[0]
+	wantOrder(t, appended, removed)
+	must(r.s.Put(ctx, r.name("k"), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true}))(t)
+	wantOrder(t, removed, r.want("Put k")[0])
+}
+
+// tag changes the tags of an unversioned object as the gateway does.
+func (r *rig) tag(key string) {
+	o := must(r.s.Open(r.t.Context(), r.name(key), client.OpenOptions{}))(r.t)
+	defer o.Close()
+	info := o.Info()
+	a := objmeta.Of(&info)
+	a.KeepAge(&info)
+	a.Tags += "x"
+	must(o.Redescribe(r.t.Context(), client.PutOptions{Meta: a.EncodeChanged, IfVersion: info.Version}))(r.t)
+}
+
+// A receiver that tags each new object must not be sent another event for the tags.
+func testTags(r *rig) {
+	r.put("before", s3Meta)
+	r.start(notification.Rule{})
+	r.put("early", s3Meta)
+	r.want("Put early")
+	r.put("late", s3Meta)
+	for _, key := range []string{"before", "early", "early", "late"} {
+		r.tag(key)
+	}
+	r.want("Put late")
+}
+
+func testFilter(r *rig) {
+	r.start(notification.Rule{Prefix: "in/", Suffix: ".jpg", Events: []string{"s3:" + notification.Put}})
+	for _, key := range []string{"in/a.jpg", "in/a.png", "out/a.jpg"} {
+		r.put(key, "")
+	}
+	r.want("Put in/a.jpg")
+	r.remove("in/a.jpg")
+	r.want()
+}
+
+func testVersions(r *rig) {
+	t := r.t
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	r.start(notification.Rule{})
+	v1, v2, marker := r.put("k", ""), r.put("k", ""), r.remove("k")
+	events := r.want("Put k "+v1, "Put k "+v2, "DeleteMarkerCreated k "+marker)
+
+	must(r.s.SetMeta(t.Context(), r.name("k"), client.VersionID(v2), func([]byte) ([]byte, error) { return []byte("new"), nil }))(t)
+	r.deleteVersion("k", v1)
+	deleted := r.want("Delete k " + v1)[0]
+	wantOrder(t, events[2], deleted)
+	r.deleteVersion("k", marker) // v2 becomes current again, which is no new version.
+	undeleted := r.want("Delete k " + marker)[0]
+	wantOrder(t, deleted, undeleted)
+
+	must(r.s.Append(t.Context(), r.name("k"), strings.NewReader("!"), 1))(t)
+	wantOrder(t, undeleted, r.want("Put k " + v2)[0])
+}
+
+// The worker reads each of these changes only after the last one.
+func testDeletedVersions(r *rig) {
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	r.start(notification.Rule{})
+	a1, a2, a3 := r.put("a", ""), r.put("a", ""), r.remove("a")
+	r.deleteVersion("a", a2)
+	r.deleteVersion("a", a3)
+	r.deleteVersion("a", a1)
+	a4 := r.put("a", "")
+	b1, b2 := r.put("b", ""), r.put("b", "")
+	r.deleteVersion("b", b1)
+	b3 := r.put("b", "")
+	r.want("Put a "+a1, "Put a "+a2, "DeleteMarkerCreated a "+a3, "Delete a "+a2, "Delete a "+a3, "Delete a "+a1, "Put a "+a4,
+		"Put b "+b1, "Put b "+b2, "Delete b "+b1, "Put b "+b3)
+}
+
+// Compaction can remove a deleted version before the feed has read it. The feed then reports only the deletion.
+func testCompacted(r *rig) {
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	old := r.put("k", "")
+	r.start(notification.Rule{})
+	unread := r.put("k", "")
+	r.feed = must(r.s.Changes(r.t.Context(), r.bucket, client.ChangeOptions{}))(r.t)
+	r.deleteVersion("k", old)
+	r.deleteVersion("k", unread)
+	r.want("Delete k "+old, "Gap k", "Delete k "+unread)
+}
+
+func testNullVersions(r *rig) {
+	r.put("k", "")
+	r.start(notification.Rule{})
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	id := r.put("k", "") // The old content becomes the null version, which is no new version.
+	r.want("Put k " + id)
+	r.set(client.BucketSettings{Versioning: client.VersioningSuspended})
+	r.put("k", "")
+	r.want("Put k null")
+	r.deleteVersion("k", "null")
+	r.want("Delete k null")
+}
+
+// The feed can report a write that only one replica has stored, and that has lost to another write or is still on its way.
+func testFailedWrites(r *rig) {
+	r.start(notification.Rule{})
+	fail := func(key string, versioned bool, kinds ...client.ChangeKind) (changes []client.Change) {
+		for _, kind := range kinds {
+			c := client.Change{Key: key, Kind: kind, Version: foci.Version{Time: time.Now().UnixNano(), Nonce: 1}}
+			if versioned {
+				c.VersionID = client.VersionID(c.Version.String())
+			}
+			changes = append(changes, c)
+		}
+		return changes
+	}
+	r.put("k", "")
+	for _, c := range append(fail("k", false, client.ChangePut, client.ChangeRemove), fail("missing", false, client.ChangePut, client.ChangeRemove)...) {
+		r.notify(c)
+	}
+	r.want("Put k")
+
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	all := []client.ChangeKind{client.ChangePut, client.ChangeDeleteMarker}
+	v1 := r.put("v", "")
+	lost := fail("v", true, all...)
+	v2, v3 := r.put("v", ""), r.put("v", "")
+	r.deleteVersion("v", v1)
+	r.deleteVersion("v", v2) // This erasure covers all older IDs, including those of the lost writes.
+	for _, c := range slices.Concat(lost, fail("v", true, append(all, client.ChangeVersionDelete)...), fail("missing", true, all...)) {
+		r.notify(c)
+	}
+	r.want("Put v "+v1, "Put v "+v2, "Put v "+v3, "Delete v "+v1, "Delete v "+v2)
+}
+
+func testGap(r *rig) {
+	r.start(notification.Rule{Prefix: "in/", Events: []string{notification.AllRemoved}})
+	from := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
+	check(r.t, r.worker.NotifyGap(r.t.Context(), from, from.Add(time.Hour)))
+	if gap := r.want("Gap in/")[0].Gap; gap != (gapEntity{"2030-01-02T03:04:05.000Z", "2030-01-02T04:04:05.000Z"}) {
+		r.t.Errorf("the gap is %+v", gap)
+	}
+}
+
+func testPermission(r *rig) {
+	r.start(notification.Rule{})
+	allow := func(users, buckets []string) {
+		check(r.t, destination.NewStore(r.s).Update(r.t.Context(), r.bucket, nil, func(d *destination.Destination) error {
+			d.Users, d.Buckets = users, buckets
+			return nil
+		}))
+	}
+	allow([]string{"bob"}, nil)
+	_, err := Open(r.t.Context(), r.env)
+	wantError(r.t, err, "only administrators")
+	allow(nil, []string{r.bucket})
+	r.open()
+}
+
+// Encryption and object lock add records to the logs, but no events.
+func testProtected(r *rig) {
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}, Encryption: &client.Encryption{Key: testcluster.NamedKey}})
+	r.start(notification.Rule{})
+	v1, v2 := r.put("k", s3Meta), r.put("k", s3Meta)
+	r.deleteVersion("k", v2)
+	r.deleteVersion("k", v1)
+	r.want("Put k "+v1, "Put k "+v2, "Delete k "+v2, "Delete k "+v1)
+}
