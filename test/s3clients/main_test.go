@@ -130,12 +130,17 @@ func startWith(dir, settings string) (*cluster, error) {
 // ownCluster starts a cluster for one test, and returns the address of a gateway and an
 // administrator's key pair.
 func ownCluster(t *testing.T) (string, keys) {
+	c, k := startOwn(t)
+	return c.s3[0], k
+}
+
+func startOwn(t *testing.T) (*cluster, keys) {
 	c, err := start(t.TempDir())
 	must(t, err)
 	t.Cleanup(c.stop)
 	k, err := addUser(c.Remotes()[0], "foci", "--rights", "*=rw,admin")
 	must(t, err)
-	return c.s3[0], k
+	return c, k
 }
 
 func (c *cluster) stop() {

@@ -87,7 +87,9 @@ type sdkRun struct {
 
 func newSDKRun(t *testing.T) *sdkRun {
 	r := &sdkRun{t: t, set: map[string]bool{}, used: map[exception]bool{}}
-	r.client = s3.New(awsClientFor(ownCluster(t)).Options(), func(o *s3.Options) {
+	c, admin := startOwn(t)
+	addWebhook(t, c, "sdk")
+	r.client = s3.New(awsClientFor(c.s3[0], admin).Options(), func(o *s3.Options) {
 		o.Retryer = aws.NopRetryer{}
 		o.RequestChecksumCalculation, o.ResponseChecksumValidation = aws.RequestChecksumCalculationWhenRequired, aws.ResponseChecksumValidationWhenRequired
 		o.DisableLogOutputChecksumValidationSkipped = true

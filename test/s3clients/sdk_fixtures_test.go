@@ -17,6 +17,7 @@ var noEffect = []exception{
 	{`PutBucketPolicy\.ConfirmRemoveSelfBucketAccess`, "A policy cannot lock out the bucket's owner."},
 	{`CreateBucket\.CreateBucketConfiguration\.LocationConstraint`, "Every bucket is in us-east-1."},
 	{`CopyObject\.AnnotationDirective`, "No object has annotations."},
+	{`.*\.SkipDestinationValidation`, "Foci sends no test event, and always checks that a destination is defined."},
 	{`PutObjectLockConfiguration\.Token`, "Enabling object lock needs no token."},
 	{`.*Acl\.AccessControlPolicy\..*\.DisplayName`, "A display name is only informative."},
 	{`.*Acl\.AccessControlPolicy\.Grants\.Grantee\.EmailAddress`, "The grantee's type selects the element that counts, and the type for an address is refused."},
@@ -28,6 +29,7 @@ var neverSet = []exception{
 	{`(.*MultipartUploads?|UploadPart.*|ListParts)\.(Uploads\.)?VersionId`, "A version gets its ID when the upload is completed."},
 	{`.*\.(Restore|RestoreStatus\..*|ArchiveStatus|ReplicationStatus)|.*Transitions\..*`, "Foci has no archive, transitions or bucket replication."},
 	{`.*EventHold.*|.*\.EmailAddress|GetBucketVersioning\.MFADelete|GetBucketWebsite\..*`, "These settings are refused."},
+	{`GetBucketNotificationConfiguration\.(Topic|LambdaFunction)Configurations\..*`, "These settings are refused."},
 	{`HeadBucket\.BucketLocation.*|ListBuckets\.Buckets\.BucketArn`, "AWS sets these fields only for directory buckets."},
 	{`GetBucketLocation\.LocationConstraint`, "An empty location means us-east-1."},
 	{`(GetObject|HeadObject|GetObjectAttributes)\.DeleteMarker`, "A read of a delete marker fails, so the SDK returns no output."},
@@ -40,6 +42,7 @@ const (
 	// listedBucket does not change after createBuckets.
 	listedBucket = "sdk-listed"
 	lockRule     = "ObjectLockConfiguration.Rule.DefaultRetention."
+	queueRule    = "NotificationConfiguration.QueueConfigurations."
 	everyone     = "http://acs.amazonaws.com/groups/global/AllUsers"
 )
 
@@ -64,6 +67,7 @@ var settings = map[string]fields{
 	"LifecycleConfiguration": {
 		"LifecycleConfiguration.Rules.ID": "rule", "LifecycleConfiguration.Rules.Status": "Enabled", "LifecycleConfiguration.Rules.Expiration.Days": 30,
 	},
+	"NotificationConfiguration": {queueRule + "QueueArn": "arn:foci:sqs::sdk:webhook", queueRule + "Events": "s3:ObjectCreated:*"},
 	"ObjectLockConfiguration": {
 		"ObjectLockConfiguration.ObjectLockEnabled": "Enabled", lockRule + "Mode": "GOVERNANCE", lockRule + "Days": 1,
 	},
@@ -232,6 +236,7 @@ func (f *fixture) companions(op, path string) fields {
 		{`.*\.NewerNoncurrentVersions`, fields{rule + "NoncurrentVersionExpiration.NoncurrentDays": 1}},
 		{`.*\.Filter\.Tag\.Value`, fields{rule + "Filter.Tag.Key": "color"}},
 		{`.*\.And\.Tags\.Value`, fields{rule + "Filter.And.Tags.Key": "color"}},
+		{`.*\.QueueConfigurations\..*\.Name`, fields{queueRule + "Filter.Key.FilterRules.Value": ".jpg"}},
 		{`.*\.Grantee\.URI`, fields{"AccessControlPolicy.Grants.Grantee.Type": "Group"}},
 		{`ListMultipartUploads\.UploadIdMarker|ListObjectVersions\.VersionIdMarker`, fields{"KeyMarker": "a"}},
 	} {

@@ -1,0 +1,246 @@
+package notify
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/notification"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/test/process"
+)
+
+// binary is foci, built once for all tests.
+var binary string
+
+const (
+	patience = 3 * time.Minute // patience bounds every wait for something that must happen.
+	bucket   = "photos"
+	subject  = "foci.events"
+)
+
+func TestMain(m *testing.M) {
+	if addr := os.Getenv(receiverVariable); addr != "" {
+		fmt.Fprintln(os.Stderr, receive(addr))
+		os.Exit(1)
+	}
+	os.Exit(buildAndRun(m))
+}
+
+func buildAndRun(m *testing.M) int {
+	if flag.Parse(); !process.System() {
+		fmt.Println("skipped:", process.SystemOff)
+		return 0
+	}
+	dir, err := os.MkdirTemp("", "foci-notify-*")
+	if err == nil {
+		defer os.RemoveAll(dir)
+		binary, err = process.Build(dir)
+	}
+	if err != nil {
+		fmt.Println(err)
+		return 1
+	}
+	return m.Run()
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// cluster is three nodes with the bucket, and a client.
+type cluster struct {
+	*process.Cluster
+	t testing.TB
+	s *client.Session
+}
+
+func startCluster(t testing.TB) *cluster {
+	c := &cluster{Cluster: process.StartCluster(t, binary, 3, "", patience), t: t}
+	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Remotes()})
+	check(t, err)
+	t.Cleanup(func() { _ = cl.Close() })
+	c.s = cl.Session(client.SessionOptions{})
+	c.foci("bucket", "create", bucket)
+	return c
+}
+
+func (c *cluster) foci(args ...string) {
+	c.t.Helper()
+	if out, err := exec.Command(binary, append(args, "-R", c.Remotes()[0])...).CombinedOutput(); err != nil {
+		c.t.Fatalf("foci %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+}
+
+// addWebhook adds the rule "hook", which sends the bucket's events to url.
+func (c *cluster) addWebhook(url string) {
+	secret := filepath.Join(c.t.TempDir(), "secret")
+	check(c.t, os.WriteFile(secret, []byte(signingKey), 0o600))
+	c.foci("destination", "add", "hook", "webhook", url, "--secret", secret)
+	c.foci("notify", "add", bucket, "hook", "--id", "hook")
+}
+
+// runner returns the node that runs a rule.
+func (c *cluster) runner(rule string) (node *process.Member) {
+	testwait.Until(c.t, patience, "a node to run the rule "+rule, func() error {
+		status, err := job.Store{Session: c.s}.Status(c.t.Context(), job.RuleName(bucket, rule))
+		if i := slices.IndexFunc(c.Nodes, func(m *process.Member) bool { return filepath.Base(m.Dir) == status.Node }); i >= 0 {
+			node = c.Nodes[i]
+			return nil
+		}
+		return fmt.Errorf("the rule is %s: %s, %v", status.Health, status.Reason, err)
+	})
+	return node
+}
+
+func keyOf(i int) string { return fmt.Sprintf("new/%05d", i) }
+
+// put stores a key once. A put with an unknown outcome is repeated only if it has not taken effect, so each key has one write.
+func (c *cluster) put(key string) (err error) {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline) && c.t.Context().Err() == nil; {
+		_, err = c.s.Put(c.t.Context(), foci.Name{Bucket: bucket, Key: key}, strings.NewReader(key), int64(len(key)), client.PutOptions{IfAbsent: err != nil})
+		if err == nil || foci.KindOf(err) == foci.PreconditionFailed {
+			return nil
+		}
+	}
+	return err
+}
+
+// write stores the keys with the numbers from first to end. Halfway through, it calls fault while puts are in flight.
+func (c *cluster) write(first, end int, fault func()) {
+	var puts errgroup.Group
+	puts.SetLimit(32)
+	for i := first; i < end; i++ {
+		if puts.Go(func() error { return c.put(keyOf(i)) }); i == (first+end)/2 {
+			fault()
+		}
+	}
+	check(c.t, puts.Wait())
+}
+
+// Every new key produces an event at a webhook and in JetStream, while the nodes that run the rules and both receivers are killed.
+func TestEveryKeyProducesAnEvent(t *testing.T) {
+	const keys, step = 10_000, 2_500
+	server := process.StartNATS(t)
+	withJetStream(t, server, func(js jetstream.JetStream) {
+		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "events", Subjects: []string{subject}, Duplicates: time.Hour})
+		check(t, err)
+	})
+	hook, c := startReceiver(t), startCluster(t)
+	c.addWebhook("http://" + hook.addr)
+	c.foci("destination", "add", "stream", "nats", server.URL, "--subject", subject, "--no-secret")
+	c.foci("notify", "add", bucket, "stream", "--id", "stream")
+	delivering := func(keys int) {
+		testwait.Until(t, patience, "the webhook's events", func() error { return hook.received().covers(keys) })
+	}
+
+	// The receivers die during a delivery, and stay down while more keys are written.
+	c.write(0, step, func() {
+		delivering(1)
+		hook.kill()
+		server.Kill()
+	})
+	// The webhook's node dies with a backlog.
+	node := c.runner("hook")
+	c.write(step, 2*step, func() { node.Kill() })
+	hook.start()
+	server.Start()
+	check(t, node.Start(binary, patience))
+	// The stream's node dies during a delivery, after the webhook has caught up.
+	c.write(2*step, 3*step, func() { delivering(2 * step) })
+	node = c.runner("stream")
+	c.write(3*step, keys, func() { node.Kill() })
+
+	delivering(keys)
+	t.Logf("the webhook received %d events for %d keys", hook.events.events, len(hook.events.sequencers))
+	withJetStream(t, server, func(js jetstream.JetStream) {
+		stored := readStream(t, js, keys)
+		if stored.events != keys || len(hook.events.sequencers) != keys {
+			t.Errorf("the stream has %d messages, and the webhook has events for %d keys; want %d each", stored.events, len(hook.events.sequencers), keys)
+		}
+	})
+}
+
+func withJetStream(t *testing.T, server *process.NATS, use func(jetstream.JetStream)) {
+	conn, err := nats.Connect(server.URL, nats.Timeout(patience))
+	check(t, err)
+	defer conn.Close()
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(patience))
+	check(t, err)
+	use(js)
+}
+
+// readStream reads the stream until each of the first n keys has an event.
+func readStream(t *testing.T, js jetstream.JetStream, n int) *tally {
+	consumer, err := js.CreateConsumer(t.Context(), "events", jetstream.ConsumerConfig{Durable: "test", AckPolicy: jetstream.AckNonePolicy})
+	check(t, err)
+	stored := new(tally)
+	testwait.Until(t, patience, "the stream's events", func() error {
+		batch, err := consumer.FetchNoWait(n)
+		if err != nil {
+			return err
+		}
+		for m := range batch.Messages() {
+			stored.add(t, m.Data())
+		}
+		return stored.covers(n)
+	})
+	return stored
+}
+
+// BenchmarkLatency measures the time from the start of a put until its event is at the webhook, at 100 puts a second.
+func BenchmarkLatency(b *testing.B) {
+	const puts = 2000
+	type arrival struct {
+		key string
+		at  time.Time
+	}
+	arrivals := make(chan arrival, 2*puts)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var message notification.Info
+		if json.NewDecoder(r.Body).Decode(&message) == nil {
+			arrivals <- arrival{message.Records[0].S3.Object.Key, time.Now()}
+		}
+	}))
+	defer server.Close()
+	c := startCluster(b)
+	c.addWebhook(server.URL)
+	c.runner("hook")
+	var latencies []time.Duration
+	for next := 0; b.Loop(); {
+		began, tick := map[string]time.Time{}, time.Tick(10*time.Millisecond)
+		for end := next + puts; next < end; next++ {
+			<-tick
+			began[keyOf(next)] = time.Now()
+			check(b, c.put(keyOf(next)))
+		}
+		for len(began) > 0 {
+			if a := testwait.Receive(b, patience, "an event", arrivals); !began[a.key].IsZero() {
+				latencies = append(latencies, a.at.Sub(began[a.key]))
+				delete(began, a.key)
+			}
+		}
+	}
+	slices.Sort(latencies)
+	b.ReportMetric(float64(latencies[len(latencies)/2].Milliseconds()), "p50-ms")
+	b.ReportMetric(float64(latencies[len(latencies)*99/100].Milliseconds()), "p99-ms")
+}
