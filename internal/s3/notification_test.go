@@ -114,6 +114,12 @@ func TestNotificationRights(t *testing.T) {
 		t.Errorf("the rules have the owners %q", owners)
 	}
 
+	// A policy that allows listing only one prefix is not enough, whatever the query says.
+	user.putPolicy(bucket, `{"Effect":"Allow","Principal":"*","Action":"s3:ListBucket","Resource":"arn:aws:s3:::`+bucket+`","Condition":{"StringEquals":{"s3:prefix":"own/"}}}`)
+	writer := limited(bucket + "=w")
+	writer.want(writer.do("GET", "/"+bucket+"?prefix=own%2F", ""), 200, "")
+	writer.want(writer.do("PUT", "/"+bucket+"?notification&prefix=own%2F", "<NotificationConfiguration>"+queue("for-bucket", "")+"</NotificationConfiguration>"), 403, "AccessDenied")
+
 	// An anonymous client has no name that a destination could allow, whatever the policy says.
 	statement := `{"Effect":"%s","Principal":"*","Action":"%s","Resource":"arn:aws:s3:::` + bucket + `"}`
 	user.putPolicy(bucket, fmt.Sprintf(statement, "Allow", "s3:*"))
