@@ -40,7 +40,7 @@ The state is one of these:
 
 func jobsCommand(a *command.App) *cobra.Command {
 	c := jobList(a, &cobra.Command{Use: "jobs", Short: "Show the lag and the failing keys of mirrors and notification rules", Long: jobsHelp}, nil)
-	c.AddCommand(listJobs(a), showJob(a), pauseJob(a), resumeJob(a), retryJob(a), waitJob(a), removeJob(a))
+	c.AddCommand(listJobs(a), showJob(a), pauseJob(a), resumeJob(a), retryJob(a), skipKeys(a), waitJob(a), removeJob(a))
 	return c
 }
 
@@ -125,6 +125,8 @@ type failingKey struct {
 	Reason   string    `json:"reason"`
 }
 
+func formatFailingKey(key string) string { return cmp.Or(command.Printable(key), "(gap event)") }
+
 // shownKeys is the number of failing keys that foci jobs show prints as text without --all.
 const shownKeys = 20
 
@@ -199,7 +201,7 @@ func (d *jobDetail) print(a *command.App, allKeys bool) error {
 		keys = keys[:min(len(keys), shownKeys)]
 	}
 	for _, k := range keys {
-		key := cmp.Or(command.Printable(k.Key), "(gap event)")
+		key := formatFailingKey(k.Key)
 		err = cmp.Or(err, a.Line(""), a.Line("%s: failing since %s, %s", key, command.FormatTime(k.Since), command.Plural(k.Attempts, "attempt")), a.Line("  %s", k.Reason))
 	}
 	if more := len(d.FailingKeys) - len(keys); more > 0 {

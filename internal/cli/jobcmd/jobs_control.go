@@ -1,10 +1,13 @@
 package jobcmd
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -96,6 +99,39 @@ system, it starts a round.
 			return err
 		}
 		return printJob(a, &s, "all changes until "+command.FormatTime(s.Through)+" have arrived")
+	})
+}
+
+func skipKeys(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "skip NAME", Short: "Give up the events that a notification rule cannot deliver",
+		Long: `Drop the undelivered events of failing keys, if the receiver will never accept them. The notification
+rule must be paused. Later changes of these keys produce events as usual.
+
+  # Give up the events of one key
+  foci jobs pause photos/thumbs
+  foci jobs skip photos/thumbs --object 2026/broken.jpg
+  foci jobs resume photos/thumbs`,
+	}
+	keys := c.Flags().StringArray("object", nil, "key of a failing object; repeatable")
+	all := c.Flags().Bool("all", false, "drop the events of all failing keys, and failing gap events")
+	c.PreRunE = func(*cobra.Command, []string) error {
+		if *all == (len(*keys) > 0) {
+			return command.Usagef("pass either --object or --all")
+		}
+		return nil
+	}
+	return namedJob(a, c, func(ctx context.Context, jobs job.Store, name string) error {
+		dropped, err := jobs.DropFailures(ctx, name, func(key string) bool { return *all || slices.Contains(*keys, key) })
+		if err == nil && len(dropped) == 0 {
+			return &foci.Error{Kind: foci.NotFound, Where: "job " + name, Msg: "no such key is failing", Fix: "list the failing keys with foci jobs show"}
+		}
+		for _, f := range dropped {
+			err = cmp.Or(err, a.Print(failingKey{f.Key, f.Failed, f.Attempts, f.Reason}, func() error {
+				return a.Line("%s: dropped %s", formatFailingKey(f.Key), command.Plural(len(f.Changes), "event"))
+			}))
+		}
+		return err
 	})
 }
 

@@ -41,6 +41,8 @@ func TestJobsCommands(t *testing.T) {
 	clitest.WantOutput(t, false, `stuck job: fs-mirror photos: no node has run the job`, "doctor")
 	clitest.WantOutput(t, true, `photos: paused`, "jobs", "pause", "photos")
 	clitest.WantOutput(t, false, `paused and has not caught up`, "jobs", "wait", "photos")
+	clitest.WantOutput(t, false, `either --object or --all`, "jobs", "skip", "photos")
+	clitest.WantOutput(t, false, `a mirror cannot skip`, "jobs", "skip", "photos", "--all")
 	clitest.WantOutput(t, true, `when it is resumed`, "jobs", "retry", "photos")
 	clitest.WantOutput(t, true, `"state":"waiting"`, "jobs", "resume", "photos", "--json")
 	clitest.WantOutput(t, true, `photos: removed`, "jobs", "rm", "photos")

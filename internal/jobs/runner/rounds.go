@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -63,7 +64,7 @@ func (d *rounds) round(worker Periodic) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.syncing, d.state.Activity = false, ""
-	if d.finished(err, time.Now()); err != nil {
+	if d.finished(err, time.Now()); err != nil && !errors.Is(err, ErrSkipped) {
 		return err
 	}
 	d.state.CursorTime, d.state.CompareSeen = began, asked

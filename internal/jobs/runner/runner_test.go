@@ -101,16 +101,21 @@ func recordedEvents(t *testing.T, r *rig) {
 	check(r.Session.Client().SetBucket(ctx, "events", client.BucketSettings{Versioning: client.VersioningEnabled}))
 	f.fail("bad", errRefused)
 	f.define(job.Notification)
-	for _, key := range []string{"bad", "good", "bad", "unwanted", "bad"} {
+	for _, key := range []string{"bad", "good", "bad", "unwanted", "bad", "bad and skipped"} {
 		f.put(key, "1")
 	}
 	acknowledged := time.Now()
-	f.await("the cursor passes the key", func(s *job.Status) bool { return s.Failing == 1 && s.State.CursorTime.After(acknowledged) })
+	f.await("the cursor passes the key", func(s *job.Status) bool { return s.Failing == 2 && s.State.CursorTime.After(acknowledged) })
+	skipped := func(key string) bool { return key == "bad and skipped" }
+	if _, err := r.DropFailures(ctx, f.name, skipped); err == nil {
+		t.Error("a running job has dropped events")
+	}
 	check(r.Pause(ctx, f.name))
 	s := must(r.AwaitStopped(ctx, f.name))
 	if _, err := r.Drain(ctx, f.name); err == nil || s.Health != job.Paused {
 		t.Errorf("a paused job has the status %+v, and Drain returns %v", s, err)
 	}
+	must(r.DropFailures(ctx, f.name, skipped))
 	f.fail("", nil)
 	f.put("while paused", "1")
 	check(r.Resume(ctx, f.name))

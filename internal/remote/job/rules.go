@@ -1,10 +1,13 @@
 package job
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 )
 
 // Rules returns the notification rules of a bucket, sorted by name. It omits the rules of a removed bucket with
@@ -98,4 +101,45 @@ func (s Store) continueRules(ctx context.Context, bucket string, old, wanted []J
 		}
 	}
 	return rules, nil
+}
+
+// DropFailures gives up the undelivered events of the failing keys that match, and returns the dropped records. The job
+// must be a notification rule that is paused and has stopped, because a runner keeps the records in memory.
+func (s Store) DropFailures(ctx context.Context, name string, match func(key string) bool) (dropped []Failure, err error) {
+	status, err := s.Status(ctx, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case status.Kind != Notification:
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "a mirror cannot skip a key, because its next comparison would find the key again", Fix: "remove the cause, or delete the key from the source"}
+	case status.Health != Paused || status.Node != "":
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the job is not paused", Fix: "run foci jobs pause first"}
+	}
+	n := record(RetryPrefix, status.ID)
+	info, err := s.Session.Stat(ctx, n) // The version is read first, so a runner that starts meanwhile makes the write fail.
+	if foci.KindOf(err) == foci.NotFound {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	all, err := s.Failures(ctx, status.ID)
+	var kept []Failure
+	for _, f := range all {
+		if match(f.Key) {
+			dropped = append(dropped, f)
+		} else {
+			kept = append(kept, f)
+		}
+	}
+	if len(dropped) == 0 {
+		return nil, err
+	}
+	text, err := json.Marshal(kept)
+	if err == nil {
+		_, err = s.Session.Put(ctx, n, bytes.NewReader(text), int64(len(text)), client.PutOptions{IfVersion: info.Version})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return dropped, nil
 }
