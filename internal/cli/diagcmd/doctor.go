@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -42,7 +43,7 @@ has one of these kinds:
   missing shards      a backend has shards to rebuild, or cannot decode a record
   disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
   certificate         a node's certificate expires within 14 days
-  cluster key         a key or certificate file is invalid, or an S3 secret needs a missing key
+  cluster key         a key or certificate file is invalid, or a stored secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
@@ -72,16 +73,22 @@ func failingSchedules(ctx context.Context, a *command.App, cl *client.Client, l 
 	return doctor.Schedules(failing)
 }
 
-func stuckJobs(ctx context.Context, a *command.App, cl *client.Client) []doctor.Finding {
+// checkJobs returns the findings for destinations and jobs. Only an administrator can read them.
+func checkJobs(ctx context.Context, a *command.App, cl *client.Client, nodes []client.NodeStatus) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	all, err := job.Store{Session: cl.Session(client.SessionOptions{})}.Statuses(ctx)
-	if errors.Is(err, foci.Denied) {
-		a.Message("mirrors and notification rules were not checked, because that needs an administrator's credential")
-	} else if err != nil {
-		a.Message("mirrors and notification rules were not checked: %v", err)
+	s := cl.Session(client.SessionOptions{})
+	var lockedOut []string
+	jobs, err := job.Store{Session: s}.Statuses(ctx)
+	if err == nil {
+		lockedOut, err = destination.NewStore(s).LockedOut(ctx, nodes)
 	}
-	return doctor.Jobs(all)
+	if errors.Is(err, foci.Denied) {
+		a.Message("jobs and destinations were not checked, because that needs an administrator's credential")
+	} else if err != nil {
+		a.Message("not all jobs and destinations were checked: %v", err)
+	}
+	return append(doctor.LockedOutDestinations(lockedOut), doctor.Jobs(jobs)...)
 }
 
 func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
@@ -110,7 +117,7 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	found = append(found, doctor.Groups(snapshot, nodes)...)
 	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
 	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
-	found = append(found, stuckJobs(ctx, a, cl)...)
+	found = append(found, checkJobs(ctx, a, cl, nodes)...)
 	for i := range found {
 		f := &found[i]
 		f.Why = a.WithNodeNames(f.Why)

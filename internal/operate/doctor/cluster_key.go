@@ -22,3 +22,14 @@ func LockedOut(users []string) (found []Finding) {
 	}
 	return found
 }
+
+// LockedOutDestinations returns the findings for destinations whose secrets the nodes cannot decrypt.
+func LockedOutDestinations(names []string) (found []Finding) {
+	for _, name := range names {
+		found = append(found, Finding{
+			ClusterKey, "destination " + name, "the secret is encrypted with a cluster key that the nodes do not have",
+			"add the old key as the second line of cluster.key; if that key is lost, store the secret again with foci destination set " + name + " --secret FILE",
+		})
+	}
+	return found
+}
