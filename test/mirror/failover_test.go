@@ -1,0 +1,158 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/test/process"
+)
+
+const bucket = "photos"
+
+func (s *site) put(key, content string, lock client.ObjectLock) {
+	s.t.Helper()
+	_, err := s.session.Put(s.t.Context(), foci.Name{Bucket: bucket, Key: key}, strings.NewReader(content), int64(len(content)), client.PutOptions{Lock: lock})
+	must(s.t, err)
+}
+
+// write adds versions to old and new keys, a delete marker and a locked version.
+func (s *site) write(round string) {
+	s.t.Helper()
+	for i := range 8 {
+		s.put(fmt.Sprint("shared/", i%4), fmt.Sprint(round, i), client.ObjectLock{})
+		s.put(fmt.Sprint(round, "/", i), round, client.ObjectLock{})
+	}
+	_, err := s.session.Remove(s.t.Context(), foci.Name{Bucket: bucket, Key: "shared/0"})
+	must(s.t, err)
+	s.put(round+"/locked", round, client.ObjectLock{Mode: client.Compliance, RetainUntil: time.Now().Add(time.Hour), LegalHold: true})
+}
+
+// inFileSystem opens the file system home.
+func (s *site) inFileSystem(do func(*focifs.FS) error) {
+	s.t.Helper()
+	fsys, err := focifs.Open(s.t.Context(), s.conn, "home", focifs.Options{})
+	must(s.t, err)
+	must(s.t, do(fsys))
+	must(s.t, fsys.Close())
+}
+
+func wantEqual(t *testing.T, what string, got, want []version) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Fatalf("%s has the versions\n%v\nwant\n%v", what, got, want)
+	}
+}
+
+// contents drops what an S3 store cannot keep.
+func contents(all []version) (short []version) {
+	for _, v := range all {
+		short = append(short, version{Key: v.Key, Content: v.Content})
+	}
+	return short
+}
+
+func TestFailover(t *testing.T) {
+	store := process.StartMinIO(t)
+	a, b := startSite(t, 3), startSite(t, 1)
+	a.foci("bucket create %s --object-lock", bucket)
+	a.foci("fs create home")
+	a.write("before")
+	a.put("large", strings.Repeat("large ", 1<<20), client.ObjectLock{})
+	a.inFileSystem(func(fsys *focifs.FS) error { return fsys.WriteFile("notes", []byte("written at a"), 0o644) })
+	a.addCluster("site-b", b, "mirror")
+	a.addStore("minio", store.URL, store)
+	a.foci("mirror add %s site-b", bucket)
+	a.foci("mirror add %s minio --name photos-minio", bucket)
+	a.foci("mirror add home site-b")
+	mirrors := []string{bucket, "photos-minio"}
+
+	t.Log("kill -9 the nodes that run the mirrors")
+	for _, name := range mirrors {
+		runner := a.until(name, "a node runs the mirror", func(s *job.Status) bool { return s.Node != "" && s.Delivered > 0 }).Node
+		node := a.Nodes[runner[1]-'1']
+		a.write("sending-" + name)
+		node.Kill()
+		a.write("killed-" + name)
+		written := time.Now()
+		a.until(name, "another node catches up", func(s *job.Status) bool { return s.Node != runner && s.Through.After(written) })
+		must(t, node.Start(binary, patience))
+	}
+
+	t.Log("kill -9 both destinations")
+	b.Kill()
+	store.Kill()
+	a.write("outage")
+	written := time.Now()
+	for _, name := range mirrors {
+		a.until(name, "the outage shows", func(s *job.Status) bool { return s.Health == job.Failing })
+		if s := a.status(name); s.Through.After(written) || s.Reason == "" {
+			t.Errorf("during the outage, the status is %+v", s)
+		}
+	}
+	must(t, b.Nodes[0].Start(binary, patience))
+	store.Start()
+	a.converge(append(mirrors, "home")...)
+	a.foci("mirror ls")
+	want := a.versions(bucket)
+
+	t.Log("delete the first cluster, and fail over")
+	a.Kill()
+	for _, node := range a.Nodes {
+		must(t, os.RemoveAll(node.Dir))
+	}
+	failOver(b, want)
+	wantEqual(t, "MinIO", storeVersions(t, store, bucket), contents(want))
+
+	t.Log("fail back to a new cluster")
+	fresh := startSite(t, 1)
+	failBack(b, fresh)
+	fresh.addStore("minio", store.URL, store)
+	fresh.foci("import minio/%s from-minio", bucket)
+	wantEqual(t, "the import from MinIO", contents(fresh.versions("from-minio")), contents(want))
+}
+
+// failOver follows the documented steps at the second site.
+func failOver(b *site, want []version) {
+	t := b.t
+	must(t, os.WriteFile(b.Nodes[0].Dir+"/deny", []byte("name client/mirror\n"), 0o600))
+	b.foci("fs promote home")
+	wantEqual(t, "the second cluster", b.versions(bucket), want)
+	locked := want[slices.IndexFunc(want, func(v version) bool { return v.Lock.LegalHold })]
+	if _, err := b.session.DeleteVersion(t.Context(), foci.Name{Bucket: bucket, Key: locked.Key}, locked.ID); !errors.Is(err, foci.ErrLocked) {
+		t.Errorf("deleting a locked version after the failover returned %v", err)
+	}
+	b.write("failover")
+	b.inFileSystem(func(fsys *focifs.FS) error {
+		if notes, err := fsys.ReadFile("notes"); string(notes) != "written at a" {
+			return fmt.Errorf("the promoted file system has %q: %w", notes, err)
+		}
+		return fsys.WriteFile("notes", []byte("written at b"), 0o644)
+	})
+}
+
+// failBack follows the documented steps, which end with a mirror in the original direction.
+func failBack(b, a *site) {
+	b.addCluster("site-a", a, "mirror")
+	b.foci("mirror add %s site-a", bucket)
+	b.converge(bucket)
+	b.foci("mirror rm %s", bucket)
+	wantEqual(b.t, "the new cluster", a.versions(bucket), b.versions(bucket))
+
+	a.write("failback")
+	a.addCluster("site-b", b, "mirror-2")
+	if _, err := a.try("mirror add %s site-b", bucket); err == nil || !strings.Contains(err.Error(), "--adopt") {
+		a.t.Fatalf("a mirror to a bucket with data returned %v", err)
+	}
+	a.foci("mirror add %s site-b --adopt", bucket)
+	a.converge(bucket)
+	wantEqual(b.t, "the second cluster", b.versions(bucket), a.versions(bucket))
+}
