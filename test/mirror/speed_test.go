@@ -108,7 +108,7 @@ func (s *site) served(ctx context.Context) (n uint64) {
 	nodes, err := s.conn.Nodes(ctx)
 	must(s.t, err)
 	for _, node := range nodes {
-		for _, class := range node.Report.Served {
+		for _, class := range node.Node.Served {
 			n += class.Done + class.Failed
 		}
 	}

@@ -1,9 +1,209 @@
 package jobcmd
 
 import (
-	"github.com/spf13/cobra"
+	"cmp"
+	"context"
+	"strings"
+	"time"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/jobs/mirror"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
-func mirrorCommand(a *command.App) *cobra.Command { return &cobra.Command{Use: "mirror"} }
+const mirrorHelp = `Keep a bucket copied, in one direction, to another Foci cluster or to an S3 store. The cluster runs
+the mirror, so it continues when a node fails. Writes to the bucket never wait for the destination.
+All subcommands need an administrator's credential.
+
+  # Mirror the bucket photos to the destination site-b
+  foci mirror add photos site-b
+  # Show each mirror's state and lag
+  foci mirror ls
+  # Compare both sides
+  foci mirror verify photos`
+
+func mirrorCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{Use: "mirror", Short: "Keep a bucket copied to another cluster or an S3 store", Long: mirrorHelp}
+	c.AddCommand(mirrorAdd(a), listJobs(a, job.Mirror, job.FileSystemMirror), showJob(a), mirrorSet(a), pauseJob(a), resumeJob(a), waitJob(a), mirrorVerify(a), mirrorRemove(a))
+	return c
+}
+
+// withMirrors connects to the cluster and runs do.
+func withMirrors(c *cobra.Command, r *command.Remote, do func(context.Context, mirror.Admin, job.Store) error) error {
+	return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+		s := cl.Session(client.SessionOptions{})
+		return do(ctx, mirror.Admin{Client: cl, Destinations: destination.NewStore(s)}, job.Store{Session: s})
+	})
+}
+
+// mirrorInfo is the output of the commands that define a mirror.
+type mirrorInfo struct {
+	Name           string        `json:"name"`
+	Bucket         string        `json:"bucket"`
+	Destination    string        `json:"destination"`
+	ToBucket       string        `json:"destination_bucket"`
+	Delete         bool          `json:"delete"`
+	Adopt          bool          `json:"adopt"`
+	AllowPlaintext bool          `json:"allow_plaintext"`
+	SkipEncrypted  bool          `json:"skip_encrypted"`
+	Interval       time.Duration `json:"interval_ns,omitempty"`
+}
+
+func printMirror(a *command.App, verb string, j *job.Job) error {
+	s, err := mirror.SpecOf(j)
+	if err != nil {
+		return err
+	}
+	info := mirrorInfo{j.Name, j.Bucket, j.Destination, s.Bucket, s.Delete, s.Adopt, s.AllowPlaintext, s.SkipEncrypted, j.Interval}
+	return a.Print(info, func() error {
+		return a.Line("%s mirror %s: %s to %s/%s", verb, j.Name, j.Bucket, j.Destination, command.Printable(s.Bucket))
+	})
+}
+
+// mirrorOptions are the flags that both add and set have.
+type mirrorOptions struct {
+	spec     mirror.Spec
+	interval time.Duration
+}
+
+func (o *mirrorOptions) add(f *pflag.FlagSet) {
+	f.BoolVar(&o.spec.Delete, "delete", false, "also copy permanent deletions; the mirror deletes only what it wrote")
+	f.BoolVar(&o.spec.AllowPlaintext, "allow-plaintext", false, "copy encrypted objects even if the destination stores them unencrypted")
+	f.BoolVar(&o.spec.SkipEncrypted, "skip-encrypted", false, "leave out the encrypted objects that the destination cannot store encrypted, instead of reporting them as failing")
+	command.DurationVar(f, &o.interval, "interval", mirror.DefaultInterval, "time between two snapshots of a file system")
+}
+
+const mirrorAddHelp = `Start to mirror a bucket, including its existing objects. Define the destination first, with foci
+destination add. The bucket at the destination has the source's name unless you give another. It is
+created if it is missing. This command must be able to reach the destination, and so must all nodes.
+
+By default, a mirror destroys nothing. A deletion becomes a delete marker if the destination has
+versioning. Otherwise the object stays, and foci mirror verify lists it. A mirror never deletes or
+overwrites data that it did not write, even with --adopt and --delete.
+
+  # Mirror photos to a bucket with the same name
+  foci mirror add photos site-b
+  # Mirror to another bucket, and copy permanent deletions too
+  foci mirror add photos aws/example-photos --name photos-aws --delete
+  # Copy a snapshot of a file system every five minutes
+  foci mirror add home site-b --interval 5m`
+
+func mirrorAdd(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o mirrorOptions
+	var name string
+	c := &cobra.Command{
+		Use: "add BUCKET DESTINATION[/BUCKET]", Short: "Start to mirror a bucket", Long: mirrorAddHelp,
+		Args: command.UsageArgs(cobra.ExactArgs(2)),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			d := mirror.Definition{Bucket: strings.TrimSuffix(command.WithoutScheme(args[0]), "/"), Spec: o.spec}
+			if d.Destination, d.Spec.Bucket, err = parseMirrorTarget(args[1], d.Bucket); err != nil {
+				return command.Usage(err)
+			}
+			if d.Name = cmp.Or(name, d.Bucket); c.Flags().Changed("interval") {
+				d.Interval = max(o.interval, 1) // Zero would select the default.
+			}
+			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+				j, notes, err := admin.Add(ctx, d)
+				for _, note := range notes {
+					a.Message("%s", note)
+				}
+				if err != nil {
+					return err
+				}
+				return printMirror(a, "added", &j)
+			})
+		},
+	}
+	c.Flags().StringVar(&name, "name", "", "name of the mirror (default: the name of the bucket)")
+	c.Flags().BoolVar(&o.spec.Adopt, "adopt", false, "accept a destination bucket that holds other data, and keep that data")
+	o.add(c.Flags())
+	r.Add(a, c)
+	return c
+}
+
+// parseMirrorTarget parses DESTINATION[/BUCKET]. A colon can take the place of the slash.
+func parseMirrorTarget(text, source string) (name, bucket string, err error) {
+	name, bucket = text, source
+	if i := strings.IndexAny(text, ":/"); i >= 0 {
+		name, bucket = text[:i], strings.TrimSuffix(text[i+1:], "/")
+	}
+	if bucket == "" || strings.ContainsAny(bucket, ":/") {
+		return "", "", foci.Errorf(foci.Invalid, "a mirror copies a whole bucket to a whole bucket: want BUCKET and DESTINATION[/BUCKET], not %q and %q", foci.Clip(source), foci.Clip(text))
+	}
+	return name, bucket, cmp.Or(foci.ValidateBucket(source), destination.CheckName(name))
+}
+
+const mirrorSetHelp = `Change the options of a mirror. The mirror then compares the whole bucket again. With --delete, that
+comparison deletes the mirror's copies of everything that the source has deleted so far.
+
+  # Stop copying permanent deletions
+  foci mirror set photos --delete=false`
+
+func mirrorSet(a *command.App) *cobra.Command {
+	var r command.Remote
+	var o mirrorOptions
+	c := &cobra.Command{
+		Use: "set NAME", Short: "Change the options of a mirror", Long: mirrorSetHelp,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			given := c.Flags().Changed
+			if !given("delete") && !given("allow-plaintext") && !given("skip-encrypted") && !given("interval") {
+				return command.Usagef("nothing to change: give --delete, --allow-plaintext, --skip-encrypted or --interval")
+			}
+			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+				j, err := admin.Change(ctx, args[0], func(s *mirror.Spec, interval *time.Duration) {
+					setIfGiven(given("delete"), &s.Delete, o.spec.Delete)
+					setIfGiven(given("allow-plaintext"), &s.AllowPlaintext, o.spec.AllowPlaintext)
+					setIfGiven(given("skip-encrypted"), &s.SkipEncrypted, o.spec.SkipEncrypted)
+					setIfGiven(given("interval"), interval, o.interval)
+				})
+				if err != nil {
+					return err
+				}
+				return printMirror(a, "changed", &j)
+			})
+		},
+	}
+	o.add(c.Flags())
+	r.Add(a, c)
+	return c
+}
+
+func setIfGiven[T any](given bool, to *T, value T) {
+	if given {
+		*to = value
+	}
+}
+
+const mirrorRemoveHelp = `Stop a mirror and remove its definition. The data at the destination stays. A later mirror to the same
+bucket needs --adopt, and never deletes or overwrites that data. To stop a mirror for a while, use
+foci mirror pause instead.
+
+  # Remove a mirror
+  foci mirror rm photos`
+
+func mirrorRemove(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Remove a mirror, and keep the data at the destination", Long: mirrorRemoveHelp,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+				j, err := admin.Remove(ctx, args[0])
+				if err != nil {
+					return err
+				}
+				return printMirror(a, "removed", &j)
+			})
+		},
+	}
+	r.Add(a, c)
+	return c
+}

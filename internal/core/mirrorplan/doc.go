@@ -17,8 +17,8 @@
 //
 //  1. It deletes or replaces only content with this mirror's stamp.
 //  2. It puts no delete marker directly on content that the source never had.
-//  3. It copies no version that has already passed through this mirror, and no version whose original is at
-//     the destination. Mirrors that form a loop therefore come to rest.
+//  3. It copies no version that a loop has brought back, and no version whose original is at the
+//     destination. Mirrors that form a loop therefore come to rest.
 //  4. After all of its steps, the next plan has no steps.
 //
 // The package starts no goroutines and takes no locks.

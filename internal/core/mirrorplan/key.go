@@ -15,6 +15,9 @@ type Version struct {
 	Fingerprint Sum
 	Stamp       *Stamp // Stamp is set if another mirror wrote the version.
 	Skip        bool   // Skip reports that the version cannot be copied.
+	// Folder reports an empty object whose key ends in a slash. MinIO keeps no versions of such an object, so
+	// it is copied only while it is current.
+	Folder bool
 }
 
 func (v *Version) origin() Origin {
@@ -67,10 +70,9 @@ func (k *Key) StampFor(v *Version, high foci.Version) *Stamp {
 	return s
 }
 
-// echo reports whether a version has come back through a loop.
-func (k *Key) echo(v *Version) bool {
-	return v.Stamp != nil && slices.Contains(v.Stamp.Path, k.Mirror)
-}
+// Returned reports whether a version was copied from this mirror's destination with its metadata intact. A plan
+// needs all copies to tell whether a client or a loop did that, so the caller must not stop at a boundary.
+func (k *Key) Returned(v *Version) bool { return k.Owns(&Copy{Stamp: v.Stamp}) }
 
 func later(a, b foci.Version) foci.Version {
 	if a.Less(b) {
@@ -118,4 +120,7 @@ type Plan struct {
 	// Blocked reports that the source's current state cannot become current at the destination, because
 	// that would replace or hide a write of someone else.
 	Blocked bool
+	// Looped reports that the source's current version came back through a loop, and that the destination has
+	// other current content.
+	Looped bool
 }

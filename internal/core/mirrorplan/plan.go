@@ -27,6 +27,7 @@ type planner struct {
 	Plan
 	entries []entry // oldest first
 	held    []bool  // held reports for each version whether the destination has it.
+	echo    []bool  // echo reports for each version whether it has come back through a loop.
 	high    foci.Version
 	looped  bool // looped reports that the source has an echo.
 }
@@ -34,6 +35,7 @@ type planner struct {
 // Plan compares both sides.
 func (k *Key) Plan() Plan {
 	p := planner{Key: k, held: make([]bool, len(k.Source))}
+	p.findEchoes()
 	p.match()
 	if !k.Versioned {
 		p.replace()
@@ -47,6 +49,30 @@ func (k *Key) Plan() Plan {
 	return p.Plan
 }
 
+// findEchoes finds the versions that a loop has brought back. A version that a client has restored from the
+// destination is no echo, although it has this mirror's stamp. A mirror between Foci clusters leaves the stamp
+// unchanged too, but it also keeps the copy's ID.
+func (p *planner) findEchoes() {
+	p.echo = make([]bool, len(p.Source))
+	var copies map[string]*Copy
+	for i := range p.Source {
+		v := &p.Source[i]
+		if v.Stamp == nil || !slices.Contains(v.Stamp.Path, p.Mirror) {
+			continue
+		}
+		if copies == nil {
+			copies = map[string]*Copy{}
+			for j := range p.Copies {
+				copies[p.Copies[j].ID] = &p.Copies[j]
+			}
+		}
+		unversioned := copies[NullID]
+		p.echo[i] = !p.Returned(v) || v.Stamp.hops() == MaxPath || copies[v.ID.String()] != nil ||
+			!p.Versioned && unversioned != nil && unversioned.Fingerprint == v.Fingerprint
+		p.looped = p.looped || p.echo[i]
+	}
+}
+
 // match finds the version that each copy holds.
 func (p *planner) match() {
 	byID, byOrigin := map[foci.Version]int{}, map[Origin][]int{}
@@ -56,7 +82,7 @@ func (p *planner) match() {
 			continue
 		}
 		o := v.origin()
-		byID[v.ID], byOrigin[o], p.looped = i, append(byOrigin[o], i), p.looped || p.echo(v)
+		byID[v.ID], byOrigin[o] = i, append(byOrigin[o], i)
 		if unnamed := (Origin{Fingerprint: o.Fingerprint}); v.Stamp != nil {
 			byOrigin[unnamed] = append(byOrigin[unnamed], i) // The original may be a null version.
 		}
@@ -109,7 +135,7 @@ func (p *planner) matchOther(e *entry, byOrigin map[Origin][]int) {
 // wanted reports whether a version must be copied, and notes a version that cannot be copied.
 func (p *planner) wanted(i int) bool {
 	v := &p.Source[i]
-	if v.Marker || p.held[i] || p.echo(v) {
+	if v.Marker || p.held[i] || p.echo[i] || v.Folder && i < len(p.Source)-1 {
 		return false
 	}
 	if v.Skip {
@@ -130,6 +156,7 @@ func (p *planner) replace() {
 			p.Steps = append(p.Steps, Step{Action: Remove, Copy: top.copy})
 		}
 	case !p.wanted(0):
+		p.Looped = p.echo[0] && (top == nil || p.Copies[0].Fingerprint != p.Source[0].Fingerprint)
 	case top != nil && !top.own:
 		p.Blocked = true
 	default:
@@ -248,7 +275,9 @@ func (p *planner) fixCurrent() {
 	}
 	current := len(p.Source) - 1
 	switch v := &p.Source[current]; {
-	case top == nil || v.Skip || p.echo(v):
+	case p.echo[current]:
+		p.Looped = top == nil || markers > 0 || top.copy < 0 || p.Copies[top.copy].Fingerprint != v.Fingerprint
+	case top == nil || v.Skip:
 	case top.source == current && markers == 0:
 	case top.foreign() || slices.ContainsFunc(p.entries, func(e entry) bool { return e.upstream && e.source == current }):
 		p.Blocked = true

@@ -261,6 +261,25 @@ func TestLoopsComeToRest(t *testing.T) {
 	}
 }
 
+// A client restores a deleted object from the destination, with the stamp in its metadata.
+func TestRestoredVersionIsCopied(t *testing.T) {
+	b := buckets(2)
+	m := newMirror(1, b[0], b[1], true)
+	b[0].edit("a")
+	m.sync(t)
+	b[0].edit("!0")
+	b[0].add("a", b[1].items[0].stamp)
+	m.sync(t)
+	if b[1].String() != "a" {
+		t.Fatalf("the destination has [%v], want [a]", b[1])
+	}
+	// A mirror between Foci clusters brings the copy back under the copy's ID.
+	b[0].items = append(b[0].items, b[1].items[0])
+	if p := m.plan(); len(p.Steps) > 0 || p.Looped {
+		t.Errorf("the plan for a version that a loop has brought back is %+v", p)
+	}
+}
+
 func TestUnversionedDestination(t *testing.T) {
 	v := Version{ID: foci.Version{Time: 2, Nonce: 1}, Sum: SumOf("new"), Fingerprint: SumOf("new")}
 	k := Key{Mirror: 1, Delete: true}

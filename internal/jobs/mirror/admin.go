@@ -95,6 +95,26 @@ func (a Admin) Change(ctx context.Context, name string, change func(*Spec, *time
 	})
 }
 
+// Remove stops a mirror and removes it. It changes nothing at the destination.
+func (a Admin) Remove(ctx context.Context, name string) (job.Job, error) {
+	jobs := a.jobs()
+	j, err := jobs.Get(ctx, name)
+	if err != nil {
+		return j, err
+	}
+	_, err = SpecOf(&j)
+	if err == nil { // The mirror must not write after Remove has returned.
+		err = jobs.Pause(ctx, name)
+	}
+	if err == nil {
+		_, err = jobs.AwaitStopped(ctx, name)
+	}
+	if err == nil {
+		_, err = jobs.Remove(ctx, name)
+	}
+	return j, err
+}
+
 // Verify compares a mirror's source with its destination, and changes nothing. It calls report for one
 // difference at a time, in no particular order, and returns the number of keys. A file system has no keys.
 func (a Admin) Verify(ctx context.Context, name string, content bool, report func(Difference)) (keys int, err error) {

@@ -88,7 +88,27 @@ func s3Histories(rig func(client.BucketSettings) *s3Rig) {
 			r.to.want(key, want)
 		}
 	}
+	for _, exists := range []bool{true, true, false, true, false} {
+		if exists {
+			deleting.from.put("folder/", "")
+		} else {
+			deleting.from.remove("folder/")
+		}
+		deleting.sync(Work{Key: "folder/", Added: []foci.Version{deleting.currentID("folder/")}})
+		if _, err := deleting.to.Stat(deleting.t.Context(), deleting.to.name, "folder/", minio.StatObjectOptions{}); (err == nil) != exists {
+			deleting.t.Errorf("reading the folder returned %v", err)
+		}
+	}
+	deleting.sync(Work{Key: "folder/", Full: true})
 	deleting.wantFindings()
+
+	// A client restores a deleted object from the destination, with its metadata.
+	keeping.sync(keeping.edit("restored", "a"))
+	metadata := keeping.to.stat("restored").UserMetadata
+	keeping.sync(keeping.edit("restored", "-"))
+	keeping.from.putWith("restored", []byte("a"), minio.PutObjectOptions{UserMetadata: metadata})
+	keeping.sync(Work{Key: "restored"})
+	keeping.to.want("restored", "a - a")
 }
 
 func s3Unversioned(rig func(client.BucketSettings) *s3Rig) {

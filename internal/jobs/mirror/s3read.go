@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 
@@ -85,8 +86,10 @@ func (k *s3Key) read(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
-		case k.bounded && len(k.Source) == 0: // The source has deleted its newest versions.
+		case k.bounded && len(k.Source) == 0 && (k.Delete || !current.IsZero()): // The source has deleted its newest versions.
 			floor = current
+		case k.bounded && slices.ContainsFunc(k.Source, func(v mirrorplan.Version) bool { return k.Returned(&v) }):
+			floor = foci.Version{}
 		case k.Versioned && !k.listed && len(k.Copies) == 0 && (len(k.Source) != 1 || k.Source[0].Marker):
 			list = true // Not every store reports a delete marker in its response to HEAD.
 		default:
@@ -263,7 +266,8 @@ func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Versio
 		ID: id, Fingerprint: mirrorplan.Fingerprint(info.Size, etag), Stamp: stampOf(a.Metadata[stampName], info.Name.Key, info.Size, etag),
 		Sum: mirrorplan.SumOf(info.Written, info.Size, a.ContentType, a.CacheControl, a.ContentDisposition, a.ContentEncoding,
 			a.ContentLanguage, a.Expires, a.Redirect, queryOf(a.Metadata)),
-		Skip: info.Encryption.Customer || k.spec.SkipEncrypted && k.exposes(info.Encryption),
+		Folder: info.Size == 0 && strings.HasSuffix(info.Name.Key, "/"),
+		Skip:   info.Encryption.Customer || k.spec.SkipEncrypted && k.exposes(info.Encryption),
 	}
 	tags, ok := tagsOf(a)
 	return v, s3Details{null: info.VersionID == client.NullVersion, customer: info.Encryption.Customer, tags: tagSum(tags), badTags: !ok}, a

@@ -115,6 +115,9 @@ func (k *s3Key) differences(plan *mirrorplan.Plan) (found []Difference) {
 	if plan.Blocked {
 		add(Differs, "", "another client has changed the current version at the destination")
 	}
+	if plan.Looped {
+		add(Differs, "", "the current version has come back through a loop of mirrors, so it is not copied")
+	}
 	return found
 }
 

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"encoding/hex"
+	"slices"
 	"sync"
 	"time"
 
@@ -52,8 +53,10 @@ func workOf(from *runner.Work) Work {
 	for _, c := range from.Changes {
 		id, err := foci.ParseVersion(string(c.VersionID))
 		switch {
-		case c.Kind == client.ChangeRemove, c.Kind == client.ChangeLock && err != nil:
+		case c.Kind == client.ChangeLock && err != nil:
 			return Work{Key: w.Key, Full: true}
+		case c.Kind == client.ChangeRemove:
+			w.DeletedThrough = slices.MaxFunc([]foci.Version{w.DeletedThrough, c.Version}, foci.Version.Compare)
 		case err != nil: // The bucket is not versioned, so only the current version can have changed.
 		case c.Kind == client.ChangePut, c.Kind == client.ChangeDeleteMarker:
 			w.Added = append(w.Added, id)
