@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/jobs/notify"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
 )
@@ -67,7 +68,7 @@ func checkDestination(ctx context.Context, d *destination.Opened, bucket string)
 	case bucket != "":
 		return "", command.Usagef("BUCKET applies only to the kinds s3 and foci")
 	}
-	return "", d.Require(destination.S3, destination.Foci)
+	return "the test event was accepted", notify.Check(ctx, d)
 }
 
 func checkS3Destination(ctx context.Context, d *destination.Opened, bucket string) (string, error) {
