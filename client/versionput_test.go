@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"errors"
+	"io"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -72,6 +73,7 @@ func TestPutVersion(t *testing.T) {
 		wantKind(t, foci.Invalid, err)
 		wantVersions(t, s, "d")
 	})
+	t.Run("erasure code and encryption", func(t *testing.T) { putCodedVersions(t, s, large[:1<<20]) })
 	t.Run("object lock", func(t *testing.T) { putLockedVersions(t, s, large) })
 	t.Run("quota", func(t *testing.T) {
 		checked(0, s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Quota: &client.Quota{Bytes: 1}}))(t)
@@ -81,6 +83,20 @@ func TestPutVersion(t *testing.T) {
 			}
 		}
 	})
+}
+
+func putCodedVersions(t *testing.T, s *client.Session, content []byte) {
+	n, encryption := foci.Name{Bucket: "coded", Key: "a"}, client.Encryption{Key: client.DefaultKey}
+	checked(0, s.Client().CreateBucket(t.Context(), n.Bucket, client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true}))(t)
+	checked(0, s.Client().SetBucket(t.Context(), n.Bucket, client.BucketSettings{Versioning: client.VersioningEnabled, Encryption: &encryption}))(t)
+	for day, want := range [][]byte{content[:9], content, content[1:], content[:5]} {
+		day = []int{3, 4, 1, 2}[day] // Both sizes are stored as current and as noncurrent versions.
+		checked(s.PutVersion(t.Context(), n, bytes.NewBuffer(want), int64(len(want)), client.PutVersionOptions{ID: pastID(day)}))(t)
+		r := checked(s.Get(t.Context(), n, client.GetOptions{VersionID: textOf(pastID(day))}))(t)
+		if got := checked(io.ReadAll(r))(t); r.Close() != nil || !bytes.Equal(got, want) || r.Encryption != encryption {
+			t.Errorf("day %d: got %d bytes with %v, want %d bytes with %v", day, len(got), r.Encryption, len(want), encryption)
+		}
+	}
 }
 
 func putLockedVersions(t *testing.T, s *client.Session, large []byte) {

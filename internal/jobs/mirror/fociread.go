@@ -47,8 +47,17 @@ func (p versionPair) id() foci.Version {
 	return p.dst.Cursor
 }
 
+// copiedWritten returns the Written of a version's copy. A copy cannot be older than its ID, but a version from
+// release 0.3.0 can be, because a gateway's clock chose its ID.
+func copiedWritten(id, written foci.Version) foci.Version {
+	if !written.IsZero() && written.Time < id.Time {
+		return id
+	}
+	return written
+}
+
 func (p versionPair) sameContent() bool {
-	return p.src.Written == p.dst.Written && p.src.Size == p.dst.Size && p.src.DeleteMarker == p.dst.DeleteMarker
+	return copiedWritten(p.id(), p.src.Written) == copiedWritten(p.id(), p.dst.Written) && p.src.Size == p.dst.Size && p.src.DeleteMarker == p.dst.DeleteMarker
 }
 
 func (p versionPair) sameMeta() bool { return bytes.Equal(p.src.Meta, p.dst.Meta) }

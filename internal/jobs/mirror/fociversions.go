@@ -122,7 +122,7 @@ func (k *fociKey) updateVersion(ctx context.Context, id foci.Version) error {
 	switch own, _, err := k.owner(ctx, p.dst); {
 	case err != nil:
 		return err
-	case own == nil || p.dst.Written.Time > p.src.Written.Time:
+	case own == nil || p.dst.Written.Time > max(p.src.Written.Time, id.Time):
 		return notOwn(fmt.Sprintf("version %v with other content or metadata", id))
 	case !p.sameContent():
 		return k.copyVersion(ctx, p.src, id)
@@ -187,7 +187,7 @@ func (k *fociKey) copyVersion(ctx context.Context, v *client.ObjectVersion, id f
 	defer c.Close()
 	e := entry{Substitute: true, Source: c.info.Written}
 	if o.Meta = client.Meta(c.info.Meta); id == v.Cursor {
-		e, o.Written, o.Null = entry{}, c.info.Written, v.ID == client.NullVersion
+		e, o.Written, o.Null = entry{}, copiedWritten(o.ID, c.info.Written), v.ID == client.NullVersion
 	}
 	if _, o.Encryption, err = k.encryption(ctx, c); k.skips(err) {
 		return nil
