@@ -139,7 +139,11 @@ func (r *fociRig) sync() {
 	records := func() string {
 		page, err := r.to.ListPage(r.Context(), r.bucket, client.ListOptions{Removed: true})
 		r.must(err)
-		return fmt.Sprint(page.Items, r.versions(r.to))
+		var newest foci.Version // The other fields of an item depend on which replicas have responded.
+		for _, item := range page.Items {
+			newest = item.Version
+		}
+		return fmt.Sprint(newest, r.versions(r.to))
 	}
 	before := records()
 	if r.must(r.try()); records() != before {
