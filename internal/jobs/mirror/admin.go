@@ -102,7 +102,7 @@ func (a Admin) Remove(ctx context.Context, name string) (job.Job, error) {
 	if err != nil {
 		return j, err
 	}
-	_, err = SpecOf(&j)
+	spec, err := SpecOf(&j)
 	if err == nil { // The mirror must not write after Remove has returned.
 		err = jobs.Pause(ctx, name)
 	}
@@ -111,6 +111,9 @@ func (a Admin) Remove(ctx context.Context, name string) (job.Job, error) {
 	}
 	if err == nil {
 		_, err = jobs.Remove(ctx, name)
+	}
+	if err == nil {
+		err = RemoveLedger(ctx, jobs.Session, spec)
 	}
 	return j, err
 }
