@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
@@ -102,6 +104,7 @@ func TestFailover(t *testing.T) {
 	store.Start()
 	a.converge(append(mirrors, "home")...)
 	a.foci("mirror ls")
+	pauseAndRepair(a, store)
 	want := a.versions(bucket)
 
 	t.Log("delete the first cluster, and fail over")
@@ -118,6 +121,23 @@ func TestFailover(t *testing.T) {
 	fresh.addStore("minio", store.URL, store)
 	fresh.foci("import minio/%s from-minio", bucket)
 	wantEqual(t, "the import from MinIO", contents(fresh.versions("from-minio")), contents(want))
+}
+
+// pauseAndRepair deletes a copy in MinIO while the mirror is paused, and has the mirror restore the copy.
+func pauseAndRepair(a *site, store *process.MinIO) {
+	t, c := a.t, minioClient(a.t, store)
+	a.foci("mirror pause photos-minio")
+	info, err := c.StatObject(t.Context(), bucket, "before/1", minio.StatObjectOptions{})
+	must(t, err)
+	must(t, c.RemoveObject(t.Context(), bucket, info.Key, minio.RemoveObjectOptions{VersionID: info.VersionID}))
+	if out, err := a.try("mirror verify photos-minio"); err == nil || !strings.HasPrefix(out, "missing") || !strings.Contains(out, info.Key) {
+		t.Errorf("verify printed %q and returned %v", out, err)
+	}
+	if out := a.foci("mirror set photos-minio --delete --json"); !strings.Contains(out, `"delete":true`) {
+		t.Errorf("set printed %s", out)
+	}
+	a.foci("mirror resume photos-minio")
+	a.foci("mirror verify photos-minio --repair")
 }
 
 // failOver follows the documented steps at the second site.
