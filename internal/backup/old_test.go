@@ -47,7 +47,7 @@ func oldUpload(t *testing.T, n foci.Name) (dir string, chunk, head record.Record
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := (&archive.Manifest{Backup: archive.ID{1}, Files: []archive.File{f}}).Write(vfs.OS(), dir); err != nil {
+	if err := (&archive.Manifest{Description: archive.Description{Backup: archive.ID{1}}, Files: []archive.File{f}}).Write(vfs.OS(), dir); err != nil {
 		t.Fatal(err)
 	}
 	return dir, chunk, head

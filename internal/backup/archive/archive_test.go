@@ -186,7 +186,7 @@ func TestHeadNeedsItsChunks(t *testing.T) {
 
 func manifest(t testing.TB, fs vfs.FS) *Manifest {
 	t.Helper()
-	m := &Manifest{Backup: ID{1}, Cluster: "test", Epoch: 4, Began: time.Unix(1, 0).UTC(), Ended: time.Unix(2, 0).UTC(), Groups: map[string][]foci.Group{"own": {1, 2}}, Files: []File{write(t, fs, sample())}}
+	m := &Manifest{Description: Description{Backup: ID{1}, Cluster: "test", Epoch: 4, Began: time.Unix(1, 0).UTC(), Ended: time.Unix(2, 0).UTC(), Groups: map[string][]foci.Group{"own": {1, 2}}}, Files: []File{write(t, fs, sample())}}
 	if err := m.Write(fs, "/"); err != nil {
 		t.Fatal(err)
 	}

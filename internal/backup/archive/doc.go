@@ -12,5 +12,7 @@
 //
 // Records and objects that the cluster encrypts are encrypted in the files too; see [WrappedKey].
 //
-// The package has no goroutines or locks. A Writer or Reader is not safe for concurrent use.
+// The packs of package repo use the same frames, and can be read at any frame; see [Packer].
+//
+// The package has no goroutines. Only an [Unpacker] has a lock and is safe for concurrent use.
 package archive

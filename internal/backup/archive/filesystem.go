@@ -21,7 +21,7 @@ type FileSystem struct {
 	Frozen time.Time `json:"frozen"` // Frozen is the time of the state that the backup holds.
 	// Superblock is not in a file, because a restore must store it after all files.
 	Superblock []byte           `json:"superblock"`
-	Files      []FileSystemFile `json:"files"`
+	Files      []FileSystemFile `json:"files,omitempty"`
 	// Format2 reports that the file system has format 2.
 	Format2 bool `json:"format_2,omitempty"`
 	// OmittedSnapshots counts the snapshots that the file system had. A backup does not contain them.
@@ -100,7 +100,7 @@ func ListFileSystemFiles(fs vfs.FS, dir string) ([]string, error) {
 }
 
 // HasFormat2 reports whether a file system in the backup has format 2.
-func (m *Manifest) HasFormat2() bool {
+func (m *Description) HasFormat2() bool {
 	return slices.ContainsFunc(m.FileSystems, func(s FileSystem) bool { return s.Format2 })
 }
 

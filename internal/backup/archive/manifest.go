@@ -44,9 +44,8 @@ func (p *Point) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// Manifest lists the files of a whole backup.
-type Manifest struct {
-	Format  int                     `json:"format"`
+// Description describes the cluster and the buckets of a backup.
+type Description struct {
 	Backup  ID                      `json:"backup"`
 	Cluster string                  `json:"cluster"`
 	Epoch   foci.Epoch              `json:"epoch"`            // layout epoch when the backup ended
@@ -63,6 +62,12 @@ type Manifest struct {
 	Protection bool `json:"protection,omitempty"`
 	// DataKeys holds the cluster's wrapped data keys, which wrap the keys of the files; see [WrappedKey].
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
+}
+
+// Manifest lists the files of a whole backup.
+type Manifest struct {
+	Format int `json:"format"`
+	Description
 
 	// Locks describes the file of object locks. It is nil if no bucket has object lock.
 	Locks *LockFile `json:"locks,omitempty"`
@@ -79,6 +84,7 @@ type BucketSettings struct {
 	QuotaObjects int64             `json:"quota_objects,omitempty"`
 	Encryption   string            `json:"encryption,omitempty"` // name of the default master key
 	ObjectLock   record.BucketLock `json:"object_lock,omitzero"`
+	Erasure      string            `json:"erasure,omitempty"` // erasure code, such as "4+2"
 }
 
 // objectModelFormat is the format of a manifest that has ObjectModel set. Release 0.3.0 refuses it.
@@ -90,7 +96,7 @@ const fileSystemFormat = 3
 // protectionFormat is the format of a manifest that has Protection set. Earlier releases refuse it.
 const protectionFormat = 4
 
-// catalogFormat is the format of a manifest that lists a file system of format 2. Earlier releases refuse it.
+// catalogFormat is the format of a manifest that lists a file system of format 2 or an erasure code. Earlier releases refuse it.
 const catalogFormat = 5
 
 // Bytes is the size of all files.
@@ -135,6 +141,11 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	}
 	if m.HasFormat2() {
 		m.Format = catalogFormat
+	}
+	for _, s := range m.Settings {
+		if s.Erasure != "" {
+			m.Format = catalogFormat
+		}
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {

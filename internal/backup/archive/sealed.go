@@ -80,10 +80,15 @@ func newAEAD(key []byte) (cipher.AEAD, error) {
 
 // keyFor returns the number of the file's key for a master key name. It creates the key on first use.
 func (w *Writer) keyFor(name string, newKey NewKeyFunc) (uint32, error) {
-	if at := slices.IndexFunc(w.keys, func(k fileKey) bool { return k.name == name }); at >= 0 {
+	return w.findKey(name, newKey, func(k WrappedKey) { w.frame(frameKey, nil, k.Append) })
+}
+
+// findKey is like [Writer.keyFor], and passes a new key to store.
+func (s *sealer) findKey(name string, newKey NewKeyFunc, store func(WrappedKey)) (uint32, error) {
+	if at := slices.IndexFunc(s.keys, func(k fileKey) bool { return k.name == name }); at >= 0 {
 		return uint32(at), nil
 	}
-	if len(w.keys) == maxKeys {
+	if len(s.keys) == maxKeys {
 		return 0, foci.Errorf(foci.TooLarge, "one file of a backup cannot use more than %d master keys", maxKeys)
 	}
 	key, wrapped, err := newKey(name)
@@ -94,9 +99,9 @@ func (w *Writer) keyFor(name string, newKey NewKeyFunc) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	w.frame(frameKey, nil, wrapped.Append)
-	w.keys = append(w.keys, fileKey{name, aead})
-	return uint32(len(w.keys) - 1), nil
+	store(wrapped)
+	s.keys = append(s.keys, fileKey{name, aead})
+	return uint32(len(s.keys) - 1), nil
 }
 
 // sealedHead is the head of a sealed record's frame.
@@ -136,12 +141,24 @@ func (w *Writer) AddSealed(r *record.Record, name string, newKey NewKeyFunc) err
 	if err != nil {
 		return err
 	}
-	h := sealedHead{key, outlineOf(r)}
-	w.plain = append(codec.AppendBytes(w.plain[:0], r.Append(nil)), r.Payload...)
-	w.sealed = append(w.sealed[:0], h.outline.Payload...)
-	w.sealed = w.keys[key].aead.Seal(w.sealed, nil, w.plain, append(h.Append(nil), h.outline.Payload...))
+	h := w.seal(r, key)
 	w.frame(frameSealedRecord, w.sealed, h.Append)
 	return diskError(w.err)
+}
+
+// sealer holds the keys of a file that is being written, and the buffers for encryption.
+type sealer struct {
+	keys          []fileKey
+	plain, sealed []byte
+}
+
+// seal encrypts a record with one of the keys. It returns the frame's head, and leaves the payload in s.sealed.
+func (s *sealer) seal(r *record.Record, key uint32) sealedHead {
+	h := sealedHead{key, outlineOf(r)}
+	s.plain = append(codec.AppendBytes(s.plain[:0], r.Append(nil)), r.Payload...)
+	s.sealed = append(s.sealed[:0], h.outline.Payload...)
+	s.sealed = s.keys[key].aead.Seal(s.sealed, nil, s.plain, append(h.Append(nil), h.outline.Payload...))
+	return h
 }
 
 // dataFrame reads the next frame that is not a key frame, and adds the keys before it to the reader.

@@ -37,9 +37,7 @@ type Writer struct {
 	tally *tally
 	head  []byte
 	err   error
-
-	keys          []fileKey
-	plain, sealed []byte // plain and sealed are buffers for encryption.
+	sealer
 }
 
 // Create starts a new backup file in dir.

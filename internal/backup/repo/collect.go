@@ -1,0 +1,203 @@
+package repo
+
+import (
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+)
+
+// Remove removes a complete or unfinished backup. [Collect] frees its space. If the backup is running, it fails at
+// its next checkpoint.
+func Remove(ctx context.Context, s Store, id string) error {
+	if !rootName.MatchString(rootPath(id, draftSuffix)) {
+		return noBackup(s, id)
+	}
+	unfinished, err := exists(ctx, s, id, draftSuffix)
+	if unfinished {
+		err = s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed before it was complete.\n"))
+	}
+	if err != nil {
+		return err
+	}
+	return deleteRoots(ctx, s, id)
+}
+
+func deleteRoots(ctx context.Context, s Store, id string) error {
+	for _, suffix := range []string{draftSuffix, completeSuffix} {
+		if err := s.Delete(ctx, rootPath(id, suffix)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup
+// of a series. If both fields are set, a backup must meet both conditions.
+type Policy struct {
+	Keep      int           // Keep, if positive, selects all but this many complete backups.
+	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
+}
+
+// abandonedAfter is the time without a checkpoint after which a policy treats an unfinished backup as interrupted.
+const abandonedAfter = 20 * CheckpointInterval
+
+// Select returns the IDs of the backups to remove from a result of [List]. Every policy also selects the interrupted
+// backups that a newer complete backup has replaced.
+func (p Policy) Select(all []Backup, now time.Time) (ids []string) {
+	for i, b := range all {
+		if b.Manifest == nil {
+			continue
+		}
+		newer := 0
+		for _, later := range all[i+1:] {
+			if later.Complete && later.Manifest != nil && later.Manifest.SameSeries(b.Manifest) {
+				newer++
+			}
+		}
+		old := p != Policy{} && newer >= p.Keep && (p.OlderThan <= 0 || now.Sub(b.Manifest.Began) > p.OlderThan)
+		if !b.Complete {
+			old = now.Sub(b.Manifest.Ended) > abandonedAfter
+		}
+		if old && newer > 0 {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// Freed counts the files that [Collect] has deleted.
+type Freed struct {
+	Files int   `json:"files"`
+	Bytes int64 `json:"bytes"`
+}
+
+// deletesAtOnce is how many files are deleted concurrently.
+const deletesAtOnce = 16
+
+// Collect deletes the data files that no backup needs. It may run at the same time as any other operation, and may be
+// interrupted at any point. It stops if a manifest or a catalog is damaged, because any file could belong to it.
+func Collect(ctx context.Context, s Store) (Freed, error) {
+	c := collector{store: s, roots: map[root]*Manifest{}, files: map[string]int64{}}
+	err := s.List(ctx, "data", func(name string, size int64) error {
+		if dir := path.Dir(name); dir != c.dir {
+			if err := c.sweep(ctx); err != nil {
+				return err
+			}
+			c.dir = dir
+		}
+		if path.Dir(c.dir) == "data" && dataName.MatchString(path.Base(name)) {
+			c.files[path.Base(name)] = size
+		}
+		return nil
+	})
+	if err == nil {
+		err = c.sweep(ctx)
+	}
+	return c.freed, err
+}
+
+// collector collects the garbage of one directory after the other.
+type collector struct {
+	store Store
+	roots map[root]*Manifest
+	freed Freed
+
+	dir   string
+	files map[string]int64 // files holds the sizes of the files in dir that may be garbage.
+}
+
+// readRoots reads the roots until two consecutive listings are equal. The second listing is needed because a local
+// directory is not read in ascending order.
+func (c *collector) readRoots(ctx context.Context) ([]root, error) {
+	var previous []root
+	for attempt, complete := 0, false; attempt < maxAttempts; attempt++ {
+		roots, err := listRoots(ctx, c.store)
+		if err != nil || complete && slices.Equal(roots, previous) {
+			return roots, err
+		}
+		previous, complete = roots, true
+		for _, r := range roots {
+			if c.roots[r] != nil { // An earlier version of a draft protects at least as much.
+				continue
+			}
+			if c.roots[r], _, err = r.read(ctx, c.store); isMissing(err) {
+				complete = false
+			} else if err != nil {
+				return nil, refuseCollection(r, err)
+			}
+		}
+	}
+	return nil, errChanging(c.store)
+}
+
+func refuseCollection(r root, err error) error {
+	if !IsDamage(err) {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.Corrupt, Where: "backup " + r.id, Msg: "its list of files cannot be read, so no more space is freed", Err: foci.Errorf(foci.Corrupt, "%v", err),
+		Fix: "run the command again; if the error remains, remove this backup with foci backups rm",
+	}
+}
+
+// sweep deletes the listed files of the directory that no root needs.
+func (c *collector) sweep(ctx context.Context) error {
+	if len(c.files) == 0 {
+		return nil
+	}
+	defer clear(c.files)
+	roots, err := c.readRoots(ctx)
+	if err != nil {
+		return err
+	}
+	read := map[string]bool{}
+	for _, r := range roots {
+		if err := c.mark(ctx, r, read); err != nil {
+			return refuseCollection(r, err)
+		}
+	}
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(deletesAtOnce)
+	for name, size := range c.files {
+		eg.Go(func() error { return c.store.Delete(ctx, c.dir+"/"+name) })
+		c.freed.Files, c.freed.Bytes = c.freed.Files+1, c.freed.Bytes+size
+	}
+	return eg.Wait()
+}
+
+// mark removes a root's files from c.files. The set read holds the layers whose packs are already marked.
+func (c *collector) mark(ctx context.Context, r root, read map[string]bool) error {
+	if r.draft {
+		for name := range c.files {
+			if name[:len(r.id)] == r.id {
+				delete(c.files, name)
+			}
+		}
+	}
+	for p := range c.roots[r].AllParts() {
+		if "data/"+p.Dir != c.dir || len(p.Layers) == 0 {
+			continue
+		}
+		for _, l := range p.Layers {
+			delete(c.files, l.Name)
+		}
+		top := p.Layers[len(p.Layers)-1]
+		if read[top.Name] {
+			continue
+		}
+		l, err := readLayer(ctx, c.store, &p, top)
+		if err != nil {
+			return err
+		}
+		for _, pack := range l.packs {
+			delete(c.files, pack.name)
+		}
+		read[top.Name] = true
+	}
+	return nil
+}

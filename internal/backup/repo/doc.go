@@ -1,0 +1,41 @@
+// Package repo implements a repository: a directory or an S3 prefix with many backups that share files.
+// Package backup moves the data between a repository and a cluster.
+//
+// # Files
+//
+//	backups/ID.json     the [Manifest] of a complete backup
+//	backups/ID.draft    the manifest of a backup that is running or was interrupted
+//	backups/ID.removed  a mark that cancels an unfinished backup
+//	data/PART/ID-N.cat  a layer of a catalog
+//	data/PART/ID-N.pack records, as frames of package archive
+//
+// A backup divides its objects among parts. The catalog of a part has one [Entry] for each object, which gives the
+// object's state in the cluster and the positions of its records in the packs. A catalog is a stack of layers, in
+// which a later entry replaces an earlier one. A manifest lists all layers of all parts, and the top layer lists
+// all packs of the part. A backup therefore never needs another manifest.
+//
+// A new backup starts as a copy of an earlier manifest, its parent, and adds layers with the changed objects. Each
+// entry is true by itself, so a draft is as good a parent as a complete backup. That is how a backup resumes.
+//
+// # Garbage collection
+//
+// Manifests and drafts are the roots. [Collect] deletes the data files that no root needs. It takes no lock, and
+// its safety depends on no clock:
+//
+//  1. A data file is written once, under the ID of its backup, after that backup's draft.
+//  2. A draft protects all files with its ID, and the files that it lists. It never gains another backup's file.
+//  3. [Begin] writes the draft and then checks that the parent is unchanged. A commit writes the manifest and then
+//     deletes the draft. A needed file thus always has a root.
+//  4. A root's name sorts after the name of the root that it takes over from. An ascending listing that misses the
+//     old root, because it was deleted, therefore sees the new root.
+//  5. Collect lists the data files first. It then reads the roots, until a listing shows no root that it has not read.
+//  6. A removed draft leaves a permanent mark, which makes every root with that ID invalid. A process that is still
+//     running therefore cannot publish a backup whose files are being deleted.
+//
+// The store must be strongly consistent. It need not support conditional writes.
+//
+// # Goroutines
+//
+// Only Collect starts goroutines, and it waits for them. A [Draft] is safe for concurrent use, and so are different
+// objects of one [Catalog]. An [Editor] is not. Draft.writing is locked before Draft.mu.
+package repo

@@ -1,0 +1,134 @@
+package repo
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+)
+
+// The suffixes of the files in the directory "backups". Their alphabetical order matters; see the package comment.
+const (
+	draftSuffix    = ".draft"
+	completeSuffix = ".json"
+	removedSuffix  = ".removed"
+)
+
+// root is a valid manifest or draft.
+type root struct {
+	id    string
+	draft bool
+}
+
+func rootPath(id, suffix string) string { return "backups/" + id + suffix }
+
+func (r root) path() string {
+	if r.draft {
+		return rootPath(r.id, draftSuffix)
+	}
+	return rootPath(r.id, completeSuffix)
+}
+
+// listRoots returns the roots, oldest first.
+func listRoots(ctx context.Context, s Store) (roots []root, err error) {
+	err = s.List(ctx, "backups", func(name string, _ int64) error {
+		match := rootName.FindStringSubmatch(name)
+		if match == nil {
+			return nil
+		}
+		if n := len(roots); n > 0 && roots[n-1].id == match[1] { // A manifest replaces its draft, and a mark replaces both.
+			roots = roots[:n-1]
+		}
+		if match[2] != removedSuffix {
+			roots = append(roots, root{match[1], match[2] == draftSuffix})
+		}
+		return nil
+	})
+	return roots, err
+}
+
+// read returns a root's manifest and its encoding. It fails with NotFound if the root is gone.
+func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
+	b, err := s.Get(ctx, r.path(), 0, maxManifest)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := parseManifest(b)
+	if err == nil && m.ID != r.id {
+		err = corrupt("the manifest belongs to backup %q", foci.Clip(m.ID))
+	}
+	if err != nil {
+		return nil, nil, damaged(s, r.path(), err)
+	}
+	return m, b, nil
+}
+
+// Backup is an item of [List].
+type Backup struct {
+	ID       string
+	Complete bool
+	Manifest *Manifest // Manifest is nil if it is damaged.
+	Err      error     // Err describes the damage.
+}
+
+// List returns the complete and the unfinished backups, oldest first.
+func List(ctx context.Context, s Store) (all []Backup, err error) {
+	roots, err := listRoots(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range roots {
+		m, _, err := r.read(ctx, s)
+		if isMissing(err) && r.draft { // The backup may have finished.
+			r.draft = false
+			m, _, err = r.read(ctx, s)
+		}
+		switch {
+		case err == nil || IsDamage(err):
+			all = append(all, Backup{ID: r.id, Complete: !r.draft, Manifest: m, Err: err})
+		case !isMissing(err):
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Open returns the manifest of a complete backup. If id is empty, it selects the newest backup that suits. It then
+// fails if the manifest of a newer backup is damaged.
+func Open(ctx context.Context, s Store, id string, suits func(*Manifest) bool) (*Manifest, error) {
+	roots, err := listRoots(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range slices.Backward(roots) {
+		if r.draft && r.id == id {
+			return nil, &foci.Error{Kind: foci.Invalid, Where: s.String(), Msg: "backup " + id + " is unfinished", Fix: "choose a complete backup from foci backups ls"}
+		}
+		if r.draft || id != "" && r.id != id {
+			continue
+		}
+		m, _, err := r.read(ctx, s)
+		if !isMissing(err) && (err != nil || id != "" || suits(m)) {
+			return m, err
+		}
+	}
+	return nil, noBackup(s, id)
+}
+
+func noBackup(s Store, id string) error {
+	msg := "the repository has no complete backup that covers the request"
+	if id != "" {
+		msg = "the repository has no backup " + strings.ToValidUTF8(foci.Clip(id), "?")
+	}
+	return &foci.Error{Kind: foci.NotFound, Where: s.String(), Msg: msg, Fix: "run foci backups ls to list the backups"}
+}
+
+// exists reports whether a file of the directory "backups" exists.
+func exists(ctx context.Context, s Store, id, suffix string) (bool, error) {
+	_, err := s.Get(ctx, rootPath(id, suffix), 0, 1)
+	if isMissing(err) {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,166 @@
+package repo
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Store holds the files of a repository. Names are relative paths with slashes. All methods may be called
+// concurrently, and each call must see the effects of the calls that have returned.
+type Store interface {
+	// Put creates or replaces a file, atomically and durably.
+	Put(ctx context.Context, name string, data []byte) error
+	// Get reads up to length bytes, and returns fewer only at the end of the file. It fails with NotFound if the
+	// file does not exist.
+	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
+	// List calls each for the files below a directory, which need not exist. The files of one directory are
+	// ascending and adjacent.
+	List(ctx context.Context, dir string, each func(name string, size int64) error) error
+	// Delete deletes a file durably. It succeeds if the file does not exist.
+	Delete(ctx context.Context, name string) error
+	// String names the repository in messages.
+	String() string
+}
+
+const tmpSuffix = ".tmp"
+
+// Directory returns the store in a local directory, which is created with its first file.
+func Directory(dir string) Store { return &directory{vfs.OS(), dir} }
+
+type directory struct {
+	fs  vfs.FS
+	dir string
+}
+
+func (d *directory) String() string { return d.dir }
+
+func (d *directory) Put(ctx context.Context, name string, data []byte) error {
+	name = d.fs.PathJoin(d.dir, name)
+	if err := errors.Join(context.Cause(ctx), vfs.MkdirAll(d.fs, d.fs.PathDir(name))); err != nil {
+		return d.explain(ctx, err)
+	}
+	f, err := vfs.CreatePrivate(d.fs, name+tmpSuffix)
+	if err != nil {
+		return d.explain(ctx, err)
+	}
+	if _, err = f.Write(data); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = d.fs.Rename(name+tmpSuffix, name)
+	}
+	if err != nil {
+		_ = d.fs.Remove(name + tmpSuffix) // Garbage collection deletes a leftover.
+		return d.explain(ctx, err)
+	}
+	return d.explain(ctx, vfs.SyncDir(d.fs, d.fs.PathDir(name)))
+}
+
+func (d *directory) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	f, err := d.fs.Open(d.fs.PathJoin(d.dir, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, foci.Errorf(foci.NotFound, "the file is missing")
+	}
+	if err != nil {
+		return nil, d.explain(ctx, err)
+	}
+	defer func() { _ = f.Close() }() // The file was only read.
+	info, err := f.Stat()
+	if err != nil || ctx.Err() != nil {
+		return nil, d.explain(ctx, errors.Join(err, ctx.Err()))
+	}
+	b := make([]byte, max(0, min(length, info.Size()-offset)))
+	n, err := f.ReadAt(b, offset)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return b[:n], d.explain(ctx, err)
+}
+
+func (d *directory) List(ctx context.Context, dir string, each func(name string, size int64) error) error {
+	names, err := d.fs.List(d.fs.PathJoin(d.dir, dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil || ctx.Err() != nil {
+		return d.explain(ctx, errors.Join(err, ctx.Err()))
+	}
+	slices.Sort(names)
+	var below []string
+	for _, name := range names {
+		name = path.Join(dir, name)
+		switch info, err := d.fs.Stat(d.fs.PathJoin(d.dir, name)); {
+		case errors.Is(err, fs.ErrNotExist):
+			if err := each(name, 0); err != nil { // The reader must learn that the directory has changed.
+				return err
+			}
+		case err != nil:
+			return d.explain(ctx, err)
+		case info.IsDir():
+			below = append(below, name)
+		default:
+			if err := each(name, info.Size()); err != nil {
+				return err
+			}
+		}
+	}
+	for _, name := range below {
+		if err := d.List(ctx, name, each); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *directory) Delete(ctx context.Context, name string) error {
+	name = d.fs.PathJoin(d.dir, name)
+	if ctx.Err() != nil {
+		return d.explain(ctx, ctx.Err())
+	}
+	err := d.fs.Remove(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = vfs.SyncDir(d.fs, d.fs.PathDir(name))
+	}
+	return d.explain(ctx, err)
+}
+
+// explain adds a remedy to a disk error.
+func (d *directory) explain(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
+	case vfs.IsFull(err):
+		return &foci.Error{Kind: foci.ReadOnly, Where: d.dir, Msg: "the disk is full", Err: err, Fix: "free disk space, for example with foci backups rm, and run the command again"}
+	}
+	return &foci.Error{Kind: foci.Internal, Where: d.dir, Msg: "a disk operation failed", Err: err, Fix: "check the directory and its permissions, and run the command again"}
+}
+
+// damaged returns the error for a file that is missing or has the wrong content. It passes other errors through.
+func damaged(s Store, name string, err error) error {
+	if err == nil || foci.KindOf(err) != foci.NotFound && foci.KindOf(err) != foci.Corrupt {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.Corrupt, Where: s.String() + "/" + name, Msg: "the backup is damaged, or has just been removed", Err: foci.Errorf(foci.Corrupt, "%v", err),
+		Fix: "use another backup or another copy of this file, and create an independent backup with foci backup --full",
+	}
+}
+
+func corrupt(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }
+
+func isMissing(err error) bool { return err != nil && foci.KindOf(err) == foci.NotFound }
+
+// IsDamage reports whether an error describes a missing or damaged file, and not a failure of the store.
+func IsDamage(err error) bool { return err != nil && foci.KindOf(err) == foci.Corrupt }
