@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -10,32 +11,120 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// describeBuckets adds the buckets' groups and settings to a manifest.
-func describeBuckets(m *archive.Manifest, l *layout.Snapshot) {
+// describe completes the description of a backup whose objects are saved. If selected is not empty, the backup covers only
+// those buckets.
+func (c *cluster) describe(ctx context.Context, m *archive.Description, selected []string) (err error) {
+	l, s := c.peer.Layout(), c.client.Session(client.SessionOptions{Timeout: c.patience})
+	if err := checkNoMigration(ctx, s, l, m.Began); err != nil {
+		return err
+	}
+	if len(selected) == 0 {
+		if m.Jobs, err = pausedJobs(ctx, s); err != nil {
+			return err
+		}
+	}
+	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
 	m.ObjectModel, m.Protection, m.DataKeys = l.Allows(feature.ObjectModel), l.Allows(feature.Protection), l.DataKeys
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
 	for name, b := range l.Buckets {
-		if b.FileSystem && !slices.ContainsFunc(m.FileSystems, func(s archive.FileSystem) bool { return s.Bucket == name }) {
-			continue // A restore would create an ordinary bucket for the settings.
+		if b.FileSystem && m.FileSystem(name) == nil { // A restore would create an ordinary bucket for the settings.
+			continue
+		}
+		if len(selected) > 0 && !slices.Contains(selected, name) {
+			continue
 		}
 		m.Groups[name] = b.Groups
-		if s := (archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}); s != (archive.BucketSettings{}) {
+		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}
+		if e := b.Erasure; e != nil && !b.Removed && (e.State == erasure.Growing || e.State == erasure.Coding) {
+			s.Erasure, m.Groups[name] = e.Code.String(), e.Groups
+		}
+		if s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
 		}
 	}
+	return nil
 }
+
+// pausedJobs returns the value of [archive.Description.Jobs].
+func pausedJobs(ctx context.Context, s *client.Session) ([]byte, error) {
+	text, _, err := fscopy.Get(ctx, s, job.Definitions)
+	if err != nil {
+		return nil, ignoreNotFound(err)
+	}
+	return job.Restored(text)
+}
+
+// restoreJobs stores the paused jobs, unless an earlier run has stored them.
+func (r *restoring) restoreJobs(ctx context.Context) error {
+	if r.m.Jobs == nil {
+		return nil
+	}
+	_, err := r.done.s.Put(ctx, job.Definitions, bytes.NewReader(r.m.Jobs), int64(len(r.m.Jobs)), client.PutOptions{IfAbsent: true})
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return nil
+	}
+	return err
+}
+
+// placement returns the options that give a new bucket the erasure code of a bucket in the backup. They are zero if that
+// bucket had no code, or if the cluster has too few groups.
+func (r *restoring) placement(bucket string) client.BucketOptions {
+	code, old, l := r.m.Settings[bucket].Erasure, r.m.Groups[bucket], r.peer.Layout()
+	if code == "" {
+		return client.BucketOptions{}
+	}
+	all := slices.Sorted(l.Ring.Groups())
+	choices := [][]foci.Group{old, l.GroupsOf(""), all[:min(len(all), len(old))]}
+	if d := r.client.DefaultErasure(); d != nil && d.Code == code {
+		choices = slices.Insert(choices, 0, d.Groups)
+	}
+	for _, groups := range choices {
+		if len(groups) == len(old) && !slices.ContainsFunc(groups, func(g foci.Group) bool { return !slices.Contains(all, g) }) && l.Allows(feature.Recovery) {
+			return client.BucketOptions{Erasure: code, Groups: groups, AcceptLowerRedundancy: true}
+		}
+	}
+	r.warn("bucket %s is restored without its erasure code %s, which needs %d groups and feature level 3", bucket, code, len(old))
+	return client.BucketOptions{}
+}
+
+// createCoded creates a bucket with the erasure code that the bucket from has in the backup, unless the operator
+// or an earlier run has created it. If the cluster refuses the code, the bucket is left to be replicated.
+func (r *restoring) createCoded(ctx context.Context, from, name string) error {
+	if r.client.Bucket(name).Creating {
+		return r.client.AwaitBucket(ctx, name)
+	}
+	if r.client.HasBucket(name) {
+		return nil
+	}
+	o := r.placement(from)
+	if o.Erasure == "" {
+		return nil
+	}
+	o.Why = restoreReason
+	err := r.client.CreateBucket(ctx, name, o)
+	if err != nil && foci.KindOf(err) == foci.Invalid {
+		r.warn("bucket %s is restored without its erasure code %s: %v", name, o.Erasure, err)
+		return nil
+	}
+	return err
+}
+
+// restoreReason is recorded in the history of the layout.
+const restoreReason = "foci restore"
 
 // applySettings prepares the new cluster for the backup's records, and gives each bucket its
 // versioning state, default encryption and quota. A quota does not hinder the restore, because replicas never refuse a
 // repair.
 func (r *restoring) applySettings(ctx context.Context) error {
-	const why = "foci restore"
 	if r.m.ObjectModel && !r.peer.Layout().Allows(feature.ObjectModel) {
-		if err := r.peer.SetBucket(ctx, &layout.BucketChange{}, why); err != nil { // The empty change raises the level.
+		if err := r.peer.SetBucket(ctx, &layout.BucketChange{}, restoreReason); err != nil { // The empty change raises the level.
 			return err
 		}
 	}
@@ -45,6 +134,9 @@ func (r *restoring) applySettings(ctx context.Context) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.m.Settings)) {
+		if err := r.createCoded(ctx, name, name); err != nil {
+			return err
+		}
 		s, has := r.m.Settings[name], r.peer.Layout().Buckets[name]
 		change := &layout.BucketChange{Name: name, Versioning: s.Versioning}
 		if has.Quota == (layout.Quota{}) { // otherwise the operator has set a quota for the new cluster
@@ -56,7 +148,7 @@ func (r *restoring) applySettings(ctx context.Context) error {
 		if *change == (layout.BucketChange{Name: name}) {
 			continue
 		}
-		if err := r.peer.SetBucket(ctx, change, why); err != nil {
+		if err := r.peer.SetBucket(ctx, change, restoreReason); err != nil {
 			return err
 		}
 	}

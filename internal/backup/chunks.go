@@ -17,7 +17,7 @@ const chunkWindow = 4
 // errFreed reports that a chunk is missing because it was freed, not because it was lost.
 var errFreed error = &foci.Error{Kind: foci.NotFound, Msg: "the chunk has been freed"}
 
-// write writes an object record, preceded by any chunks that it references and the file does
+// write writes an object record, preceded by any chunks that it references and the sink does
 // not have yet. It fails with NotFound if no group has one of the chunks.
 func (s *saver) write(ctx context.Context, r *record.Record) error {
 	if r.Manifest {
@@ -25,10 +25,8 @@ func (s *saver) write(ctx context.Context, r *record.Record) error {
 		if err != nil {
 			return err
 		}
-		if s.file.NeedsNewFile(r, head) {
-			if err := s.nextFile(r.ID.Prefix()); err != nil {
-				return err
-			}
+		if err := s.out.prepare(r, head); err != nil {
+			return err
 		}
 		for i := range head {
 			if err := s.chunks(ctx, r.Name, &head[i]); err != nil {
@@ -36,17 +34,23 @@ func (s *saver) write(ctx context.Context, r *record.Record) error {
 			}
 		}
 	}
-	return s.add(ctx, r)
+	return s.out.add(ctx, r)
 }
 
 func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) error {
-	for at := s.file.Chunks(m.Upload); at < m.Chunks(); {
-		got := make([]*record.Record, min(chunkWindow, m.Chunks()-at))
+	for at := 0; at < m.Chunks(); {
+		var wanted []int
+		for ; at < m.Chunks() && len(wanted) < chunkWindow; at++ {
+			if !s.out.hasChunk(n.Bucket, m.Upload, at) {
+				wanted = append(wanted, at)
+			}
+		}
+		got := make([]*record.Record, len(wanted))
 		eg, groupCtx := errgroup.WithContext(ctx)
 		for i := range got {
 			eg.Go(func() error {
-				return s.retry(groupCtx, func() string { return fmt.Sprintf("chunk %d of %v", at+i, n) }, func(int) (err error) {
-					got[i], err = s.chunk(groupCtx, n, m, at+i)
+				return s.retry(groupCtx, func() string { return fmt.Sprintf("chunk %d of %v", wanted[i], n) }, func(int) (err error) {
+					got[i], err = s.chunk(groupCtx, n, m, wanted[i])
 					return err
 				})
 			})
@@ -55,10 +59,9 @@ func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) err
 			return err
 		}
 		for _, r := range got {
-			if err := s.add(ctx, r); err != nil {
+			if err := s.out.add(ctx, r); err != nil {
 				return err
 			}
-			at++
 		}
 	}
 	return nil

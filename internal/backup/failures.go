@@ -21,6 +21,18 @@ type failures struct {
 	mu     sync.Mutex
 	count  int
 	listed []string
+
+	warnings []string
+}
+
+// warn adds a warning to the report, unless the report has the same warning.
+func (c *cluster) warn(format string, args ...any) {
+	f, text := &c.failures, fmt.Sprintf(format, args...)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.warnings) < maxListedFailures && !slices.Contains(f.warnings, text) {
+		f.warnings = append(f.warnings, text)
+	}
 }
 
 // add records the failure of one item. The error must name the item.
@@ -49,11 +61,11 @@ func (f *failures) total() int {
 	return f.count
 }
 
-// report adds the failures to r. If there are any, it also returns an error that matches [ErrIncomplete].
+// report adds the warnings and failures to r. If there are failures, it also returns an error that matches [ErrIncomplete].
 func (f *failures) report(r Report) (Report, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.count == 0 {
+	if r.Warnings = f.warnings; f.count == 0 {
 		return r, nil
 	}
 	r.Failures = slices.Sorted(slices.Values(f.listed))

@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
-	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // FileSystemReport summarizes the backup of one file system.
@@ -44,61 +43,84 @@ func holdsFileSystem(l *layout.Snapshot, bucket string) bool {
 	return b.FileSystem && !b.Removed
 }
 
-// withoutFileSystems removes the objects of file systems from ids, which must be sorted, so that the scan
-// of a token range does not download their content. It asks only one replica, so some of those objects may
-// remain.
-func (r *reader) withoutFileSystems(ctx context.Context, ids []foci.ID) (others []foci.ID, err error) {
-	if len(fileSystems(r.peer.Layout())) == 0 {
-		return ids, nil
-	}
-	for len(ids) > 0 {
-		var m *wire.Pulled
-		err := r.read(ctx, func() string { return "objects starting at ID " + hex(ids[0].Prefix()) }, func() (err error) {
-			o := r.owners(ids[0].Prefix())
-			batch := ids[:min(len(ids), batchSize)]
-			if n := slices.IndexFunc(batch, func(id foci.ID) bool { return id.Prefix() > o.tokenRange.Last }); n > 0 {
-				batch = batch[:n]
-			}
-			m, _, err = ask[wire.Pulled](ctx, r, &wire.Pull{Target: o.target(0), IDs: batch, Part: wire.PullOutline})
-			if err == nil && (len(m.Logs) == 0 || len(m.Logs) > len(batch)) {
-				err = foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(m.Logs), len(batch))
-			}
-			r.observe(o.all[0].Group, err)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		for i := range m.Logs {
-			if !r.skips(m.Logs[i].Name) {
-				others = append(others, ids[i])
-			}
-		}
-		ids = ids[len(m.Logs):]
-	}
-	return others, nil
-}
-
 // saveFileSystems saves the file systems one after the other, and adds them to the manifest.
 func (b *saving) saveFileSystems(ctx context.Context, m *archive.Manifest) error {
 	for _, bucket := range fileSystems(b.peer.Layout()) {
 		s := &fileSystemSaver{saving: b, saved: archive.FileSystem{Bucket: bucket}}
-		switch err := s.run(ctx); {
-		case errors.Is(err, volume.ErrNotFormatted):
-			b.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", bucket)
-		case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, volume.ErrMountStalled):
-			b.failures.add(fmt.Errorf("file system %s is not in the backup: %w", bucket, err))
-		case err != nil:
-			return &foci.Error{Kind: foci.KindOf(err), Op: "back up", Where: "file system " + bucket, Msg: err.Error(), Err: foci.Cause(err)}
-		default:
-			m.FileSystems = append(m.FileSystems, s.saved)
+		failed := s.run(ctx)
+		if err := b.listFileSystem(&m.Description, s.saved, failed); err != nil {
+			return err
 		}
 	}
 	return b.removeUnlisted(m)
 }
 
-func (b *saving) warn(format string, args ...any) {
-	b.warnings = append(b.warnings, fmt.Sprintf(format, args...))
+// listFileSystem handles the result of saving a file system. It returns an error unless the backup can continue.
+func (c *cluster) listFileSystem(m *archive.Description, s archive.FileSystem, err error) error {
+	switch {
+	case errors.Is(err, volume.ErrNotFormatted):
+		c.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", s.Bucket)
+	case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, volume.ErrMountStalled):
+		c.failures.add(fmt.Errorf("file system %s is not in the backup: %w", s.Bucket, err))
+	case err != nil:
+		return &foci.Error{Kind: foci.KindOf(err), Op: "back up", Where: "file system " + s.Bucket, Msg: err.Error(), Err: foci.Cause(err)}
+	default:
+		m.FileSystems = append(m.FileSystems, s)
+	}
+	return nil
+}
+
+// takeCopy copies the metadata of a file system, and describes the copy in s.
+func (c *cluster) takeCopy(ctx context.Context, s *archive.FileSystem) (*fscopy.Copy, error) {
+	snap, err := fscopy.Take(ctx, c.client, s.Bucket, fscopy.Options{Purpose: "(foci backup)", Patience: c.patience})
+	if err == nil {
+		s.Frozen, s.Superblock = snap.Time.UTC(), snap.Super.Encode()
+		s.Format2, s.OmittedSnapshots = snap.Super.Format2, len(snap.Catalog.Visible())
+	}
+	return snap, err
+}
+
+func (c *cluster) warnOfDamage(bucket string, pages, blocks int) {
+	if pages > 0 || blocks > 0 {
+		c.warn("file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d): run foci fs check %s", bucket, pages, blocks, bucket)
+	}
+}
+
+// readBlocks reads blocks of a file system, and calls add for one block at a time. It returns the number of
+// missing blocks. If the freeze or the snapshot has expired, [fscopy.Copy.Release] fails the backup.
+func (c *cluster) readBlocks(ctx context.Context, bucket string, blocks []fsformat.BlockID, parallel int, add func(fscopy.Object) error) (missing int, err error) {
+	session := c.client.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted}) // A read may repair a replica.
+	eg, copying := errgroup.WithContext(ctx)
+	eg.SetLimit(blocksPerFile * parallel)
+	var mu sync.Mutex // mu guards add, missing and failed.
+	var failed error
+	for _, id := range blocks {
+		if copying.Err() != nil {
+			break
+		}
+		eg.Go(func() error {
+			n := foci.Name{Bucket: bucket, Key: id.Key()}
+			var block fscopy.Object
+			err := c.retry(copying, n.String, func(int) (err error) {
+				block, err = fscopy.GetObject(copying, session, n)
+				return err
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case failed != nil:
+			case err == nil:
+				failed = add(block)
+			case foci.KindOf(err) == foci.NotFound:
+				missing++
+			default:
+				failed = err
+			}
+			return failed
+		})
+	}
+	err = eg.Wait()
+	return missing, errors.Join(err, context.Cause(ctx))
 }
 
 // removeUnlisted removes the files that an earlier run wrote for a file system that is gone.
@@ -122,7 +144,6 @@ type fileSystemSaver struct {
 	snap   *fscopy.Copy
 	source archive.Source
 
-	writing sync.Mutex // writing guards the fields below while blocks are copied.
 	saved   archive.FileSystem
 	file    *archive.FileSystemWriter // file is nil between two files.
 	number  int                       // number is the highest file number in use.
@@ -131,7 +152,7 @@ type fileSystemSaver struct {
 
 func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 	bucket := s.saved.Bucket
-	if s.snap, err = fscopy.Take(ctx, s.client, bucket, fscopy.Options{Purpose: "(foci backup)", Patience: s.patience}); err != nil {
+	if s.snap, err = s.takeCopy(ctx, &s.saved); err != nil {
 		return err
 	}
 	defer s.snap.Close()
@@ -141,8 +162,6 @@ func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 		}
 	}()
 	s.source = archive.Source{Bucket: bucket, ID: s.snap.Super.ID}
-	s.saved.Frozen, s.saved.Superblock = s.snap.Time.UTC(), s.snap.Super.Encode()
-	s.saved.Format2, s.saved.OmittedSnapshots = s.snap.Super.Format2, len(s.snap.Catalog.Visible())
 	var blocks []fsformat.BlockID
 	tree, err := s.snap.Tree(ctx)
 	if err == nil {
@@ -157,9 +176,7 @@ func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 	if err == nil {
 		err = s.saveMetadata(ctx, tree)
 	}
-	if tree.Damaged > 0 || s.missing > 0 {
-		s.warn("file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d): run foci fs check %s", bucket, tree.Damaged, s.missing, bucket)
-	}
+	s.warnOfDamage(bucket, tree.Damaged, s.missing)
 	return err
 }
 
@@ -216,34 +233,9 @@ func (s *fileSystemSaver) keepFiles(ctx context.Context, blocks []fsformat.Block
 	return rest, nil
 }
 
-func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.BlockID) error {
-	session := s.client.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted}) // A read may repair a replica.
-	eg, copying := errgroup.WithContext(ctx)
-	eg.SetLimit(blocksPerFile * s.Parallel)
-	for _, id := range blocks {
-		if copying.Err() != nil {
-			break
-		}
-		eg.Go(func() error {
-			n := foci.Name{Bucket: s.source.Bucket, Key: id.Key()}
-			var block fscopy.Object
-			err := s.retry(copying, n.String, func(int) (err error) {
-				block, err = fscopy.GetObject(copying, session, n)
-				return err
-			})
-			s.writing.Lock()
-			defer s.writing.Unlock()
-			if err == nil {
-				return s.add(copying, block)
-			}
-			if foci.KindOf(err) != foci.NotFound {
-				return err
-			}
-			s.missing++ // If the freeze or the snapshot has expired, Release fails the backup.
-			return nil
-		})
-	}
-	if err := errors.Join(eg.Wait(), context.Cause(ctx)); err != nil {
+func (s *fileSystemSaver) saveBlocks(ctx context.Context, blocks []fsformat.BlockID) (err error) {
+	s.missing, err = s.readBlocks(ctx, s.source.Bucket, blocks, s.Parallel, func(o fscopy.Object) error { return s.add(ctx, o) })
+	if err != nil {
 		return err
 	}
 	return s.finishFile()

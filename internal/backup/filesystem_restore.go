@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
@@ -22,31 +21,34 @@ import (
 // default encryption.
 func (r *restoring) createFileSystems(ctx context.Context) error {
 	for i := range r.m.FileSystems {
-		name := r.m.FileSystems[i].Bucket
-		err := r.retry(ctx, func() string { return "bucket " + name }, func(int) error {
-			ctx, cancel := context.WithTimeout(ctx, r.patience)
-			defer cancel()
-			if err := createFileSystem(ctx, r.client, name); err != nil || !r.m.FileSystems[i].Format2 {
-				return err
-			}
-			return volume.Fence(ctx, r.client, name, "foci restore")
-		})
-		if err != nil {
+		if err := r.createFileSystem(ctx, &r.m.FileSystems[i], r.m.FileSystems[i].Bucket); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func createFileSystem(ctx context.Context, c *client.Client, name string) error {
-	const why = "foci restore"
+// createFileSystem creates the bucket with the given name for a file system of the backup.
+func (r *restoring) createFileSystem(ctx context.Context, s *archive.FileSystem, name string) error {
+	return r.retry(ctx, func() string { return "bucket " + name }, func(int) error {
+		ctx, cancel := context.WithTimeout(ctx, r.patience)
+		defer cancel()
+		if err := r.createFileSystemBucket(ctx, s.Bucket, name); err != nil || !s.Format2 {
+			return err
+		}
+		return volume.Fence(ctx, r.client, name, restoreReason)
+	})
+}
+
+func (r *restoring) createFileSystemBucket(ctx context.Context, from, name string) error {
+	c, why := r.client, restoreReason
 	if c.Bucket(name).Creating {
 		if err := c.AwaitBucket(ctx, name); err != nil {
 			return err
 		}
 	}
-	b := c.Bucket(name)
-	if c.HasBucket(name) {
+	b, existed := c.Bucket(name), c.HasBucket(name)
+	if existed {
 		if b.FileSystem {
 			return nil
 		}
@@ -57,7 +59,12 @@ func createFileSystem(ctx context.Context, c *client.Client, name string) error 
 	if !b.Creating {
 		b.Groups = nil // The bucket keeps its groups, and follows a change of groups that is running.
 	}
-	if err := c.CreateBucket(ctx, name, client.BucketOptions{Groups: b.Groups, FileSystem: true, Why: why}); err != nil {
+	o := client.BucketOptions{Groups: b.Groups}
+	if !existed {
+		o = r.placement(from)
+	}
+	o.FileSystem, o.Why = true, why
+	if err := c.CreateBucket(ctx, name, o); err != nil {
 		return err
 	}
 	if !b.Encryption.IsZero() {
@@ -69,18 +76,11 @@ func createFileSystem(ctx context.Context, c *client.Client, name string) error 
 	return c.SetBucket(ctx, name, client.BucketSettings{Quota: b.Quota, Why: why})
 }
 
-// isFileSystem reports whether the backup has a file system in the given bucket.
-func (r *restoring) isFileSystem(bucket string) bool {
-	_, found := slices.BinarySearchFunc(r.m.FileSystems, bucket, func(s archive.FileSystem, bucket string) int { return cmp.Compare(s.Bucket, bucket) })
-	return found
-}
-
-// loadFileSystemFile stores the objects of one file.
-func (r *restoring) loadFileSystemFile(ctx context.Context, name string) error {
-	bucket, _, _ := archive.ParseFileSystemFileName(name)
+// loadFileSystem stores the objects of one unit in a bucket.
+func (r *restoring) loadFileSystem(ctx context.Context, unit int, bucket string) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	budget := semaphore.NewWeighted(maxBytesInFlight)
-	_, err := archive.ReadFileSystemFileWith(r.fs, r.dir, name, r.unwrap(ctx), func(key string, data []byte, sealedWith string) error {
+	err := r.from.fileSystemObjects(ctx, unit, r.unwrap(ctx), func(key string, data []byte, sealedWith string) error {
 		cost := min(max(int64(len(data)), maxBytesInFlight/maxPutsInFlight), maxBytesInFlight)
 		if err := budget.Acquire(ctx, cost); err != nil {
 			return err
@@ -93,19 +93,12 @@ func (r *restoring) loadFileSystemFile(ctx context.Context, name string) error {
 		})
 		return nil
 	})
-	if err != nil {
-		err = &foci.Error{Kind: foci.KindOf(err), Where: r.fs.PathJoin(r.dir, name), Msg: "the file was verified but can no longer be read", Err: err}
-	}
 	return cmp.Or(eg.Wait(), err)
 }
 
 // skipFileSystem handles the error of loading a file. If the cluster has refused an object of a file
 // system, the restore continues without that file system.
-func (r *restoring) skipFileSystem(file string, err error) error {
-	bucket, _, ok := archive.ParseFileSystemFileName(file)
-	if !ok {
-		return err
-	}
+func (r *restoring) skipFileSystem(bucket string, err error) error {
 	r.broken.Store(bucket, true)
 	return r.failures.tolerate(fmt.Errorf("file system %s is not restored: %w", bucket, err))
 }

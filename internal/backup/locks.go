@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // A backup does not copy lock records, for two reasons. Only storage nodes may write them, and a range
@@ -28,17 +27,14 @@ import (
 // locksAtOnce is how many locks are read or applied concurrently.
 const locksAtOnce = 32
 
-// isLock reports whether the log is that of a lock record.
-func (l *log) isLock() bool { return len(l.records) > 0 && rights.IsLocks(l.records[0].Name.Bucket) }
-
 // lockedBuckets returns the sorted names of a backup's buckets with object lock.
-func lockedBuckets(m *archive.Manifest) []string {
+func lockedBuckets(m *archive.Description) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Settings)), func(name string) bool { return !m.Settings[name].ObjectLock.Enabled })
 }
 
 // saveLocks writes the file of object locks if the manifest has a bucket with object lock.
 func (b *saving) saveLocks(ctx context.Context, m *archive.Manifest) (err error) {
-	buckets := lockedBuckets(m)
+	buckets := lockedBuckets(&m.Description)
 	if len(buckets) == 0 {
 		return nil
 	}
@@ -136,7 +132,7 @@ func (r *restoring) requireNoLocks() error {
 
 // applyLocks gives the restored buckets and versions their object locks. It can be repeated.
 func (r *restoring) applyLocks(ctx context.Context) error {
-	if r.m.Locks == nil {
+	if len(lockedBuckets(r.m)) == 0 {
 		return nil
 	}
 	for _, name := range lockedBuckets(r.m) {
@@ -147,7 +143,7 @@ func (r *restoring) applyLocks(ctx context.Context) error {
 	s := r.client.Session(client.SessionOptions{Timeout: requestTimeout})
 	eg, applying := errgroup.WithContext(ctx)
 	eg.SetLimit(locksAtOnce)
-	read := archive.ReadLocks(r.fs, r.dir, r.m.Locks, func(l *archive.VersionLock) error {
+	read := r.from.locks(applying, Selection{}, func(l *archive.VersionLock) error {
 		eg.Go(func() error {
 			describe := func() string { return fmt.Sprintf("the lock of %v, version %s", l.Name(), l.Version) }
 			// The backup may lack a version that was written while it ran.
@@ -171,7 +167,7 @@ func (r *restoring) applyLocks(ctx context.Context) error {
 func (r *restoring) setBucketLock(ctx context.Context, name string, l record.BucketLock) error {
 	lock := &client.BucketLock{Mode: client.RetentionMode(l.Mode.String()), Days: l.Days, Years: l.Years}
 	return r.retry(ctx, func() string { return "the object lock of bucket " + name }, func(int) error {
-		return r.client.SetBucket(ctx, name, client.BucketSettings{ObjectLock: lock, Why: "foci restore"})
+		return r.client.SetBucket(ctx, name, client.BucketSettings{ObjectLock: lock, Why: restoreReason})
 	})
 }
 

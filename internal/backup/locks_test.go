@@ -70,7 +70,7 @@ func TestRestoreKeepsObjectLocks(t *testing.T) {
 
 	// A run that was interrupted at its very end applies the locks again.
 	o := Options{}.defaults()
-	again := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: check[*archive.Manifest](t)(archive.ReadManifest(o.fs, dir))}
+	again := newRestoring(to, &directory{o.fs, dir, check[*archive.Manifest](t)(archive.ReadManifest(o.fs, dir))}, o)
 	check[bool](t)(true, again.applyLocks(t.Context()))
 
 	s = to.Session(client.SessionOptions{BypassGovernance: true})

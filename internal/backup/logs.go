@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -16,12 +15,6 @@ type log struct {
 	records  []record.Record
 	since    foci.Version // since is the version below which the history has expired.
 	complete bool         // the log is complete, and no other queried owner has more
-}
-
-// isReferences reports whether the log is that of an upload's reference record. A backup leaves these
-// records out, because a record and its heads are read at different times and could disagree.
-func (l *log) isReferences() bool {
-	return len(l.records) > 0 && rights.IsReferences(l.records[0].Name.Bucket)
 }
 
 // logs reads the logs of a prefix of ids, and returns at least one log. The ids must be ascending.

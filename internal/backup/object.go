@@ -9,7 +9,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -116,8 +115,8 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		if err != nil {
 			return err
 		}
-		if rights.IsReferences(o.name.Bucket) || rights.IsLocks(o.name.Bucket) || s.skips(o.name) {
-			p.newest = foci.Version{} // see log.isReferences and log.isLock
+		if s.omits(o.name) {
+			p.newest = foci.Version{}
 			return nil
 		}
 		p.noteExpired(&o)

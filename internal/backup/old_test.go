@@ -90,7 +90,7 @@ func TestRestoreGoesOnMuchLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := Options{}.defaults()
-	r := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: m}
+	r := newRestoring(to, &directory{o.fs, dir, m}, o)
 	if err := r.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
 		t.Fatal(err)
 	}

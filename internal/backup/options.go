@@ -14,7 +14,8 @@ type Options struct {
 	// to 40 MiB of memory. The default is 4.
 	Parallel int
 	// FileBytes is the size at which a new backup file is started. An object is never split
-	// across files. The default is 1 GiB.
+	// across files. In a repository, it is the amount of data after which a part stores its progress.
+	// The default is 1 GiB.
 	FileBytes int64
 	// Patience is how long a request is retried after temporary errors. The default is 2 minutes.
 	// If Patience is not set, a restore also waits indefinitely for a large record whose transfer
@@ -50,10 +51,16 @@ type Report struct {
 	Chunks  uint64    `json:"chunks"`  // chunks of large objects
 	Kept    int       `json:"kept"`    // files of an earlier run that were not written or loaded again
 
+	// Buckets lists the buckets of a backup that does not cover the whole cluster.
+	Buckets []string `json:"buckets,omitempty"`
+	// Parent is the backup of the repository that an incremental backup was compared with.
+	Parent string `json:"parent,omitempty"`
+	// Written is the size of the files that the backup has added to its repository. Size also counts shared files.
+	Written int64 `json:"written,omitempty"`
+
 	// FileSystems lists the file systems. Files and Size include them, and the other counts do not.
 	FileSystems []FileSystemReport `json:"file_systems,omitempty"`
-	// Warnings describes the file systems that [Save] found damaged or unfinished, and restored users
-	// whose secrets cannot be decrypted.
+	// Warnings describes problems that did not stop the operation, such as a damaged file system.
 	Warnings []string `json:"warnings,omitempty"`
 	// Failures describes the items that were left out; see [ErrIncomplete].
 	Failures []string `json:"failures,omitempty"`

@@ -23,6 +23,10 @@ type reader struct {
 	rotation int                // rotates the preferred groups, to spread the load of the readers
 	failed   map[foci.Group]int // failures per group; groups that fail less are preferred
 	timeout  time.Duration      // timeout of the current attempt
+
+	// switches increases whenever a request may reach other replicas than the request before it.
+	switches int
+	last     owners
 }
 
 func (c *cluster) reader(rotation int) *reader {
@@ -53,6 +57,9 @@ func (r *reader) owners(first uint64) owners {
 	for _, g := range r.chooseGroups(l, first) {
 		b, _ := l.Ring.OwnerAt(g, first)
 		o.all, o.sets = append(o.all, ring.Member{Group: g, Backend: b.Backend}), append(o.sets, l.SharedSets(g, g))
+	}
+	if l != r.last.layout || !slices.Equal(o.all, r.last.all) {
+		r.switches, r.last = r.switches+1, o
 	}
 	return o
 }
@@ -98,6 +105,7 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 func (r *reader) observe(g foci.Group, err error) {
 	if err != nil {
 		r.failed[g]++
+		r.switches++
 	}
 }
 

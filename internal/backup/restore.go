@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
@@ -14,7 +13,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -27,27 +28,28 @@ import (
 // chunk is on a quorum of its groups. If the cluster refuses individual items, Restore loads all others and
 // returns [ErrIncomplete].
 func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
-	o = o.defaults()
-	m, err := archive.ReadManifest(o.fs, dir)
+	from, err := OpenDirectory(dir, o)
 	if err != nil {
 		return Report{}, err
 	}
-	r := &restoring{cluster: newCluster(c, &o), Options: o, dir: dir, m: m}
-	if err := r.begin(ctx, c.Session(client.SessionOptions{Timeout: o.Patience})); err != nil {
+	return RestoreFrom(ctx, c, from, o)
+}
+
+// RestoreFrom is like [Restore] for any backup.
+func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) (Report, error) {
+	r := newRestoring(c, from, o)
+	if err := r.begin(ctx, c.Session(client.SessionOptions{Timeout: r.Patience})); err != nil {
 		return Report{}, err
 	}
-	sum := report(m)
-	for i := range numFiles(m) {
-		if r.done.has(i) {
+	sum := from.report()
+	r.Progress.Total.Store(from.verifiedBytes())
+	for i, u := range r.units {
+		if r.Progress.Total.Add(int64(u.bytes)); r.done.has(i) {
 			sum.Kept++
 		}
 	}
-	o.Progress.Total.Store(m.Bytes() + int64(m.Total.Bytes))
-	for _, f := range m.FileSystemFiles() {
-		o.Progress.Total.Add(int64(f.Bytes))
-	}
 	r.reloadMasterKeys(ctx)
-	if err := verify(ctx, m, dir, &o, r.unwrap(ctx), func(i int) bool { return !r.done.has(i) }); err != nil {
+	if err := from.verify(ctx, &r.Options, r.unwrap(ctx), func(i int) bool { return !r.done.has(i) }); err != nil {
 		return Report{}, err
 	}
 	if err := r.requireDefaultKeys(ctx); err != nil {
@@ -95,6 +97,9 @@ func (r *restoring) finish(ctx context.Context) error {
 	if err := r.writeSuperblocks(ctx); err != nil {
 		return err
 	}
+	if err := r.restoreJobs(ctx); err != nil {
+		return err
+	}
 	// Newer parts were uploaded to this cluster while the restore ran or was interrupted.
 	before := r.done.Began
 	if before.Before(r.m.Ended) {
@@ -111,11 +116,18 @@ func (r *restoring) finish(ctx context.Context) error {
 type restoring struct {
 	*cluster
 	Options
-	dir  string
-	m    *archive.Manifest
-	done *progress
+	from  Source
+	dir   string // dir names the backup in messages.
+	m     *archive.Description
+	units []unit
+	done  *progress
 	// broken holds the names of the file systems that lack an object. They get no superblock.
 	broken sync.Map
+}
+
+func newRestoring(c *client.Client, from Source, o Options) *restoring {
+	o = o.defaults()
+	return &restoring{cluster: newCluster(c, &o), Options: o, from: from, dir: from.String(), m: from.description(), units: from.units()}
 }
 
 // begin loads the progress of an earlier run. If there is none, the cluster must be empty.
@@ -128,7 +140,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	}
 	switch {
 	case r.done == nil:
-	case r.done.Backup != r.m.Backup || len(r.done.Done) != (numFiles(r.m)+7)/8:
+	case r.done.Backup != r.m.Backup || len(r.done.Done) != (len(r.units)+7)/8:
 		return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the restore of another backup, " + r.done.Backup.String() + ", has begun in this cluster", Fix: "finish that restore, or create a new cluster"}
 	default:
 		return nil
@@ -139,7 +151,7 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	if err := r.requireNoLocks(); err != nil {
 		return err
 	}
-	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (numFiles(r.m)+7)/8), Began: time.Now(), s: s}
+	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.units)+7)/8), Began: time.Now(), s: s}
 	return nil
 }
 
@@ -172,68 +184,53 @@ func (r *restoring) requireEmpty(ctx context.Context) error {
 	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster; a cluster with deleted objects is not empty"}
 }
 
-// loadAll loads the files that are not loaded yet.
+// loadAll loads the units that are not loaded yet.
 func (r *restoring) loadAll(ctx context.Context) error {
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(r.Parallel)
-	start := func(i int, name string, objects, bytes uint64, load func(context.Context, string) error) {
+	for i, u := range r.units {
 		if r.done.has(i) {
-			r.Progress.Bytes.Add(int64(bytes))
-			r.Progress.Objects.Add(int64(objects))
-			return
+			r.Progress.Bytes.Add(int64(u.bytes))
+			r.Progress.Objects.Add(int64(u.objects))
+			continue
 		}
 		eg.Go(func() error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
 			failed := r.failures.total()
-			if err := load(ctx, name); err != nil {
-				return r.skipFileSystem(name, err)
+			if u.fileSystem != "" {
+				if err := r.loadFileSystem(ctx, i, u.fileSystem); err != nil {
+					return r.skipFileSystem(u.fileSystem, err)
+				}
+			} else if err := r.load(ctx, i); err != nil {
+				return err
 			}
-			r.Progress.Objects.Add(int64(objects))
-			if i < len(r.m.Files) && r.failures.total() > failed { // A resumed run must report the failures again.
+			r.Progress.Objects.Add(int64(u.objects))
+			if u.fileSystem == "" && r.failures.total() > failed { // A resumed run must report the failures again.
 				return nil
 			}
 			return r.done.finish(ctx, i)
 		})
 	}
-	for i := range r.m.Files {
-		f := &r.m.Files[i]
-		start(i, f.Name, f.Objects, f.Bytes, r.load)
-	}
-	for i, f := range r.m.FileSystemFiles() {
-		start(len(r.m.Files)+i, f.Name, f.Objects, f.Bytes, r.loadFileSystemFile)
-	}
 	return eg.Wait()
 }
 
-// load stores the records of one file.
-func (r *restoring) load(ctx context.Context, name string) error {
-	from, file, err := archive.Open(r.fs, r.dir, name)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }() // it was only read
-	from.Unwrap = r.unwrap(ctx)
+// load stores the records of one unit.
+func (r *restoring) load(ctx context.Context, unit int) error {
 	l := newLoader(ctx, r.cluster)
 	l.shared = r.m.ObjectModel
-	for err == nil {
-		rec, next := from.Next(false)
-		if errors.Is(next, io.EOF) {
-			err = l.completeObject()
-			break
-		}
-		if next != nil { // the archive was intact when it was verified
-			err = &foci.Error{Kind: foci.KindOf(next), Where: r.fs.PathJoin(r.dir, name), Msg: "the file was verified but can no longer be read", Err: next}
-			break
-		}
-		if r.isFileSystem(rec.Name.Bucket) { // The bucket was emptied and became a file system during the backup.
+	err := r.from.records(ctx, unit, r.unwrap(ctx), func(rec *record.Record) error {
+		// A bucket may have been emptied and become a file system during the backup. An earlier release saves running jobs.
+		if r.m.FileSystem(rec.Name.Bucket) != nil || rec.Name.Bucket == job.Bucket {
 			r.done.skipCount()
-			continue
+			return nil
 		}
-		if err = l.store(rec); err == nil {
-			r.Progress.Bytes.Add(int64(rec.Length))
-		}
+		r.Progress.Bytes.Add(int64(rec.Length))
+		return l.store(rec)
+	})
+	if err == nil {
+		err = l.completeObject()
 	}
 	return errors.Join(err, l.wait())
 }
@@ -250,9 +247,9 @@ func (r *restoring) checkCount(ctx context.Context) error {
 		}
 		return nil
 	})
-	want := r.m.Total.Live + r.m.Total.Chunks - r.m.Total.Shared
-	for _, f := range r.m.FileSystemFiles() {
-		want += f.Objects
+	var want uint64
+	for _, u := range r.units {
+		want += u.live
 	}
 	if err == nil && n < want {
 		err = &foci.Error{

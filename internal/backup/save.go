@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -56,20 +57,18 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 		return Report{}, err
 	}
 	b.kept = len(b.files)
-	o.Progress.Total.Store(estimateSize(ctx, c))
+	size, _ := estimate(ctx, c)
+	o.Progress.Total.Store(size)
 	if err := b.saveMissing(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
-	m := archive.Manifest{Backup: b.id, Began: b.began.UTC(), Files: b.files}
+	m := archive.Manifest{Description: archive.Description{Backup: b.id, Began: b.began.UTC()}, Files: b.files}
 	if err := b.saveFileSystems(ctx, &m); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
-	l := b.peer.Layout()
-	if err := checkNoMigration(ctx, c.Session(client.SessionOptions{Timeout: o.Patience}), l, b.began); err != nil {
-		return Report{}, err
+	if err := b.describe(ctx, &m.Description, nil); err != nil {
+		return Report{}, orCanceled(ctx, err)
 	}
-	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
-	describeBuckets(&m, l)
 	if err := b.saveLocks(ctx, &m); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
@@ -77,7 +76,7 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 		return Report{}, err
 	}
 	r := report(&m)
-	r.Kept, r.Warnings = b.kept, b.warnings
+	r.Kept = b.kept
 	return b.failures.report(r)
 }
 
@@ -89,8 +88,7 @@ type saving struct {
 	id    archive.ID
 	began time.Time
 
-	kept     int // kept counts the files of an earlier run that are part of the backup.
-	warnings []string
+	kept int // kept counts the files of an earlier run that are part of the backup.
 
 	mu    sync.Mutex
 	files []archive.File // guarded by mu
@@ -148,7 +146,8 @@ func (b *saving) saveMissing(ctx context.Context) error {
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
 				}
-				s := &saver{reader: b.reader(int(i)), backup: b}
+				s := &fileSaver{backup: b}
+				s.saver = saver{reader: b.reader(int(i)), out: s, omits: b.omits}
 				return s.run(ctx, gap)
 			})
 		}
@@ -156,17 +155,18 @@ func (b *saving) saveMissing(ctx context.Context) error {
 	return eg.Wait()
 }
 
-// saver reads one range and writes its files, one after the other.
-type saver struct {
-	*reader
+// omits reports whether the files of the token ranges leave out an object.
+func (b *saving) omits(n foci.Name) bool { return rights.IsLocks(n.Bucket) || b.neverScanned(n) }
+
+// fileSaver reads one range and writes its files, one after the other.
+type fileSaver struct {
+	saver
 	backup *saving
 	file   *archive.Writer
 	last   foci.ID // the last object that was written
-	// skipping is set after a head whose chunks were freed. The appends to that head are left out too.
-	skipping bool
 }
 
-func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error) {
+func (s *fileSaver) run(ctx context.Context, tokenRange ring.TokenRange) (err error) {
 	if err := s.begin(tokenRange.First); err != nil {
 		return err
 	}
@@ -176,9 +176,11 @@ func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error)
 		}
 	}()
 	err = s.each(ctx, tokenRange, false, func(ids []foci.ID) error {
-		ids, err := s.withoutFileSystems(ctx, ids)
-		if err != nil {
-			return err
+		if len(fileSystems(s.peer.Layout())) > 0 {
+			var err error
+			if ids, err = s.withoutOmitted(ctx, ids); err != nil {
+				return err
+			}
 		}
 		for len(ids) > 0 {
 			n, err := s.saveBatch(ctx, ids[:min(len(ids), batchSize)])
@@ -195,7 +197,7 @@ func (s *saver) run(ctx context.Context, tokenRange ring.TokenRange) (err error)
 	return s.end(tokenRange.Last)
 }
 
-func (s *saver) begin(first uint64) (err error) {
+func (s *fileSaver) begin(first uint64) (err error) {
 	s.file, err = archive.Create(s.backup.fs, s.backup.dir, s.backup.header(first))
 	return err
 }
@@ -205,7 +207,7 @@ func (b *saving) header(first uint64) archive.Header {
 	return archive.Header{Backup: b.id, Cluster: l.Cluster, Node: l.Nodes[0].ID, Epoch: l.Epoch, Time: b.began.UnixNano(), First: first}
 }
 
-func (s *saver) end(last uint64) error {
+func (s *fileSaver) end(last uint64) error {
 	f, err := s.file.Finish(last)
 	s.file = nil
 	if err != nil {
@@ -218,12 +220,8 @@ func (s *saver) end(last uint64) error {
 }
 
 // saveBatch saves a prefix of ids and returns the length of that prefix, which is at least 1.
-func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
-	var all []log
-	err := s.read(ctx, func() string { return "objects starting at ID " + hex(ids[0].Prefix()) }, func() (err error) {
-		all, err = s.logs(ctx, ids)
-		return err
-	})
+func (s *fileSaver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
+	all, err := s.readLogs(ctx, ids)
 	if err != nil {
 		return 0, err
 	}
@@ -232,7 +230,7 @@ func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 			return 0, err
 		}
 		s.last = all[i].id
-		if s.last == markerID || all[i].isReferences() || all[i].isLock() || len(all[i].records) > 0 && s.skips(all[i].records[0].Name) {
+		if len(all[i].records) > 0 && s.omits(all[i].records[0].Name) {
 			continue
 		}
 		if err := s.log(ctx, &all[i]); err != nil {
@@ -245,11 +243,8 @@ func (s *saver) saveBatch(ctx context.Context, ids []foci.ID) (int, error) {
 	return len(all), nil
 }
 
-// skips reports whether an object belongs to a file system, which is saved separately.
-func (r *reader) skips(n foci.Name) bool { return holdsFileSystem(r.peer.Layout(), n.Bucket) }
-
 // rotateFile starts a new file at the given id prefix if the current file is large enough.
-func (s *saver) rotateFile(next uint64) error {
+func (s *fileSaver) rotateFile(next uint64) error {
 	if s.file.Size() < s.backup.FileBytes || next == s.last.Prefix() {
 		return nil
 	}
@@ -257,34 +252,25 @@ func (s *saver) rotateFile(next uint64) error {
 }
 
 // nextFile finishes the current file, and starts a new file at the given id prefix.
-func (s *saver) nextFile(first uint64) error {
+func (s *fileSaver) nextFile(first uint64) error {
 	if err := s.end(first - 1); err != nil {
 		return err
 	}
 	return s.begin(first)
 }
 
-// log writes one object's log to the current file.
-func (s *saver) log(ctx context.Context, l *log) error {
-	s.skipping = false
-	if !l.complete {
-		return s.object(ctx, l.id, foci.Version{})
-	}
-	records := l.unexpired()
-	for i := range records {
-		r := &records[i]
-		err := s.write(ctx, r)
-		if foci.KindOf(err) == foci.NotFound && err != nil {
-			return s.object(ctx, l.id, r.Version)
-		}
-		if err != nil {
-			return err
-		}
+func (s *fileSaver) prepare(r *record.Record, head record.Head) error {
+	if s.file.NeedsNewFile(r, head) {
+		return s.nextFile(r.ID.Prefix())
 	}
 	return nil
 }
 
-func (s *saver) add(ctx context.Context, r *record.Record) error {
+func (s *fileSaver) hasChunk(_ string, upload foci.UploadID, index int) bool {
+	return index < s.file.Chunks(upload)
+}
+
+func (s *fileSaver) add(ctx context.Context, r *record.Record) error {
 	s.backup.Progress.Bytes.Add(int64(r.Length))
 	if name := s.sealWith(r.Name.Bucket, r.Encryption.Key()); name != "" && r.HoldsContent() {
 		return s.file.AddSealed(r, name, s.newKey(ctx))
@@ -292,20 +278,21 @@ func (s *saver) add(ctx context.Context, r *record.Record) error {
 	return s.file.Add(r)
 }
 
-// estimateSize estimates the size of a backup as the size of the largest group.
-func estimateSize(ctx context.Context, c *client.Client) (largest int64) {
+// estimate returns the size of the largest group, and the highest number of objects and chunks in a group.
+func estimate(ctx context.Context, c *client.Client) (size int64, objects uint64) {
 	nodes, _ := c.Nodes(ctx) // unreachable nodes are left out of the estimate
-	groupBytes := map[foci.Group]int64{}
+	groupBytes, groupObjects := map[foci.Group]int64{}, map[foci.Group]uint64{}
 	for i := range nodes {
 		if nodes[i].Node == nil {
 			continue
 		}
 		for _, b := range nodes[i].Node.Backends {
 			groupBytes[b.Group] += int64(b.Bytes)
-			largest = max(largest, groupBytes[b.Group])
+			groupObjects[b.Group] += b.Objects
+			size, objects = max(size, groupBytes[b.Group]), max(objects, groupObjects[b.Group])
 		}
 	}
-	return largest
+	return size, objects
 }
 
 func report(m *archive.Manifest) Report {

@@ -330,16 +330,16 @@ func TestRestoreGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := Options{}.defaults()
-	half := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: m}
+	half := newRestoring(to, &directory{o.fs, dir, m}, o)
 	if err := half.begin(t.Context(), to.Session(client.SessionOptions{})); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 5 {
-		if err := errors.Join(half.load(t.Context(), m.Files[i].Name), half.done.finish(t.Context(), i)); err != nil {
+		if err := errors.Join(half.load(t.Context(), i), half.done.finish(t.Context(), i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := half.load(t.Context(), m.Files[7].Name); err != nil { // which is not noted
+	if err := half.load(t.Context(), 7); err != nil { // which is not noted
 		t.Fatal(err)
 	}
 	if _, err := Restore(t.Context(), to, other, Options{}); foci.KindOf(err) != foci.Invalid {

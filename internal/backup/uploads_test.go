@@ -52,7 +52,7 @@ func TestResumedRestoreKeepsNewParts(t *testing.T) {
 	// The first run is interrupted after it has loaded all files.
 	_, to := start(t, 1, 1)
 	s := to.Session(client.SessionOptions{})
-	first := &restoring{cluster: newCluster(to, &o), Options: o, dir: dir, m: m}
+	first := newRestoring(to, &directory{o.fs, dir, m}, o)
 	if err := first.begin(ctx, s); err != nil {
 		t.Fatal(err)
 	}

@@ -13,15 +13,23 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
+// maxListedDamage is the number of damaged files that suffices to see what has happened.
+const maxListedDamage = 10
+
 // Verify reads a whole backup and returns an error unless every byte is intact. It needs no keys.
 func Verify(ctx context.Context, dir string, o Options) (Report, error) {
-	o = o.defaults()
-	m, err := archive.ReadManifest(o.fs, dir)
+	from, err := OpenDirectory(dir, o)
 	if err != nil {
 		return Report{}, err
 	}
-	o.Progress.Total.Store(m.Bytes())
-	return report(m), verify(ctx, m, dir, &o, nil, func(int) bool { return true })
+	return VerifySource(ctx, from, o)
+}
+
+// VerifySource is like [Verify] for any backup.
+func VerifySource(ctx context.Context, from Source, o Options) (Report, error) {
+	o = o.defaults()
+	o.Progress.Total.Store(from.verifiedBytes())
+	return from.report(), from.verify(ctx, &o, nil, func(int) bool { return true })
 }
 
 // verify checks the wanted files of a backup and reports up to ten damaged ones. If unwrap is not
@@ -47,7 +55,7 @@ func verify(caller context.Context, m *archive.Manifest, dir string, o *Options,
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if len(bad) < 10 { // enough to see what has happened
+			if len(bad) < maxListedDamage {
 				bad = append(bad, err)
 			}
 			return nil

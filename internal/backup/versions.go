@@ -66,14 +66,7 @@ func (v *versionedLog) add(r *record.Record) (store bool) {
 // unfinished returns the versions that a fact names but that may lack their record, and whether
 // the current version is erased.
 func (v *versionedLog) unfinished() (doubtful []foci.Version, currentErased bool) {
-	var floor foci.Version
-	erased := map[foci.Version]bool{}
-	for _, e := range v.erased {
-		if erased[e.ID] = true; e.AndOlder && floor.Less(e.ID) {
-			floor = e.ID
-		}
-	}
-	isErased := func(id foci.Version) bool { return erased[id] || !floor.Less(id) }
+	isErased := erasureSet(v.erased)
 	for _, id := range v.awaited {
 		if !isErased(id) && id != v.current {
 			doubtful = append(doubtful, id)

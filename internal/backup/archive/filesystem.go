@@ -99,6 +99,14 @@ func ListFileSystemFiles(fs vfs.FS, dir string) ([]string, error) {
 	return names, diskError(err)
 }
 
+// FileSystem returns the file system in a bucket, or nil.
+func (m *Description) FileSystem(bucket string) *FileSystem {
+	if at := slices.IndexFunc(m.FileSystems, func(s FileSystem) bool { return s.Bucket == bucket }); at >= 0 {
+		return &m.FileSystems[at]
+	}
+	return nil
+}
+
 // HasFormat2 reports whether a file system in the backup has format 2.
 func (m *Description) HasFormat2() bool {
 	return slices.ContainsFunc(m.FileSystems, func(s FileSystem) bool { return s.Format2 })

@@ -62,6 +62,9 @@ type Description struct {
 	Protection bool `json:"protection,omitempty"`
 	// DataKeys holds the cluster's wrapped data keys, which wrap the keys of the files; see [WrappedKey].
 	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
+
+	// Jobs holds the definitions of the mirrors and notification rules, all paused.
+	Jobs []byte `json:"jobs,omitempty"`
 }
 
 // Manifest lists the files of a whole backup.
@@ -96,7 +99,8 @@ const fileSystemFormat = 3
 // protectionFormat is the format of a manifest that has Protection set. Earlier releases refuse it.
 const protectionFormat = 4
 
-// catalogFormat is the format of a manifest that lists a file system of format 2 or an erasure code. Earlier releases refuse it.
+// catalogFormat is the format of a manifest that lists a file system of format 2, an erasure code or jobs.
+// Earlier releases refuse it.
 const catalogFormat = 5
 
 // Bytes is the size of all files.
@@ -139,7 +143,7 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	if m.Protection {
 		m.Format = protectionFormat
 	}
-	if m.HasFormat2() {
+	if m.HasFormat2() || m.Jobs != nil {
 		m.Format = catalogFormat
 	}
 	for _, s := range m.Settings {

@@ -23,7 +23,11 @@ type Reader struct {
 	// its hash, metadata and content, which suffices only to verify the file.
 	Unwrap UnwrapFunc
 
+	// Keys holds the file's keys so far.
+	Keys []WrappedKey
+
 	keys  []fileKey
+	start int64 // start is the offset of the last frame.
 	buf   *bufio.Reader
 	sum   hash.Hash
 	size  int64
@@ -83,6 +87,9 @@ func (r *Reader) Next(reuse bool) (*record.Record, error) {
 	}
 	return rec, nil
 }
+
+// Position returns the offset and the length of the last record's frame, for an [Unpacker].
+func (r *Reader) Position() (offset, length int64) { return r.start, r.size - r.start }
 
 // decodeRecord decodes and validates a record.
 func decodeRecord(head, payload []byte) (*record.Record, error) {
@@ -148,7 +155,7 @@ func (r *Reader) frame(reuse bool) (kind byte, head, payload []byte, err error) 
 	if _, err := io.ReadFull(r.buf, buf); err != nil {
 		return 0, nil, nil, readError(err)
 	}
-	r.size += int64(frameStart + n)
+	r.start, r.size = r.size, r.size+int64(frameStart+n)
 	if p > 0 && start[0] != frameRecord && start[0] != frameObject && !sealed {
 		return 0, nil, nil, damaged("a frame of kind %d has a payload, but only record and object frames may have one", start[0])
 	}

@@ -191,7 +191,7 @@ func (r *Reader) addKey(head []byte) error {
 			return &KeyError{err}
 		}
 	}
-	r.keys = append(r.keys, k)
+	r.keys, r.Keys = append(r.keys, k), append(r.Keys, wrapped)
 	return nil
 }
 

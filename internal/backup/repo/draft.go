@@ -57,9 +57,10 @@ func Begin(ctx context.Context, s Store, m Manifest, suits func(parent *Manifest
 			return d, err
 		}
 		if same, err := isUnchanged(ctx, s, parent, encoded); same || err != nil {
+			own.Tentative = false
 			return d, err
 		}
-		if err := Remove(ctx, s, d.id); err != nil { // Another backup may have chosen this draft as its parent.
+		if err := deleteRoots(ctx, s, d.id); err != nil {
 			return nil, err
 		}
 	}
@@ -90,8 +91,8 @@ func adopt(ctx context.Context, s Store, roots []root, m *Manifest, suits func(*
 		if err != nil && !IsDamage(err) {
 			return r, nil, err
 		}
-		if err == nil && m.SameSeries(parent) && suits(parent) {
-			m.Parent, m.Parts, m.DataKeys = parent.ID, parent.Parts, parent.DataKeys
+		if err == nil && !parent.Tentative && m.SameSeries(parent) && suits(parent) {
+			m.Parent, m.Parts, m.DataKeys, m.Tentative = parent.ID, parent.Parts, parent.DataKeys, true
 			maps.Copy(m.Volumes, parent.Volumes)
 			return r, encoded, nil
 		}

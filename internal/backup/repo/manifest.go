@@ -45,6 +45,8 @@ type Manifest struct {
 	Parts []Part `json:"parts"`
 	// Volumes holds the parts of each file system, by bucket.
 	Volumes map[string]Volume `json:"volumes,omitempty"`
+	// Tentative marks a draft whose parent may have been removed, so that its files may be gone.
+	Tentative bool `json:"tentative,omitempty"`
 	// Written is the size of the data files that this backup has added.
 	Written int64 `json:"written"`
 }

@@ -179,3 +179,13 @@ func (o *Object) ChunksOf(r *record.Record) (positions []int, err error) {
 	}
 	return positions, nil
 }
+
+// Records returns the positions in o.Pieces of the records that are not chunks.
+func (o *Object) Records() (positions []int) {
+	for i := range o.Pieces {
+		if o.Pieces[i].Flags&Chunk == 0 {
+			positions = append(positions, i)
+		}
+	}
+	return positions
+}

@@ -1,0 +1,310 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// Plan says what [SaveTo] saves.
+type Plan struct {
+	// Buckets selects buckets and file systems. If it is empty, the backup covers the whole cluster.
+	Buckets []string
+	// Full reads everything again, so that the backup shares no file with earlier backups.
+	Full bool
+}
+
+const (
+	// A catalog is held in memory. A full backup gives each part at most partEntries entries, and a backup is
+	// full again once the parts have grown by the factor maxGrowth.
+	partEntries = 1 << 17
+	maxGrowth   = 4
+
+	maxListedNodes = 16
+	// lastCheckpoint limits the attempt to store the progress of a backup that has failed.
+	lastCheckpoint = 5 * time.Second
+)
+
+// partsFor returns the number of parts for a new catalog, which is the given power of two or a higher one.
+func partsFor(entries uint64, least int) int {
+	for uint64(least)*partEntries < entries {
+		least *= 2
+	}
+	return least
+}
+
+// SaveTo adds a backup to a repository. It reads only the objects that differ from the newest backup of the same buckets,
+// which may be an interrupted backup. Its guarantees, rights and errors are those of [Save].
+func SaveTo(ctx context.Context, c *client.Client, store repo.Store, p Plan, o Options) (Report, error) {
+	o = o.defaults()
+	b := &updating{cluster: newCluster(c, &o), Options: o, began: time.Now(), buckets: slices.Compact(slices.Sorted(slices.Values(p.Buckets)))}
+	if err := b.begin(ctx, store, p.Full); err != nil {
+		return Report{}, orCanceled(ctx, err)
+	}
+	running, stop := context.WithCancelCause(ctx)
+	var checkpoints sync.WaitGroup
+	checkpoints.Go(func() { stop(b.keepCheckpointing(running)) })
+	err := b.saveAll(running)
+	if running.Err() != nil {
+		err = context.Cause(running)
+	}
+	stop(nil)
+	checkpoints.Wait()
+	if err != nil {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckpoint)
+		defer cancel()
+		_ = b.draft.Checkpoint(last) // Without it, the next run only reads more.
+		return Report{}, orCanceled(ctx, err)
+	}
+	m, err := b.draft.Commit(ctx)
+	if err != nil {
+		return Report{}, orCanceled(ctx, err)
+	}
+	return b.failures.report(Describe(m))
+}
+
+// updating is one run of [SaveTo].
+type updating struct {
+	*cluster
+	Options
+	began   time.Time
+	buckets []string
+	draft   *repo.Draft
+	parts   int
+	// encrypted holds the tags of the buckets with a default encryption.
+	encrypted map[uint32]bool
+}
+
+func (b *updating) begin(ctx context.Context, store repo.Store, full bool) (err error) {
+	if err := b.checkBuckets(ctx); err != nil {
+		return err
+	}
+	// A listing fails without the necessary rights, before anything is written.
+	probe := b.reader(0)
+	if err := probe.read(ctx, func() string { return "the list of objects" }, func() error {
+		_, err := probe.page(ctx, rangeOf(0, 1<<30), foci.ID{}, false)
+		return err
+	}); err != nil {
+		return err
+	}
+	l := b.peer.Layout()
+	b.encrypted = map[uint32]bool{}
+	for name := range l.Buckets {
+		if l.EncryptionOf(name) != "" {
+			b.encrypted[repo.BucketTag(name)] = true
+		}
+	}
+	size, objects := estimate(ctx, b.client)
+	m := repo.Manifest{Buckets: b.buckets, Parts: repo.NewParts("", partsFor(objects, numRanges))}
+	m.Cluster, m.Began = l.Cluster, b.began.UTC()
+	_, _ = rand.Read(m.Backup[:]) // never fails
+	for i := range min(len(l.Nodes), maxListedNodes) {
+		m.Nodes = append(m.Nodes, l.Nodes[i].ID)
+	}
+	b.draft, err = repo.Begin(ctx, store, m, func(parent *repo.Manifest) bool { return !full && len(parent.Parts)*maxGrowth >= len(m.Parts) })
+	if err != nil {
+		return err
+	}
+	b.draft.Update(func(m *repo.Manifest) {
+		if b.parts = len(m.Parts); m.Parent == "" && len(b.buckets) == 0 {
+			b.Progress.Total.Store(size)
+		}
+	})
+	return nil
+}
+
+func (b *updating) checkBuckets(ctx context.Context) error {
+	s := b.client.Session(client.SessionOptions{Timeout: b.patience})
+	for _, name := range b.buckets {
+		if strings.HasPrefix(name, rights.Reserved) {
+			return &foci.Error{Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Msg: "a reserved bucket cannot be selected", Fix: "back up the whole cluster"}
+		}
+		if _, err := s.StatBucket(ctx, name); err != nil {
+			return err
+		}
+	}
+	return refuseMigration(b.peer.Layout())
+}
+
+// keepCheckpointing stores the draft periodically, until ctx ends or the backup is removed.
+func (b *updating) keepCheckpointing(ctx context.Context) error {
+	tick := time.NewTicker(repo.CheckpointInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		// The commit waits for this write. Canceling it would let it reach the store after the commit.
+		if err := b.draft.Checkpoint(context.WithoutCancel(ctx)); err != nil && foci.KindOf(err) == foci.Conflict {
+			return err
+		}
+	}
+}
+
+func (b *updating) covers(bucket string) bool {
+	_, found := slices.BinarySearch(b.buckets, bucket)
+	return found || len(b.buckets) == 0
+}
+
+// omitter returns the function that says which objects the parts of the ring leave out.
+func (b *updating) omitter() func(foci.Name) bool {
+	locks := map[string]bool{}
+	for _, name := range b.buckets {
+		locks[rights.LocksOf(name)] = true
+	}
+	return func(n foci.Name) bool {
+		if n.Bucket == reserved.Bucket && len(b.buckets) > 0 {
+			return !b.covers(describedBucket(n.Key))
+		}
+		return n.Bucket != "" && (b.neverScanned(n) || !b.covers(n.Bucket) && !locks[n.Bucket])
+	}
+}
+
+// describedBucket returns the bucket that a record of the S3 gateway belongs to, or "".
+func describedBucket(key string) string {
+	for _, prefix := range append(reserved.Settings[:], reserved.Marker, reserved.Uploads, reserved.Versions, reserved.FullMetadata) {
+		if rest, ok := strings.CutPrefix(key, prefix); ok {
+			bucket, _, _ := strings.Cut(rest, "/")
+			return bucket
+		}
+	}
+	return ""
+}
+
+func (b *updating) saveAll(ctx context.Context) error {
+	if err := b.scan(ctx, false); err != nil {
+		return err
+	}
+	var m repo.Manifest
+	b.draft.Update(func(now *repo.Manifest) { m.Description = now.Description })
+	for _, bucket := range fileSystems(b.peer.Layout()) {
+		if !b.covers(bucket) {
+			continue
+		}
+		saved, failed := b.saveVolume(ctx, bucket)
+		if err := b.listFileSystem(&m.Description, saved, failed); err != nil {
+			return err
+		}
+	}
+	inherited := m.DataKeys
+	if err := b.describe(ctx, &m.Description, b.buckets); err != nil {
+		return err
+	}
+	for _, k := range inherited { // The shared packs need their keys, even if the cluster does not.
+		if !slices.ContainsFunc(m.DataKeys, func(d keyring.DataKey) bool { return d.ID == k.ID }) {
+			m.DataKeys = append(slices.Clip(m.DataKeys), k)
+		}
+	}
+	b.draft.Update(func(now *repo.Manifest) {
+		now.Description = m.Description
+		for bucket := range now.Volumes {
+			if m.FileSystem(bucket) == nil {
+				delete(now.Volumes, bucket)
+			}
+		}
+	})
+	if len(lockedBuckets(&m.Description)) == 0 {
+		return nil
+	}
+	// A version that was written during the first scan may have its lock record in a part that was read earlier.
+	return b.scan(ctx, true)
+}
+
+// scan brings all parts of the ring up to date, or only their lock records.
+func (b *updating) scan(ctx context.Context, onlyLocks bool) error {
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(b.Parallel)
+	omits := b.omitter()
+	for i := range b.parts {
+		eg.Go(func() error {
+			s := &partSaver{onlyLocks: onlyLocks}
+			s.saver = saver{reader: b.reader(i), out: &s.object, omits: omits}
+			if onlyLocks {
+				s.omits = func(n foci.Name) bool { return omits(n) || n.Bucket != "" && !rights.IsLocks(n.Bucket) }
+			}
+			var err error
+			if s.part, err = b.edit(ctx, !onlyLocks, func(m *repo.Manifest) *repo.Part { return &m.Parts[i] }); err != nil {
+				return err
+			}
+			return cmp.Or(context.Cause(ctx), s.run(ctx, rangeOf(i, b.parts)))
+		})
+	}
+	return eg.Wait()
+}
+
+// partEditor changes one part of the draft.
+type partEditor struct {
+	*repo.Editor
+	backup *updating
+	find   func(*repo.Manifest) *repo.Part
+}
+
+// edit opens the part that find returns. If retire is set, the caller must save the pieces that are not usable again. A
+// damaged catalog is then replaced by an empty one.
+func (b *updating) edit(ctx context.Context, retire bool, find func(*repo.Manifest) *repo.Part) (*partEditor, error) {
+	var p repo.Part
+	b.draft.Update(func(m *repo.Manifest) { p = *find(m) })
+	e, err := b.draft.Edit(ctx, p)
+	missing := 0
+	switch {
+	case !retire:
+	case repo.IsDamage(err):
+		missing = 1
+		e, err = b.draft.Edit(ctx, repo.Part{Dir: p.Dir})
+	case err == nil:
+		missing, err = e.Retire(ctx)
+	}
+	if missing > 0 && err == nil {
+		b.warn("files of an earlier backup are missing or damaged, so their content was saved again: check the other backups with foci backup --verify")
+	}
+	return &partEditor{e, b, find}, err
+}
+
+// flush stores the changes and enters them in the draft.
+func (e *partEditor) flush(ctx context.Context) error {
+	p, err := e.Flush(ctx)
+	if err == nil {
+		e.backup.draft.Update(func(m *repo.Manifest) { *e.find(m) = p })
+	}
+	return err
+}
+
+// flushIfLarge saves the progress if much has changed. Call it only between two objects.
+func (e *partEditor) flushIfLarge(ctx context.Context) error {
+	if !e.ShouldFlush(e.backup.FileBytes) {
+		return nil
+	}
+	return e.flush(ctx)
+}
+
+// reusable reports whether the new backup may refer to a piece of an object in the bucket with the given tag.
+func (e *partEditor) reusable(p *repo.Piece, bucket uint32) bool {
+	return e.Usable(p) && (p.Flags&repo.Plain == 0 || !e.backup.encrypted[bucket])
+}
+
+// isDue reports whether an entry must be saved again even if its object is unchanged.
+func (e *partEditor) isDue(entry *repo.Entry) bool {
+	for i := range entry.Pieces {
+		if !e.reusable(&entry.Pieces[i], entry.Bucket) {
+			return true
+		}
+	}
+	return entry.Recheck != 0 && entry.Recheck <= hoursOf(e.backup.began)
+}
+
+func hoursOf(t time.Time) uint32 { return uint32(t.Unix() / 3600) }

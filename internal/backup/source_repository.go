@@ -1,0 +1,198 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// OpenRepository returns a backup that [SaveTo] has written. If id is empty, it returns the newest backup that covers
+// the bucket. If the bucket is empty too, it prefers the backups of a whole cluster.
+func OpenRepository(ctx context.Context, s repo.Store, id, bucket string) (Source, error) {
+	m, err := repo.Open(ctx, s, id, func(m *repo.Manifest) bool { return len(m.Buckets) == 0 || slices.Contains(m.Buckets, bucket) })
+	if err != nil && foci.KindOf(err) == foci.NotFound && id == "" && bucket == "" {
+		m, err = repo.Open(ctx, s, id, func(*repo.Manifest) bool { return true })
+	}
+	if err != nil {
+		return nil, err
+	}
+	return newStored(s, m), nil
+}
+
+// Describe summarizes a backup of a repository.
+func Describe(m *repo.Manifest) Report { return newStored(nil, m).report() }
+
+// stored is a backup in a repository.
+type stored struct {
+	store repo.Store
+	m     *repo.Manifest
+	parts []repo.Part // parts and all are parallel, and begin with the parts of the ring.
+	all   []unit
+}
+
+func newStored(store repo.Store, m *repo.Manifest) *stored {
+	s := &stored{store: store, m: m, parts: slices.Clone(m.Parts)}
+	for i := range m.Parts {
+		r := rangeOf(i, len(m.Parts))
+		s.all = append(s.all, unitOf(r.First, r.Last, &m.Parts[i].Counts))
+	}
+	for i := range m.FileSystems {
+		bucket := m.FileSystems[i].Bucket
+		for _, p := range m.Volumes[bucket].Parts {
+			u := unitOf(0, 0, &p.Counts)
+			u.fileSystem = bucket
+			s.parts, s.all = append(s.parts, p), append(s.all, u)
+		}
+	}
+	return s
+}
+
+// rangeOf returns the token range of one among n parts; see [repo.PartOf].
+func rangeOf(i, n int) ring.TokenRange {
+	last := math.MaxUint64 / uint64(n)
+	return ring.TokenRange{First: uint64(i) * (last + 1), Last: uint64(i)*(last+1) + last}
+}
+
+func (s *stored) String() string                    { return "backup " + s.m.ID + " in " + s.store.String() }
+func (s *stored) description() *archive.Description { return &s.m.Description }
+func (s *stored) units() []unit                     { return s.all }
+
+func (s *stored) verifiedBytes() (n int64) {
+	for _, u := range s.all {
+		n += int64(u.bytes)
+	}
+	return n
+}
+
+func (s *stored) report() Report {
+	m := archive.Manifest{Description: s.m.Description}
+	for i := range s.m.Parts {
+		m.Total.Add(&s.m.Parts[i].Counts)
+	}
+	r := report(&m)
+	r.Backup, r.Buckets, r.Parent, r.Written = s.m.ID, s.m.Buckets, s.m.Parent, s.m.Written
+	for i, p := range s.parts {
+		r.Files, r.Size = r.Files+p.Files, r.Size+p.Size
+		if at := slices.IndexFunc(r.FileSystems, func(f FileSystemReport) bool { return f.Name == s.all[i].fileSystem }); at >= 0 {
+			r.FileSystems[at].Objects += p.Counts.Objects
+			r.FileSystems[at].Size += p.Size
+		}
+	}
+	return r
+}
+
+// each calls visit for the wanted objects of a unit.
+func (s *stored) each(ctx context.Context, unit int, unwrap archive.UnwrapFunc, want func(*repo.Entry) bool, visit func(*repo.Object) error) error {
+	c, err := repo.Load(ctx, s.store, s.parts[unit])
+	if err != nil {
+		return err
+	}
+	return c.Each(ctx, unwrap, want, visit)
+}
+
+func isObject(e *repo.Entry) bool { return e.Kind == repo.Live || e.Kind == repo.Removed }
+
+func (s *stored) verify(caller context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(int) bool) error {
+	eg, ctx := errgroup.WithContext(caller)
+	eg.SetLimit(o.Parallel)
+	var mu sync.Mutex
+	var bad []error // guarded by mu
+	for i, u := range s.all {
+		if !wanted(i) {
+			o.Progress.Bytes.Add(int64(u.bytes))
+			continue
+		}
+		eg.Go(func() error {
+			err := s.each(ctx, i, unwrap, func(*repo.Entry) bool { return true }, func(object *repo.Object) error { return verifyObject(ctx, object, o.Progress) })
+			if noKey := new(archive.KeyError); errors.As(err, &noKey) {
+				return noKey.Err
+			}
+			if !repo.IsDamage(err) {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if len(bad) < maxListedDamage {
+				bad = append(bad, err)
+			}
+			return nil
+		})
+	}
+	if err := eg.Wait(); err != nil {
+		return orCanceled(caller, err)
+	}
+	return errors.Join(bad...)
+}
+
+func verifyObject(ctx context.Context, o *repo.Object, p *Progress) error {
+	for i := range o.Pieces {
+		r, err := o.Read(ctx, i)
+		if err == nil && r.Manifest {
+			_, err = o.ChunksOf(r)
+		}
+		if err != nil {
+			return err
+		}
+		if o.Kind != repo.Lock {
+			p.Bytes.Add(o.Pieces[i].Size())
+		}
+	}
+	return nil
+}
+
+func (s *stored) records(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(*record.Record) error) error {
+	return s.each(ctx, unit, unwrap, isObject, func(o *repo.Object) error {
+		for i := range o.Pieces {
+			r, err := o.Read(ctx, i)
+			if err == nil {
+				err = visit(r)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// selects returns a filter that passes the entries of the selected objects, and some other entries.
+func selects(sel Selection) func(*repo.Entry) bool {
+	tag, key := repo.BucketTag(sel.Bucket), repo.KeyOf(sel.id())
+	return func(e *repo.Entry) bool {
+		return isObject(e) && (sel.Bucket == "" || e.Bucket == tag && (sel.Key == "" || e.Key == key))
+	}
+}
+
+func (s *stored) objects(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, visit func(savedObject) error, wait func() error) error {
+	err := s.each(ctx, unit, unwrap, selects(sel), func(o *repo.Object) error { return visit(o) })
+	return cmp.Or(wait(), err)
+}
+
+func (s *stored) fileSystemObjects(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error) error {
+	return s.each(ctx, unit, unwrap, isObject, func(o *repo.Object) error {
+		first, err := o.Read(ctx, 0)
+		if err != nil {
+			return err
+		}
+		data := slices.Clip(first.Payload)
+		for i := 1; i < len(o.Pieces); i++ {
+			r, err := o.Read(ctx, i)
+			if err != nil {
+				return err
+			}
+			data = append(data, r.Payload...)
+		}
+		return visit(first.Name.Key, data, first.Encryption.Key())
+	})
+}
