@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -95,7 +96,7 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 		}
 	}
 	need("")
-	for name := range l.Buckets {
+	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) { // The same layout must give the same choice.
 		need(name)
 	}
 	return chosen

@@ -3,6 +3,7 @@
 //
 // # Files
 //
+//	foci-repository.txt a note that marks the repository
 //	backups/ID.json     the [Manifest] of a complete backup
 //	backups/ID.draft    the manifest of a backup that is running or was interrupted
 //	backups/ID.removed  a mark that cancels an unfinished backup

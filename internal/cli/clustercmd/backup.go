@@ -6,38 +6,46 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup"
-	"github.com/foci-store/foci/internal/cli/bucketcmd"
+	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
-// maxBackupParallel bounds --parallel, because each range or file in progress uses up to 40 MiB.
+// maxBackupParallel bounds --parallel, because each range or file in progress needs buffers.
 const maxBackupParallel = 64
 
 // backupFlags are the flags of backup and restore.
 type backupFlags struct {
 	command.Remote
 	parallel int
+	id       string
 }
 
-func backupCommand(a *command.App) *cobra.Command {
-	f := backupFlags{Remote: command.Remote{TimeoutPerOperation: true}}
-	var verify bool
-	c := &cobra.Command{
-		Use:   "backup DIR",
-		Short: "Back up the whole cluster to a local directory",
-		Long: `Save every object, with its versions, appends and metadata, to files in DIR. DIR is created if
-necessary. The cluster stays in service, and the backup contains every write that was acknowledged
-before the command started. A minority of the groups may be down, because the command reads from
-enough groups to see every such write.
+const backupHelp = `Save objects, with their versions, appends and metadata. The cluster stays in service, and the backup
+contains every write that was acknowledged before the command started. A minority of the groups may be
+down, because the command reads from enough groups to see every such write.
+
+LOCATION is a local directory, or dest://DESTINATION/BUCKET[/PREFIX] for an S3 store that foci
+destination has defined. There are two kinds of locations:
+
+- A repository holds many backups. Each backup after the first stores only the changes, and each can be
+  restored by itself. An S3 location is always a repository. A new directory becomes one with
+  --incremental or --bucket. Use foci backups to list and remove the backups.
+- Any other directory holds one backup of the whole cluster, which is complete once the directory
+  contains manifest.json.
 
 Each file system is saved as of one moment, without its snapshots. The command copies the metadata to
 memory and to a file in $TMPDIR. In format 1, the mounts cannot make changes during that copy.
@@ -45,93 +53,177 @@ memory and to a file in $TMPDIR. In format 1, the mounts cannot make changes dur
 Encrypted objects stay encrypted in the backup. Keep a copy of the nodes' master key file, because a
 restore needs it.
 
-The backup is complete once DIR contains manifest.json. If the command is interrupted, run it again:
-it verifies and keeps the complete files, and fetches the rest.
+If the command is interrupted, run it again: it keeps the saved data and fetches the rest.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 See docs/operations/backup.md for details.
 
-  # Create a backup
+  # Create one full backup
   foci backup /mnt/backup/2026-07-01
-  # Verify a backup, which needs no cluster
-  foci backup --verify /mnt/backup/2026-07-01`,
-		Args: command.DirectoryArg,
-		RunE: func(c *cobra.Command, args []string) error {
-			if verify {
-				return runBackup(a, c, &f, "verified", func(ctx context.Context, o backup.Options) (backup.Report, error) {
-					return backup.Verify(ctx, args[0], o)
-				})
-			}
-			return runBackup(a, c, &f, "saved", f.connected(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
-				return backup.Save(ctx, cl, args[0], o)
-			}))
-		},
-	}
-	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in DIR instead of creating one")
-	f.add(a, c)
-	return c
-}
+  # Add a backup to a local repository
+  foci backup --incremental /mnt/backup/repo
+  # Add a backup of two buckets to a repository in an S3 store
+  foci backup --bucket photos --bucket home dest://offsite/backups/foci
+  # Verify a local backup, which needs no cluster
+  foci backup --verify /mnt/backup/2026-07-01`
 
-func restoreCommand(a *command.App) *cobra.Command {
+func backupCommand(a *command.App) *cobra.Command {
 	f := backupFlags{Remote: command.Remote{TimeoutPerOperation: true}}
+	var verify, incremental bool
+	var plan backup.Plan
 	c := &cobra.Command{
-		Use:   "restore DIR",
-		Short: "Load a backup into a new, empty cluster",
-		Long: `Load the backup in DIR into a newly created cluster. Every object is restored byte for byte, with
-its versions, appends and metadata. The new cluster may have different nodes and groups than the
-original. The command refuses a cluster that contains or has ever contained an object. Nothing else
-may write to the cluster during the restore.
-
-File systems are recreated, and can be mounted when the command has finished.
-
-The whole backup is verified first, and nothing is stored if it is damaged, or if the nodes lack a
-master key that the backup needs. If the command is interrupted, run it again to resume. If the
-cluster refuses single items, the command restores the rest, lists those items and exits with status 1.
-
-This command needs an administrator credential, such as the admin.credential that foci init creates.
-
-  # Restore a backup
-  foci restore /mnt/backup/2026-07-01`,
-		Args: command.DirectoryArg,
+		Use: "backup LOCATION", Short: "Back up the cluster or some buckets to a directory or an S3 store", Long: backupHelp, Args: locationArg,
 		RunE: func(c *cobra.Command, args []string) error {
-			return runBackup(a, c, &f, "restored", f.connected(func(ctx context.Context, cl *client.Client, o backup.Options) (backup.Report, error) {
-				r, err := backup.Restore(ctx, cl, args[0], o)
-				if err == nil || errors.Is(err, backup.ErrIncomplete) {
-					r.Warnings = lockoutWarnings(ctx, a, cl)
-				}
+			needsRepository := incremental || plan.Full || len(plan.Buckets) > 0
+			switch {
+			case verify && needsRepository:
+				return command.Usagef("--verify checks a whole backup, so it cannot be combined with --incremental, --full or --bucket")
+			case verify:
+				return runBackup(a, c, &f, "verified", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
+					err = withLocation(ctx, &f.Remote, args[0], false, o.Patience, func(ctx context.Context, _ *client.Client, l location) error {
+						from, err := l.open(ctx, f.id, "")
+						if err == nil {
+							r, err = backup.VerifySource(ctx, from, o)
+						}
+						return err
+					})
+					return r, err
+				})
+			case f.id != "":
+				return command.Usagef("--backup selects the backup for --verify; a new backup gets its ID from the time")
+			}
+			return runBackup(a, c, &f, "saved", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
+				err = withLocation(ctx, &f.Remote, args[0], true, o.Patience, func(ctx context.Context, cl *client.Client, l location) (err error) {
+					r, err = l.save(ctx, cl, needsRepository, plan, o)
+					return err
+				})
 				return r, err
-			}))
+			})
 		},
 	}
+	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in LOCATION instead of creating one")
+	c.Flags().BoolVar(&incremental, "incremental", false, "make a new directory a repository, in which later backups store only the changes")
+	c.Flags().BoolVar(&plan.Full, "full", false, "add a backup to a repository that shares no file with earlier backups")
+	c.Flags().StringSliceVar(&plan.Buckets, "bucket", nil, "back up only this bucket or file system; may be repeated")
 	f.add(a, c)
 	return c
 }
 
 func (f *backupFlags) add(a *command.App, c *cobra.Command) {
-	c.Flags().IntVar(&f.parallel, "parallel", 4, "number of files to process concurrently; each uses up to 40 MiB of memory")
+	c.Flags().IntVar(&f.parallel, "parallel", 4, "number of files to process concurrently; each uses up to 40 MiB of memory, or 200 MiB in a repository")
+	c.Flags().StringVar(&f.id, "backup", "", "`ID` of the backup to read from a repository (default the newest)")
 	f.Remote.Add(a, c)
 }
 
-// connected wraps do in a function that connects to the cluster first and disconnects afterwards.
-func (f *backupFlags) connected(do func(context.Context, *client.Client, backup.Options) (backup.Report, error)) func(context.Context, backup.Options) (backup.Report, error) {
-	return func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
-		err = f.WithClient(ctx, func(ctx context.Context, cl *client.Client) error {
-			r, err = do(ctx, cl, o)
-			return err
-		})
-		return r, err
+// options validates the flags and converts them.
+func (f *backupFlags) options(c *cobra.Command) (backup.Options, error) {
+	o := backup.Options{Parallel: f.parallel, Progress: new(backup.Progress)}
+	if f.parallel < 1 || f.parallel > maxBackupParallel {
+		return o, command.Usagef("--parallel %d: want 1 to %d", f.parallel, maxBackupParallel)
 	}
+	if c.Flags().Changed("backup") && f.id == "" {
+		return o, command.Usagef("--backup is empty: want an ID from foci backups ls")
+	}
+	if c.Flags().Changed("bucket") && c.Flag("bucket").Value.String() == "[]" {
+		return o, command.Usagef("--bucket is empty: want the name of a bucket")
+	}
+	if c.Flags().Changed("timeout") {
+		o.Patience = f.Timeout
+	}
+	return o, nil
+}
+
+func locationArg(c *cobra.Command, args []string) error {
+	if err := command.UsageArgs(cobra.ExactArgs(1))(c, args); err != nil {
+		return err
+	}
+	return checkLocation(args[0])
+}
+
+func checkLocation(name string) error {
+	if strings.HasPrefix(name, s3repo.Scheme) {
+		if _, err := s3repo.Parse(name); err != nil {
+			return command.Usagef("%v", err)
+		}
+		return nil
+	}
+	if strings.HasPrefix(name, "s3://") {
+		return command.Usagef("LOCATION cannot be an s3:// URL: define the store with foci destination add, and use %sDESTINATION/BUCKET[/PREFIX]", s3repo.Scheme)
+	}
+	return command.CheckLocalPath("DIR", name)
+}
+
+// location is the place of a repository or of a single backup.
+type location struct {
+	store repo.Store
+	// dir is the path of a local directory that is not a repository yet. Otherwise it is empty.
+	dir string
+}
+
+// defaultPatience is how long a command waits for an S3 store that is down.
+const defaultPatience = 2 * time.Minute
+
+// withLocation calls do with the location that has the given name. It connects to the cluster if the caller or the
+// location needs the cluster. Otherwise the client is nil.
+func withLocation(ctx context.Context, r *command.Remote, name string, connect bool, patience time.Duration, do func(context.Context, *client.Client, location) error) error {
+	if at, err := s3repo.Parse(name); err == nil {
+		return r.WithClient(ctx, func(ctx context.Context, cl *client.Client) error {
+			d, err := destination.NewStore(cl.Session(client.SessionOptions{})).Open(ctx, at.Destination, destination.S3)
+			if err != nil {
+				return err
+			}
+			s3, err := s3store.New(d, s3store.Options{Attempts: 1, Memory: 1 << 40}) // The command bounds its own buffers.
+			if err != nil {
+				return err
+			}
+			defer s3.Close()
+			return do(ctx, cl, location{store: &s3repo.Store{Location: at, S3: s3, Patience: cmp.Or(patience, defaultPatience)}})
+		})
+	}
+	l := location{store: repo.Directory(name)}
+	if !backup.IsRepository(name) {
+		l.dir = name
+	}
+	if !connect {
+		return do(ctx, nil, l)
+	}
+	return r.WithClient(ctx, func(ctx context.Context, cl *client.Client) error { return do(ctx, cl, l) })
+}
+
+func (l location) save(ctx context.Context, cl *client.Client, needsRepository bool, plan backup.Plan, o backup.Options) (backup.Report, error) {
+	switch {
+	case l.dir != "" && !needsRepository:
+		return backup.Save(ctx, cl, l.dir, o)
+	case l.dir != "" && backup.IsSingle(l.dir):
+		return backup.Report{}, &foci.Error{Kind: foci.Invalid, Where: l.dir, Msg: "the directory holds a single backup, so it cannot become a repository", Fix: "specify a new directory"}
+	}
+	return backup.SaveTo(ctx, cl, l.store, plan, o)
+}
+
+// open returns the backup with the given ID, or the newest one that covers the bucket.
+func (l location) open(ctx context.Context, id, bucket string) (backup.Source, error) {
+	if l.dir == "" {
+		return backup.OpenRepository(ctx, l.store, id, bucket)
+	}
+	if id != "" {
+		return nil, l.requireRepository()
+	}
+	return backup.OpenDirectory(l.dir, backup.Options{})
+}
+
+func (l location) requireRepository() error {
+	if l.dir == "" {
+		return nil
+	}
+	return &foci.Error{Kind: foci.NotFound, Where: l.dir, Msg: "the directory is not a repository of backups", Fix: "check the path; foci backup --incremental creates a repository"}
 }
 
 // runBackup runs a backup, verification or restore with a progress display, and prints a summary. The
 // summary starts with verb, such as "saved".
 func runBackup(a *command.App, c *cobra.Command, f *backupFlags, verb string, do func(context.Context, backup.Options) (backup.Report, error)) error {
-	if f.parallel < 1 || f.parallel > maxBackupParallel {
-		return command.Usagef("--parallel %d: want 1 to %d", f.parallel, maxBackupParallel)
-	}
-	o := backup.Options{Parallel: f.parallel, Progress: new(backup.Progress)}
-	if c.Flags().Changed("timeout") {
-		o.Patience = f.Timeout
+	o, err := f.options(c)
+	if err != nil {
+		return err
 	}
 	began := time.Now()
 	finish := showBackup(a, o.Progress)
@@ -153,6 +245,9 @@ func runBackup(a *command.App, c *cobra.Command, f *backupFlags, verb string, do
 				return err
 			}
 		}
+		if err := describeStored(a, &r); err != nil {
+			return err
+		}
 		kept := ""
 		if r.Kept > 0 {
 			kept = fmt.Sprintf(" (%d kept from an earlier run)", r.Kept)
@@ -161,6 +256,22 @@ func runBackup(a *command.App, c *cobra.Command, f *backupFlags, verb string, do
 			verb, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, command.FormatAge(time.Since(began)))
 	})
 	return cmp.Or(err, printErr)
+}
+
+// describeStored prints the line that identifies a backup of a repository.
+func describeStored(a *command.App, r *backup.Report) error {
+	if !r.InRepository {
+		return nil
+	}
+	kind := "full"
+	if r.Parent != "" {
+		kind = "incremental"
+	}
+	return a.Line("backup %s of %s: %s, added %v", r.Backup, scopeOf(r), kind, settings.Size(r.Written))
+}
+
+func scopeOf(r *backup.Report) string {
+	return command.Printable(cmp.Or(strings.Join(r.Buckets, ","), "the whole cluster"))
 }
 
 // showBackup displays the progress of a backup or restore if standard error is a terminal.
@@ -182,14 +293,3 @@ func showBackup(a *command.App, p *backup.Progress) (finish func()) {
 	}
 }
 
-// lockoutWarnings returns a warning if restored users need a cluster key that the nodes may lack. A backup from
-// an older release does not identify that key, so the key is unknown until a node has tried its own keys.
-func lockoutWarnings(ctx context.Context, a *command.App, cl *client.Client) []string {
-	nodes, _ := cl.Nodes(ctx) // Without the nodes' keys, there is nothing to compare.
-	names := bucketcmd.LockedOutUsers(ctx, a, cl, nodes)
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{"the secrets of " + command.Plural(len(names), "S3 user") + " need the cluster key of the old cluster: unless cluster.key has that key, " +
-		"add it as the second line, or issue new secrets with foci user key NAME --only; foci doctor lists the users"}
-}

@@ -13,6 +13,6 @@ func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
 		upCommand(a), downCommand(a), initCommand(a), serveCommand(a), contextCommand(a), consoleCommand(a),
 		nodesCommand(a), usageCommand(a), nodeCommand(a), backendCommand(a), layoutCommand(a),
-		backupCommand(a), restoreCommand(a), upgradeCommand(a), scrubCommand(a), repairCommand(a), compactCommand(a), gcCommand(a),
+		backupCommand(a), backupsCommand(a), restoreCommand(a), upgradeCommand(a), scrubCommand(a), repairCommand(a), compactCommand(a), gcCommand(a),
 	}
 }

@@ -1,0 +1,196 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// Request says what [RestorePart] restores, and where to.
+type Request struct {
+	// Selection must name a bucket. For a file system, it must name nothing else.
+	Selection
+	// ToBucket is the bucket that receives the objects. The default is the selected bucket.
+	ToBucket string
+	// ToKey, if not empty, replaces the selected key or prefix.
+	ToKey string
+	// Overwrite makes the backup's content current even if the target has other content.
+	Overwrite bool
+	// NoLocks leaves out object lock, retention and legal holds.
+	NoLocks bool
+}
+
+// PartReport summarizes a run of [RestorePart].
+type PartReport struct {
+	Backup string `json:"backup"`
+	Bucket string `json:"bucket"` // Bucket is the bucket that received the objects.
+	// FileSystem reports that the bucket is a file system. Restored then counts its blocks and pages.
+	FileSystem bool  `json:"file_system,omitempty"`
+	Restored   int64 `json:"restored"`  // Restored counts the objects that got content or versions.
+	Unchanged  int64 `json:"unchanged"` // Unchanged counts the objects that needed nothing.
+	Conflicts  int64 `json:"conflicts"` // Conflicts counts the objects that keep other content. Failures lists them.
+	Bytes      int64 `json:"bytes"`
+
+	Warnings []string `json:"warnings,omitempty"`
+	Failures []string `json:"failures,omitempty"`
+}
+
+const (
+	// objectsAtOnce is how many objects of one unit are restored concurrently.
+	objectsAtOnce = 8
+	// largeContent is the size from which a version counts against Options.Parallel, because it needs several buffers.
+	largeContent = 1 << 20
+)
+
+// RestorePart restores a bucket, a prefix, an object or a file system into a running cluster, with ordinary writes. It
+// deletes nothing, and replaces no content unless q.Overwrite is set. It can be repeated, and then stores only what is missing.
+//
+// If an object has other content, is damaged in the backup or is refused by the cluster, RestorePart restores the rest and
+// returns [ErrIncomplete]. It fails with NotFound if the backup has nothing that matches.
+func RestorePart(ctx context.Context, c *client.Client, from Source, q Request, o Options) (PartReport, error) {
+	q.ToBucket = cmp.Or(q.ToBucket, q.Bucket)
+	if err := q.validate(); err != nil {
+		return PartReport{}, err
+	}
+	p := &partial{restoring: newRestoring(c, from, o), Request: q}
+	p.session, p.large = c.Session(client.SessionOptions{CustomerSealed: true}), semaphore.NewWeighted(int64(p.Parallel))
+	p.reloadMasterKeys(ctx)
+	r := PartReport{Backup: from.report().Backup, Bucket: q.ToBucket, FileSystem: p.m.FileSystem(q.Bucket) != nil}
+	run := p.restoreObjects
+	if r.FileSystem {
+		run = p.restoreFileSystem
+	}
+	if err := run(ctx); err != nil {
+		return PartReport{}, orCanceled(ctx, err)
+	}
+	r.Restored, r.Unchanged, r.Conflicts, r.Bytes = p.restored.Load(), p.unchanged.Load(), p.conflicts.Load(), p.Progress.Bytes.Load()
+	sum, err := p.failures.report(Report{})
+	r.Warnings, r.Failures = sum.Warnings, sum.Failures
+	return r, err
+}
+
+func (q *Request) validate() error {
+	for _, name := range []string{q.Bucket, q.ToBucket} {
+		if err := foci.ValidateBucket(name); err != nil {
+			return err
+		}
+		if strings.HasPrefix(name, rights.Reserved) {
+			return &foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: "a reserved bucket is restored only with the whole cluster", Fix: "choose another bucket"}
+		}
+	}
+	if q.Key != "" && q.Prefix != "" {
+		return foci.Errorf(foci.Invalid, "a restore takes a key or a prefix, but not both")
+	}
+	for _, key := range []string{q.Key, q.ToKey} {
+		if err := foci.ValidateKey(key); key != "" && err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isWholeBucket reports whether the request restores a bucket with its keys unchanged.
+func (q *Request) isWholeBucket() bool { return q.Key == "" && q.Prefix == "" && q.ToKey == "" }
+
+// target returns the name under which a selected object is restored.
+func (q *Request) target(n foci.Name) foci.Name {
+	if q.ToKey != "" {
+		n.Key = q.ToKey + n.Key[len(q.Prefix)+len(q.Key):]
+	}
+	return foci.Name{Bucket: q.ToBucket, Key: n.Key}
+}
+
+// partial is one run of [RestorePart].
+type partial struct {
+	*restoring
+	Request
+	session *client.Session
+	large   *semaphore.Weighted
+
+	preparing sync.Once // preparing prepares the bucket when the first object is found. It guards the next three fields.
+	prepared  error
+	adopted   bool // adopted reports that the bucket was missing or empty, and has received the backup's settings.
+	bucket    client.Bucket
+
+	restored, unchanged, conflicts atomic.Int64
+	omittedVersions                atomic.Int64
+}
+
+func (p *partial) restoreObjects(ctx context.Context) error {
+	eg, restoring := errgroup.WithContext(ctx)
+	eg.SetLimit(p.Parallel)
+	for i, u := range p.units {
+		if p.mayBeIn(u) {
+			eg.Go(func() error { return p.restoreUnit(restoring, i) })
+		}
+	}
+	if err := eg.Wait(); err != nil {
+		return err
+	}
+	if p.bucket.Name == "" { // No object was found.
+		if p.failures.total() > 0 {
+			return nil
+		}
+		if err := p.prepareEmpty(ctx); err != nil {
+			return err
+		}
+	}
+	if n := p.omittedVersions.Load(); n > 0 {
+		p.warn("bucket %s is not versioned, so %d noncurrent versions and delete markers are not restored: enable versioning and run the command again, or choose a new bucket", p.ToBucket, n)
+	}
+	return cmp.Or(p.restoreLocks(ctx), p.restoreQuota(ctx))
+}
+
+func (p *partial) restoreUnit(ctx context.Context, unit int) error {
+	eg, running := errgroup.WithContext(ctx)
+	eg.SetLimit(objectsAtOnce)
+	err := p.from.objects(running, unit, p.Selection, p.unwrap(running), func(o savedObject) error {
+		eg.Go(func() error { return p.tolerate(p.restoreObject(running, o)) })
+		return nil
+	}, eg.Wait)
+	return p.tolerate(err)
+}
+
+// tolerate is like [failures.tolerate], and also continues after damage. A missing key stops the restore.
+func (p *partial) tolerate(err error) error {
+	var stop *stopError
+	switch {
+	case err == nil || errors.As(err, &stop):
+		return err
+	case foci.KindOf(err) == foci.Corrupt || foci.KindOf(err) == foci.Gone:
+		p.failures.add(err)
+		return nil
+	}
+	return p.failures.tolerate(err)
+}
+
+// stopError is an error that would also affect the remaining objects, whatever its kind.
+type stopError struct{ error }
+
+func (e *stopError) Unwrap() error { return e.error }
+
+func (p *partial) notFound() error {
+	what := "bucket " + p.Bucket
+	if p.Key != "" {
+		what = "object " + p.Bucket + "/" + foci.Clip(p.Key)
+	} else if p.Prefix != "" {
+		what = fmt.Sprintf("object whose name begins with %s/%s", p.Bucket, foci.Clip(p.Prefix))
+	}
+	fix := "check the name, or choose another backup"
+	if buckets := p.from.report().Buckets; len(buckets) > 0 && !slices.Contains(buckets, p.Bucket) {
+		fix = "choose another backup: this one covers only " + strings.Join(buckets, ", ")
+	}
+	return &foci.Error{Kind: foci.NotFound, Where: p.dir, Msg: "the backup has no " + what, Fix: fix}
+}

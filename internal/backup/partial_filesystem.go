@@ -1,0 +1,115 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// restoreFileSystem restores a file system into a bucket that is missing or empty, or that holds an interrupted restore of
+// the same file system.
+func (p *partial) restoreFileSystem(ctx context.Context) error {
+	saved := p.m.FileSystem(p.Bucket)
+	if !p.isWholeBucket() || p.Overwrite {
+		return &foci.Error{
+			Kind: foci.Invalid, Where: "file system " + p.Bucket, Msg: "a file system is restored as a whole, and never over existing data",
+			Fix: "restore it under another name with only --bucket and --as, mount it, and copy the files that you need",
+		}
+	}
+	super, err := fsformat.DecodeSuperblock(saved.Superblock)
+	if err == nil && saved.Format2 {
+		err = volume.CheckFormat2(p.client)
+	}
+	if err != nil {
+		return err
+	}
+	progress, origin := foci.Name{Bucket: marker.Bucket, Key: "fs/" + p.ToBucket}, p.m.Backup.String()+" "+p.Bucket
+	if err := p.requireVacant(ctx, progress, origin); err != nil {
+		return err
+	}
+	if err := p.verifyFileSystem(ctx); err != nil {
+		return err
+	}
+	if err := p.put(ctx, progress, []byte(origin), client.PutOptions{}); err != nil {
+		return err
+	}
+	if err := p.createFileSystem(ctx, saved, p.ToBucket); err != nil {
+		return err
+	}
+	if err := p.loadFileSystemAs(ctx); err != nil {
+		return err
+	}
+	_, _ = rand.Read(super.ID[:]) // A mount of the original must not mistake the copy for its own file system. Read never fails.
+	if err := p.put(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}, super.Encode(), client.PutOptions{}); err != nil {
+		return err
+	}
+	_, err = p.session.Remove(ctx, progress)
+	return err
+}
+
+// requireVacant fails if the target has any object that is not from an interrupted restore with the same origin.
+func (p *partial) requireVacant(ctx context.Context, progress foci.Name, origin string) error {
+	if p.client.Bucket(p.ToBucket).Creating {
+		if err := p.client.AwaitBucket(ctx, p.ToBucket); err != nil {
+			return err
+		}
+	}
+	if empty, err := p.isEmpty(ctx); empty || err != nil {
+		return err
+	}
+	began, _, err := fscopy.Get(ctx, p.session, progress)
+	if err == nil && string(began) == origin && p.client.Bucket(p.ToBucket).FileSystem {
+		if _, err = p.session.Stat(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}); err != nil {
+			return ignoreNotFound(err)
+		}
+	}
+	return cmp.Or(ignoreNotFound(err), error(&foci.Error{
+		Kind: foci.Invalid, Where: "bucket " + p.ToBucket, Msg: "it is not empty, and a file system is never restored over existing data",
+		Fix: "choose another name with --as, or remove a file system with foci fs rm",
+	}))
+}
+
+// verifyFileSystem checks the units and the keys of the file system, because a part of a file system is useless.
+func (p *partial) verifyFileSystem(ctx context.Context) error {
+	o := p.Options
+	o.Progress = new(Progress)
+	if err := p.from.verify(ctx, &o, p.unwrap(ctx), func(i int) bool { return i < len(p.units) && p.units[i].fileSystem == p.Bucket }); err != nil {
+		return err
+	}
+	if key := p.m.Settings[p.Bucket].Encryption; key != "" {
+		return p.requireKey(ctx, key)
+	}
+	return nil
+}
+
+// loadFileSystemAs applies the file system's settings to the target, and stores all objects except the superblock.
+func (p *partial) loadFileSystemAs(ctx context.Context) error {
+	if key := p.m.Settings[p.Bucket].Encryption; key != "" && p.peer.Layout().EncryptionOf(p.ToBucket) == "" {
+		if err := p.peer.SetBucket(ctx, &layout.BucketChange{Name: p.ToBucket, Encryption: &key}, restoreReason); err != nil {
+			return err
+		}
+	}
+	p.adopted = true
+	if err := p.restoreQuota(ctx); err != nil {
+		return err
+	}
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(p.Parallel)
+	for i, u := range p.units {
+		if u.fileSystem == p.Bucket {
+			p.restored.Add(int64(u.objects))
+			p.Progress.Total.Add(int64(u.bytes))
+			eg.Go(func() error { return p.loadFileSystem(ctx, i, p.ToBucket) })
+		}
+	}
+	return eg.Wait()
+}

@@ -1,0 +1,160 @@
+// Package s3repo keeps a repository of backups below a prefix of an S3 bucket. It starts no goroutines and has no locks.
+package s3repo
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/remote/s3store"
+)
+
+// Scheme begins the name of a repository at a destination.
+const Scheme = "dest://"
+
+// Location is a parsed name of the form dest://DESTINATION/BUCKET[/PREFIX].
+type Location struct {
+	Destination, Bucket string
+	Prefix              string // Prefix is empty or ends with a slash.
+}
+
+// Parse parses the name of a repository, which must begin with [Scheme].
+func Parse(text string) (Location, error) {
+	rest, ok := strings.CutPrefix(text, Scheme)
+	parts := strings.Split(strings.TrimSuffix(rest, "/"), "/")
+	for _, part := range parts {
+		ok = ok && part != "" && part != "." && part != ".." && foci.ValidateKey(part) == nil
+	}
+	if !ok || len(parts) < 2 {
+		return Location{}, foci.Errorf(foci.Invalid, "repository %q: want %sDESTINATION/BUCKET or %[2]sDESTINATION/BUCKET/PREFIX", foci.Clip(text), Scheme)
+	}
+	return Location{parts[0], parts[1], strings.Join(append(parts[2:], ""), "/")}, nil
+}
+
+// String is the inverse of [Parse].
+func (l Location) String() string {
+	return strings.TrimSuffix(Scheme+l.Destination+"/"+l.Bucket+"/"+l.Prefix, "/")
+}
+
+// Store is a [repo.Store].
+type Store struct {
+	Location
+	S3 *s3store.Store
+	// Patience is how long a request is repeated while the store is down or throttles.
+	Patience time.Duration
+}
+
+const (
+	firstPause   = 100 * time.Millisecond
+	longestPause = 5 * time.Second
+	// partSize lets one request store any pack, so that a killed backup leaves no open upload.
+	partSize = 64 << 20
+)
+
+// retry calls f until it succeeds, the store refuses the request, or the store has been down for s.Patience.
+func (s *Store) retry(ctx context.Context, f func() error) error {
+	began := time.Now()
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		err := f()
+		if s3store.Classify(err) != s3store.Down || time.Since(began)+pause > s.Patience || needsOperator[s3store.Code(err)] {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
+		case <-time.After(pause):
+		}
+	}
+}
+
+// needsOperator holds the codes of outages that waiting does not end.
+var needsOperator = map[string]bool{
+	"NoSuchBucket": true, "InvalidAccessKeyId": true, "SignatureDoesNotMatch": true, "ExpiredToken": true, "InvalidToken": true,
+	"AuthorizationHeaderMalformed": true, "PermanentRedirect": true, "RequestTimeTooSkewed": true,
+}
+
+// unavailable keeps a failure of the store from being mistaken for a missing or damaged file.
+func unavailable(err error) error {
+	if err == nil || foci.KindOf(err) != foci.NotFound && foci.KindOf(err) != foci.Corrupt {
+		return err
+	}
+	return foci.Errorf(foci.Unreachable, "%v", err)
+}
+
+// Put stores a file.
+func (s *Store) Put(ctx context.Context, name string, data []byte) error {
+	return unavailable(s.retry(ctx, func() error {
+		o := s3store.PutOptions{PutObjectOptions: minio.PutObjectOptions{PartSize: partSize}}
+		_, err := s.S3.Put(ctx, s.Bucket, s.Prefix+name, bytes.NewReader(data), int64(len(data)), o)
+		return err
+	}))
+}
+
+// Get reads a range of a file.
+func (s *Store) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
+	var o minio.GetObjectOptions
+	if err := o.SetRange(offset, offset+length-1); err != nil {
+		return nil, err
+	}
+	err = s.retry(ctx, func() error {
+		body, info, err := s.S3.Get(ctx, s.Bucket, s.Prefix+name, o)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = body.Close() }() // The body was only read.
+		b := bytes.NewBuffer(make([]byte, 0, min(max(info.Size, 0), length)+bytes.MinRead))
+		_, err = b.ReadFrom(io.LimitReader(body, length))
+		data = b.Bytes()
+		return err
+	})
+	switch {
+	case s3store.Code(err) == "InvalidRange": // The file ends before the range.
+		return nil, nil
+	case s3store.Classify(err) == s3store.NotFound:
+		return nil, foci.Errorf(foci.NotFound, "the file is missing")
+	}
+	return data, unavailable(err)
+}
+
+// List lists the files below a directory.
+func (s *Store) List(ctx context.Context, dir string, each func(name string, size int64) error) error {
+	o := s3store.ListOptions{Prefix: s.Prefix + dir + "/"}
+	for {
+		var stopped, failed error
+		err := s.retry(ctx, func() error {
+			start := o.After
+			for entry, err := range s.S3.List(ctx, s.Bucket, o) {
+				if err != nil && o.After == start {
+					return err
+				}
+				if failed = err; err != nil { // The listing has made progress, so it gets the full patience again.
+					break
+				}
+				if o.After, stopped = entry.Key, each(strings.TrimPrefix(entry.Key, s.Prefix), entry.Size); stopped != nil {
+					break
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return unavailable(err)
+		}
+		if failed == nil {
+			return stopped
+		}
+	}
+}
+
+// Delete deletes a file.
+func (s *Store) Delete(ctx context.Context, name string) error {
+	err := s.retry(ctx, func() error { return s.S3.Remove(ctx, s.Bucket, s.Prefix+name, minio.RemoveObjectOptions{}) })
+	if s3store.Classify(err) == s3store.NotFound {
+		return nil
+	}
+	return unavailable(err)
+}

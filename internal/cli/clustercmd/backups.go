@@ -1,0 +1,197 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup"
+	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/settings"
+)
+
+func backupsCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use: "backups", Short: "List and remove the backups of a repository",
+		Long: `A repository is a directory or an S3 location to which foci backup adds backups. A local repository
+needs no cluster. For dest://DESTINATION/BUCKET[/PREFIX], the cluster supplies the destination.
+
+  # List the backups
+  foci backups ls /mnt/backup/repo`,
+	}
+	c.AddCommand(backupsListCommand(a), backupsRemoveCommand(a))
+	return c
+}
+
+// withBackups calls do with a repository and its backups.
+func withBackups(c *cobra.Command, r *command.Remote, name string, do func(context.Context, repo.Store, []repo.Backup) error) error {
+	var patience time.Duration
+	if c.Flags().Changed("timeout") {
+		patience = r.Timeout
+	}
+	return withLocation(c.Context(), r, name, false, patience, func(ctx context.Context, _ *client.Client, l location) error {
+		if err := l.requireRepository(); err != nil {
+			return err
+		}
+		all, err := repo.List(ctx, l.store)
+		if err != nil {
+			return err
+		}
+		return do(ctx, l.store, all)
+	})
+}
+
+// listedBackup is the JSON form of a row of foci backups ls.
+type listedBackup struct {
+	backup.Report
+	State string `json:"state"` // State is "complete", "unfinished" or "damaged".
+}
+
+func backupsListCommand(a *command.App) *cobra.Command {
+	remote := command.Remote{TimeoutPerOperation: true}
+	c := &cobra.Command{
+		Use: "ls LOCATION", Aliases: []string{"list"}, Short: "List the backups of a repository", Args: locationArg,
+		Long: `List the backups, oldest first. SIZE is the size of all files that a backup needs, and ADDED is the
+size of the files that it stored itself. An unfinished backup is running or was interrupted.
+
+  # List the backups in an S3 store
+  foci backups ls dest://offsite/backups/foci`,
+		RunE: func(c *cobra.Command, args []string) error {
+			return withBackups(c, &remote, args[0], func(_ context.Context, _ repo.Store, all []repo.Backup) error { return printBackups(a, all) })
+		},
+	}
+	remote.Add(a, c)
+	return c
+}
+
+func printBackups(a *command.App, all []repo.Backup) error {
+	var rows [][]string
+	for _, b := range all {
+		item, row := listedBackup{backup.Report{Backup: b.ID}, "damaged"}, []string{b.ID, "damaged", "-", "-", "-", "-", "-", "-"}
+		if b.Manifest != nil {
+			if item.Report, item.State = backup.Describe(b.Manifest), "complete"; !b.Complete {
+				item.State = "unfinished"
+			}
+			row = []string{
+				b.ID, item.State, command.FormatTime(item.Began), command.Printable(item.Cluster), command.Printable(cmp.Or(strings.Join(item.Buckets, ","), "all")),
+				strconv.FormatUint(item.Live, 10), settings.Size(item.Size).String(), settings.Size(item.Written).String(),
+			}
+		}
+		if err := a.Print(item, func() error { rows = append(rows, row); return nil }); err != nil {
+			return err
+		}
+	}
+	if len(all) == 0 {
+		a.Message("the repository has no backups")
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	return a.Table("ID\tSTATE\tBEGAN\t~CLUSTER\tBUCKETS\t~OBJECTS\tSIZE\tADDED", rows)
+}
+
+const backupsRemoveHelp = `Remove backups, and then delete the files that no remaining backup needs. Every other backup stays
+complete. The command may run during a backup. If it is interrupted, run it again.
+
+Name the backups, or select them with --keep and --older-than. With both flags, a backup must meet both
+conditions. The flags count the backups of each cluster and selection of buckets separately, and never
+remove the newest one. Without IDs, the command also removes each interrupted backup that a later backup
+has replaced.
+
+  # Keep the 30 newest backups
+  foci backups rm dest://offsite/backups/foci --keep 30
+  # Show which backups are older than 90 days
+  foci backups rm /mnt/backup/repo --older-than 90d --dry-run
+  # Remove one backup
+  foci backups rm /mnt/backup/repo 20260701T020000Z-5f3a9c1e
+  # Only free the space that an interrupted command has left
+  foci backups rm /mnt/backup/repo`
+
+func backupsRemoveCommand(a *command.App) *cobra.Command {
+	remote := command.Remote{TimeoutPerOperation: true}
+	var policy repo.Policy
+	var olderThan string
+	var dryRun bool
+	c := &cobra.Command{
+		Use: "rm LOCATION [ID...]", Aliases: []string{"remove"}, Short: "Remove backups and free their space", Long: backupsRemoveHelp,
+		Args: command.UsageArgs(cobra.MinimumNArgs(1)),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if err := checkLocation(args[0]); err != nil {
+				return err
+			}
+			if c.Flags().Changed("older-than") {
+				if policy.OlderThan, err = display.ParseDuration(olderThan); err != nil || policy.OlderThan <= 0 {
+					return command.Usagef("--older-than %q: want a positive duration, such as 90d or 12h", foci.Clip(olderThan))
+				}
+			}
+			if c.Flags().Changed("keep") && policy.Keep < 1 {
+				return command.Usagef("--keep %d: want at least 1; to remove the newest backup, give its ID", policy.Keep)
+			}
+			if len(args) > 1 && policy != (repo.Policy{}) {
+				return command.Usagef("give either IDs, or --keep and --older-than")
+			}
+			return withBackups(c, &remote, args[0], func(ctx context.Context, s repo.Store, all []repo.Backup) error {
+				ids := args[1:]
+				if len(ids) == 0 {
+					ids = policy.Select(all, time.Now())
+				}
+				return removeBackups(ctx, a, s, all, ids, dryRun)
+			})
+		},
+	}
+	c.Flags().IntVar(&policy.Keep, "keep", 0, "remove all but this `number` of the newest backups")
+	c.Flags().StringVar(&olderThan, "older-than", "", "remove the backups that are older than this `duration`")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show which backups would be removed")
+	remote.Add(a, c)
+	return c
+}
+
+func removeBackups(ctx context.Context, a *command.App, s repo.Store, all []repo.Backup, ids []string, dryRun bool) (err error) {
+	for _, id := range ids {
+		if !slices.ContainsFunc(all, func(b repo.Backup) bool { return b.ID == id }) {
+			return &foci.Error{
+				Kind: foci.NotFound, Where: s.String(), Msg: "the repository has no backup " + command.Printable(foci.Clip(id)),
+				Fix: "run foci backups ls; to free the space of a backup that is already removed, run the command without IDs",
+			}
+		}
+	}
+	result := struct {
+		Removed []string   `json:"removed"`
+		Freed   repo.Freed `json:"freed"`
+		DryRun  bool       `json:"dry_run,omitempty"`
+	}{Removed: append([]string{}, ids...), DryRun: dryRun}
+	if !dryRun {
+		for _, id := range ids {
+			if err := repo.Remove(ctx, s, id); err != nil {
+				return err
+			}
+		}
+		if result.Freed, err = repo.Collect(ctx, s); err != nil {
+			return err
+		}
+	}
+	return a.Print(result, func() error {
+		verb := "removed"
+		if dryRun {
+			verb = "would remove"
+		}
+		for _, id := range ids {
+			if err := a.Line("%s backup %s", verb, id); err != nil {
+				return err
+			}
+		}
+		if dryRun {
+			return a.Line("would keep %s", command.Plural(len(all)-len(ids), "backup"))
+		}
+		return a.Line("freed %v in %s", settings.Size(result.Freed.Bytes), command.Plural(result.Freed.Files, "file"))
+	})
+}
