@@ -1,6 +1,9 @@
-// Package backup saves the content of a cluster to a directory and restores it into another
-// cluster; see [Save], [Verify] and [Restore]. docs/operations/backup.md describes what a
-// backup contains. Package archive implements the file format.
+// Package backup saves the content of a cluster and restores it. docs/operations/backup.md describes what a
+// backup contains.
+//
+// [Save] writes one full backup to a directory, in the format of package archive. [SaveTo] adds an incremental backup to
+// a repository, in the format of package repo. Both kinds are a [Source]. [RestoreFrom] copies a source's records into
+// a new cluster, and [RestorePart] writes some of its objects to a running cluster as any client would.
 //
 // # How a range is read
 //
@@ -16,6 +19,19 @@
 // The chunks of a large object are read together with the record that references them, not with
 // their own token range. A backup therefore cannot miss chunks that were written after their range
 // was read.
+//
+// # How changes are found
+//
+// A repository's catalog has the digest sum of every object and chunk in the cluster, even if the backup omits the object.
+// For each token range, SaveTo takes these steps with the same n−q+1 owners:
+//
+//  1. It adds up the catalog's sums for each leaf of the owners' digest trees, and compares the results with the leaves.
+//  2. It lists the objects in the leaves that differ, with their sums.
+//  3. It reads each object whose sum differs, and deletes the entries of the objects that no owner lists.
+//
+// The invariant is that an entry's records include the state that its sum stands for. An object is therefore listed before
+// it is read. If the owners disagree, or if other owners serve the read, the entry gets a sum that matches no state, and
+// the next backup reads the object again. An acknowledged write is on one of the owners, and changes that owner's sum.
 //
 // # File systems
 //
@@ -36,5 +52,5 @@
 // Save and Restore work on several ranges or files in parallel, and return when all goroutines have
 // ended. Each range or file has its own goroutine, which starts further goroutines to read chunks
 // or store records. Locks guard only the lists of finished and damaged files, the file that receives a
-// file system's blocks, and the progress of a restore.
+// file system's blocks, and the progress of a restore. SaveTo has one more goroutine, which stores its draft periodically.
 package backup

@@ -32,6 +32,8 @@ type progress struct {
 	Began time.Time `json:"began,omitzero"`
 	// Counted reports that the number of objects has been checked, or cannot be checked.
 	Counted bool `json:"counted,omitempty"`
+	// Own lists the keys that the cluster had in the reserved bucket before the restore; see [ownRecords].
+	Own []string `json:"own,omitempty"`
 
 	s  *client.Session
 	mu sync.Mutex // guards Done and Counted, and orders the writes

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,8 +15,10 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/upload"
 )
 
@@ -145,26 +148,48 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	default:
 		return nil
 	}
-	if err := r.requireEmpty(ctx); err != nil {
+	own, err := ownRecords(ctx, s)
+	if err == nil {
+		err = r.requireEmpty(ctx, own...)
+	}
+	if err != nil {
 		return err
 	}
 	if err := r.requireNoLocks(); err != nil {
 		return err
 	}
-	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.units)+7)/8), Began: time.Now(), s: s}
+	r.done = &progress{Backup: r.m.Backup, Done: make([]byte, (len(r.units)+7)/8), Began: time.Now(), Own: own, s: s}
 	return nil
 }
 
 var errFound = errors.New("there is an object")
 
-// requireEmpty returns an error if the cluster has any object. Deleted objects count, because their
+// ownRecords returns the keys of the records that a new cluster may have in the reserved bucket: its destinations, which
+// it needs to reach the backup, and the key that encrypts their secrets.
+func ownRecords(ctx context.Context, s *client.Session) (keys []string, err error) {
+	for _, prefix := range []string{reserved.Destinations, reserved.GatewayKey} {
+		for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, item.Key)
+		}
+	}
+	return keys, nil
+}
+
+// requireEmpty returns an error if the cluster has any object besides its own records. Deleted objects count, because their
 // tombstones would hide the restored versions.
-func (r *restoring) requireEmpty(ctx context.Context) error {
+func (r *restoring) requireEmpty(ctx context.Context, own ...string) error {
+	allowed := map[foci.ID]bool{markerID: true}
+	for _, key := range own {
+		allowed[foci.ObjectID(foci.Name{Bucket: reserved.Bucket, Key: key})] = true
+	}
 	var found foci.ID
 	read := r.reader(0)
 	err := read.each(ctx, fullRing, false, func(ids []foci.ID) error {
 		for _, id := range ids {
-			if id != markerID {
+			if !allowed[id] {
 				found = id
 				return errFound
 			}
@@ -181,7 +206,7 @@ func (r *restoring) requireEmpty(ctx context.Context) error {
 			what = got.Logs[0].Name.String()
 		}
 	}
-	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster; a cluster with deleted objects is not empty"}
+	return &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the cluster is not empty: it contains " + what, Fix: "restore into a newly created cluster, or restore one bucket with --bucket; a cluster with deleted objects is not empty"}
 }
 
 // loadAll loads the units that are not loaded yet.
@@ -220,10 +245,17 @@ func (r *restoring) loadAll(ctx context.Context) error {
 func (r *restoring) load(ctx context.Context, unit int) error {
 	l := newLoader(ctx, r.cluster)
 	l.shared = r.m.ObjectModel
+	var gatewayKeys []byte
 	err := r.from.records(ctx, unit, r.unwrap(ctx), func(rec *record.Record) error {
 		// A bucket may have been emptied and become a file system during the backup. An earlier release saves running jobs.
 		if r.m.FileSystem(rec.Name.Bucket) != nil || rec.Name.Bucket == job.Bucket {
 			r.done.skipCount()
+			return nil
+		}
+		if rec.Name.Bucket == reserved.Bucket && slices.Contains(r.done.Own, rec.Name.Key) { // The new cluster's record stays.
+			if rec.Name.Key == reserved.GatewayKey && rec.Op.IsBase() {
+				gatewayKeys = rec.Payload
+			}
 			return nil
 		}
 		r.Progress.Bytes.Add(int64(rec.Length))
@@ -231,6 +263,9 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 	})
 	if err == nil {
 		err = l.completeObject()
+	}
+	if err == nil && len(gatewayKeys) > 0 { // The restored secrets need the old keys.
+		err = sealing.AddFormer(ctx, r.done.s, gatewayKeys)
 	}
 	return errors.Join(err, l.wait())
 }
@@ -251,7 +286,7 @@ func (r *restoring) checkCount(ctx context.Context) error {
 	for _, u := range r.units {
 		want += u.live
 	}
-	if err == nil && n < want {
+	if err == nil && n+uint64(len(r.done.Own)) < want { // An own record may be a tombstone.
 		err = &foci.Error{
 			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
 			Fix: "objects were deleted during the restore: create a new cluster and restore again",

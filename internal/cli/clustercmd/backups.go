@@ -27,6 +27,8 @@ needs no cluster. For dest://DESTINATION/BUCKET[/PREFIX], the cluster supplies t
 
   # List the backups
   foci backups ls /mnt/backup/repo`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(backupsListCommand(a), backupsRemoveCommand(a))
 	return c
@@ -96,7 +98,7 @@ func printBackups(a *command.App, all []repo.Backup) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	return a.Table("ID\tSTATE\tBEGAN\t~CLUSTER\tBUCKETS\t~OBJECTS\tSIZE\tADDED", rows)
+	return a.Table("ID STATE BEGAN ~CLUSTER BUCKETS ~OBJECTS SIZE ADDED", rows)
 }
 
 const backupsRemoveHelp = `Remove backups, and then delete the files that no remaining backup needs. Every other backup stays
