@@ -301,7 +301,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	}
 	now, err := r.session.Get(ctx, r.name, client.GetOptions{})
 	if err != nil {
-		return false, false, ignoreNotFound(err)
+		return foci.KindOf(err) == foci.Corrupt, false, ignoreDamage(ignoreNotFound(err))
 	}
 	defer func() { _ = now.Close() }() // The object was only read.
 	if now.Version != info.Version {
@@ -311,5 +311,13 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 		same, err = sameContent(content, now, v.size)
 		return err
 	})
-	return true, same, err
+	return true, same, ignoreDamage(err)
+}
+
+// ignoreDamage lets content that the cluster cannot read count as other content, which Request.Overwrite replaces.
+func ignoreDamage(err error) error {
+	if foci.KindOf(err) == foci.Corrupt {
+		return nil
+	}
+	return err
 }

@@ -100,4 +100,3 @@ func (s *saver) log(ctx context.Context, l *log) error {
 	}
 	return nil
 }
-

@@ -292,4 +292,3 @@ func showBackup(a *command.App, p *backup.Progress) (finish func()) {
 		all.Wait()
 	}
 }
-
