@@ -98,13 +98,13 @@ func (h *history) versions() (all []*savedVersion) {
 	return all
 }
 
-// readHistory reads all records of an object.
-func readHistory(ctx context.Context, o savedObject) (*history, error) {
+// readHistory reads all records of an object. The history of an object that is not selected is empty.
+func readHistory(ctx context.Context, o savedObject, sel Selection) (*history, error) {
 	h := new(history)
 	for _, position := range o.Records() {
 		r, err := o.Read(ctx, position)
-		if err != nil {
-			return nil, err
+		if err != nil || !sel.has(r.Name) {
+			return h, err
 		}
 		h.add(position, r)
 	}

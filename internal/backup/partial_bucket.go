@@ -148,8 +148,8 @@ func (p *partial) readSetting(ctx context.Context, prefix string) (s setting, fo
 			continue
 		}
 		err = p.from.objects(ctx, i, sel, p.unwrap(ctx), func(o savedObject) error {
-			h, err := readHistory(ctx, o)
-			if err != nil || !sel.has(h.name) || len(h.plain.records) == 0 {
+			h, err := readHistory(ctx, o, sel)
+			if err != nil || len(h.plain.records) == 0 {
 				return err
 			}
 			s.meta, found = h.plain.meta, true

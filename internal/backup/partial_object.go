@@ -25,7 +25,8 @@ import (
 //  2. If the backup's current content is not current yet, it is written again. That needs the target to have no
 //     current content, or Request.Overwrite.
 //
-// Step 1 never lets a version hide content that the backup does not know, and never lets a delete marker hide any content.
+// Without Request.Overwrite, step 1 never lets a version hide content that the backup does not know. A delete marker never hides
+// such content, and never undoes an undelete.
 
 // objectRestore restores one object.
 type objectRestore struct {
@@ -39,14 +40,15 @@ type objectRestore struct {
 }
 
 func (p *partial) restoreObject(ctx context.Context, o savedObject) error {
-	h, err := readHistory(ctx, o)
-	if err != nil || !p.has(h.name) {
+	h, err := readHistory(ctx, o, p.Selection)
+	if err != nil {
 		return stopAtKey(err)
 	}
-	r := &objectRestore{partial: p, object: o, name: p.target(h.name), versions: h.versions()}
+	r := &objectRestore{partial: p, object: o, versions: h.versions()}
 	if len(r.versions) == 0 {
 		return nil
 	}
+	r.name = p.target(h.name)
 	if err := cmp.Or(r.name.Validate(), p.prepare(ctx)); err != nil {
 		return err
 	}
@@ -188,14 +190,14 @@ func (r *objectRestore) insertVersions(ctx context.Context) (done bool, err erro
 			previous = id
 			continue
 		}
-		var below foci.Version
-		if !r.Overwrite {
-			below = foreign
-		}
-		if v.marker && i == len(r.versions)-1 {
-			below = content
-		}
+		hides := v.marker && i == len(r.versions)-1
 		for _, id := range present.candidates(v.ID, previous, len(r.versions)-i) {
+			var below foci.Version
+			if hides && id != v.ID { // Somebody has deleted the marker to bring the content back.
+				below = content
+			} else if hides || !r.Overwrite {
+				below = foreign
+			}
 			if !below.IsZero() && below.Less(id) {
 				r.conflict, err = r.conflict || !v.marker, nil
 				break

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/remote/destination"
 )
 
 const restoreHelp = `Restore a backup from LOCATION, which is as in foci backup. From a repository, the command takes the
@@ -129,14 +130,17 @@ func restorePart(a *command.App, c *cobra.Command, f *backupFlags, name string, 
 	}))
 }
 
-// lockoutWarnings returns a warning if restored users need a cluster key that the nodes may lack. A backup from
+// lockoutWarnings returns warnings if restored users or destinations need a cluster key that the nodes may lack. A backup from
 // an older release does not identify that key, so the key is unknown until a node has tried its own keys.
-func lockoutWarnings(ctx context.Context, a *command.App, cl *client.Client) []string {
+func lockoutWarnings(ctx context.Context, a *command.App, cl *client.Client) (warnings []string) {
+	const needKey = " need the cluster key of the old cluster: unless cluster.key has that key, add it as the second line, or "
 	nodes, _ := cl.Nodes(ctx) // Without the nodes' keys, there is nothing to compare.
-	names := bucketcmd.LockedOutUsers(ctx, a, cl, nodes)
-	if len(names) == 0 {
-		return nil
+	if names := bucketcmd.LockedOutUsers(ctx, a, cl, nodes); len(names) > 0 {
+		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "S3 user")+needKey+"issue new secrets with foci user key NAME --only; foci doctor lists the users")
 	}
-	return []string{"the secrets of " + command.Plural(len(names), "S3 user") + " need the cluster key of the old cluster: unless cluster.key has that key, " +
-		"add it as the second line, or issue new secrets with foci user key NAME --only; foci doctor lists the users"}
+	names, _ := destination.NewStore(cl.Session(client.SessionOptions{})).LockedOut(ctx, nodes) // The restore is complete, and foci doctor repeats the check.
+	if len(names) > 0 {
+		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "destination")+needKey+"store them again with foci destination set NAME --secret FILE")
+	}
+	return warnings
 }
