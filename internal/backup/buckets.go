@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -26,7 +27,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		return err
 	}
 	if len(selected) == 0 {
-		if m.Jobs, err = pausedJobs(ctx, s); err != nil {
+		if m.Jobs, err = c.pausedJobs(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -53,12 +54,15 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 }
 
 // pausedJobs returns the value of [archive.Description.Jobs].
-func pausedJobs(ctx context.Context, s *client.Session) ([]byte, error) {
+func (c *cluster) pausedJobs(ctx context.Context, s *client.Session) ([]byte, error) {
 	text, _, err := fscopy.Get(ctx, s, job.Definitions)
 	if err != nil {
 		return nil, ignoreNotFound(err)
 	}
-	return job.Restored(text)
+	if text, err = job.Restored(text); err != nil {
+		c.failures.add(fmt.Errorf("the mirrors and notification rules are not in the backup: %w", err))
+	}
+	return text, nil
 }
 
 // restoreJobs stores the paused jobs, unless an earlier run has stored them.
@@ -108,12 +112,19 @@ func (r *restoring) createCoded(ctx context.Context, from, name string) error {
 		return nil
 	}
 	o.Why = restoreReason
-	err := r.client.CreateBucket(ctx, name, o)
-	if err != nil && foci.KindOf(err) == foci.Invalid {
-		r.warn("bucket %s is restored without its erasure code %s: %v", name, o.Erasure, err)
-		return nil
+	if err := r.client.CreateBucket(ctx, name, o); !r.refusesCode(name, &o, err) {
+		return err
 	}
-	return err
+	return nil
+}
+
+// refusesCode reports whether a bucket with an erasure code could not be created, but a replicated bucket may work.
+func (r *restoring) refusesCode(name string, o *client.BucketOptions, err error) bool {
+	refused := o.Erasure != "" && err != nil && foci.KindOf(err) == foci.Invalid
+	if refused {
+		r.warn("bucket %s is restored without its erasure code %s: %v", name, o.Erasure, err)
+	}
+	return refused
 }
 
 // restoreReason is recorded in the history of the layout.

@@ -64,7 +64,11 @@ func (r *restoring) createFileSystemBucket(ctx context.Context, from, name strin
 		o = r.placement(from)
 	}
 	o.FileSystem, o.Why = true, why
-	if err := c.CreateBucket(ctx, name, o); err != nil {
+	err := c.CreateBucket(ctx, name, o)
+	if r.refusesCode(name, &o, err) {
+		err = c.CreateBucket(ctx, name, client.BucketOptions{FileSystem: true, Why: why})
+	}
+	if err != nil {
 		return err
 	}
 	if !b.Encryption.IsZero() {

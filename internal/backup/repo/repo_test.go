@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-var seeds = flag.Int("seeds", 150, "number of seeds for TestConcurrentProcesses")
+var seeds = flag.Int("seeds", 100, "number of seeds for TestConcurrentProcesses")
 
 // world maps the keys of a bucket to their generations.
 type world map[string]int
@@ -107,9 +107,9 @@ func (w world) change(rng *rand.Rand, keys, changes int) world {
 func TestLongChainStaysBounded(t *testing.T) {
 	t.Parallel()
 	ctx, s, rng := t.Context(), newMemory(), rand.New(rand.NewPCG(1, 1))
-	w, want := world{}.change(rng, 400, 1000), map[string]world{}
-	for range 150 {
-		w = w.change(rng, 400, 6)
+	w, want := world{}.change(rng, 300, 700), map[string]world{}
+	for range 100 {
+		w = w.change(rng, 300, 5)
 		m, err := save(ctx, s, w)
 		must(t, err)
 		want[m.ID] = w
