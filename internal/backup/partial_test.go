@@ -92,13 +92,18 @@ func TestRestorePartOfUnversionedBucket(t *testing.T) {
 		t.Error("the bucket has other content after --overwrite")
 	}
 
+	restoreElsewhere(t, sources["repo"])
+}
+
+// restoreElsewhere restores from the bucket books into other clusters.
+func restoreElsewhere(t *testing.T, from Source) {
 	_, other := start(t, 1, 1)
-	restorePart(t, other, sources["repo"], Request{Selection: Selection{Bucket: "books", Key: "log"}}, 1, 0)
+	restorePart(t, other, from, Request{Selection: Selection{Bucket: "books", Key: "log"}}, 1, 0)
 	if got := stateOf(t, other.Session(client.SessionOptions{}), reserved.Bucket).content; got[reserved.Policy+"books"] != "policy" {
 		t.Errorf("a bucket that is restored under its name has the settings %q", got)
 	}
 	_, keyless := startWithKeys(t, nil)
-	if _, err := RestorePart(ctx, keyless, sources["repo"], Request{Selection: books}, Options{}); errors.Is(err, ErrIncomplete) || !strings.Contains(err.Error(), "master key") {
+	if _, err := RestorePart(t.Context(), keyless, from, Request{Selection: books}, Options{}); foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), "master key") {
 		t.Errorf("a restore without the master key returned %v", err)
 	}
 }

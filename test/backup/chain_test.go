@@ -43,7 +43,7 @@ func (c *cluster) create() {
 	must(c.t, c.conn.SetBucket(ctx, "vault", client.BucketSettings{
 		Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}, Encryption: &client.Encryption{Key: client.DefaultKey},
 	}))
-	c.foci("fs", "create", "home", "--mode", "777")
+	c.foci("fs", "create", "home")
 	for i := range 40 {
 		c.put("plain", fmt.Sprint("small/", i), random(rng, 2000), client.PutOptions{})
 	}
