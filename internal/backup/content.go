@@ -15,7 +15,7 @@ import (
 
 // savedVersion is a version of an object in a backup, or the content of an unversioned object.
 type savedVersion struct {
-	record.VersionHeader // The header is zero for unversioned content.
+	record.VersionHeader // Unversioned content has the header of the null version that it would become.
 	marker               bool
 	size                 int64
 	meta                 []byte
@@ -77,9 +77,12 @@ func (h *history) add(position int, r *record.Record) {
 		h.plain = savedVersion{}
 	case r.Op.IsBase():
 		h.plain = savedVersion{meta: bytes.Clone(record.ContentMeta(r.Op, r.Meta))}
-		h.plain.include(position, r)
+		fallthrough
 	case r.Op == record.OpAppend:
 		h.plain.include(position, r)
+		h.plain.ID, h.plain.Written, h.plain.Null = r.Version, r.Version, true
+	case r.Op == record.OpVoid && len(h.plain.records) > 1: // See [client.Info.Version].
+		h.plain.ID = r.Version
 	}
 }
 

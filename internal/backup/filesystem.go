@@ -60,6 +60,8 @@ func (c *cluster) listFileSystem(m *archive.Description, s archive.FileSystem, e
 	switch {
 	case errors.Is(err, volume.ErrNotFormatted):
 		c.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", s.Bucket)
+	case errors.Is(err, volume.ErrReplica):
+		c.warn("file system %s is not in the backup, because it is the destination of a mirror: back it up in its source cluster", s.Bucket)
 	case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, volume.ErrMountStalled):
 		c.failures.add(fmt.Errorf("file system %s is not in the backup: %w", s.Bucket, err))
 	case err != nil:

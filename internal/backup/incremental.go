@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -197,8 +198,12 @@ func (b *updating) saveAll(ctx context.Context) error {
 			continue
 		}
 		saved, failed := b.saveVolume(ctx, bucket)
+		before := b.failures.total()
 		if err := b.listFileSystem(&m.Description, saved, failed); err != nil {
 			return err
+		}
+		if failed != nil && len(b.buckets) > 0 && b.failures.total() == before { // A warning is not enough.
+			b.failures.add(fmt.Errorf("the selected file system %s is not in the backup", bucket))
 		}
 	}
 	inherited := m.DataKeys

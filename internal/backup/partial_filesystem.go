@@ -3,7 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
+	"math/rand/v2"
 
 	"golang.org/x/sync/errgroup"
 
@@ -25,11 +25,7 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 			Fix: "restore it under another name with only --bucket and --as, mount it, and copy the files that you need",
 		}
 	}
-	super, err := fsformat.DecodeSuperblock(saved.Superblock)
-	if err == nil && saved.Format2 {
-		err = volume.CheckFormat2(p.client)
-	}
-	if err != nil {
+	if err := volume.CheckFormat2(p.client); err != nil && saved.Format2 {
 		return err
 	}
 	progress, origin := foci.Name{Bucket: marker.Bucket, Key: "fs/" + p.ToBucket}, p.m.Backup.String()+" "+p.Bucket
@@ -48,12 +44,31 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 	if err := p.loadFileSystemAs(ctx); err != nil {
 		return err
 	}
-	_, _ = rand.Read(super.ID[:]) // A mount of the original must not mistake the copy for its own file system. Read never fails.
-	if err := p.put(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}, super.Encode(), client.PutOptions{}); err != nil {
+	if err := p.skipSessions(ctx); err != nil {
 		return err
 	}
-	_, err = p.session.Remove(ctx, progress)
+	if err := p.put(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}, saved.Superblock, client.PutOptions{}); err != nil {
+		return err
+	}
+	_, err := p.session.Remove(ctx, progress)
 	return err
+}
+
+// skipSessions raises the session counter by a random amount. The original has used more session IDs after the backup, and
+// its former mounts and mirrors may still know blocks by those IDs.
+func (p *partial) skipSessions(ctx context.Context) error {
+	n := foci.Name{Bucket: p.ToBucket, Key: fsformat.CounterKey}
+	o, err := fscopy.GetObject(ctx, p.session, n)
+	if err != nil {
+		return ignoreNotFound(err)
+	}
+	counter, err := fsformat.DecodeCounter(o.Data)
+	if err != nil {
+		return nil // The file system was saved with this damage, which foci fs check reports.
+	}
+	step := (fsformat.MaxSession - counter.Last) / 64
+	counter.Last += step + rand.N(step+1)
+	return p.put(ctx, n, counter.Encode(), client.PutOptions{Encryption: client.Encryption{Key: o.SealedWith}})
 }
 
 // requireVacant fails if the target has any object that is not from an interrupted restore with the same origin.

@@ -111,7 +111,7 @@ func (r *objectRestore) count() {
 
 func (r *objectRestore) run(ctx context.Context) error {
 	current := r.versions[len(r.versions)-1]
-	if r.bucket.Versioning != client.VersioningOff && !current.ID.IsZero() {
+	if r.bucket.Versioning != client.VersioningOff && current.ID.Nonce != 0 {
 		if done, err := r.insertVersions(ctx); done || err != nil {
 			return err
 		}
@@ -298,7 +298,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 	if err != nil || info.Size != v.size || !bytes.Equal(info.Meta, v.meta) {
 		return err == nil, false, ignoreNotFound(err)
 	}
-	if !v.ID.IsZero() && info.VersionID == client.VersionID(v.ID.String()) && info.Written == v.Written {
+	if info.VersionID == client.VersionID(v.ID.String()) && info.Written == v.Written {
 		return true, true, nil
 	}
 	now, err := r.session.Get(ctx, r.name, client.GetOptions{})

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
@@ -216,6 +217,13 @@ func TestRestoreFileSystemIntoRunningCluster(t *testing.T) {
 		if r, err := fscheck.Check(ctx, c, kind, fscheck.Options{}); err != nil || r.Damage > 0 || r.HasLeaks() || c.Bucket(kind).Quota == nil {
 			t.Errorf("%s: the check of the copy gives %+v, %v", kind, r, err)
 		}
+	}
+
+	replica := foci.Name{Bucket: "single", Key: volume.ReplicaKey}
+	put(t, c.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted}), replica, nil)
+	r, err := SaveTo(ctx, c, repo.Directory(t.TempDir()), Plan{Buckets: []string{replica.Bucket}}, Options{})
+	if !errors.Is(err, ErrIncomplete) || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "destination of a mirror") {
+		t.Errorf("the backup of a mirror's destination returned %+v, %v", r, err)
 	}
 
 	// The name is reused after a removal, and the first attempt ends before the superblock.
