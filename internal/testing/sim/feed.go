@@ -140,10 +140,7 @@ func (r *mirrorRunner) tick() {
 	}
 	if r.window != nil {
 		r.deliver()
-		if p, _ := r.window.Checkpoint(); !p.Rechecking {
-			r.checkLag(r.window.Through())
-		}
-		if r.Chance(0.3) {
+		if r.checkLag(r.window.Through()); r.Chance(0.3) {
 			r.saved, _ = r.window.Checkpoint()
 			r.records = r.window.Records()
 		}
