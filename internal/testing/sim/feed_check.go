@@ -20,6 +20,7 @@ type feedOracle struct {
 	acks      map[ackKey][]foci.Group
 	acked     []ackedRecord // acked lists the records that a quorum has acknowledged, oldest first.
 	isAcked   map[recordKey]bool
+	imported  map[foci.Version]bool
 	reported  map[recordKey]bool
 	compacted map[recordKey]bool // compacted holds the records that a log has dropped.
 	lastGap   time.Duration
@@ -39,14 +40,22 @@ type ackedRecord struct {
 func newMirror() *mirror {
 	return &mirror{feedOracle: feedOracle{
 		acks: map[ackKey][]foci.Group{}, isAcked: map[recordKey]bool{}, reported: map[recordKey]bool{}, compacted: map[recordKey]bool{},
+		imported: map[foci.Version]bool{},
 	}}
 }
 
 // noteAck counts a replica's acknowledgement of a record that changes its object.
 func (c *cluster) noteAck(m *wire.Store) {
 	o, r := c.following, &m.Record
-	h, _ := record.VersionHeaderOf(r.Meta)
-	if o == nil || r.Op.IsFact() && m.Repair || r.Op.IsVersioned() && h.Imported {
+	if o == nil || r.Op.IsFact() && m.Repair {
+		return
+	}
+	// An imported record takes effect with its Keep fact. Any other record takes effect without that fact.
+	if h, _ := record.VersionHeaderOf(r.Meta); r.Op.IsVersioned() && h.Imported {
+		o.imported[r.Version] = true
+		return
+	}
+	if k, _ := record.KeepOf(r.Meta); r.Op == record.OpKeep && !o.imported[k.At] {
 		return
 	}
 	key := ackKey{recordKey{r.ID, r.Version}, m.Epoch}
@@ -138,16 +147,16 @@ func (r *mirrorRunner) noteBatch(b *feed.Batch) {
 	}
 	for _, a := range r.ackedBefore(time.Unix(0, b.Through)) {
 		key := recordKey{a.ID, a.Version}
-		if a.Op.HoldsVersion() && a.at > max(r.startedAt+maxDrainOfWrite, r.lastGap) && !r.reported[key] && !r.compacted[key] && r.isHeld(a.Record) {
+		if a.Op.HoldsVersion() && a.at > max(r.startedAt+startMargin, r.lastGap) && !r.reported[key] && !r.compacted[key] && r.isHeld(a.Record) {
 			r.fail(a.Name.Key, "at %v, the feed has passed the version %v that was acknowledged at %v without a report", r.Now, a.Version, a.at)
 		}
 	}
 }
 
-// maxDrainOfWrite is how long after the start of the feed a write may end that began before the start.
-const maxDrainOfWrite = time.Second
+// startMargin is how long after the start of the feed a write may end that began before the start.
+const startMargin = time.Second
 
-// isHeld reports whether every complete owner that once stored the record still holds it.
+// isHeld reports whether a quorum of the owners still holds the record.
 func (c *cluster) isHeld(r *record.Record) bool {
 	holders := 0
 	for _, n := range c.owners(rangeOf(r.ID)) {

@@ -67,7 +67,7 @@ func (n *node) compactLog() {
 		r, key := e.record, recordKey{e.record.ID, e.record.Version}
 		switch {
 		case l.newest[key].at != e.at:
-		case !n.disk.holds(r), !r.Op.IsReplicatedHistory() && r.Version.Less(n.disk.base(r.ID).Base) && n.Chance(0.5):
+		case !n.disk.holds(r), !r.Op.IsReplicatedHistory() && r.Version.Less(n.disk.log(r.ID).ReplicaState().Base) && n.Chance(0.5):
 			delete(l.newest, key)
 			n.following.compacted[key] = true
 		default:
