@@ -50,7 +50,7 @@ func (o *object) request(ctx context.Context, method string, q url.Values, h htt
 	switch code := s3store.Code(err); {
 	case s3store.Classify(err) == s3store.NotFound, code == "InvalidRange":
 		return nil, errChanged
-	case code == "InvalidObjectState":
+	case code == archived:
 		return nil, fmt.Errorf("the object is archived; restore it at the source, and run the command again: %w", err)
 	case code == "InvalidRequest" && strings.Contains(err.Error(), "Encryption"):
 		return nil, errors.New("the object is encrypted with a customer's key (SSE-C); copy it with a client that has the key")

@@ -212,10 +212,13 @@ var unsupported = []struct {
 	{"the request metrics", "metrics", "ListMetricsConfigurationsResult", []string{"MetricsConfiguration"}},
 	{"the storage class analysis", "analytics", "ListBucketAnalyticsConfigurationResult", []string{"AnalyticsConfiguration"}},
 	{"the archive tiers", "intelligent-tiering", "ListBucketIntelligentTieringConfigurationsOutput", []string{"Tiering"}},
-	{"the unfinished multipart uploads", "uploads", "ListMultipartUploadsResult", []string{"Upload"}},
 }
 
 func (b *bucket) listUnsupported(ctx context.Context) {
+	// MinIO also lists the uploads of other buckets, so an upload is not certain to be an omission.
+	if text, _ := b.source.setting(ctx, b.from, "uploads", "ListMultipartUploadsResult"); hasElement(text, "Upload") {
+		b.reportf(Note, "the source lists unfinished multipart uploads; an upload is imported by the first run after its completion")
+	}
 	var unknown []string
 	for _, u := range unsupported {
 		text, err := b.source.setting(ctx, b.from, u.subresource, u.root)

@@ -33,6 +33,9 @@ var (
 	errChanged     = errors.New("the source lists the object, but does not serve it with the listed ETag and size")
 )
 
+// archived is the error code for an object that must be restored before it can be read.
+const archived = "InvalidObjectState"
+
 func (s *source) clockLead() time.Duration { return time.Duration(s.lead.Load()) }
 
 func (s *source) buckets(ctx context.Context) (names []string, err error) {
@@ -88,7 +91,7 @@ func (s *source) versionsOf(ctx context.Context, bucket, key string, versions bo
 // send makes a request, and returns a successful response as the store sent it.
 func (s *source) send(ctx context.Context, method, bucket, key string, query url.Values, h http.Header) (*http.Response, error) {
 	res, err := s.store.Fetch(ctx, method, bucket, key, query, h)
-	if foci.KindOf(err) == foci.Denied && s3store.Classify(err) == s3store.Refused {
+	if foci.KindOf(err) == foci.Denied && s3store.Classify(err) == s3store.Refused && s3store.Code(err) != archived {
 		return nil, fmt.Errorf("%w (%s); check the rights of the destination's key pair", errDenied, cmp.Or(s3store.Code(err), "status 403"))
 	}
 	if err != nil {
