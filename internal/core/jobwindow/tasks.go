@@ -235,7 +235,10 @@ func (w *Window[C]) fail(e *entry[C], r Result, now time.Time) {
 		e.strikes++
 	}
 	e.attempts++
-	e.reason, e.lastFailure, e.successes = r.Reason, now, w.successes
+	e.lastFailure, e.successes = now, w.successes
+	if !e.refused || r.Outcome == Refused || !w.outage.down() { // An outage must not hide why a key was refused.
+		e.reason = r.Reason
+	}
 	if !e.refused && (r.Outcome == Refused || e.strikes >= maxStrikes) {
 		e.refused = true
 		if w.failing++; len(w.entries) == w.failing {

@@ -161,3 +161,15 @@ func TestComparisonLeavesRoomForTheFeed(t *testing.T) {
 		t.Errorf("the next task is %+v", task)
 	}
 }
+
+func TestOutageKeepsTheReasonOfARefusal(t *testing.T) {
+	s := newScript(1 << 20)
+	s.read("bad")
+	s.Next(s.now)
+	s.Finish("bad", Result{Outcome: Refused, Reason: "too long"}, s.now)
+	s.read(numbered("k", downKeys)...)
+	s.run(time.Hour, always(Failed))
+	if r := s.Records(); len(r) != 1 || r[0].Attempts < 2 || r[0].Reason != "too long" {
+		t.Errorf("the records are %+v", r)
+	}
+}

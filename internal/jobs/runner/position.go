@@ -22,8 +22,10 @@ const (
 	maxPending = 8192
 	// maxRecordBytes has room for about 10,000 failing keys.
 	maxRecordBytes = 6 << 20
-	// recordsRefresh is the interval at which new reasons and attempt counts alone cause a write of the records.
+	// recordsRefresh is the interval at which new reasons and attempt counts alone cause a write of the records, if
+	// there are more than fewRecords.
 	recordsRefresh = 30 * time.Second
+	fewRecords     = 100
 )
 
 // newFollower continues from the state that the run has claimed. The target identifies the destination's address.
@@ -138,7 +140,8 @@ func (f *follower) checkpoint(now time.Time) (records []job.Failure, revision ui
 		*problem = ""
 	}
 	last := f.savedRecords
-	if revision == last.revision && (s.Failing == 0 || s.Errors == last.errors || now.Sub(last.at) < recordsRefresh) {
+	outdated := s.Failing > 0 && s.Errors != last.errors && (s.Failing <= fewRecords || now.Sub(last.at) >= recordsRefresh)
+	if revision == last.revision && !outdated {
 		return nil, 0
 	}
 	for _, r := range f.window.Records() {
