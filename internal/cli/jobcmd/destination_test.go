@@ -147,3 +147,28 @@ func (r destinationRig) badInput(t *testing.T) {
 		r.run(t, command.StatusUsage, want, destinationSecret, line)
 	}
 }
+
+// A restored secret works with the old cluster key. With another key, it must be stored again.
+func TestDestinationsAreRestored(t *testing.T) {
+	start := func(key auth.Key) {
+		clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })
+		t.Setenv("FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
+	}
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer hook.Close()
+	var r destinationRig
+	dir := t.TempDir()
+	start(auth.Key{1})
+	r.run(t, 0, "^$", destinationSecret, "add hook webhook "+hook.URL+" --secret -")
+	clitest.MustRun(t, "backup", dir)
+
+	start(auth.Key{1})
+	clitest.MustRun(t, "restore", dir)
+	r.run(t, 0, "accepted", "", "check hook")
+
+	start(auth.Key{2})
+	clitest.WantOutput(t, true, "destination.*cluster key", "restore", dir)
+	r.run(t, command.StatusFailed, "foci destination set hook --secret", "", "check hook")
+	r.run(t, 0, "^$", destinationSecret, "set hook --secret -")
+	r.run(t, 0, "accepted", "", "check hook")
+}
