@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -30,7 +31,7 @@ import (
 var binary string
 
 const (
-	patience = 3 * time.Minute // patience bounds every wait for something that must happen.
+	patience = 90 * time.Second // patience bounds every wait for something that must happen.
 	bucket   = "photos"
 	subject  = "foci.events"
 )
@@ -80,6 +81,12 @@ func startCluster(t testing.TB) *cluster {
 	check(t, err)
 	t.Cleanup(func() { _ = cl.Close() })
 	c.s = cl.Session(client.SessionOptions{})
+	t.Cleanup(func() {
+		if t.Failed() {
+			statuses, err := job.Store{Session: c.s}.Statuses(context.Background())
+			t.Logf("the status of the jobs: %+v, %v", statuses, err)
+		}
+	})
 	c.foci("bucket", "create", bucket)
 	return c
 }
@@ -189,21 +196,29 @@ func withJetStream(t *testing.T, server *process.NATS, use func(jetstream.JetStr
 	use(js)
 }
 
-// readStream reads the stream until each of the first n keys has an event.
+// readStream waits until the stream has at least n messages, and reads them all.
 func readStream(t *testing.T, js jetstream.JetStream, n int) *tally {
-	consumer, err := js.CreateConsumer(t.Context(), "events", jetstream.ConsumerConfig{Durable: "test", AckPolicy: jetstream.AckNonePolicy})
+	stream, err := js.Stream(t.Context(), "events")
 	check(t, err)
-	stored := new(tally)
 	testwait.Until(t, patience, "the stream's events", func() error {
-		batch, err := consumer.FetchNoWait(n)
-		if err != nil {
-			return err
+		info, err := stream.Info(t.Context())
+		if err == nil && info.State.Msgs < uint64(n) {
+			err = fmt.Errorf("the stream's state is %+v", info.State)
 		}
-		for m := range batch.Messages() {
-			stored.add(t, m.Data())
-		}
-		return stored.covers(n)
+		return err
 	})
+	consumer, err := stream.OrderedConsumer(t.Context(), jetstream.OrderedConsumerConfig{})
+	check(t, err)
+	messages, err := consumer.Messages()
+	check(t, err)
+	defer messages.Stop()
+	stored := new(tally)
+	for range stream.CachedInfo().State.Msgs {
+		m, err := messages.Next(jetstream.NextMaxWait(patience))
+		check(t, err)
+		stored.add(t, m.Data())
+	}
+	check(t, stored.covers(n))
 	return stored
 }
 
