@@ -186,14 +186,14 @@ apt_install() {
   (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@") >/dev/null
 }
 
-# need_nginx copies the nginx binary out of Debian's package. Installing the package would also enable
+# need_server NAME copies the binary NAME out of the Debian package of that name. Installing the package would also enable
 # and start a system service.
-need_nginx() {
-  ! command -v nginx >/dev/null && command -v apt-get >/dev/null || return 0
+need_server() {
+  ! command -v "$1" >/dev/null && command -v apt-get >/dev/null || return 0
   local at status=0
   at=$(mktemp -d)
-  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download nginx && dpkg-deb -x nginx_*.deb . &&
-    install usr/sbin/nginx /usr/local/bin/nginx) >/dev/null || status=1
+  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download "$1" && dpkg-deb -x "$1"_*.deb . &&
+    install "usr/sbin/$1" /usr/local/bin/) >/dev/null || status=1
   rm -rf "$at"
   return $status
 }
@@ -234,7 +234,7 @@ tools() {
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
     stress-ng=stress-ng rsync=rsync setfacl=acl sqlite3=sqlite3 npm=npm || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
-  need_nginx && need_postgres && release_tools || return 1
+  need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
   # TestDifferential needs exactly this release of MinIO.
   need_conda minio=minio-server=2025.01.20.14.49.07 actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0
 }

@@ -125,9 +125,14 @@ func TestChangesIgnoreMovedRecords(t *testing.T) {
 	wantChanges(t, f, "put during")
 
 	c.stop(1)
-	checked(0, os.RemoveAll(filepath.Dir(filepath.Dir(c.segments(1)[0]))))(t)
+	dir := filepath.Dir(filepath.Dir(c.segments(1)[0]))
+	checked(0, os.RemoveAll(dir))(t)
+	checked(0, os.Mkdir(dir, 0o700))(t)
 	put(t, s, "missed", nil)
 	c.start(1)
+	soon(t, "the refill begins", func() bool {
+		return failed(s.Client().ChangeLayout(t.Context(), &client.LayoutChange{Refill: c.Layout.Backends[1].ID})) == nil
+	})
 	soon(t, "the disk is refilled", func() bool {
 		l := c.Nodes[1].Layout()
 		return len(l.Moves) == 0 && !l.Backend(c.Layout.Backends[1].ID).Birth.IsZero()

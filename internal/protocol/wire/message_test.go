@@ -44,10 +44,6 @@ func samples() []codec.Message {
 		&HintReply{Epoch: 3},
 		&Fetch{Target: target, ID: foci.ID{1}, From: v, To: v, Limit: 10, Offset: 1, MaxBytes: 1 << 20, Scope: ObjectScope(name)},
 		&FetchReply{Epoch: 3, Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true, Since: v},
-		&Changes{Target: target, Bucket: "photos", Prefix: "2026/", Locks: true, From: LogCursor{Birth: foci.Birth{1}, Next: 9, Base: 7}},
-		&ChangesReply{Epoch: 3, Records: []Changed{{Key: "k", Kind: ChangeVersionDelete, Size: 5, Fact: true, AndOlder: true}}, Drained: true, Watermarks: 8},
-		&Locate{Target: target, Bucket: "photos", Records: []Changed{{Key: "k", Subject: "s", Kind: ChangeLock, Null: true}}},
-		&Located{Epoch: 3, Records: []Presence{Absent, Settled}},
 		&List{Target: target, Bucket: "photos", Prefix: "2026/", After: "2026/0", Limit: 100, Delimiter: "/", Removed: true, Describe: SecondHalf},
 		&ListReply{Epoch: 3, Keys: []Listed{
 			{Key: "2026/a.jpg", ReplicaState: replicaState, Tag: Tag{Content: Chunked, Hash: record.Hash{8}}, Described: true, Meta: []byte("meta")}, {Key: "2026/b/c.jpg", ReplicaState: replicaState, Skips: true},
@@ -96,6 +92,10 @@ func laterSamples(target Target, entry record.Entry, replicaState record.Replica
 		&Distribute{Ticket: 7, Copies: 2, Head: []byte("a store")},
 		&Copy{Ticket: 7, Node: foci.NodeID{4}, Head: (&Store{Target: target, Record: record.Record{Entry: entry, ID: foci.ID{1}}}).Append(nil)},
 		&Relayed{Requester: rights.Client("web"), Rights: rights.Full(), Protocol: 6, Method: MethodStore, Head: []byte("a store"), Buffered: true},
+		&Changes{Target: target, Bucket: "photos", Prefix: "2026/", Locks: true, From: LogCursor{Birth: foci.Birth{1}, Next: 9, Base: 7}},
+		&ChangesReply{Epoch: 3, Records: []Changed{{Key: "k", Kind: ChangeVersionDelete, Size: 5, Fact: true, AndOlder: true}}, Drained: true, Watermarks: 8},
+		&Locate{Target: target, Bucket: "photos", Records: []Changed{{Key: "k", Subject: "s", Kind: ChangeLock, Null: true}}},
+		&Located{Epoch: 3, Records: []Presence{Absent, Settled}},
 	}
 }
 
@@ -107,7 +107,7 @@ func fresh(i int) codec.Message {
 		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &ObjectLock{}, &ObjectLockReply{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{}, &OpenSecret{}, &SignLink{},
-		&Distribute{}, &Copy{}, &Relayed{},
+		&Distribute{}, &Copy{}, &Relayed{}, &Changes{}, &ChangesReply{}, &Locate{}, &Located{},
 	}[i]
 }
 

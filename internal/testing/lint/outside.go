@@ -55,6 +55,8 @@ var openers = []opener{
 			"internal/node/metrics",              // accepts scrapers' connections and never dials
 			"internal/s3",                        // accepts S3 clients' connections and never dials
 			"internal/console/server.go",         // accepts browsers' connections and never dials
+			"internal/remote/s3store",            // dials other S3 stores
+			"internal/jobs/notify",               // dials webhooks and NATS servers
 			"internal/testing/testports",         // holds ports for tests
 			"examples",                           // the examples run their own servers
 			"test",                               // finds free ports, and runs proxies that delay or cut connections
@@ -67,6 +69,9 @@ var openers = []opener{
 			"test",                       // scrapes metrics
 			"internal/s3",                // accepts S3 clients' connections and never dials
 			"internal/console/server.go", // accepts browsers' connections and never dials
+			"internal/remote/s3store",    // calls other S3 stores
+			"internal/jobs/notify",       // calls webhooks
+			"internal/testing/s3fault",   // a proxy that injects faults in tests
 			"client/otlp",                // sends traces to a collector
 			"internal/cli/bench/s3.go",   // the benchmark's S3 client
 		},
