@@ -108,9 +108,11 @@ func skipKeys(a *command.App) *cobra.Command {
 		Long: `Drop the undelivered events of failing keys, if the receiver will never accept them. The notification
 rule must be paused. Later changes of these keys produce events as usual.
 
-  # Give up the events of one key
+  # Pause the rule thumbs of the bucket photos
   foci jobs pause photos/thumbs
+  # Give up the events of one key
   foci jobs skip photos/thumbs --object 2026/broken.jpg
+  # Continue with the other keys
   foci jobs resume photos/thumbs`,
 	}
 	keys := c.Flags().StringArray("object", nil, "key of a failing object; repeatable")
