@@ -75,14 +75,16 @@ func TestPutVersion(t *testing.T) {
 	})
 	t.Run("erasure code and encryption", func(t *testing.T) { putCodedVersions(t, s, large[:1<<20]) })
 	t.Run("object lock", func(t *testing.T) { putLockedVersions(t, s, large) })
-	t.Run("quota", func(t *testing.T) {
-		checked(0, s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Quota: &client.Quota{Bytes: 1}}))(t)
-		for _, key := range []string{"a", "new"} { // a noncurrent version and a current version
-			if _, err := putVersion(t, s, key, small, client.PutVersionOptions{ID: pastID(20)}); !errors.Is(err, foci.ErrQuotaExceeded) {
-				t.Errorf("%s: got %v, want an exceeded quota", key, err)
-			}
+	t.Run("quota", func(t *testing.T) { putVersionsOverQuota(t, s, small) })
+}
+
+func putVersionsOverQuota(t *testing.T, s *client.Session, small []byte) {
+	checked(0, s.Client().SetBucket(t.Context(), name("").Bucket, client.BucketSettings{Quota: &client.Quota{Bytes: 1}}))(t)
+	for _, key := range []string{"a", "new"} { // a noncurrent version and a current version
+		if _, err := putVersion(t, s, key, small, client.PutVersionOptions{ID: pastID(20)}); !errors.Is(err, foci.ErrQuotaExceeded) {
+			t.Errorf("%s: got %v, want an exceeded quota", key, err)
 		}
-	})
+	}
 }
 
 func putCodedVersions(t *testing.T, s *client.Session, content []byte) {
