@@ -209,7 +209,7 @@ func (s *store) checkSealed(t *testing.T) {
 func (c *cluster) checkDestinations(old auth.Key, secret string) {
 	c.t.Helper()
 	for name, key := range map[string]auth.Key{"offsite": c.key, "second": old} {
-		if d, err := destination.OnNode(c.session, auth.WithKey(key)).Open(c.t.Context(), name); err != nil || d.Secret.SecretKey != secret {
+		if d, err := destination.OnNode(c.session, auth.FixedKeys(key)).Open(c.t.Context(), name); err != nil || d.Secret.SecretKey != secret {
 			c.t.Errorf("the secret of destination %s is lost: %v", name, err)
 		}
 	}
