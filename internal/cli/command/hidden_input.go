@@ -23,9 +23,9 @@ func (a *App) AskHidden(ctx context.Context, labels ...string) (answers []string
 	defer restore()
 	in := bufio.NewReader(io.LimitReader(newInterruptible(ctx, a.Stdin), maxHiddenInput))
 	for _, label := range labels {
-		fmt.Fprintf(a.Stderr, "%s: ", label)
+		a.prompt(label + ": ")
 		line, err := in.ReadString('\n')
-		fmt.Fprintln(a.Stderr)
+		a.prompt("\n")
 		if err != nil {
 			return nil, foci.Errorf(foci.Canceled, "nothing was changed")
 		}

@@ -180,3 +180,6 @@ func (a *App) Print(v any, text func() error) error {
 	}
 	return text()
 }
+
+// prompt writes the program's own text to standard error, without a prefix or a line end.
+func (a *App) prompt(text string) { fmt.Fprint(a.Stderr, text) }

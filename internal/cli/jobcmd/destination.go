@@ -56,11 +56,11 @@ func destinationAdd(a *command.App) *cobra.Command {
 		Short: "Define a destination",
 		Long: `Define a destination. The command does not connect to it; foci destination check does.
 
-  KIND     ADDRESS                    SECRET
-  s3       https://HOST[:PORT]        access key and secret key, on two lines
-  foci     HOST:PORT[,HOST:PORT...]   a credential of the other cluster
-  webhook  https://HOST/PATH          a signing key of at least 16 characters
-  nats     nats://HOST:PORT[,...]     a token, a user and a password, or a .creds file
+  ADDRESS                    KIND     SECRET
+  https://HOST[:PORT]        s3       access key and secret key, on two lines
+  HOST:PORT[,HOST:PORT...]   foci     a credential of the other cluster
+  https://HOST/PATH          webhook  a signing key of at least 16 characters
+  nats://HOST:PORT[,...]     nats     a token, a user and a password, or a .creds file
 
 The secret comes from the --secret file, or from a prompt on a terminal. It is never an argument,
 because other users of the machine can see arguments. The address is not secret.

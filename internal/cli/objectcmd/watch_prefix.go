@@ -28,7 +28,7 @@ type changeLine struct {
 	Key       string           `json:"key"`
 	At        time.Time        `json:"at"` // At is when this process learned of the change.
 	Change    string           `json:"change"`
-	Version   foci.Version     `json:"version,omitzero"`
+	Version   string           `json:"version,omitempty"`
 	VersionID client.VersionID `json:"version_id,omitempty"`
 	Size      int64            `json:"size"`
 }
@@ -76,12 +76,12 @@ func (w *prefixWatch) print(b *client.ChangeBatch) error {
 		lines = append(lines, changeLine{Key: w.bucket + "/" + w.prefix, Change: "gap"})
 	}
 	for _, c := range b.Changes {
-		lines = append(lines, changeLine{Key: w.bucket + "/" + c.Key, Change: c.Kind.String(), Version: c.Version, VersionID: c.VersionID, Size: c.Size})
+		lines = append(lines, changeLine{Key: w.bucket + "/" + c.Key, Change: c.Kind.String(), Version: c.Version.String(), VersionID: c.VersionID, Size: c.Size})
 	}
 	for _, l := range lines {
 		l.At = time.Now()
 		err := w.app.Print(&l, func() error {
-			if l.Version.IsZero() {
+			if l.Version == "" {
 				return w.app.Line("gap: some changes below %s are missing; list the prefix again", command.Printable(l.Key))
 			}
 			return w.app.Line("%s  %-14s  %s", command.FormatTime(l.At), l.Change, command.Printable(l.Key))

@@ -87,6 +87,7 @@ var layers = []layer{
 	{"internal/s3/s3xml", 7},
 	{"internal/s3", 18},
 	{"internal/backup/archive", 12},
+	{"internal/backup/repo", 18},
 	{"internal/backup", 19},
 	{"internal/jobs", 20},
 	{"internal/operate/doctor", 18},
@@ -139,6 +140,7 @@ var sideways = map[string]string{
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/filesys/fscheck -> internal/filesys/fscopy":        "a check reads a copy of the metadata",
 	"internal/filesys/fsadmin -> internal/filesys/fscopy":        "the status is read with the same parallel reads",
+	"internal/filesys/fsreplica -> internal/filesys/*":           "a mirrored file system is a series of copied snapshots",
 	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
@@ -160,7 +162,7 @@ var sideways = map[string]string{
 // gatewayLayers orders the packages of internal/s3 that serve requests, lowest first. They have the same
 // height, and each may import the packages of earlier rows.
 var gatewayLayers = [][]string{
-	{"account", "lifecycle", "migrate", "objmeta", "oldversions", "upload"},
+	{"account", "lifecycle", "migrate", "notification", "objmeta", "oldversions", "upload"},
 	{"request", "catalog"},
 	{"access", "sse"},
 	{"lookup"},
