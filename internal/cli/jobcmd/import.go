@@ -111,8 +111,8 @@ func parseImportArgs(args []string, o *importer.Options) (name string, err error
 type importResult struct {
 	Kind string `json:"kind"` // Kind is "summary".
 	importer.Summary
-	DryRun  bool    `json:"dry_run,omitempty"`
-	Seconds float64 `json:"seconds"`
+	DryRun bool          `json:"dry_run,omitempty"`
+	Took   time.Duration `json:"took_ns"`
 }
 
 func runImport(ctx context.Context, a *command.App, store *s3store.Store, s *client.Session, o *importer.Options) error {
@@ -126,7 +126,7 @@ func runImport(ctx context.Context, a *command.App, store *s3store.Store, s *cli
 	}
 	err := importer.Run(ctx, store, s, o)
 	display.finish()
-	result := importResult{Kind: "summary", Summary: o.Progress.Summary(), DryRun: o.DryRun, Seconds: time.Since(display.began).Seconds()}
+	result := importResult{Kind: "summary", Summary: o.Progress.Summary(), DryRun: o.DryRun, Took: time.Since(display.began)}
 	if err != nil && result.Buckets == 0 {
 		return err
 	}
@@ -157,5 +157,5 @@ func (r *importResult) text() string {
 	if r.DryRun {
 		return "dry run, nothing was changed; " + text
 	}
-	return text + fmt.Sprintf(" in %.1f s", r.Seconds)
+	return text + fmt.Sprintf(" in %.1f s", r.Took.Seconds())
 }
