@@ -118,6 +118,10 @@ func (r *Rule) check() error {
 	return nil
 }
 
+// overlapText is part of the protocol: mc event add --ignore-existing looks for exactly this text in the error.
+const overlapText = "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, " +
+	"or overlapping combinations of prefixes and suffixes for the same event types"
+
 // Check validates the rules of one bucket, without looking up their destinations. It fails with Invalid.
 func Check(rules []Rule) error {
 	if len(rules) > MaxRules {
@@ -132,8 +136,8 @@ func Check(rules []Rule) error {
 			if r.ID != "" && r.ID == earlier.ID {
 				return invalid("give each rule its own ID", "two rules have the ID %q", r.ID)
 			}
-			if r.overlaps(&earlier) { // mc event add --ignore-existing looks for the word "overlapping".
-				return invalid("narrow or remove one of the rules", "two rules for the destination %s have overlapping events, prefixes and suffixes", r.Destination())
+			if r.overlaps(&earlier) {
+				return invalid("narrow or remove one of the rules", "two rules overlap at the destination %s: %s", r.Destination(), overlapText)
 			}
 		}
 	}
