@@ -236,7 +236,8 @@ tools() {
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
   need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
   # TestDifferential needs exactly this release of MinIO.
-  need_conda minio=minio-server=2025.01.20.14.49.07 actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0
+  need_conda minio=minio-server=2025.01.20.14.49.07 mc=minio-client=2025.08.13.08.35.41 \
+    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0
 }
 
 # in_lab LENGTH TIMEOUT runs the scenarios in network namespaces.
