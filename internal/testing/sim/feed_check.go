@@ -22,7 +22,8 @@ type feedOracle struct {
 	isAcked   map[recordKey]bool
 	imported  map[foci.Version]bool
 	reported  map[recordKey]bool
-	compacted map[recordKey]bool // compacted holds the records that a log has dropped.
+	compacted map[recordKey]bool          // compacted holds the records that a log has dropped.
+	sentAt    map[recordKey]time.Duration // sentAt holds the time at which a replica first received each record.
 	lastGap   time.Duration
 	err       error
 }
@@ -40,8 +41,15 @@ type ackedRecord struct {
 func newMirror() *mirror {
 	return &mirror{feedOracle: feedOracle{
 		acks: map[ackKey][]foci.Group{}, isAcked: map[recordKey]bool{}, reported: map[recordKey]bool{}, compacted: map[recordKey]bool{},
-		imported: map[foci.Version]bool{},
+		imported: map[foci.Version]bool{}, sentAt: map[recordKey]time.Duration{},
 	}}
+}
+
+// noteSent notes that a replica has received a record.
+func (c *cluster) noteSent(r *record.Record) {
+	if o, key := c.following, (recordKey{r.ID, r.Version}); o != nil && o.sentAt[key] == 0 {
+		o.sentAt[key] = c.Now
+	}
 }
 
 // noteAck counts a replica's acknowledgement of a record that changes its object.
@@ -147,14 +155,11 @@ func (r *mirrorRunner) noteBatch(b *feed.Batch) {
 	}
 	for _, a := range r.ackedBefore(time.Unix(0, b.Through)) {
 		key := recordKey{a.ID, a.Version}
-		if a.Op.HoldsVersion() && a.at > max(r.startedAt+startMargin, r.lastGap) && !r.reported[key] && !r.compacted[key] && r.isHeld(a.Record) {
+		if a.Op.HoldsVersion() && r.sentAt[key] > max(r.startedAt, r.lastGap) && !r.reported[key] && !r.compacted[key] && r.isHeld(a.Record) {
 			r.fail(a.Name.Key, "at %v, the feed has passed the version %v that was acknowledged at %v without a report", r.Now, a.Version, a.at)
 		}
 	}
 }
-
-// startMargin is how long after the start of the feed a write may end that began before the start.
-const startMargin = time.Second
 
 // isHeld reports whether a quorum of the owners still holds the record.
 func (c *cluster) isHeld(r *record.Record) bool {

@@ -156,6 +156,19 @@ var caughtBy = map[Mutant]uint64{
 	WideCode:              Codes + 4,
 	ReformUnsealed:        Codes + 235,
 	StageWithStubs:        Codes + 78,
+
+	CopiesUnreported:      Feeds + Regroups + Versions + 4,
+	HoleForgotten:         Feeds + Regroups + Versions + 4,
+	CursorOfLostDisk:      Feeds + Regroups + Versions + 36,
+	ImportsUnreported:     Feeds + Regroups + Versions + 164,
+	MinoritySettled:       Feeds + 88,
+	CursorPassesOpen:      Feeds + Regroups + Fences + 95,
+	ThroughPassesOpen:     Feeds + Regroups + Versions + 12,
+	ThroughByOneGroup:     Feeds + Regroups + Versions + 84,
+	SettledByOne:          Feeds + Swaps + 475,
+	MergingDrained:        Feeds + Regroups + Fences + 23,
+	DestructionUnreported: Feeds + Voids + 862,
+	FormerOwnersIgnored:   Feeds + 1360,
 }
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.

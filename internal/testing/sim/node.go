@@ -295,6 +295,7 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 		reply(quorum.Answer{Err: err})
 		return
 	}
+	n.noteSent(&m.Record)
 	incarnation, acked := n.incarnation, false
 	ack := func(dup bool, err error) {
 		if !n.up || n.incarnation != incarnation || acked {
