@@ -166,7 +166,7 @@ var caughtBy = map[Mutant]uint64{
 	ThroughPassesOpen:     Feeds + Regroups + Versions + 12,
 	ThroughByOneGroup:     Feeds + Regroups + Versions + 84,
 	SettledByOne:          Feeds + Swaps + 475,
-	MergingDrained:        Feeds + Regroups + Fences + 23,
+	MergingDrained:        Feeds + Regroups + Swaps + 1693,
 	DestructionUnreported: Feeds + Voids + 862,
 	FormerOwnersIgnored:   Feeds + 1360,
 }
