@@ -74,7 +74,7 @@ func restoreCommand(a *command.App) *cobra.Command {
 			return restoreAll(a, c, &f, args[0])
 		},
 	}
-	c.Flags().StringVar(&q.Bucket, "bucket", "", "restore only this bucket or file system, into a running cluster")
+	c.Flags().StringVar(&q.Bucket, "bucket", "", "restore only this bucket, of any kind, into a running cluster")
 	c.Flags().StringVar(&q.Prefix, "prefix", "", "restore only the bucket's keys that begin with this prefix")
 	c.Flags().StringVar(&q.Key, "key", "", "restore only the bucket's object with this key")
 	c.Flags().StringVar(&as, "as", "", "restore into `BUCKET[/NAME]`, where NAME replaces the prefix or the key")

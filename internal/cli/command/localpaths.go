@@ -11,12 +11,12 @@ import (
 )
 
 // pathFlags are the flags whose value is the path of a file or directory.
-var pathFlags = []string{"ca", "ca-key", "config", "credential", "dir", "key", "log", "master-key-file", "metrics-token", "nodes", "out", "secret", "tls-cert", "tls-key"}
+var pathFlags = []string{"ca", "ca-key", "config", "credential", "cursor", "dir", "key", "log", "master-key-file", "metrics-token", "nodes", "out", "secret", "tls-cert", "tls-key"}
 
 // CheckPathFlags refuses a URL in a flag that takes a path. It runs before every command.
 func CheckPathFlags(c *cobra.Command, _ []string) (err error) {
 	c.Flags().Visit(func(f *pflag.Flag) {
-		isObjectKey := c.Name() == "route" && f.Name == "key"
+		isObjectKey := (c.Name() == "route" || c.Name() == "restore") && f.Name == "key"
 		if slices.Contains(pathFlags, f.Name) && !isObjectKey {
 			err = cmp.Or(err, CheckLocalPath("--"+f.Name, f.Value.String()))
 		}
