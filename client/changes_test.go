@@ -55,7 +55,9 @@ func wantChanges(t *testing.T, f *client.ChangeFeed, want ...string) {
 }
 
 // everywhere returns a session whose writes reach all groups, so that no replica lists a write late.
-func everywhere(s *client.Session) *client.Session { return s.With(client.SessionOptions{Ack: foci.All}) }
+func everywhere(s *client.Session) *client.Session {
+	return s.With(client.SessionOptions{Ack: foci.All})
+}
 
 func TestChangesBelowAPrefix(t *testing.T) {
 	t.Parallel()
