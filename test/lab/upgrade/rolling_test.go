@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -35,6 +37,8 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	c.refuses(current, unfinalized, "fs", "create", "coded", "--erasure", "2+1", "--yes")
 	c.refuses(current, unfinalized, "bucket", "set", "sealed", "--erasure", "2+1", "--yes")
 	c.refuses(current, unfinalized, "layout", "erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "watch", "-r", "sealed", "--changes", "1")
+	c.refuses(current, unfinalized, "destination", "add", "bus", "nats", "nats://"+testports.Addr(t), "--subject", "events", "--no-secret")
 	w.roll(old.binary, false)
 	w.paused(func() { d.compare(c, old.binary) })
 	w.roll(current, true)
@@ -49,6 +53,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 		t.Errorf("a new feature after finalizing: %d %s", r.status, r.body)
 	}
 	w.progress()
+	c.followsWrites(current, old.binary)
 	// Object lock makes older layouts stale, so the old release's running processes must adopt a finalized layout.
 	c.run(old.binary, nil, "bucket", "create", "late", "--object-lock")
 	w.progress()
@@ -70,6 +75,27 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	must(t, c.Nodes[2].Stop(patience))
 	if err := c.Nodes[2].Start(old.binary, patience); err == nil || !strings.Contains(c.Said(), "needs_release_with_feature_level") {
 		t.Errorf("a node of the release must refuse the finalized layout, and its start returned %v", err)
+	}
+}
+
+// followsWrites checks that the change feed reports the writes of an old release's command.
+func (c *cluster) followsWrites(current, old string) {
+	var out bytes.Buffer
+	watch := c.command(current, "watch", "-r", "other/followed/", "--changes", "1", "--json")
+	watch.Stdout, watch.Stderr = &out, c.t.Output()
+	must(c.t, watch.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- watch.Wait() }()
+	testwait.Until(c.t, patience, "the feed reports a put", func() error {
+		if len(ended) > 0 {
+			return nil
+		}
+		c.run(old, []byte("new"), "put", "other/followed/key") // The feed misses the puts before its start.
+		return errors.New("the command is still waiting")
+	})
+	must(c.t, <-ended)
+	if got := lines[struct{ Key, Change string }](c.t, out.Bytes()); len(got) != 1 || got[0].Key != "other/followed/key" || got[0].Change != "put" {
+		c.t.Errorf("foci watch -r printed %+v, want one put", got)
 	}
 }
 
