@@ -3,7 +3,13 @@ package foci_test
 import (
 	"flag"
 	"fmt"
+	"go/ast"
+	"go/constant"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,7 +24,7 @@ func TestLimitsPage(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`# Limits
 
-They are part of the protocol, the same on all nodes. What is over one fails with *too large* or *invalid*, and nothing is stored.
+The limits in the first table are part of the protocol, and are the same on all nodes. A request that exceeds a limit fails with *too large* or *invalid*, and stores nothing.
 ` + "`go test . -run LimitsPage -update`" + ` writes this page.
 
 | what | limit |
@@ -39,9 +45,10 @@ They are part of the protocol, the same on all nodes. What is over one fails wit
 	} {
 		fmt.Fprintf(&b, "| %s | %s |\n", row[0], row[1])
 	}
-	b.WriteString("\nThe practical number of nodes is much lower than the limit; see [Scale](../concepts/scale.md).\n\nObjects in a bucket, and buckets, have no limit of their own; `foci bucket create` makes at most 100,000. What one client may hold of a node's\nmemory and connections is an eighth: `foci mesh` shows it.\n")
+	b.WriteString("\nThe practical number of nodes is much lower than the limit; see [Scale](../concepts/scale.md).\n\nThe number of objects and the number of buckets are not limited, but `foci bucket create` makes at most 100,000 buckets. One client may use an eighth of a node's\nmemory and connections, and `foci mesh` shows how much it uses.\n")
 	b.WriteString("\nAn administrator can give a bucket a quota of bytes and objects. Noncurrent versions and unfinished uploads count towards it, and deletes are\nnever refused. A bucket can exceed its quota by a few seconds of writes; see [ADR 0085](../adr/0085-bucket-settings.md).\n")
 	b.WriteString("\nThe S3 gateway has further [limits on requests](s3.md#limits) and [on memory and queues](s3.md#overload).\n")
+	writeJobLimits(t, &b)
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -50,4 +57,55 @@ They are part of the protocol, the same on all nodes. What is over one fails wit
 	if got, err := os.ReadFile(path); err != nil || string(got) != b.String() {
 		t.Errorf("%s is out of date (%v): go test . -run LimitsPage -update", path, err)
 	}
+}
+
+// writeJobLimits writes the section on destinations, imports and jobs.
+func writeJobLimits(t *testing.T, b *strings.Builder) {
+	destination := func(name string) int64 { return constantIn(t, "internal/remote/destination", name) }
+	b.WriteString("\n## Destinations, imports and jobs\n\n| what | limit |\n|---|---|\n")
+	for _, row := range [][2]string{
+		{"name of a [destination](../operations/destinations.md)", fmt.Sprintf("%d bytes", destination("MaxName"))},
+		{"address of a destination", fmt.Sprintf("%d bytes", destination("MaxAddress"))},
+		{"secret of a destination", fmt.Sprintf("%d KiB", destination("MaxSecret")>>10)},
+		{"CA certificates of a destination", fmt.Sprintf("%d KiB", destination("MaxCA")>>10)},
+		{"users and buckets that a destination allows", fmt.Sprintf("%d of each", destination("MaxAllowed"))},
+		{"[jobs](../operations/jobs.md) of a cluster (mirrors and notification rules)", fmt.Sprint(constantIn(t, "internal/remote/job", "MaxJobs"))},
+		{"notification rules of a bucket", fmt.Sprint(constantIn(t, "internal/s3/notification", "MaxRules"))},
+		{"failing keys that a job records", fmt.Sprintf("%d MiB, which is about 10000 keys", constantIn(t, "internal/jobs/runner", "maxRecordBytes")>>20)},
+		{"versions of one key in an import", fmt.Sprint(constantIn(t, "internal/jobs/importer", "maxVersions"))},
+		{"versions of one key that a mirror compares with an S3 store", fmt.Sprint(constantIn(t, "internal/jobs/mirror", "maxVersions"))},
+	} {
+		fmt.Fprintf(b, "| %s | %s |\n", row[0], row[1])
+	}
+	b.WriteString("\nA key with too many versions is listed as failed, and the other keys continue. [Jobs](../operations/jobs.md#limits) describes what happens when too many keys fail.\n")
+}
+
+// constantIn returns an integer constant of the package in dir. It reads the source, because some limits are not exported.
+// The constant's expression must consist of literals.
+func constantIn(t *testing.T, dir, name string) int64 {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			spec, ok := node.(*ast.ValueSpec)
+			if !ok || spec.Names[0].Name != name || len(spec.Values) == 0 {
+				continue
+			}
+			result, err := types.Eval(token.NewFileSet(), nil, token.NoPos, types.ExprString(spec.Values[0]))
+			if err != nil {
+				t.Fatalf("%s: %s: %v", path, name, err)
+			}
+			value, _ := constant.Int64Val(result.Value)
+			return value
+		}
+	}
+	t.Fatalf("%s has no constant %s", dir, name)
+	return 0
 }
