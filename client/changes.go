@@ -48,7 +48,7 @@ func (k ChangeKind) String() string {
 type Change struct {
 	Key  string
 	Kind ChangeKind
-	// Version is the version of the change. Among the changes of one key, the higher version happened later.
+	// Version orders the changes of one key: the change with the higher Version happened later.
 	// For [ChangeVersionDelete], Version lies just above the ID of the deleted version.
 	Version foci.Version
 	// VersionID names the affected version in a versioned bucket. It is never [NullVersion], but equals

@@ -14,7 +14,7 @@ type Cursor struct {
 	Through int64
 	// Visible is the number of replicas that made a record visible to every quorum when the feed started.
 	Visible uint8
-	// Holders is that number for the groups at the time Through.
+	// Holders is the number of replicas that made a record visible to every quorum at the time Through.
 	Holders uint8
 	Groups  []GroupCursor
 }
@@ -24,9 +24,9 @@ type GroupCursor struct {
 	Group      foci.Group
 	Epoch      foci.Epoch // Epoch is the layout under which the group was last drained, or zero.
 	Watermarks uint64     // Watermarks is the group's sum at that time.
-	// Shrunk reports that a backend with unread records has left the group since then.
+	// Shrunk reports that a backend with unread records has left the group since the group was last drained.
 	Shrunk bool
-	// Suspect reports that the group may have lost unread records, for which other groups have not made up yet.
+	// Suspect reports that the group may have lost unread records, and that the other groups' logs have not covered the loss yet.
 	Suspect  bool
 	Backends []BackendCursor
 }

@@ -46,7 +46,7 @@ type Follower struct {
 	cursor Cursor // cursor holds the positions at which reading continues. The saved positions may be earlier.
 	open   []*openRecord
 	recent recentSet
-	// shortSince is when the follower first found too few sound groups, or zero.
+	// shortSince is when the follower first found too few groups that are not suspect, or zero.
 	shortSince time.Duration
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// gapPatience is how long the follower waits for a sound group to be drained, if that group could avert a gap.
+// gapPatience is how long the follower delays a gap while a sound group, which is a group that is not suspect, may still be
+// drained.
 const gapPatience = 30 * time.Second
 
 // moveCursors moves the cursors of a group past this round's pages.

@@ -122,8 +122,8 @@ func describeKeep(c *wire.Changed, r, kept *record.Record) bool {
 	return h.Imported && !mutant.On(mutant.ImportsUnreported)
 }
 
-// dropFloor removes an Erasure that only r implies and whose ID is not a version's. Such a fact precedes the first version
-// of an object, and the tombstone after the last version.
+// dropFloor removes an Erasure that only r implies and whose ID is not a version's. Such an Erasure comes with an object's first
+// version, and with the tombstone that follows its last version.
 func (p *Page) dropFloor(r *record.Record, h *record.VersionHeader) {
 	all := p.reply.Records
 	isFloor := h.PrevID.IsZero() || !r.Op.HoldsVersion() && h.Erased.ID == h.Prev && h.Prev != h.PrevID

@@ -145,7 +145,7 @@ func (r *Round) complete() (groups int) {
 	return groups
 }
 
-// advance ends the phase if no request is open, and starts the patience once a quorum has responded.
+// advance ends the phase if no request is open, and limits the wait for the other backends once a quorum has responded.
 func (r *Round) advance(now time.Duration) {
 	switch {
 	case !slices.ContainsFunc(r.f.cursor.Groups, func(g GroupCursor) bool { return r.waiting[g.Group] > 0 }):

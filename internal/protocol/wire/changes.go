@@ -138,7 +138,7 @@ func (c *Changed) ObjectID(bucket string) foci.ID {
 	return foci.ObjectID(foci.Name{Bucket: bucket, Key: c.Key})
 }
 
-// minChangedSize is the length of an encoded Changed with empty keys, at least.
+// minChangedSize is a lower bound on the length of an encoded Changed.
 const minChangedSize = 1 + 3*16 + 8 + 3
 
 func appendChanged(b []byte, all []Changed) []byte {

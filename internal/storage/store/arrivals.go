@@ -68,8 +68,8 @@ func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
 	return wire.Present, nil
 }
 
-// arrival returns the position at which a record arrived. If the record lies before the position enough, or if its
-// head is unreadable, arrival returns the record's current position, which may be later.
+// arrival returns the position at which a record arrived. If the record lies before the argument enough, or if its head is
+// unreadable, arrival returns the record's current position, which may be later.
 func (rd *reader) arrival(id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
 	err = retryIfMoved(func() (err error) {
 		var at index.Placed

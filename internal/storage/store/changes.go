@@ -19,7 +19,7 @@ import (
 //
 //  1. A copy of a record has the position of the original as its origin.
 //  2. The watermark that precedes the destruction of tombstones has the latest of their arrivals as its origin.
-//  3. The backend remembers from which position on the log is intact.
+//  3. The backend remembers the position after which compaction has removed nothing.
 
 // maxPageTime limits the time for one page of changes, in which most records may belong to other buckets.
 const maxPageTime = 100 * time.Millisecond
