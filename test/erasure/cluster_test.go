@@ -1,7 +1,6 @@
 package erasure
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,24 +26,7 @@ const (
 	settings = "[retention]\nage = \"1s\"\n[compaction]\nsegment = \"4MiB\"\n[repair]\nrate = \"1GiB\"\n"
 )
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
-
-func buildAndRun(m *testing.M) int {
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
-		return 0
-	}
-	dir, err := os.MkdirTemp("", "foci-erasure-*")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		binary, err = process.Build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(process.RunSystem(m.Run, &binary)) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
