@@ -100,7 +100,7 @@ func (w *Window[C]) recordItem(e *entry[C], it *item[C]) {
 	w.recordBytes += recordSize(e.key, e.recorded+1) - recordSize(e.key, e.recorded)
 	it.recorded = true
 	e.recorded++
-	w.pending--
+	w.countPending(it, -1)
 	w.revision++
 }
 

@@ -51,10 +51,10 @@ func (w *Window[C]) BeginComparison(now time.Time) (Comparison, bool) {
 // Comparison returns the unfinished comparison without beginning it.
 func (w *Window[C]) Comparison() Comparison { return w.head.Comparison }
 
-// CanCheck reports whether the window has room for another key of a comparison. Half of the window is reserved for
-// the feed.
+// CanCheck reports whether the window has room for another key of a comparison. Checks have their own limit, so that a
+// backlog in the feed cannot starve them.
 func (w *Window[C]) CanCheck() bool {
-	return len(w.queues[checkLane]) < 8*w.cfg.Concurrency && w.pending < (w.cfg.MaxPending+1)/2
+	return len(w.queues[checkLane]) < 8*w.cfg.Concurrency && w.checks < (w.cfg.MaxPending+1)/2
 }
 
 // Check adds a key that the running comparison has found.

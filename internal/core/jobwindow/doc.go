@@ -26,6 +26,7 @@
 // An error either concerns one key or may concern the whole destination. After errors of the second sort for
 // several keys in a row, the destination counts as down. The window then starts one task per backoff interval, as
 // a probe, and records nothing. A key that fails several times while other keys succeed counts as refused.
+// Only refusals and such failures lengthen a refused key's backoff, so the key is retried soon after an outage.
 //
 // # Takeovers
 //

@@ -191,7 +191,7 @@ func (m *model) arrived(i int) bool {
 }
 
 func (m *model) check() {
-	if m.w.pending > m.cfg.MaxPending+7 || len(m.w.marks) > maxMarks || m.w.recordBytes > m.cfg.MaxRecordBytes {
+	if m.w.pending > m.cfg.MaxPending*3/2+8 || len(m.w.marks) > maxMarks || m.w.recordBytes > m.cfg.MaxRecordBytes {
 		m.t.Fatalf("%d pending items, %d marks and %d bytes of records exceed the limits", m.w.pending, len(m.w.marks), m.w.recordBytes)
 	}
 	through := m.w.Through()
@@ -242,7 +242,7 @@ func (m *model) settle() {
 		}
 		if p, _ := m.w.Checkpoint(); m.w.Through().After(end) && !p.Rechecking && len(m.w.entries) == 0 {
 			m.check()
-			if m.w.pending != 0 || m.w.failing != 0 || m.w.recordBytes != 0 || p.Cursor != strconv.Itoa(len(m.log)) {
+			if m.w.pending != 0 || m.w.checks != 0 || m.w.failing != 0 || m.w.recordBytes != 0 || p.Cursor != strconv.Itoa(len(m.log)) {
 				m.t.Fatalf("the idle window has leftovers: %+v", m.w)
 			}
 			return

@@ -23,6 +23,10 @@ const (
 	// firstRefusedDelay and maxRefusedDelay bound the backoff of a refused key.
 	firstRefusedDelay = time.Second
 	maxRefusedDelay   = 10 * time.Minute
+	// unblamedDelay is the backoff of a refused key whose last failure may be due to an outage. It is at least
+	// delayPerKey for each refused key, which limits the rate of such attempts.
+	unblamedDelay = 30 * time.Second
+	delayPerKey   = 100 * time.Millisecond
 	// downKeys is the number of keys that must fail in a row before the destination counts as down.
 	downKeys = 4
 	// maxStrikes is the number of failures, each after another key's success, at which a key counts as refused.
@@ -256,7 +260,12 @@ func (w *Window[C]) fail(e *entry[C], r Result, now time.Time) {
 		return
 	}
 	w.record(e)
-	w.delay(e, now.Add(backoff(firstRefusedDelay, maxRefusedDelay, e.attempts)))
+	delay := min(max(unblamedDelay, time.Duration(w.failing)*delayPerKey), maxRefusedDelay)
+	if r.Outcome == Refused || othersSucceeded { // The failures during an outage must not lengthen the backoff.
+		e.refusals++
+		delay = backoff(firstRefusedDelay, maxRefusedDelay, e.refusals)
+	}
+	w.delay(e, now.Add(delay))
 	if e.changed {
 		w.hasten(e, now)
 	}

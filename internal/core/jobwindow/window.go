@@ -11,7 +11,8 @@ type Config[C comparable] struct {
 	Concurrency int
 	// MaxTask limits the changes of one task. A mirror replaces more changes of one key by a full check.
 	MaxTask int
-	// MaxPending is the number of changes without a retry record at which reading stops.
+	// MaxPending is the number of changes without a retry record at which reading stops. A mirror can hold half as
+	// many full checks in addition.
 	MaxPending int
 	// MaxRecordBytes limits the estimated size of the retry records, and that of the keys to check after a takeover.
 	MaxRecordBytes int
@@ -65,6 +66,7 @@ type entry[C comparable] struct {
 	refused      bool
 	reason       string
 	attempts     int
+	refusals     int // refusals counts the failures that the key is to blame for, since it became a refused key.
 	firstFailure time.Time
 	lastFailure  time.Time
 	// successes is Window.successes at the last failure. strikes counts the failures that followed another key's success.
@@ -77,6 +79,7 @@ type Window[C comparable] struct {
 	cfg     Config[C]
 	entries map[string]*entry[C]
 	pending int // pending counts the items without a retry record.
+	checks  int // checks counts the pending items that are full checks.
 	failing int // failing counts the refused entries.
 
 	queues     [lanes][]*entry[C]
@@ -178,7 +181,7 @@ func (w *Window[C]) add(key string, it item[C], l lane) *entry[C] {
 	w.seq++
 	it.seq = w.seq
 	e.items = append(e.items, it)
-	w.pending++
+	w.countPending(&it, 1)
 	if w.isMirror() && len(e.items)-e.taken > w.cfg.MaxTask {
 		w.collapse(e)
 	}
@@ -186,6 +189,12 @@ func (w *Window[C]) add(key string, it item[C], l lane) *entry[C] {
 		w.record(e)
 	}
 	return e
+}
+
+func (w *Window[C]) countPending(it *item[C], n int) {
+	if w.pending += n; it.full {
+		w.checks += n
+	}
 }
 
 func (w *Window[C]) backdate(it *item[C], since time.Time) {
@@ -205,7 +214,7 @@ func (w *Window[C]) collapse(e *entry[C]) {
 	}
 	w.drop(e, e.taken, len(e.items))
 	e.items = append(e.items, all)
-	w.pending++
+	w.countPending(&all, 1)
 	if wasRecorded { // The saved cursor may be past the replaced items, so the record must stay.
 		w.recordItem(e, &e.items[len(e.items)-1])
 	}
@@ -219,7 +228,7 @@ func (w *Window[C]) drop(e *entry[C], i, j int) {
 			e.recorded--
 			w.revision++
 		} else {
-			w.pending--
+			w.countPending(&it, -1)
 		}
 	}
 	w.recordBytes += recordSize(e.key, e.recorded)

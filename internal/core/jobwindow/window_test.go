@@ -173,3 +173,57 @@ func TestOutageKeepsTheReasonOfARefusal(t *testing.T) {
 		t.Errorf("the records are %+v", r)
 	}
 }
+
+// The attempts during an outage say nothing about a key, so they must not lengthen the key's backoff.
+func TestOutageDoesNotDelayLaterRetries(t *testing.T) {
+	for name, lastFailures := range map[string]func(*script){
+		"one refusal": func(s *script) { s.run(maxDelay, always(Refused)) },
+		"throttling while other keys succeed": func(s *script) {
+			for s.Status().Failing == 0 {
+				s.read("good")
+				s.run(time.Second, badKeys(Failed))
+			}
+		},
+		"a refusal and a second outage": func(s *script) {
+			s.run(maxDelay, always(Refused))
+			s.run(time.Hour, always(Failed))
+		},
+	} {
+		s := newScript(1 << 20)
+		s.read("bad")
+		s.run(time.Hour, always(Failed))
+		lastFailures(s)
+		if s.run(30*time.Second, always(Delivered)); !s.Empty() {
+			t.Errorf("after %s, the next attempt is %v away", name, s.Wake(s.now).Sub(s.now))
+		}
+	}
+}
+
+func TestRefusedKeysCostFewAttempts(t *testing.T) {
+	s := newScript(1 << 20)
+	s.read(numbered("bad", 900)...)
+	if n := len(s.run(time.Hour, always(Refused))); n > 900*16 {
+		t.Errorf("an hour of refusals caused %d attempts", n)
+	}
+	if n := len(s.run(time.Hour, always(Failed))); n > 10*3600 {
+		t.Errorf("an outage of an hour caused %d attempts", n)
+	}
+}
+
+// A backlog keeps the window full. The checks after a takeover must still end, because they hold the cursor.
+func TestBacklogLeavesRoomForChecks(t *testing.T) {
+	s := newScript(1 << 20)
+	s.Window = New(s.cfg, s.head, nil, s.now.Add(time.Second), s.now)
+	s.read("during the grace period")
+	s.now = s.now.Add(time.Second)
+	for range 5000 {
+		for s.CanRead() {
+			s.read(numbered(fmt.Sprint(s.batches, "-"), 100)...)
+		}
+		task, _ := s.Next(s.now)
+		s.Finish(task.Key, Result{Outcome: Delivered}, s.now)
+	}
+	if p, _ := s.Checkpoint(); p.Rechecking || p.Cursor == "0" || !s.CanCheck() {
+		t.Errorf("the position is %+v, and CanCheck returns %t", p, s.CanCheck())
+	}
+}
