@@ -49,7 +49,7 @@ func newFollower(ctx context.Context, r *run, target string) (*follower, error) 
 			lost = jobwindow.Comparison{Since: r.job.Start.Time, Reason: "the mirror is new"}
 		}
 	} else if r.job.Kind == job.Mirror && target != "" && target != s.Target {
-		lost = jobwindow.Comparison{Since: slices.MinFunc([]time.Time{s.Through, now}, time.Time.Compare), Reason: "the destination has changed"}
+		lost = jobwindow.Comparison{Since: r.job.Created, Reason: "the destination has changed"}
 		s.Memo = nil
 	}
 

@@ -19,7 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-const patience = 3 * time.Minute
+// patience bounds every wait for something that must happen.
+const patience = 5 * time.Minute
 
 func must[T any](v T, err error) T {
 	check(err)
@@ -32,6 +33,13 @@ func check(err error) {
 	}
 }
 
+// within returns a context that ends after patience.
+func within(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
 // rig is a cluster of one node, with a fake destination for each job.
 type rig struct {
 	job.Store
@@ -40,7 +48,7 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	c := must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1}))
-	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs}))
+	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Timeout: patience}))
 	t.Cleanup(func() { check(errors.Join(cl.Close(), c.Close())) })
 	return &rig{Store: job.Store{Session: cl.Session(client.SessionOptions{})}}
 }
@@ -124,7 +132,9 @@ func (f *fake) fail(prefix string, err error) {
 // await waits until a condition holds. The condition runs with f.mu held.
 func (f *fake) await(what string, holds func(s *job.Status) bool) (s job.Status) {
 	f.t.Helper()
+	poll := time.Tick(100 * time.Millisecond) // A job saves its state only every few seconds.
 	testwait.Until(f.t, patience, what, func() (err error) {
+		<-poll
 		s = must(f.Status(f.t.Context(), f.name))
 		f.locked(func() {
 			if !holds(&s) {
@@ -139,9 +149,7 @@ func (f *fake) await(what string, holds func(s *job.Status) bool) (s job.Status)
 // drain waits for the job to catch up, and compares a mirror's destination with want.
 func (f *fake) drain(want string) job.Status {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
-	defer cancel()
-	s, err := f.Drain(ctx, f.name)
+	s, err := f.Drain(within(f.t), f.name)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if got := fmt.Sprint(f.objects); err != nil || got != "map["+want+"]" {

@@ -21,7 +21,7 @@ func newRounds(r *run, target string) *rounds {
 	if s.Start != r.job.Start.Number {
 		s.Through, s.CursorTime, s.Memo = r.job.Start.Time, time.Time{}, nil
 	} else if target != "" && target != s.Target {
-		s.CursorTime, s.Memo = time.Time{}, nil
+		s.Through, s.CursorTime, s.Memo = r.job.Created, time.Time{}, nil
 	}
 	return &rounds{run: r, asked: r.job.CompareAsked}
 }

@@ -20,8 +20,6 @@ import (
 const (
 	// tick is the interval at which a run checks its lock and its definition.
 	tick = 500 * time.Millisecond
-	// watchInterval is the time between two checks of a job's destination and bucket.
-	watchInterval = 4 * time.Second
 	// drainTimeout is how long the running tasks may continue when a run ends.
 	drainTimeout = 2 * time.Second
 	// grace is how long after a takeover the former runner's requests may still arrive. That runner cancels its
@@ -67,6 +65,8 @@ type run struct {
 	mu       sync.Mutex // mu guards the fields below and the driver.
 	state    job.State
 	problems problems
+	// confirmedAt is the latest time at which the destination's definition was certainly unchanged.
+	confirmedAt time.Time
 	// activeAt is when something last happened that is worth a prompt save.
 	activeAt time.Time
 	// finishedAt is when a delivery last returned, and abandoned reports that a delivery was canceled.
@@ -96,7 +96,6 @@ func (r *run) run(outer context.Context) error {
 	var running sync.WaitGroup
 	worked := make(chan struct{})
 	running.Go(func() { defer close(worked); r.work(ctx) })
-	running.Go(func() { r.watch(ctx) })
 	running.Go(func() { r.saveRegularly(ctx) })
 	heldAt := r.supervise(ctx)
 	select {
@@ -126,6 +125,7 @@ func (r *run) isBusy() bool {
 
 // start loads the state, and announces the run before anything is sent.
 func (r *run) start(ctx context.Context) error {
+	r.confirmedAt = time.Now()
 	target, err := r.readDestination(ctx, &r.destination)
 	if err != nil {
 		return err
@@ -211,17 +211,21 @@ func (r *run) supervise(ctx context.Context) (heldAt time.Time) {
 	return heldAt
 }
 
-// watch ends the run when the destination changes, or when a mirror's bucket is removed.
-func (r *run) watch(ctx context.Context) {
-	for sleep(ctx, watchInterval) {
-		var version foci.Version
-		if _, err := r.readDestination(ctx, &version); err == nil && version != r.destination {
+// confirm ends the run if the destination has changed, or if a mirror's bucket has been removed. The next call repeats
+// a read that fails.
+func (r *run) confirm(ctx context.Context) {
+	var version foci.Version
+	began := time.Now()
+	if _, err := r.readDestination(ctx, &version); err == nil && version != r.destination {
+		r.end(errChanged)
+	} else if err == nil {
+		r.mu.Lock()
+		r.confirmedAt = began
+		r.mu.Unlock()
+	}
+	if r.job.Kind != job.Notification && !r.hasProblem(bucketStep) {
+		if removed, _ := r.store.BucketRemoved(ctx, &r.job); removed {
 			r.end(errChanged)
-		}
-		if r.job.Kind != job.Notification && !r.hasProblem(bucketStep) {
-			if removed, _ := r.store.BucketRemoved(ctx, &r.job); removed { // The next check repeats a failed read.
-				r.end(errChanged)
-			}
 		}
 	}
 }

@@ -29,7 +29,7 @@ type recordsWrite struct {
 	at       time.Time
 }
 
-// saveRegularly saves the state until ctx ends.
+// saveRegularly confirms the run and saves the state until ctx ends.
 func (r *run) saveRegularly(ctx context.Context) {
 	savedAt, failed := time.Now(), false
 	for sleep(ctx, tick) {
@@ -43,6 +43,7 @@ func (r *run) saveRegularly(ctx context.Context) {
 			continue
 		}
 		savedAt = time.Now()
+		r.confirm(ctx)
 		err := r.save(ctx)
 		if err != nil && !failed && ctx.Err() == nil {
 			r.log.Warn("cannot save the position of a job", "err", err)
@@ -63,6 +64,9 @@ func (r *run) save(ctx context.Context) error {
 	}
 	r.problems.summarize(r, now)
 	state := r.state
+	if state.Through.After(r.confirmedAt) { // Later deliveries may have gone to a former address.
+		state.Through = r.confirmedAt
+	}
 	r.mu.Unlock()
 
 	var err error

@@ -9,6 +9,9 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
+// bucketInterval is the time between two checks of the bucket of an idle notification rule.
+const bucketInterval = 4 * time.Second
+
 // source reads a job's change feed into its window.
 //
 // A feed follows a bucket's name. If the bucket is removed and someone else creates a bucket with that name, the job
@@ -62,7 +65,7 @@ func (s *source) follow(ctx context.Context) {
 
 // filter returns the changes that the job must deliver.
 func (s *source) filter(ctx context.Context, changes []client.Change) (wanted []jobwindow.Change[job.Change], err error) {
-	if s.noticedAt.IsZero() && (len(changes) > 0 || s.job.Kind == job.Notification && time.Since(s.checkedAt) > watchInterval) {
+	if s.noticedAt.IsZero() && (len(changes) > 0 || s.job.Kind == job.Notification && time.Since(s.checkedAt) > bucketInterval) {
 		if err := s.checkBucket(ctx); err != nil {
 			return nil, err
 		}
