@@ -21,7 +21,7 @@ func SpecOf(j *job.Job) (spec Spec, err error) {
 		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the job is not a mirror", Fix: "run foci mirror ls to list the mirrors"}
 	}
 	if err := json.Unmarshal(j.Spec, &spec); err != nil || spec.ID == "" || spec.Bucket == "" {
-		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the mirror's settings are not valid", Fix: "remove the mirror and add it again"}
+		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the mirror's settings are not valid", Fix: "remove the mirror with foci jobs rm, and add it again"}
 	}
 	return spec, nil
 }

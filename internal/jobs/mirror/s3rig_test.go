@@ -30,7 +30,7 @@ import (
 )
 
 // s3Patience bounds every wait for something that must happen.
-const s3Patience = 3 * time.Minute
+const s3Patience = 5 * time.Minute
 
 func s3Must(t *testing.T, err error) {
 	t.Helper()

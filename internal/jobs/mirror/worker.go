@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -19,21 +21,22 @@ const checkInterval = 5 * time.Second
 type worker struct {
 	*connection
 
-	mu      sync.Mutex // mu is held during a check, so that concurrent keys share the check.
-	checked time.Time
+	checks  singleflight.Group        // checks lets concurrent keys share one check, and its error.
+	checked atomic.Pointer[time.Time] // checked is when the last successful check ended, or nil.
 }
 
 // check runs [Target.Check] unless a recent check has succeeded. An idle mirror sends no requests.
 func (w *worker) check(ctx context.Context) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if time.Since(w.checked) < checkInterval {
+	if at := w.checked.Load(); at != nil && time.Since(*at) < checkInterval {
 		return nil
 	}
-	err := w.target.Check(ctx)
-	if err == nil {
-		w.checked = time.Now()
-	}
+	_, err, _ := w.checks.Do("", func() (any, error) {
+		err := w.target.Check(ctx)
+		if now := time.Now(); err == nil {
+			w.checked.Store(&now)
+		}
+		return nil, err
+	})
 	return err
 }
 

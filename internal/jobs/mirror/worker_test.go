@@ -6,7 +6,9 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -61,7 +63,9 @@ func (j *s3Job) await() job.Status {
 
 func (j *s3Job) until(what string, holds func(*job.Status) bool) (s job.Status) {
 	j.t.Helper()
+	poll := time.Tick(100 * time.Millisecond) // A job saves its state only every few seconds.
 	testwait.Until(j.t, s3Patience, what, func() (err error) {
+		<-poll
 		if s, err = j.admin.jobs().Status(j.t.Context(), j.name); err == nil && !holds(&s) {
 			err = fmt.Errorf("the state is %+v", s.State)
 		}
@@ -116,7 +120,7 @@ func s3Slow(r *s3Rig) {
 	testwait.True(r.t, s3Patience, "the write hangs", func() bool { return rule.Hits() > 0 })
 	r.edit("slow", "b")
 	r.edit("fast", "a")
-	testwait.True(r.t, s3Patience, "the other key arrives", func() bool { return r.to.history("fast") == "a" })
+	j.until("the other key arrives", func(*job.Status) bool { return r.to.history("fast") == "a" })
 	now := time.Now()
 	if s := j.until("the state is saved", func(s *job.Status) bool { return s.State.Saved.After(now) }); s.Through.After(written) {
 		r.t.Errorf("the mirror claims to be complete until %v", s.Through)
@@ -215,14 +219,15 @@ func TestOutageLongerThanTombstones(t *testing.T) {
 	_, err := j.admin.jobs().AwaitStopped(ctx, j.name)
 	s3Must(t, err)
 	r.edit("deleted", "-")
-	var littered time.Time
+	poll := time.Tick(500 * time.Millisecond)
 	testwait.Until(t, s3Patience, "the tombstone is destroyed", func() error {
-		if time.Since(littered) > time.Second { // Compaction skips the newest segment.
-			littered = time.Now()
-			_, err := r.src.Session.Put(ctx, foci.Name{Bucket: "litter", Key: "k"}, strings.NewReader(strings.Repeat("x", 70<<10)), 70<<10, client.PutOptions{})
-			s3Must(t, err)
-			_, err = site.client.Compactions(ctx, true)
-			s3Must(t, err)
+		<-poll
+		// Compaction skips the newest segment, so each poll fills a segment.
+		if _, err := r.src.Session.Put(ctx, foci.Name{Bucket: "litter", Key: "k"}, strings.NewReader(strings.Repeat("x", 70<<10)), 70<<10, client.PutOptions{}); err != nil {
+			return err
+		}
+		if _, err := site.client.Compactions(ctx, true); err != nil {
+			return err
 		}
 		page, err := r.src.Session.With(client.SessionOptions{Read: foci.All}).ListPage(ctx, r.from.name, client.ListOptions{Prefix: "deleted", Removed: true})
 		if err == nil && len(page.Items) > 0 {
@@ -237,6 +242,41 @@ func TestOutageLongerThanTombstones(t *testing.T) {
 	}
 	r.to.want("deleted", "a -")
 	r.to.want("changed", "a b")
+}
+
+// hungTarget is a destination whose checks time out.
+type hungTarget struct {
+	Target
+	checks  int
+	timeout chan struct{}
+}
+
+func (h *hungTarget) Check(context.Context) error {
+	h.checks++
+	<-h.timeout
+	return foci.Errorf(foci.Unreachable, "no response")
+}
+
+// Keys that wait for a destination that does not respond must not sit out one timeout after another.
+func TestKeysShareAFailedCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		target := &hungTarget{timeout: make(chan struct{})}
+		w := &worker{connection: &connection{target: target}}
+		var keys sync.WaitGroup
+		for range runner.Concurrency {
+			keys.Go(func() {
+				if w.Apply(t.Context(), &runner.Work{}) == nil {
+					t.Error("a key has succeeded")
+				}
+			})
+		}
+		synctest.Wait()
+		close(target.timeout)
+		keys.Wait()
+		if err := w.Apply(t.Context(), &runner.Work{}); err == nil || target.checks != 2 {
+			t.Errorf("got %v after %d checks, want one check for the waiting keys and one for the later key", err, target.checks)
+		}
+	})
 }
 
 // A listing that fails must end the merge before the other side's remaining keys count as deleted.
