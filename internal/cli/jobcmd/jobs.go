@@ -180,13 +180,18 @@ func (d *jobDetail) settingRows() (rows [][]string) {
 
 func (d *jobDetail) print(a *command.App, allKeys bool) error {
 	rows := [][]string{
-		{"name", command.Printable(d.Name)}, {"kind", string(d.Kind)}, {"source", command.Printable(d.Source())},
+		{"name", command.Printable(d.Name)},
+		{"kind", string(d.Kind)},
+		{"source", command.Printable(d.Source())},
 		{"destination", d.Destination},
 	}
 	rows = append(append(rows, d.settingRows()...), [][]string{
-		{"state", string(d.Health)}, {"node", cmp.Or(d.Node, "-")},
-		{"lag", formatLag(d.Lag)}, {"complete until", command.FormatTime(d.Through)},
-		{"pending keys", strconv.Itoa(d.Pending)}, {"failing keys", strconv.Itoa(d.Failing)},
+		{"state", string(d.Health)},
+		{"node", cmp.Or(d.Node, "-")},
+		{"lag", formatLag(d.Lag)},
+		{"complete until", command.FormatTime(d.Through)},
+		{"pending keys", strconv.Itoa(d.Pending)},
+		{"failing keys", strconv.Itoa(d.Failing)},
 		{"totals", fmt.Sprintf("%d delivered, %s, %s", d.Delivered, command.Plural(int(d.Errors), "failed attempt"), command.Plural(int(d.Gaps), "gap"))},
 	}...)
 	if work := d.Work(); work != "" {

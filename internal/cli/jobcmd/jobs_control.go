@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -146,8 +147,15 @@ destination stays. The job stops within a few seconds.
   # Remove the notification rule thumbs of the bucket photos
   foci jobs rm photos/thumbs`,
 	}, func(ctx context.Context, jobs job.Store, name string) error {
-		j, err := jobs.Remove(ctx, name)
+		j, err := jobs.Get(ctx, name)
 		if err != nil {
+			return err
+		}
+		remove := jobs.Remove
+		if _, notMirror := mirror.SpecOf(&j); notMirror == nil { // A mirror also has records of its copies.
+			remove = mirror.Admin{Client: jobs.Session.Client()}.Remove
+		}
+		if j, err = remove(ctx, name); err != nil {
 			return err
 		}
 		removed := struct {

@@ -3,10 +3,13 @@ package jobcmd_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/clitest"
 )
@@ -23,7 +26,7 @@ func TestJobsCommands(t *testing.T) {
 	}
 	defer cl.Close()
 	store := job.Store{Session: cl.Session(client.SessionOptions{})}
-	j, err := store.Create(ctx, job.Job{Name: "photos", Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far", Spec: []byte(`{"bucket":"copy"}`)}, nil)
+	j, err := store.Create(ctx, job.Job{Name: "photos", Kind: job.FileSystemMirror, Interval: time.Minute, Bucket: "photos", Destination: "far", Spec: []byte(`{"id":"01","bucket":"copy"}`)}, nil)
 	old := time.Now().Add(-2 * time.Hour)
 	var failures []job.Failure
 	for i := range 25 {
@@ -45,6 +48,13 @@ func TestJobsCommands(t *testing.T) {
 	clitest.WantOutput(t, false, `a mirror cannot skip`, "jobs", "skip", "photos", "--all")
 	clitest.WantOutput(t, true, `when it is resumed`, "jobs", "retry", "photos")
 	clitest.WantOutput(t, true, `"state":"waiting"`, "jobs", "resume", "photos", "--json")
+	copied := foci.Name{Bucket: mirror.LedgerBucket, Key: "01/copy"}
+	if _, err := store.Session.Put(ctx, copied, strings.NewReader(""), 0, client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
 	clitest.WantOutput(t, true, `photos: removed`, "jobs", "rm", "photos")
+	if _, err := store.Session.Stat(ctx, copied); !errors.Is(err, foci.NotFound) {
+		t.Errorf("reading the removed mirror's ledger returned %v", err)
+	}
 	clitest.WantOutput(t, true, `no jobs`, "jobs", "ls")
 }

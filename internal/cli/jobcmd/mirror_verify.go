@@ -81,7 +81,7 @@ func repairMirror(ctx context.Context, a *command.App, jobs job.Store, name stri
 			return &foci.Error{Kind: foci.Invalid, Where: "mirror " + name, Msg: "a paused mirror repairs nothing", Fix: "run foci mirror resume"}
 		case s.Through.After(s.Job.CompareAsked), s.Kind == job.Mirror && !s.State.CompareSeen.Before(s.Job.CompareAsked) && s.Comparing == "":
 			return nil
-		case s.Health == job.Stuck && s.State.Problem != "":
+		case s.Health == job.Stuck && (s.State.Problem != "" || s.Node == ""):
 			return &foci.Error{Kind: foci.NotReady, Where: "mirror " + name, Msg: "the mirror is stuck: " + s.Reason}
 		}
 		select {
