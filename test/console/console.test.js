@@ -4,6 +4,7 @@ import "./tests/objects.js";
 import "./tests/untrusted.js";
 import "./tests/rights.js";
 import "./tests/users.js";
+import "./tests/jobs.js";
 import "./tests/pages.js";
 import "./tests/mesh.js";
 import "./tests/live.js";
