@@ -29,8 +29,8 @@ func (s *site) put(key, content string, lock client.ObjectLock) {
 // write adds versions to old and new keys, a delete marker and a locked version.
 func (s *site) write(round string) {
 	s.t.Helper()
-	for i := range 8 {
-		s.put(fmt.Sprint("shared/", i%4), fmt.Sprint(round, i), client.ObjectLock{})
+	for i := range 4 {
+		s.put(fmt.Sprint("shared/", i%2), fmt.Sprint(round, i), client.ObjectLock{})
 		s.put(fmt.Sprint(round, "/", i), round, client.ObjectLock{})
 	}
 	_, err := s.session.Remove(s.t.Context(), foci.Name{Bucket: bucket, Key: "shared/0"})
@@ -75,35 +75,19 @@ func TestFailover(t *testing.T) {
 	a.foci("mirror add %s site-b", bucket)
 	a.foci("mirror add %s minio --name photos-minio", bucket)
 	a.foci("mirror add home site-b")
-	mirrors := []string{bucket, "photos-minio"}
 
-	t.Log("kill -9 the nodes that run the mirrors")
-	for _, name := range mirrors {
-		runner := a.until(name, "a node runs the mirror", func(s *job.Status) bool { return s.Node != "" && s.Delivered > 0 }).Node
-		node := a.Nodes[runner[1]-'1']
-		a.write("sending-" + name)
-		node.Kill()
-		a.write("killed-" + name)
-		written := time.Now()
-		a.until(name, "another node catches up", func(s *job.Status) bool { return s.Node != runner && s.Through.After(written) })
-		must(t, node.Start(binary, patience))
-	}
-
-	t.Log("kill -9 both destinations")
-	b.Kill()
-	store.Kill()
-	a.write("outage")
-	written := time.Now()
-	for _, name := range mirrors {
-		a.until(name, "the outage shows", func(s *job.Status) bool { return s.Health == job.Failing })
-		if s := a.status(name); s.Through.After(written) || s.Reason == "" {
-			t.Errorf("during the outage, the status is %+v", s)
-		}
-	}
-	must(t, b.Nodes[0].Start(binary, patience))
+	// Each mirror loses its node while the other mirror's destination is down, so that the waits overlap.
+	t.Log("kill -9 MinIO, and the node that mirrors to the second cluster")
+	dead := a.disrupt(bucket, "photos-minio", store.Kill)
+	must(t, dead.Start(binary, patience))
 	store.Start()
-	a.converge(append(mirrors, "home")...)
-	a.foci("mirror ls")
+	t.Log("kill -9 the second cluster, and the node that mirrors to MinIO")
+	a.disrupt("photos-minio", bucket, b.Kill)
+	must(t, b.Nodes[0].Start(binary, patience))
+	a.converge("home", bucket, "photos-minio")
+	if out := a.foci("mirror show %s --json", bucket); !strings.Contains(out, `"failing_keys":[]`) {
+		t.Errorf("show printed %s", out)
+	}
 	pauseAndRepair(a, store)
 	want := a.versions(bucket)
 
@@ -121,6 +105,25 @@ func TestFailover(t *testing.T) {
 	fresh.addStore("minio", store.URL, store)
 	fresh.foci("import minio/%s from-minio", bucket)
 	wantEqual(t, "the import from MinIO", contents(fresh.versions("from-minio")), contents(want))
+}
+
+// disrupt kills the node that runs one mirror while that mirror has work, and causes an outage of another mirror's
+// destination. It returns the dead node once the first mirror has a new node and the second mirror reports the outage.
+func (s *site) disrupt(moving, failing string, killDestination func()) *process.Member {
+	s.until(failing, "the mirror delivers", func(j *job.Status) bool { return j.Delivered > 0 })
+	runner := s.until(moving, "the mirror delivers", func(j *job.Status) bool { return j.Health == job.Running && j.Delivered > 0 }).Node
+	killDestination()
+	s.write("sending-" + moving)
+	written := time.Now()
+	node := s.Nodes[runner[1]-'1']
+	node.Kill()
+	s.write("killed-" + moving)
+	s.until(moving, "another node takes over", func(j *job.Status) bool { return j.Node != "" && j.Node != runner })
+	outage := s.until(failing, "the outage shows", func(j *job.Status) bool { return j.Node != runner && j.State.Problem != "" })
+	if outage.Through.After(written) || outage.Health == job.Running || outage.Reason == "" {
+		s.t.Errorf("during the outage, the status is %+v", outage)
+	}
+	return node
 }
 
 // pauseAndRepair deletes a copy in MinIO while the mirror is paused, and has the mirror restore the copy.

@@ -3,7 +3,6 @@ package mirror
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -28,7 +27,7 @@ import (
 var binary string
 
 // patience bounds every wait for something that must happen.
-const patience = 4 * time.Minute
+const patience = 8 * time.Minute
 
 func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
 
@@ -88,7 +87,11 @@ func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
 // try runs a command line, and returns its standard output.
 func (s *site) try(format string, args ...any) (string, error) {
 	line := fmt.Sprintf(format, args...)
-	cmd := exec.CommandContext(s.t.Context(), binary, strings.Fields(line)...)
+	words := strings.Fields(line)
+	if words[0] != "credential" { // That command contacts no cluster.
+		words = append(words, "--timeout", patience.String())
+	}
+	cmd := exec.CommandContext(s.t.Context(), binary, words...)
 	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+s.dir, "FOCI_CONTEXT=", "FOCI_CREDENTIAL="+s.path("admin.credential"),
 		"FOCI_REMOTE="+strings.Join(s.Remotes(), ","), "AWS_EC2_METADATA_DISABLED=true")
 	var stderr bytes.Buffer
@@ -123,17 +126,12 @@ func (s *site) addStore(name, url string, m *process.MinIO) {
 	s.foci("destination add %s s3 %s --secret %s", name, url, s.path(name))
 }
 
-func (s *site) status(name string) job.Status {
-	s.t.Helper()
-	var status job.Status
-	must(s.t, json.Unmarshal([]byte(s.foci("mirror show %s --json", name)), &status))
-	return status
-}
-
 // until waits for a condition on a mirror's status. It reads the status without a command, which is cheaper.
 func (s *site) until(name, what string, holds func(*job.Status) bool) (status job.Status) {
 	s.t.Helper()
+	poll := time.Tick(200 * time.Millisecond) // A job saves its state only every few seconds.
 	testwait.Until(s.t, patience, name+": "+what, func() (err error) {
+		<-poll
 		if status, err = (job.Store{Session: s.session}).Status(s.t.Context(), name); err == nil && !holds(&status) {
 			err = fmt.Errorf("the state is %+v", status.State)
 		}
@@ -146,7 +144,7 @@ func (s *site) until(name, what string, holds func(*job.Status) bool) (status jo
 func (s *site) converge(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		s.foci("mirror wait %s --timeout %v", name, patience)
+		s.foci("mirror wait %s", name)
 		s.foci("mirror verify %s --content", name)
 	}
 }

@@ -54,7 +54,7 @@ func (s *site) putPayload(n foci.Name) error {
 func (s *site) startMirror(name, to string) {
 	s.foci("bucket create %s", name)
 	s.foci("mirror add %s %s", name, to)
-	s.foci("mirror wait %s --timeout %v", name, patience)
+	s.foci("mirror wait %s", name)
 }
 
 // measureDelay puts 50 objects per second, and polls the destination for each of them.
@@ -129,7 +129,7 @@ func (s *site) measureIdle(proxy *s3fault.Proxy) {
 	for _, more := range []int64{100, 10_000} {
 		began := time.Now()
 		objects += s.load(name, func(done int64) bool { return done < more })
-		s.foci("mirror wait %s --timeout %v", name, patience)
+		s.foci("mirror wait %s", name)
 		s.t.Logf("RESULT writing and mirroring %d objects took %v", more, time.Since(began))
 		measure(fmt.Sprint(objects, " objects"))
 	}
