@@ -12,8 +12,8 @@ import (
 
 // ChangeOutcome describes what has become of a [Change].
 type ChangeOutcome struct {
-	// Applied is false if the change never took effect, or was only a side effect of another change. It is true if
-	// the cluster can no longer tell. In an unversioned bucket it is also true if a later change took effect.
+	// Applied reports whether the change took effect. It is false for a side effect of another change, and true if the cluster can
+	// no longer tell. In an unversioned bucket it is also true if a later change took effect.
 	Applied bool
 	// Versioned reports that the bucket's versioning is enabled or suspended.
 	Versioned bool

@@ -86,12 +86,20 @@ func defaultErasureOf(l *layout.Snapshot) *DefaultErasure {
 // checkErasure validates the erasure code of a new bucket. The client must check the feature level itself, because an
 // older node would create a replicated bucket.
 func (c *Client) checkErasure(ctx context.Context, text string) error {
-	if _, err := layout.ParseErasure(text); err != nil || text == "" || text == ErasureOff || c.layout.Load().Allows(feature.Recovery) {
+	if _, err := layout.ParseErasure(text); err != nil || text == "" || text == ErasureOff {
 		return err
+	}
+	return c.requireRecovery(ctx, "erasure coding")
+}
+
+// requireRecovery refuses an action unless the cluster has the level [feature.Recovery].
+func (c *Client) requireRecovery(ctx context.Context, action string) error {
+	if c.layout.Load().Allows(feature.Recovery) {
+		return nil
 	}
 	l, _, err := c.fetchLayout(ctx)
 	if err == nil && !l.Allows(feature.Recovery) {
-		return feature.Recovery.Refuse("erasure coding")
+		return feature.Recovery.Refuse(action)
 	}
 	return err
 }

@@ -25,25 +25,31 @@ type PutVersionOptions struct {
 	Null bool
 	// DeleteMarker stores a delete marker, which has no content, metadata or lock.
 	DeleteMarker bool
-	// Meta and Encryption are as in [PutOptions]. Meta may not be called if the object has the version.
+	// Meta and Encryption are as in [PutOptions]. PutVersion may skip the call of Meta if the object already has the version.
 	Meta       func() ([]byte, error)
 	Encryption Encryption
-	// Lock is set after the version is stored, also if the object had the version already. It never
+	// Lock is set after the version is stored, even if the object already had the version. It never
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
+	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
+	// treats every ID as deleted that a destroyed tombstone may cover, because an index rebuild can bring back that
+	// deletion. Store the versions of such an object with increasing IDs.
+	Undelete bool
 }
 
 // PutVersion stores a version with a given ID in a versioned bucket, for an import or a mirror. It reads size
 // bytes from r. The version becomes current if no version has a higher ID, and otherwise takes its place among the
 // noncurrent versions. Versions may arrive in any order, but the oldest first needs the fewest requests.
 //
-// PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may not
-// read r. The exception is a version with an older Written, which gets the new content.
+// PutVersion needs administrator rights and feature level 3.
+//
+// PutVersion deletes nothing and is idempotent. If the object has the version, PutVersion reports false and may leave r unread.
+// The exception is a version with an older Written, which gets the new content.
 //
 // PutVersion fails with:
 //   - Gone if the ID was deleted permanently. When [Session.DeleteVersion] deletes an object's oldest version, all
-//     lower IDs count as deleted. So do the IDs from before the object's first ordinary write, if they are older
-//     than a removal that the cluster has forgotten.
+//     lower IDs count as deleted. An ID also counts as deleted if it precedes both the object's first ordinary write and a
+//     removal whose tombstone the cluster has destroyed.
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
 //   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
@@ -53,7 +59,7 @@ func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size
 	o.Written = cmp.Or(o.Written, o.ID)
 	s = s.encrypting(cmp.Or(o.Encryption, s.opts.Encryption))
 	_, err = s.inOrder(ctx, "put a version of", n, func(s *Session) (_ ObjectVersion, err error) {
-		if err := o.check(size, time.Now().UnixNano()); err != nil {
+		if err := cmp.Or(o.check(size, time.Now().UnixNano()), s.client.requireRecovery(ctx, "storing a version under a given ID")); err != nil {
 			return ObjectVersion{}, err
 		}
 		stored, err = s.putVersion(ctx, &change{op: record.OpPut, name: n, content: r, size: size}, &o)
@@ -86,7 +92,7 @@ func (o *PutVersionOptions) check(size, now int64) error {
 // putVersion stores the content of c as the version o. The caller must be at the front of the key's queue.
 func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOptions) (sent bool, err error) {
 	n, chunked := c.name, c.size > foci.MaxPayload || s.putsChunk(c, c.size)
-	v := versioning.Import{ID: o.ID, Written: o.Written, Null: o.Null}
+	v := versioning.Import{ID: o.ID, Written: o.Written, Null: o.Null, Undelete: o.Undelete}
 	v.Record.Size = uint64(c.size)
 	if locks := o.Lock != (ObjectLock{}); chunked || locks && !s.client.layout.Load().IsLocked(n.Bucket) {
 		present, _, err := s.insert(ctx, n, &v) // The request also refreshes the layout.

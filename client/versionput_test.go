@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"testing/iotest"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func pastID(day int) foci.Version {
@@ -76,6 +80,25 @@ func TestPutVersion(t *testing.T) {
 	t.Run("erasure code and encryption", func(t *testing.T) { putCodedVersions(t, s, large[:1<<20]) })
 	t.Run("object lock", func(t *testing.T) { putLockedVersions(t, s, large) })
 	t.Run("quota", func(t *testing.T) { putVersionsOverQuota(t, s, small) })
+}
+
+func TestPutVersionNeedsLevel3AndTheAdminRight(t *testing.T) {
+	t.Parallel()
+	c := newClusterAt(t, feature.Protection, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
+	admin := c.dialWith(client.Config{Credential: credential(t, "admin,*=rw")}).Session(client.SessionOptions{})
+	writer := c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})
+	keepVersions(t, admin, client.VersioningEnabled)
+	if _, err := putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}); err == nil || !strings.Contains(err.Error(), "feature level 3") {
+		t.Fatalf("below level 3: got %v", err)
+	}
+	checked(admin.Client().Admin().FinalizeUpgrade(t.Context(), client.FinalizeOptions{}))(t)
+	checked(putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}))(t)
+	for _, o := range []client.PutVersionOptions{{ID: pastID(3)}, {ID: pastID(1)}, {ID: pastID(3), DeleteMarker: true}, {ID: pastID(1), DeleteMarker: true}} {
+		if _, err := putVersion(t, writer, "a", nil, o); !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "admin") {
+			t.Errorf("a writer stores %+v: got %v", o, err)
+		}
+	}
+	wantVersions(t, admin, "a", textOf(pastID(2)))
 }
 
 func putVersionsOverQuota(t *testing.T, s *client.Session, small []byte) {

@@ -65,7 +65,7 @@ func (a *Requester) deny(n *wire.Need, bucket string) error {
 	e := &foci.Error{Kind: foci.Denied}
 	has := " (current rights: " + a.rightsText() + ")"
 	switch {
-	case n.Op == rights.Admin || rights.IsReserved(bucket):
+	case n.Op&rights.Admin != 0 || rights.IsReserved(bucket):
 		e.Msg = a.name() + " lacks the admin right to " + n.Verb + bucketSuffix(bucket) + has
 		e.Fix = "use the credential of an administrator"
 	case bucket == "":

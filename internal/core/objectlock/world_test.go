@@ -24,14 +24,16 @@ var (
 
 // world simulates three replicas and a network that delays, reorders and loses messages.
 type world struct {
-	rand     *rand.Rand
-	now      time.Duration
-	events   []event // events is sorted by time.
-	replicas [3]replica
-	setting  record.BucketLock
-	stepping bool
-	loss     float64 // loss is the probability that a request or a response is lost.
-	stored   func()  // stored, if not nil, runs after a replica has stored a record.
+	rand      *rand.Rand
+	now       time.Duration
+	events    []event // events is sorted by time.
+	replicas  [3]replica
+	setting   record.BucketLock
+	stepping  bool
+	unmarked  bool             // unmarked reports that the feature level is below 3.
+	watermark record.Watermark // watermark is only reported. No replica refuses a record because of it.
+	loss      float64          // loss is the probability that a request or a response is lost.
+	stored    func()           // stored, if not nil, runs after a replica has stored a record.
 }
 
 type event struct {
@@ -87,7 +89,7 @@ func (w *world) config() quorum.Config {
 	w.rand.Shuffle(len(groups), func(i, k int) { groups[i], groups[k] = groups[k], groups[i] })
 	return quorum.Config{
 		Plan: quorum.Plan{Epoch: 1, Groups: groups, Versioning: record.VersioningEnabled, Locked: w.setting.Enabled, Stepping: w.stepping}, Level: foci.Quorum,
-		Hedge: 5 * time.Millisecond, Deadline: w.now + 5*time.Second,
+		Hedge: 5 * time.Millisecond, Deadline: w.now + 5*time.Second, Unmarked: w.unmarked,
 		Clock: func() int64 { return w.time().UnixNano() }, Nonce: func() uint64 { return w.rand.Uint64()>>1 | 1 },
 	}
 }
@@ -139,7 +141,7 @@ func (w *world) send(g foci.Group, m codec.Message, node bool, done func(quorum.
 func (w *world) serve(r *replica, m codec.Message, node bool, reply func(quorum.Answer)) {
 	s, ok := m.(*wire.Store)
 	if !ok {
-		reply(r.answer(m, w.time().Add(r.ahead).UnixNano()))
+		reply(r.answer(m, w.watermark, w.time().Add(r.ahead).UnixNano()))
 		return
 	}
 	if !w.setting.Enabled || node && (s.Repair || rights.IsLocks(s.Record.Name.Bucket)) {
@@ -169,10 +171,11 @@ func (r *replica) log(id foci.ID) *object.Log {
 
 func (r *replica) set() *versionset.Set { return versionset.Of(r.log(objectID).From(foci.Version{})) }
 
-func (r *replica) answer(m codec.Message, clock int64) quorum.Answer {
+func (r *replica) answer(m codec.Message, watermark record.Watermark, clock int64) quorum.Answer {
 	id := m.(wire.Aimed).About()
 	log := r.log(id)
 	state, promises := log.ReplicaState(), wire.Promises{Promised: r.promised[id]}
+	state.Watermark = watermark
 	base, hasBase := log.Get(state.Base)
 	switch m := m.(type) {
 	case *wire.Query:

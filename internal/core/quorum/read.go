@@ -261,6 +261,16 @@ func (r *Read) resolve() {
 			r.found.Stat, r.found.Entry, r.found.Meta = true, v.reply.Entry, v.reply.Meta
 		}
 	}
+	r.succeed()
+}
+
+// succeed finishes the read. The result has the highest watermark of the quorum.
+func (r *Read) succeed() {
+	for i := range r.query.states {
+		if w := r.query.states[i].reply.ReplicaState.Watermark; r.found.ReplicaState.Watermark.Version.Less(w.Version) {
+			r.found.ReplicaState.Watermark = w
+		}
+	}
 	r.finish(nil)
 }
 
@@ -290,7 +300,7 @@ func (r *Read) answerReconcile(now time.Duration, g foci.Group, request RequestI
 	case done:
 		r.found.ReplicaState = r.reconcile.union
 		r.found.Holders = inOrder(r.reconcile.groups(), r.cfg.Plan.Groups)
-		r.finish(nil)
+		r.succeed()
 	default:
 		r.wait(now)
 	}

@@ -54,7 +54,8 @@ func (o *operation) describeCurrent(now time.Duration, c *Current, meta []byte, 
 // old metadata, so the change then starts again.
 func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, next, again step) quorum.Out {
 	at := v.Entry.Version
-	if at.Nonce += 1 + o.cfg.Nonce()>>32; at.Less(v.Entry.Version) {
+	// The step exceeds recordSpread, so that a slower insertion of the same version cannot undo the change.
+	if at.Nonce += recordSpread + 1 + o.cfg.Nonce()>>32; at.Less(v.Entry.Version) {
 		return o.fail(foci.Errorf(foci.TooLarge, "the metadata of version %v was changed too often", v.ID))
 	}
 	return o.content(now, v, func(now time.Duration, rec record.Record) quorum.Out {

@@ -16,6 +16,8 @@ type Import struct {
 	ID      foci.Version
 	Written foci.Version
 	Null    bool
+	// Undelete makes an insertion into an object without records refuse the IDs that a destroyed floor may cover.
+	Undelete bool
 }
 
 // recordVersion returns the version of the record that holds v as a noncurrent version. It depends on

@@ -1,12 +1,15 @@
 package versioning
 
 import (
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // An insertion stores a version from another store under a given ID. It repeats these steps until the
@@ -16,7 +19,8 @@ import (
 //  2. If the ID is higher than the current one, store the version by compare-and-set on the record that
 //     was read. The condition ensures that nobody has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
-//  4. If a concurrent deletion has missed the version and made an older one current, make it current.
+//  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
+//  5. If the watermark covers the ID, look for a floor that only a minority of the replicas has.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -33,7 +37,8 @@ var (
 
 type insertion struct {
 	*Machine[bool]
-	v Import
+	v         Import
+	watermark foci.Version // watermark is the highest watermark that the reads have returned.
 }
 
 // NewInsert returns a machine that gives an object the version v. The version is current if no version has a
@@ -44,7 +49,7 @@ type insertion struct {
 // needed, so a caller can check before it uploads content. The machine fails with Gone if an erasure covers the ID.
 func NewInsert(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 	cfg.NoFloor = true
-	m := &insertion{newMachine[bool](cfg, n), v}
+	m := &insertion{Machine: newMachine[bool](cfg, n), v: v}
 	m.inserts, m.start = true, m.read
 	return m.Machine
 }
@@ -56,11 +61,14 @@ func (m *insertion) again(now time.Duration) quorum.Out { return m.restart(now, 
 
 func (m *insertion) read(now time.Duration) quorum.Out {
 	return m.versioned(now, foci.Version{}, func(now time.Duration, c Current) quorum.Out {
+		m.watermark = later(m.watermark, c.State.Watermark.Version)
 		switch {
 		case m.cfg.Plan.Versioning == record.VersioningOff:
 			return m.fail(errUnversioned)
 		case m.cfg.Plan.Migrating:
 			return m.fail(errMigrating)
+		case !c.State.BaseOp.IsVersioned() && m.v.Undelete && !m.watermark.Less(m.v.ID):
+			return m.fail(errErased)
 		case !c.State.BaseOp.IsVersioned():
 			return m.add(now, &c)
 		}
@@ -79,6 +87,8 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 			m.changed = false
 			return m.fail(errErased)
 		})
+	case held == nil && m.v.Record.Op == 0 && m.cfg.Plan.Locked && c.Header.Older && id.Less(c.ID):
+		return m.resume(now)
 	case held == nil:
 		return m.add(now, c)
 	case held.Missing:
@@ -101,7 +111,70 @@ func (v *Import) supersedes(held *Version) bool {
 	return old.Time < v.Written.Time || old.Time == v.Written.Time && old != v.Written && held.Entry.Size < v.Record.Size
 }
 
-func (m *insertion) present(now time.Duration) quorum.Out { return m.finish(now, true) }
+// present ends the insertion of a version that the object has. A destroyed tombstone or an outbid first put may have left
+// a floor on a minority of the replicas. Repair would spread that floor and erase the version, so present reports the
+// erasure at once. Such a floor is never above the watermark.
+func (m *insertion) present(now time.Duration) quorum.Out {
+	if m.watermark.Less(m.v.ID) {
+		return m.finish(now, true)
+	}
+	request := func(t wire.Target) codec.Message { return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID} }
+	return askAll(now, &m.operation, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
+		for _, r := range replies {
+			if !r.Floor.Less(m.v.ID) {
+				return m.store(now, record.Erasure{ID: r.Floor, AndOlder: true}.Record(m.id, m.name), m.again)
+			}
+		}
+		return m.finish(now, true)
+	})
+}
+
+// resume completes an insertion that stopped between a noncurrent record and its Keep fact, or reports that the record is
+// needed. A second upload would have other chunks, and object lock cannot protect a version with two admitted contents.
+func (m *insertion) resume(now time.Duration) quorum.Out {
+	const limit = 8 // Only other attempts at this version have records in the range.
+	from := m.lowest(m.v.ID)
+	request := func(t wire.Target) codec.Message {
+		return &wire.Fetch{Target: t, ID: m.id, From: from, To: plus(from, recordSpread), Limit: limit}
+	}
+	return askAll(now, &m.operation, request, func(now time.Duration, replies []*wire.FetchReply, needs int) quorum.Out {
+		var found []record.Entry
+		holders := map[record.Entry]int{}
+		for _, r := range replies {
+			for i := range r.Entries {
+				if e := &r.Entries[i]; m.v.isHeldBy(e) {
+					found = append(found, e.Entry)
+					holders[e.Entry]++
+				}
+			}
+		}
+		i := slices.IndexFunc(found, func(e record.Entry) bool { return holders[e] >= needs })
+		if i < 0 {
+			return m.finish(now, false)
+		}
+		m.changed = true
+		return m.store(now, record.Keep{ID: m.v.ID, At: found[i].Version}.Record(m.id, m.name), m.settled(m.again))
+	})
+}
+
+// isHeldBy reports whether a record is a noncurrent record of v.
+func (v *Import) isHeldBy(e *wire.FetchedEntry) bool {
+	h, err := record.VersionHeaderOf(e.Meta)
+	return e.Op == record.OpVersion && e.Size == v.Record.Size && err == nil && h.Imported && h.ID == v.ID && h.Written == v.Written
+}
+
+// askAll sends a request to every group. It passes to next the responses of a quorum and of the other groups that respond
+// soon, and the size of a quorum.
+func askAll[R codec.Message](now time.Duration, o *operation, request func(wire.Target) codec.Message, next func(time.Duration, []R, int) quorum.Out) quorum.Out {
+	b := quorum.NewBroadcast(o.cfg, request, func([]R, int) bool { return false })
+	return o.Begin(now, b, func(now time.Duration) quorum.Out {
+		replies, err := b.Result()
+		if err != nil {
+			return o.fail(err)
+		}
+		return next(now, replies, o.cfg.Level.Need(len(o.cfg.Plan.Groups)))
+	})
+}
 
 // add stores a version that the object does not have.
 func (m *insertion) add(now time.Duration, c *Current) quorum.Out {
@@ -148,15 +221,13 @@ func (m *insertion) storeCurrent(now time.Duration, c *Current, null bool) quoru
 	}, m.read)
 }
 
-// storeNoncurrent stores the version in a record just above the given version.
+// storeNoncurrent stores the version in a record above the given version.
 func (m *insertion) storeNoncurrent(now time.Duration, c *Current, above foci.Version, null bool) quorum.Out {
-	v, at := &m.v, above
+	v := &m.v
 	if v.Record.Op == 0 {
 		return m.finish(now, false)
 	}
-	if at.Nonce += 1 + m.cfg.Nonce()>>32; at.Less(above) {
-		at.Time++
-	}
+	at := plus(m.lowest(above), 1+m.cfg.Nonce()/recordSpread)
 	// The current record must lie above the new one, and its header must account for the version.
 	if edit := (paxos.Edit{Above: at, Older: true}); !at.Less(c.State.Base) || !c.Header.Older || null && c.Header.NullID != v.ID {
 		if null {
@@ -167,4 +238,32 @@ func (m *insertion) storeNoncurrent(now time.Duration, c *Current, above foci.Ve
 	m.cfg.AddSalt(&v.Record)
 	m.offered = true
 	return m.storeOlder(now, v.Record, at, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: null}, m.settled(m.again))
+}
+
+// recordSpread is the number of record versions from which an insertion picks one at random.
+const recordSpread = 1 << 32
+
+// lowest returns the version above which the noncurrent record must lie. Of a version's records, the highest counts.
+// Later content therefore has a higher record, and so has content that is stored after its earlier records were destroyed.
+// With object lock, the result does not depend on the watermark, so that [insertion.resume] finds the record.
+func (m *insertion) lowest(above foci.Version) foci.Version {
+	if above = later(above, m.v.Written); m.cfg.Plan.Locked {
+		return above
+	}
+	return later(above, m.watermark)
+}
+
+func later(a, b foci.Version) foci.Version {
+	if a.Less(b) {
+		return b
+	}
+	return a
+}
+
+// plus returns the version that is n steps above v.
+func plus(v foci.Version, n uint64) foci.Version {
+	if v.Nonce += n; v.Nonce < n {
+		v.Time++
+	}
+	return v
 }

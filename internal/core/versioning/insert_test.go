@@ -1,14 +1,18 @@
 package versioning
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 func (r *replica) insert(label string, v Import) error {
@@ -107,4 +111,66 @@ func TestInsertionKeepsUnversionedContentAndLaterAppends(t *testing.T) {
 		}
 	}
 	r.want("append 3", "unversioned", "append 3")
+}
+
+// A second client inserts the same version, and its record arrives after the first client has changed the version.
+func TestSlowInsertionUndoesNoChange(t *testing.T) {
+	tag := func([]byte) ([]byte, error) { return []byte("changed"), nil }
+	for _, change := range []func(*replica) error{
+		func(r *replica) error { return r.insert("changed", Import{ID: idAt(5), Written: idAt(6)}) },
+		func(r *replica) error {
+			result(r, NewDescribe(r.config(), name, Selector{ID: idAt(5)}, tag))
+			return nil
+		},
+	} {
+		r := newReplica(t)
+		r.put("a")
+		r.put("b")
+		r.before = func() {
+			if err := errors.Join(r.insert("original", Import{ID: idAt(5)}), change(r)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cfg := r.config()
+		cfg.Nonce = func() uint64 { return math.MaxUint64 }
+		result(r, NewInsert(cfg, name, Import{Record: labeled("original"), ID: idAt(5), Written: idAt(5)}))
+		r.want("b", "a", "changed")
+	}
+}
+
+// destroyed returns a replica that has destroyed the records of a deleted version, and some of those records' facts.
+func destroyed(t *testing.T) (r *replica, keep record.Keep, floor record.Erasure) {
+	r = newReplica(t)
+	if err := r.insert("deleted", Import{ID: idAt(5)}); err != nil {
+		t.Fatal(err)
+	}
+	keep = record.Keep{ID: idAt(5), At: r.log.ReplicaState().Base}
+	r.delete(Selector{ID: idAt(5)})
+	floor = result(r, NewCurrent(r.config(), name)).Header.Erased
+	r.watermark.Version, r.log = r.log.ReplicaState().Base, object.Log{}
+	return r, keep, floor
+}
+
+func TestDelayedKeepDoesNotHideAnInsertedRecord(t *testing.T) {
+	r, keep, _ := destroyed(t)
+	if err := errors.Join(r.insert("b", Import{ID: idAt(6)}), r.insert("a", Import{ID: idAt(5)})); err != nil {
+		t.Fatal(err)
+	}
+	r.store(&wire.Store{Record: keep.Record(foci.ObjectID(name), name)})
+	r.want("b", "a")
+}
+
+// The floor of a destroyed tombstone returns if a replica rebuilds its index.
+func TestUndeletionAvoidsTheIDsOfADestroyedFloor(t *testing.T) {
+	r, _, floor := destroyed(t)
+	if err := r.insert("a", Import{ID: idAt(5), Undelete: true}); foci.KindOf(err) != foci.Gone {
+		t.Errorf("got %v, want Gone", err)
+	}
+	for _, label := range []string{"a", "b"} {
+		if err := r.insert(label, Import{ID: idAt(r.clock), Undelete: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.store(&wire.Store{Record: floor.Record(foci.ObjectID(name), name)})
+	r.want("b", "a")
 }

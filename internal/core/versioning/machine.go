@@ -91,7 +91,7 @@ func (o *operation) restart(now time.Duration, again step) quorum.Out {
 // may refuse the record, so the caller must have read the object first.
 func (o *operation) store(now time.Duration, rec record.Record, next step) quorum.Out {
 	cfg := o.cfg
-	cfg.Adds = o.inserts && rec.Op == record.OpVersion
+	cfg.Adds = o.inserts && rec.Op.HoldsVersion()
 	w := quorum.NewRepeat(cfg, rec)
 	return o.Begin(now, w, func(now time.Duration) quorum.Out {
 		first := o.erasing

@@ -38,7 +38,7 @@ func (c *Current) WasDeleted(id foci.Version, page *Page, l *record.Lineage) boo
 }
 
 // Implies reports whether the erasure of an ID is a side effect of the current record, and not the result of a
-// deletion. The record then has replaced that null version, or rules out IDs from before the object's first version.
+// deletion. In that case the ID belongs to a null version that the record has replaced, or precedes the object's first version.
 func (c *Current) Implies(id foci.Version) bool {
 	h := &c.Header
 	return h.Null && h.Replaces.ID == id || h.Erased.ID == id && (h.Null || !h.ID.IsZero() && h.PrevID.IsZero())

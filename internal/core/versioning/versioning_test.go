@@ -23,6 +23,8 @@ type replica struct {
 	log   object.Log
 	clock int64
 	plan  quorum.Plan
+	// watermark is only reported. The replica refuses no record because of it.
+	watermark record.Watermark
 	// before, if not nil, runs once before the next versioned record is stored.
 	before func()
 }
@@ -45,6 +47,7 @@ func (r *replica) run(m quorum.Machine) {
 
 func (r *replica) answer(m codec.Message) quorum.Answer {
 	state := r.log.ReplicaState()
+	state.Watermark = r.watermark
 	switch m := m.(type) {
 	case *wire.Query:
 		return quorum.Answer{Msg: &wire.QueryReply{Epoch: 1, ReplicaState: state}}

@@ -11,7 +11,7 @@
 //     snapshot to the catalog. Any process can repeat this step.
 //  5. Free the objects that only removed snapshots need.
 //
-// These invariants make a sender harmless that crashes, or that continues after another has taken over:
+// With these invariants, a sender does no harm if it crashes, or if it continues after another sender has taken over:
 //
 //  1. Claims have increasing generations, and only the newest claim can commit.
 //  2. Pages change only in step 4, by compare-and-set, and only to a higher generation.

@@ -61,7 +61,7 @@ func decodeState(data []byte) (*state, error) {
 type Replica struct {
 	client *client.Client
 	bucket string
-	// data obeys the quota. The session meta may use the disks' reserve, so that a commit can always be applied.
+	// The session data obeys the quota. The session meta may use the disks' reserve, so that a commit can always be applied.
 	data, meta *client.Session
 }
 

@@ -45,7 +45,7 @@ type round struct {
 	pages, blocks atomic.Int64
 
 	mu sync.Mutex // mu guards the fields below while pages are staged.
-	// wanted holds the blocks of the staged pages, and present those of the pages that they replace.
+	// wanted holds the blocks of the staged pages. present holds the blocks of the pages that the staged pages replace.
 	wanted, present []fsformat.BlockID
 	// leftover holds the blocks that failed rounds may have copied.
 	leftover []fsformat.BlockID

@@ -24,7 +24,7 @@ func newFociKeys(dst *client.Client, spec Spec) *fociKeys {
 	return &fociKeys{cluster: dst, options: spec, absent: map[string]time.Time{}}
 }
 
-// absentFor is how long a missing master key is not asked for again.
+// absentFor is how long the mirror caches the absence of a master key.
 const absentFor = time.Minute
 
 // errNoKey reports that the destination cannot encrypt a copy.

@@ -148,7 +148,8 @@ func (k *fociKey) owner(ctx context.Context, v *client.ObjectVersion) (*entry, *
 	if i := slices.IndexFunc(p.entries, func(e entry) bool { return e.Written == v.Written && e.Size == v.Size }); i >= 0 {
 		return &p.entries[i], p, nil
 	}
-	// The runner stopped right after the put, or a read has stored the copy again. Only the content can tell.
+	// The runner stopped right after the put, or a read has stored the copy again. Only the content shows whether the mirror wrote
+	// the copy.
 	var sum []byte
 	for i, e := range slices.Backward(p.entries) {
 		if e.Size != v.Size || !bytes.Equal(e.MetaSum, sumOf(v.Meta)) {

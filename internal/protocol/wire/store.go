@@ -41,7 +41,7 @@ type Store struct {
 	Spread bool
 	Level  foci.Level
 	// Adds marks a version that is new to the object although its ID is older than its record; see [Store.Effect].
-	// It is omitted when false.
+	// It needs the admin right and feature level 3, and is omitted when false.
 	Adds bool
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
@@ -167,6 +167,9 @@ func (s *StoreReply) Decode(r *codec.Reader) {
 func (s *Store) About() foci.ID { return s.Record.ID }
 
 func (s *Store) needs() Need {
+	if s.Adds { // The version can have any time, and gets no default retention.
+		return Need{Op: rights.Write | rights.Admin, Verb: "insert versions into", Bucket: s.Record.Name.Bucket}
+	}
 	return Need{Op: rights.Write, Verb: "write", Bucket: s.Record.Name.Bucket}
 }
 

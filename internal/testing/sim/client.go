@@ -23,6 +23,7 @@ type workload struct {
 	swaps     bool                      // clients use compare-and-set
 	fenced    bool                      // some changes carry fencing tokens
 	versioned bool                      // the bucket's versioning is enabled during the run
+	inserts   bool                      // clients store versions under given IDs
 	shares    bool                      // objects share uploads
 	journal   bool                      // clients write and seal the slots of a journal
 	codes     bool                      // the bucket is erasure coded for some of the run
@@ -48,6 +49,10 @@ func workloadOf(seed uint64) *workload {
 		return &slots
 	case seed >= Copies:
 		return &copies
+	case seed >= Inserts:
+		w = versioned
+		w.inserts = true
+		return &w
 	case seed >= Versions:
 		return &versioned
 	case seed >= Voids:

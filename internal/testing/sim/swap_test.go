@@ -14,6 +14,9 @@ func TestFences(t *testing.T) { runWorkload(t, Fences, budget()) }
 // TestVersions checks the guarantees of versioned objects.
 func TestVersions(t *testing.T) { runWorkload(t, Versions, (budget()+1)/2) }
 
+// TestInsertions checks the guarantees of versioned objects that also receive versions with given IDs.
+func TestInsertions(t *testing.T) { runWorkload(t, Inserts, (budget()+3)/4) }
+
 // TestCopies checks that collectors free exactly the uploads that no object needs.
 func TestCopies(t *testing.T) { runWorkload(t, Copies, (budget()+1)/2) }
 

@@ -15,6 +15,9 @@ import (
 // Versions is the first seed of the runs in which the bucket keeps versions.
 const Versions = 4 * Swaps
 
+// Inserts is the first seed of the runs in which clients also insert versions, as an import or a mirror does.
+const Inserts = Versions + Swaps/2
+
 // versioned is the workload of a bucket whose versioning is enabled during the run. No version of
 // "ledger" is deleted, so all checks of unversioned objects apply to it too. "pruned" has many
 // versions, and "fleeting" often has none. "guarded" has fencing tokens, and receives the imports.
@@ -35,7 +38,6 @@ type versionState struct {
 	names    map[uint64]string          // by nonce: the operation that drew the nonce
 	payloads map[foci.Version]string    // the content of every versioned record
 	targets  map[string][]check.Version // by key: the versions that clients know
-	imports  map[string]bool            // the names of the imported versions
 }
 
 // write describes a put, append or remove.
@@ -47,13 +49,13 @@ type write struct {
 func newVersionState() versionState {
 	return versionState{
 		writes: map[int]*write{}, names: map[uint64]string{}, payloads: map[foci.Version]string{},
-		targets: map[string][]check.Version{}, imports: map[string]bool{},
+		targets: map[string][]check.Version{},
 	}
 }
 
 // beginVersions schedules the changes of the versioning state, and the replicas' background work.
 func (c *cluster) beginVersions() {
-	migrating, suspends := c.Chance(0.25), c.Chance(0.5)
+	migrating, suspends := c.Chance(0.25) && !c.inserts, c.Chance(0.5)
 	var set func(v record.Versioning)
 	set = func(v record.Versioning) {
 		if c.faultsEnded {
@@ -125,6 +127,10 @@ func (c *client) actOnVersions(key string) bool {
 		c.importVersion(key, c.ended)
 		return true
 	}
+	if c.receivesInsertions(key) && c.Chance(0.4) {
+		c.insertVersion(key, c.ended)
+		return true
+	}
 	if len(targets) == 0 || k < 2 {
 		c.listVersions(key, c.ended)
 		return true
@@ -177,9 +183,6 @@ func runMachine[T any](c *client, cfg *quorum.Config, m *versioning.Machine[T], 
 // versionOf describes a version for the checker.
 func (c *cluster) versionOf(v *versioning.Version, content string) check.Version {
 	seen := check.Version{ID: v.ID, Null: v.Header.Null, Content: c.values(content), Meta: string(v.Meta)}
-	if c.versions.imports[content] {
-		seen.Content = []string{content}
-	}
 	if seen.Name = seen.Content[0]; seen.Name == "" {
 		seen.Name = c.versions.names[v.ID.Nonce]
 	}
@@ -284,6 +287,7 @@ func (c *client) findVersion(key string, target check.Version, then func()) {
 func (c *client) deleteVersion(key string, target check.Version, then func()) {
 	end := c.beginVersionOp(check.VersionOp{Key: key, Action: check.DeleteVersion, Name: target.Name})
 	cfg, s := c.config(foci.Quorum), versioning.Selector{ID: target.ID, Null: target.Name == check.AnyNull}
+	cfg.NoFloor = c.receivesInsertions(key)
 	runMachine(c, &cfg, versioning.NewDelete(cfg, nameOf(key), s), func(v versioning.Version, err error) {
 		switch {
 		case err == nil:
@@ -315,9 +319,9 @@ func (c *client) tagVersion(key string, target check.Version, then func()) {
 	})
 }
 
-// importVersion imports a version, whose ID is usually lower than all others.
-func (c *client) importVersion(key string, then func()) {
-	o := check.VersionOp{Key: key, Action: check.ImportVersion, Name: fmt.Sprintf("import %d", len(c.versions.ops))}
+// drawImport returns a version from another store, whose ID is usually lower than all others.
+func (c *client) drawImport(key string) (check.VersionOp, versioning.Import) {
+	o := check.VersionOp{Key: key, Action: check.ImportVersion, Name: fmt.Sprintf("import %d.", len(c.versions.ops))}
 	v := versioning.Import{ID: foci.Version{Time: wallStart + int64(c.Now-c.UpTo(4*time.Hour)), Nonce: c.nonce()}}
 	if c.Chance(0.3) {
 		v.ID.Time = wallStart + int64(c.Now-c.UpTo(time.Second))
@@ -329,7 +333,13 @@ func (c *client) importVersion(key string, then func()) {
 		op, o.Value = record.OpPut, o.Name
 	}
 	v.Record, v.Written = c.record(op, &check.Op{Key: key, Value: o.Value}), v.ID
-	c.versions.imports[o.Name], c.versions.names[v.ID.Nonce] = true, o.Name
+	c.versions.names[v.ID.Nonce] = o.Name
+	return o, v
+}
+
+// importVersion imports a version into a bucket that is migrating.
+func (c *client) importVersion(key string, then func()) {
+	o, v := c.drawImport(key)
 	end, cfg := c.beginVersionOp(o), c.config(foci.Quorum)
 	runMachine(c, &cfg, versioning.NewImport(cfg, nameOf(key), v), func(used bool, err error) {
 		switch o := end(err); {
@@ -340,4 +350,32 @@ func (c *client) importVersion(key string, then func()) {
 		}
 		then()
 	})
+}
+
+// receivesInsertions reports whether clients insert versions of a key. They delete those versions without a floor.
+func (w *workload) receivesInsertions(key string) bool {
+	return w.inserts && (key == "pruned" || key == "guarded")
+}
+
+// insertVersion inserts a version. Sometimes two machines insert it at the same time, as after a takeover.
+func (c *client) insertVersion(key string, then func()) {
+	o, v := c.drawImport(key)
+	end, running, stored := c.beginVersionOp(o), 1, false
+	if !v.Null && c.Chance(0.3) {
+		running++
+	}
+	for range running {
+		cfg := c.config(foci.Quorum)
+		runMachine(c, &cfg, versioning.NewInsert(cfg, nameOf(key), v), func(_ bool, err error) {
+			if err == nil && !stored {
+				stored = true
+				c.Imported++
+				end(nil)
+				c.learn(key, check.Version{Name: o.Name, ID: v.ID})
+			}
+			if running--; running == 0 { // After an error, the outcome stays unknown.
+				then()
+			}
+		})
+	}
 }
