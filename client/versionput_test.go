@@ -91,7 +91,7 @@ func TestPutVersionNeedsLevel3AndTheAdminRight(t *testing.T) {
 	if _, err := putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}); err == nil || !strings.Contains(err.Error(), "feature level 3") {
 		t.Fatalf("below level 3: got %v", err)
 	}
-	checked(admin.Client().Admin().FinalizeUpgrade(t.Context(), client.FinalizeOptions{}))(t)
+	checked(0, admin.Client().Admin().FinalizeUpgrade(t.Context(), client.FinalizeOptions{}))(t)
 	checked(putVersion(t, admin, "a", nil, client.PutVersionOptions{ID: pastID(2)}))(t)
 	for _, o := range []client.PutVersionOptions{{ID: pastID(3)}, {ID: pastID(1)}, {ID: pastID(3), DeleteMarker: true}, {ID: pastID(1), DeleteMarker: true}} {
 		if _, err := putVersion(t, writer, "a", nil, o); !errors.Is(err, foci.Denied) || !strings.Contains(err.Error(), "admin") {

@@ -37,6 +37,7 @@ type versionState struct {
 	writes   map[int]*write             // by index in cluster.history
 	names    map[uint64]string          // by nonce: the operation that drew the nonce
 	payloads map[foci.Version]string    // the content of every versioned record
+	inserted map[string]foci.Version    // by name: the IDs of the acknowledged insertions
 	targets  map[string][]check.Version // by key: the versions that clients know
 }
 
@@ -49,7 +50,7 @@ type write struct {
 func newVersionState() versionState {
 	return versionState{
 		writes: map[int]*write{}, names: map[uint64]string{}, payloads: map[foci.Version]string{},
-		targets: map[string][]check.Version{},
+		targets: map[string][]check.Version{}, inserted: map[string]foci.Version{},
 	}
 }
 
@@ -368,7 +369,7 @@ func (c *client) insertVersion(key string, then func()) {
 		cfg := c.config(foci.Quorum)
 		runMachine(c, &cfg, versioning.NewInsert(cfg, nameOf(key), v), func(_ bool, err error) {
 			if err == nil && !stored {
-				stored = true
+				stored, c.versions.inserted[o.Name] = true, v.ID
 				c.Imported++
 				end(nil)
 				c.learn(key, check.Version{Name: o.Name, ID: v.ID})
@@ -378,4 +379,26 @@ func (c *client) insertVersion(key string, then func()) {
 			}
 		})
 	}
+}
+
+// racedInsertions returns a deletion of unknown outcome for each inserted version that the floor of an outbid write may
+// erase. Only an object's first write states such a floor, and the floor is a watermark.
+func (c *cluster) racedInsertions() (all []check.VersionOp) {
+	for _, o := range c.versions.ops {
+		id, ok := c.versions.inserted[o.Name]
+		if !ok || o.Action != check.ImportVersion {
+			continue
+		}
+		first := o.Return // By this time, the object certainly had a versioned record.
+		for _, other := range c.versions.ops {
+			if other.Key == o.Key && other.Action == check.ImportVersion && other.Outcome == check.Acknowledged {
+				first = min(first, other.Return)
+			}
+		}
+		raced := slices.ContainsFunc(c.history, func(w check.Op) bool { return w.Key == o.Key && w.Action != check.Get && w.Call <= first })
+		if raced && slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.disk.watermark[rangeOf(objectID(o.Key))].Version.Less(id) }) {
+			all = append(all, check.VersionOp{Key: o.Key, Action: check.DeleteVersion, Name: o.Name, Call: o.Call, Outcome: check.Unknown})
+		}
+	}
+	return all
 }
