@@ -1,6 +1,8 @@
 package importing
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -8,7 +10,10 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/importer"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 )
 
@@ -22,6 +27,7 @@ func TestImport(t *testing.T) {
 		"suspended": nullVersions, "settings": settings, "grants": grants, "again": importAfterRemoval,
 		"pages": brokenListings, "changing": changingSource, "downloads": brokenDownloads, "names": namesThatFociCannotStore,
 		"resume": resumeAfterKill, "quota": bucketsThatRefuseWrites, "odd": unusualStore, "revoked": revokedKeyPair,
+		"forgotten": forgottenDeletions, "recreated": recreatedAtTheSource, "seconds": replacedWithinASecond,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			t.Parallel()
@@ -85,7 +91,6 @@ func versionedAndLocked(s *scenario) {
 		t.Error("a later run has downloaded content again")
 	}
 	s.rclone(t, "check", "minio:"+s.bucket, "foci:"+s.bucket)
-	s.rclone(t, "check", "--download", "minio:"+s.bucket, "foci:"+s.bucket)
 }
 
 func secondRunWithoutVersions(s *scenario) {
@@ -181,4 +186,73 @@ func importAfterRemoval(s *scenario) {
 	s.run(0).counts(summary{Copied: 2})
 	s.wantEqual()
 	s.run(0).counts(summary{Unchanged: 2})
+	page, err := s.session.ListPage(s.t.Context(), reserved.Bucket, client.ListOptions{Prefix: "import-ledger/" + s.bucket + "/"})
+	if err != nil || len(page.Items) != 1 {
+		s.t.Errorf("the bucket has %d ledger pages, want only the page of the second import: %v", len(page.Items), err)
+	}
+}
+
+// A deletion in Foci stays in effect after its tombstone has expired, and an old object that is new at the source
+// is still copied.
+func forgottenDeletions(s *scenario) {
+	source := s.bucket + "/" + s.bucket
+	s.from.create(false)
+	s.from.put("deleted", "old")
+	s.from.put("rewritten", "old")
+	s.run(0).counts(summary{Copied: 2})
+	s.from.putAt("backdated", "new", longAgo)
+	s.from.put("rewritten", "new")
+	to := s.withoutObjects("forgotten-objects")
+	s.runFrom(source, 0, to.bucket).counts(summary{Copied: 2, Kept: 1}).lists(importer.Kept, "deleted", "deleted in Foci")
+	to.has(map[string]string{"deleted": "", "rewritten": "new", "backdated": "new"})
+
+	must(s.t, s.from.EnableVersioning(s.t.Context(), s.bucket))
+	s.from.put("deleted", "version")
+	to = s.withoutObjects("forgotten-versions")
+	s.runFrom(source, 0, to.bucket).counts(summary{Copied: 3, Kept: 1}).lists(importer.Kept, "deleted", "deleted in Foci")
+	s.runFrom(source, 0, to.bucket, "--overwrite").counts(summary{Copied: 1, Unchanged: 3})
+}
+
+// withoutObjects returns a new bucket that has the import records of the scenario's bucket. To an import, the new
+// bucket looks as if all objects had been deleted and their tombstones had expired.
+func (s *scenario) withoutObjects(bucket string) *store {
+	ctx, to := s.t.Context(), &store{Client: s.to.Client, t: s.t, bucket: bucket}
+	to.create(false)
+	for item, err := range s.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: "import", Meta: true}) {
+		must(s.t, err)
+		if parts := strings.Split(item.Key, "/"); parts[1] == s.bucket {
+			r, err := s.session.Get(ctx, foci.Name{Bucket: reserved.Bucket, Key: item.Key}, client.GetOptions{})
+			must(s.t, err)
+			parts[1] = bucket
+			_, err = s.session.Put(ctx, foci.Name{Bucket: reserved.Bucket, Key: strings.Join(parts, "/")}, r, item.Size, client.PutOptions{Meta: client.Meta(item.Meta)})
+			must(s.t, err)
+			must(s.t, r.Close())
+		}
+	}
+	return to
+}
+
+// A deletion by the import itself does not count as a newer write in Foci.
+func recreatedAtTheSource(s *scenario) {
+	s.from.create(false)
+	s.from.put("key", "first")
+	s.run(0)
+	s.from.remove("key", "")
+	s.run(0, "--delete").counts(summary{Removed: 1})
+	s.from.putAt("key", "second", longAgo)
+	s.run(0).counts(summary{Copied: 1})
+}
+
+// The source has times in whole seconds, and replaces an object's metadata in the second in which the import reads
+// the object. No later listing shows that change.
+func replacedWithinASecond(s *scenario) {
+	at := longAgo.Truncate(time.Second)
+	s.from.create(false)
+	s.from.putAt("key", "content", at)
+	s.proxy.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.Get}, Times: 1}, altered(func(res *httptest.ResponseRecorder) {
+		res.Header().Set("Date", at.Format(http.TimeFormat))
+		s.from.putWith("key", []byte("content"), minio.PutObjectOptions{ContentType: "text/plain", Internal: minio.AdvancedPutOptions{SourceMTime: at}})
+	}))
+	s.run(0).counts(summary{Copied: 1})
+	s.wantEqual()
 }

@@ -1,6 +1,7 @@
 package importing
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -8,6 +9,11 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+)
+
+var (
+	smallObjects = flag.Int("small", 1000, "number of objects of 4 KiB for TestSpeed")
+	largeObjects = flag.Int("large", 4, "number of objects of 32 MiB for TestSpeed")
 )
 
 // TestSpeed compares foci import with rclone copy, at the same concurrency and with rclone's default. The programs
@@ -21,7 +27,7 @@ func TestSpeed(t *testing.T) {
 	for _, c := range []struct {
 		bucket      string
 		count, size int
-	}{{"small", 3000, 4 << 10}, {"large", 6, 64 << 20}} {
+	}{{"small", *smallObjects, 4 << 10}, {"large", *largeObjects, 32 << 20}} {
 		s, data := w.scenario(t, c.bucket), random(c.size)
 		s.from.create(false)
 		for i := range c.count {

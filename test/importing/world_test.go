@@ -40,8 +40,7 @@ type world struct {
 	minio       *process.MinIO
 	gateway     string // gateway is the host and port of Foci's S3 gateway.
 	user        probe.S3User
-
-	destinations *destination.Store
+	session     *client.Session
 }
 
 func startWorld(t *testing.T) *world {
@@ -67,7 +66,7 @@ func startWorld(t *testing.T) *world {
 	conn, err := client.Dial(t.Context(), client.Config{Remotes: c.Remotes()})
 	must(t, err)
 	t.Cleanup(func() { _ = conn.Close() }) // The nodes are about to be killed.
-	w.destinations = destination.NewStore(conn.Session(client.SessionOptions{}))
+	w.session = conn.Session(client.SessionOptions{Timeout: patience})
 	return w
 }
 
@@ -95,7 +94,7 @@ func (w *world) addStore(t *testing.T, name, url string) {
 	t.Helper()
 	secret, err := destination.ParseSecret(destination.S3, []byte(w.minio.Secret()))
 	must(t, err)
-	must(t, w.destinations.Add(t.Context(), destination.Destination{Name: name, Kind: destination.S3, Address: url}, secret))
+	must(t, destination.NewStore(w.session).Add(t.Context(), destination.Destination{Name: name, Kind: destination.S3, Address: url}, secret))
 }
 
 func (w *world) rclone(t *testing.T, args ...string) {

@@ -26,6 +26,7 @@ type bucket struct {
 	// These fields are set before the first key is copied.
 	origin          origin
 	history         *history
+	ledger          *ledger
 	target          client.Bucket // target is the bucket in Foci. A dry run does not update it.
 	sourceVersioned bool
 	sourceLocked    bool

@@ -11,10 +11,11 @@
 // These invariants hold:
 //
 //  1. A run depends on no local state. Each copy identifies its original (identity.go), so a run resumes any earlier run.
-//  2. Without [Options.Overwrite], no newer write in Foci is replaced or hidden, and no lock is weakened.
+//  2. Without [Options.Overwrite], no newer write in Foci is replaced or hidden, and no lock is weakened. A copy that
+//     was deleted in Foci stays deleted (ledger.go).
 //  3. A copy is deleted only with [Options.Delete], and only after a second request has confirmed that its original is gone.
 //  4. Everything that is not carried over is reported as a [Finding].
 //
-// The caller's goroutine reads both listings, and starts up to [Options.Parallel] workers. The only mutex
-// serializes the calls of [Options.Report].
+// The caller's goroutine reads both listings, and starts up to [Options.Parallel] workers. One mutex
+// serializes the calls of [Options.Report], and another guards the ledger. They are never held together.
 package importer

@@ -27,11 +27,13 @@ type history struct {
 	Settings map[string]string `json:"settings,omitempty"`
 }
 
+func (h *history) origin(source string) origin { return origin(fmt.Sprint(source, " ", h.Began)) }
+
 func (b *bucket) sourceName() string { return b.source.name + "/" + b.from }
 
 // loadHistory reads the history of the import, or begins one.
 func (b *bucket) loadHistory(ctx context.Context) error {
-	all, _, err := b.readHistories(ctx)
+	all, _, err := b.readHistories(ctx, b.to)
 	if err != nil {
 		return err
 	}
@@ -46,24 +48,24 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 			return err
 		}
 	}
-	b.origin = origin(fmt.Sprint(b.sourceName(), " ", b.history.Began))
+	b.origin = b.history.origin(b.sourceName())
 	return nil
 }
 
-func (b *bucket) readHistories(ctx context.Context) (map[string]*history, foci.Version, error) {
+func (r *run) readHistories(ctx context.Context, bucket string) (map[string]*history, foci.Version, error) {
 	all := map[string]*history{}
-	r, err := b.session.Get(ctx, reserved.Name(reserved.Import, b.to), client.GetOptions{})
+	stored, err := r.session.Get(ctx, reserved.Name(reserved.Import, bucket), client.GetOptions{})
 	if foci.KindOf(err) == foci.NotFound {
 		return all, foci.Version{}, nil
 	}
 	if err != nil {
 		return nil, foci.Version{}, err
 	}
-	defer r.Close()
-	if err := json.NewDecoder(io.LimitReader(r, foci.MaxPayload)).Decode(&all); err != nil || all == nil {
-		return nil, foci.Version{}, foci.Errorf(foci.Corrupt, "the record of earlier imports into bucket %s cannot be read: %v", b.to, err)
+	defer stored.Close()
+	if err := json.NewDecoder(io.LimitReader(stored, foci.MaxPayload)).Decode(&all); err != nil || all == nil {
+		return nil, foci.Version{}, foci.Errorf(foci.Corrupt, "the record of earlier imports into bucket %s cannot be read: %v", bucket, err)
 	}
-	return all, r.Version, nil
+	return all, stored.Version, nil
 }
 
 // remember records that Foci has the source's value of each given setting. An empty value means an absent setting.
@@ -92,7 +94,7 @@ func (b *bucket) saveHistory(ctx context.Context, hashes map[string]string) erro
 		return err
 	}
 	for {
-		all, version, err := b.readHistories(ctx)
+		all, version, err := b.readHistories(ctx, b.to)
 		if err != nil {
 			return err
 		}

@@ -1,8 +1,6 @@
 package importer
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"net/url"
 	"strings"
@@ -13,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// An import keeps no list of the objects that it has copied. Instead, each copy carries a stamp:
+// Each copy carries a stamp:
 //
 //  1. The upper half of a stamp is the fingerprint of the source's version. A later run uses the fingerprint and
 //     the time to recognize the copy.
@@ -38,10 +36,7 @@ type entry struct {
 
 func (e *entry) fingerprint() uint32 { return hash32(e.id, e.time, e.etag, e.size, e.marker) }
 
-func hash32(fields ...any) uint32 {
-	sum := sha256.Sum256(fmt.Appendln(nil, fields...))
-	return binary.BigEndian.Uint32(sum[:])
-}
+func hash32(fields ...any) uint32 { return uint32(factOf(fields...) >> 32) }
 
 // origin identifies the import of one source bucket into one Foci bucket.
 type origin string

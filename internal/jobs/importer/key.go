@@ -14,11 +14,12 @@ import (
 // keySync brings one key in Foci up to date.
 type keySync struct {
 	*bucket
-	key    string
-	listed []entry   // listed has the source's versions, in the order of its listing.
-	have   []held    // have has the versions in Foci, newest first.
-	readAt time.Time // readAt is a time before have was read.
-	stale  bool      // stale reports that both lists must be read again.
+	key     string
+	listed  []entry   // listed has the source's versions, in the order of its listing.
+	have    []held    // have has the versions in Foci, newest first.
+	readAt  time.Time // readAt is a time before have was read.
+	earlier facts     // earlier has the ledger's facts from earlier runs.
+	stale   bool      // stale reports that both lists must be read again.
 
 	confirmed  bool            // confirmed reports that listed comes from a request for only this key.
 	last       bool            // last reports that no further attempt follows.
@@ -127,14 +128,34 @@ func (k *keySync) syncObject(ctx context.Context) error {
 		return k.removeLeftovers(ctx, []*held{h})
 	}
 	e := &k.listed[0]
+	if h != nil && h.tombstone && k.earlier.has(removedByImport(k.key, h.cursor)) {
+		return k.note(ctx, e, k.copyObject(ctx, e, h))
+	}
+	if (h == nil || h.tombstone) && k.staysDeleted(e) {
+		k.reportOn(e, Kept, "the object was deleted in Foci"+useOverwrite)
+		return nil
+	}
 	switch k.planner(k.readAt).object(e, h) {
 	case refreshObject:
-		return k.refresh(ctx, e, h)
+		return k.note(ctx, e, k.refresh(ctx, e, h))
 	case copyObject:
-		return k.copyObject(ctx, e, h)
+		return k.note(ctx, e, k.copyObject(ctx, e, h))
 	}
 	k.reportOn(e, Kept, describeWrite(h)+useOverwrite)
-	return nil
+	return k.note(ctx, e, nil)
+}
+
+// staysDeleted reports whether a version that Foci lacks must not be copied, because an earlier run has handled it.
+func (k *keySync) staysDeleted(e *entry) bool {
+	return !k.Overwrite && k.earlier.has(handled(k.key, e))
+}
+
+// note adds a version to the ledger, unless handling the version has failed with err. It returns err.
+func (k *keySync) note(ctx context.Context, e *entry, err error) error {
+	if f := handled(k.key, e); err == nil && !k.DryRun && !k.earlier.has(f) {
+		k.ledger.add(ctx, k.key, f)
+	}
+	return err
 }
 
 func describeWrite(h *held) string {
@@ -161,7 +182,7 @@ func (k *keySync) syncVersions(ctx context.Context, source []entry) error {
 		if errors.Is(err, errErased) {
 			err = k.restore(ctx, p, source, &pl, i)
 		}
-		if err != nil && k.retries(err) {
+		if k.note(ctx, s.entry, err) != nil && k.retries(err) {
 			return err
 		}
 		if k.done[s.id] = true; err != nil {
@@ -178,6 +199,9 @@ func (k *keySync) syncStep(ctx context.Context, s *step) error {
 	switch {
 	case s.copy != nil:
 		return k.refresh(ctx, s.entry, s.copy)
+	case k.staysDeleted(s.entry):
+		k.reportOn(s.entry, Kept, "the version was replaced or deleted in Foci"+useOverwrite)
+		return nil
 	case s.newID.IsZero():
 		return errors.New("the version cannot be added in the source's order without hiding a change in Foci" + useOverwrite)
 	}
@@ -252,7 +276,10 @@ func (k *keySync) remove(ctx context.Context, h *held) (err error) {
 			return nil
 		}
 	default:
-		_, err = k.session.RemoveIf(ctx, k.name(), client.Condition{IfVersion: h.cursor})
+		var tombstone foci.Version
+		if tombstone, err = k.session.RemoveIf(ctx, k.name(), client.Condition{IfVersion: h.cursor}); err == nil {
+			k.ledger.add(ctx, k.key, removedByImport(k.key, tombstone))
+		}
 	}
 	return err
 }

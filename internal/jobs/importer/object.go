@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci/internal/remote/s3store"
 )
@@ -117,10 +118,39 @@ type download struct {
 	err     error // err is the error that ended the download early.
 }
 
+// unsettledFor returns for how long after a response the object can still be replaced without a change in the listing.
+// That happens if the source lists whole seconds, and a write in the same second changes only the metadata.
+func (o *object) unsettledFor(response http.Header) time.Duration {
+	if o.id != nullID || o.time%int64(time.Second) != 0 {
+		return 0
+	}
+	now, err := http.ParseTime(response.Get("Date"))
+	if err != nil {
+		now = time.Now()
+	}
+	return min(clockMargin, time.Unix(0, o.time).Add(clockMargin).Sub(now))
+}
+
 func (o *object) download(ctx context.Context) (*download, error) {
-	res, err := o.request(ctx, http.MethodGet, o.query(), http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}})
+	get := func() (*http.Response, error) {
+		return o.request(ctx, http.MethodGet, o.query(), http.Header{"X-Amz-Checksum-Mode": {"ENABLED"}})
+	}
+	res, err := get()
 	if err != nil {
 		return nil, err
+	}
+	if wait := o.unsettledFor(res.Header); wait > 0 {
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		}
+		// If the content has changed, the first response is good enough, because the next listing shows the change.
+		if settled, err := get(); !errors.Is(err, errChanged) {
+			_ = res.Body.Close() // The response is discarded.
+			if res = settled; err != nil {
+				return nil, err
+			}
+		}
 	}
 	if res.ContentLength >= 0 && res.ContentLength != o.size {
 		_ = res.Body.Close() // The response is discarded.

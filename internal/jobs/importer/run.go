@@ -50,6 +50,11 @@ func Run(ctx context.Context, store *s3store.Store, s *client.Session, o *Option
 	if r.masterKeys, err = s.Client().EncryptionKeys(ctx); err != nil {
 		return err
 	}
+	if !o.DryRun {
+		if err := r.removeUnusedLedgers(ctx); err != nil {
+			return err
+		}
+	}
 	names := []string{o.Bucket}
 	if o.Bucket == "" {
 		if names, err = from.buckets(ctx); err != nil {

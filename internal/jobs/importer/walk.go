@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -109,12 +110,17 @@ func (b *bucket) readItem(ctx context.Context, key string) (*held, error) {
 }
 
 // walk joins the two listings, and syncs each key. If a listing fails, the remaining keys stay as they are.
-func (b *bucket) walk(ctx context.Context) error {
+func (b *bucket) walk(ctx context.Context) (err error) {
+	if b.ledger, err = b.openLedger(ctx); err != nil {
+		return err
+	}
 	var workers errgroup.Group
 	workers.SetLimit(b.Parallel)
-	defer func() { _ = workers.Wait() }() // The workers report their errors as findings.
 	memory, began := semaphore.NewWeighted(2*(maxVersions+1)), time.Now()
-	start := func(k *keySync) error {
+	start := func(k *keySync) (err error) {
+		if k.earlier, err = b.ledger.about(ctx, k.key); err != nil {
+			return err
+		}
 		weight := int64(len(k.listed) + len(k.have))
 		if err := memory.Acquire(ctx, weight); err != nil {
 			return err
@@ -127,7 +133,9 @@ func (b *bucket) walk(ctx context.Context) error {
 		})
 		return nil
 	}
-	return join(grouped(b.source.list(ctx, b.from, listing{prefix: b.Prefix, versions: b.sourceVersioned})), grouped(b.listHeld(ctx)), start)
+	err = join(grouped(b.source.list(ctx, b.from, listing{prefix: b.Prefix, versions: b.sourceVersioned})), grouped(b.listHeld(ctx)), start)
+	_ = workers.Wait() // The workers report their errors as findings.
+	return cmp.Or(err, b.ledger.flush(ctx))
 }
 
 // join calls start for each key of the source, and for each other key that has a copy in Foci. It does not rely on
