@@ -95,9 +95,23 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 	defer other.Close()
 	server := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer server.Close()
-	s := open(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{})
+	s := open(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{Attempts: 1})
 	wantClass(t, s3store.Down, "redirect", failed(s.Put(t.Context(), "bucket", "key", strings.NewReader("x"), 1, s3store.PutOptions{})))
 	wantClass(t, s3store.Down, "redirect", failed(list(t.Context(), s, "bucket", s3store.ListOptions{})))
+	wantClass(t, s3store.Down, "redirect", failed(s.Fetch(t.Context(), http.MethodGet, "bucket", "key", nil, nil)))
+
+	// Without a region, the first request asks the destination for the bucket's region.
+	s = open(t, destination.Destination{Address: server.URL}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{Attempts: 1})
+	wantClass(t, s3store.Down, "redirect", failed(s.Fetch(t.Context(), http.MethodGet, "bucket", "key", nil, nil)))
+}
+
+// Presign builds a URL without sending a request.
+func TestAmazonAddressIsKept(t *testing.T) {
+	const host = "s3.eu-west-1.amazonaws.com"
+	s := open(t, destination.Destination{Address: "https://" + host, Region: "eu-west-1"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{})
+	if u, err := s.Client.Presign(t.Context(), http.MethodGet, "bucket", "key", time.Minute, nil); err != nil || u.Host != "bucket."+host {
+		t.Errorf("requests go to %v: %v", u, err)
+	}
 }
 
 func TestEnvironmentSuppliesNoCredential(t *testing.T) {

@@ -98,6 +98,7 @@ func (s *Store) locate(ctx context.Context, bucket string) (location, error) {
 	if err != nil {
 		return location{}, err
 	}
+	keepHost(offline)
 	u, err := offline.Presign(ctx, http.MethodGet, bucket, "", time.Minute, nil)
 	if err != nil {
 		return location{}, err

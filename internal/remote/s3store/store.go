@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -73,7 +74,13 @@ func New(d *destination.Opened, o Options) (*Store, error) {
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "destination " + d.Name, Msg: "the address cannot be used", Err: err}
 	}
+	keepHost(s.Client)
 	return s, nil
+}
+
+// keepHost stops minio-go from choosing a dual-stack host of AWS, unless the destination's address names such a host.
+func keepHost(c *minio.Client) {
+	c.SetS3EnableDualstack(strings.Contains(c.EndpointURL().Host, ".dualstack."))
 }
 
 // Name returns the name of the destination.
