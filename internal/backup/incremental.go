@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -109,12 +110,9 @@ func (b *updating) begin(ctx context.Context, store repo.Store, full bool) (err 
 		}
 	}
 	size, objects := estimate(ctx, b.client)
-	m := repo.Manifest{Buckets: b.buckets, Parts: repo.NewParts("", partsFor(objects, numRanges))}
-	m.Cluster, m.Began = l.Cluster, b.began.UTC()
+	m := manifestOf(l)
+	m.Buckets, m.Parts, m.Began = b.buckets, repo.NewParts("", partsFor(objects, numRanges)), b.began.UTC()
 	_, _ = rand.Read(m.Backup[:]) // never fails
-	for i := range min(len(l.Nodes), maxListedNodes) {
-		m.Nodes = append(m.Nodes, l.Nodes[i].ID)
-	}
 	b.draft, err = repo.Begin(ctx, store, m, func(parent *repo.Manifest) bool { return !full && len(parent.Parts)*maxGrowth >= len(m.Parts) })
 	if err != nil {
 		return err
@@ -125,6 +123,15 @@ func (b *updating) begin(ctx context.Context, store repo.Store, full bool) (err 
 		}
 	})
 	return nil
+}
+
+// manifestOf returns a manifest that only identifies a cluster.
+func manifestOf(l *layout.Snapshot) (m repo.Manifest) {
+	m.Cluster = l.Cluster
+	for i := range min(len(l.Nodes), maxListedNodes) {
+		m.Nodes = append(m.Nodes, l.Nodes[i].ID)
+	}
+	return m
 }
 
 func (b *updating) checkBuckets(ctx context.Context) error {
@@ -216,7 +223,7 @@ func (b *updating) saveAll(ctx context.Context) error {
 		}
 	}
 	b.draft.Update(func(now *repo.Manifest) {
-		now.Description = m.Description
+		now.Description, now.Incomplete = m.Description, b.failures.total() > 0
 		for bucket := range now.Volumes {
 			if m.FileSystem(bucket) == nil {
 				delete(now.Volumes, bucket)

@@ -19,9 +19,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -37,7 +39,7 @@ func saveTo(t *testing.T, c *client.Client, s repo.Store, p Plan) (Report, int64
 
 func open(t *testing.T, s repo.Store, id string) Source {
 	t.Helper()
-	return check[Source](t)(OpenRepository(t.Context(), s, id, ""))
+	return check[Source](t)(OpenRepository(t.Context(), s, id))
 }
 
 // restoreNew restores a backup into a new cluster with one node.
@@ -46,6 +48,14 @@ func restoreNew(t *testing.T, s repo.Store, id string) *client.Client {
 	_, to := start(t, 1, 1)
 	check[Report](t)(RestoreFrom(t.Context(), to, open(t, s, id), Options{}))
 	return to
+}
+
+// startPatientHome is like startHome, with leases that a busy machine cannot let expire.
+func startPatientHome(t *testing.T) (*client.Client, *focifs.FS) {
+	t.Helper()
+	_, c := start(t, 1, 1)
+	must(t, volume.Create(t.Context(), c, home, volume.CreateOptions{TTL: time.Minute, Grace: time.Millisecond, Mode: 0o777, Quota: &client.Quota{Bytes: homeQuota}}))
+	return c, mountHome(t, c)
 }
 
 func removeBackup(t *testing.T, s repo.Store, id string) {
@@ -216,7 +226,7 @@ func TestIncrementalBackupResumesAndHeals(t *testing.T) {
 	if _, err := SaveTo(ctx, from, store, Plan{}, Options{FileBytes: 1, Parallel: 1}); foci.KindOf(err) != foci.ReadOnly {
 		t.Fatalf("a backup to a full disk returned %v", err)
 	}
-	if _, err := OpenRepository(ctx, store, "", ""); foci.KindOf(err) != foci.NotFound {
+	if _, err := OpenRepository(ctx, store, ""); foci.KindOf(err) != foci.NotFound {
 		t.Fatalf("an unfinished backup can be opened: %v", err)
 	}
 	store.packs.Store(1000)
@@ -260,7 +270,7 @@ func TestIncrementalBackupWhileObjectsChange(t *testing.T) {
 
 func TestRepositoryKeepsSecretsAndSelections(t *testing.T) {
 	t.Parallel()
-	_, from, m := startHome(t, 1)
+	from, m := startPatientHome(t)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{}), t.TempDir()
 	store, plan := repo.Directory(dir), Plan{Buckets: []string{home, "books"}}
 	must(t, from.SetBucket(ctx, home, client.BucketSettings{Encryption: &namedKey}))
@@ -354,5 +364,21 @@ func TestLockSpoolSpills(t *testing.T) {
 	}
 	if locks, err := s.read(1); err != nil || len(locks) != 128 || locks[repo.Key{200}][0].version.Time != 200 || s.file == nil {
 		t.Errorf("the second part has the locks of %d objects: %v", len(locks), err)
+	}
+}
+
+// A backup that lacks a file system must not displace the last backup that has the file system.
+func TestIncompleteBackupDisplacesNoBackup(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, 1, 1)
+	ctx, store := t.Context(), repo.Directory(t.TempDir())
+	must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
+	saveTo(t, c, store, Plan{})
+	put(t, c.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted}), foci.Name{Bucket: home, Key: fsformat.SuperKey}, []byte("damaged"))
+	if _, err := SaveTo(ctx, c, store, Plan{}, Options{}); !errors.Is(err, ErrIncomplete) {
+		t.Fatalf("the backup of a damaged file system returned %v", err)
+	}
+	if ids := (repo.Policy{Keep: 1}).Select(check[[]repo.Backup](t)(repo.List(ctx, store)), time.Now()); len(ids) > 0 {
+		t.Errorf("the policy removes %q", ids)
 	}
 }

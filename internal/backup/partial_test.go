@@ -203,7 +203,7 @@ func TestRestorePartListsDamagedObjects(t *testing.T) {
 
 func TestRestoreFileSystemIntoRunningCluster(t *testing.T) {
 	t.Parallel()
-	_, c, m := startHome(t, 1)
+	c, m := startPatientHome(t)
 	ctx := t.Context()
 	writeBlocks(t, m)
 	sources, sel := bothKinds(t, c), Selection{Bucket: home}

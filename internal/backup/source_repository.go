@@ -11,18 +11,32 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// OpenRepository returns a backup that [SaveTo] has written. If id is empty, it returns the newest backup that covers
-// the bucket. If the bucket is empty too, it prefers the backups of a whole cluster.
-func OpenRepository(ctx context.Context, s repo.Store, id, bucket string) (Source, error) {
-	m, err := repo.Open(ctx, s, id, func(m *repo.Manifest) bool { return len(m.Buckets) == 0 || slices.Contains(m.Buckets, bucket) })
-	if err != nil && foci.KindOf(err) == foci.NotFound && id == "" && bucket == "" {
-		m, err = repo.Open(ctx, s, id, func(*repo.Manifest) bool { return true })
+// OpenRepository returns a backup that [SaveTo] has written. If id is empty, it returns the newest backup of a whole
+// cluster, or the newest backup of any buckets if there is none.
+func OpenRepository(ctx context.Context, s repo.Store, id string) (Source, error) {
+	return openPreferred(ctx, s, id, func(m *repo.Manifest) bool { return len(m.Buckets) == 0 }, func(*repo.Manifest) bool { return true })
+}
+
+// OpenForBucket is like [OpenRepository] for [RestorePart]. If id is empty, it returns the newest backup of c's cluster that
+// covers the bucket. It takes a backup of another cluster only if there is none.
+func OpenForBucket(ctx context.Context, c *client.Client, s repo.Store, id, bucket string) (Source, error) {
+	own := manifestOf(peer.Of(c).Layout())
+	covers := func(m *repo.Manifest) bool { return len(m.Buckets) == 0 || slices.Contains(m.Buckets, bucket) }
+	return openPreferred(ctx, s, id, func(m *repo.Manifest) bool { return covers(m) && m.SameCluster(&own) }, covers)
+}
+
+func openPreferred(ctx context.Context, s repo.Store, id string, preferred, acceptable func(*repo.Manifest) bool) (Source, error) {
+	m, err := repo.Open(ctx, s, id, preferred)
+	if err != nil && foci.KindOf(err) == foci.NotFound && id == "" {
+		m, err = repo.Open(ctx, s, id, acceptable)
 	}
 	if err != nil {
 		return nil, err

@@ -115,7 +115,7 @@ func isData(r *s3fault.Request) bool { return strings.Contains(r.Key, "/data/") 
 // After a chain of incremental backups to MinIO, with the oldest removed, each remaining backup restores exactly.
 func TestChainInMinIO(t *testing.T) {
 	s := startStore(t)
-	c := startCluster(t, 3, auth.Key{1}, s.URL, s.server.Secret())
+	c := s.startCluster(t, 3, auth.Key{1})
 	c.addDestination("second", s.URL, s.server.Secret())
 	c.create()
 	want, chain := map[string][]string{}, []report{}
@@ -156,7 +156,7 @@ func TestChainInMinIO(t *testing.T) {
 		t.Fatalf("the repository lists %+v", listed)
 	}
 	for i, r := range listed {
-		to := startCluster(t, 1, auth.Key{byte(2 + i)}, s.URL, s.server.Secret())
+		to := s.startCluster(t, 1, auth.Key{byte(2 + i)})
 		to.foci("restore", repository, "--backup", r.Backup)
 		if got := to.state(); !slices.Equal(got, want[r.Backup]) {
 			t.Errorf("backup %s restores\n%s\nwant\n%s", r.Backup, strings.Join(got, "\n"), strings.Join(want[r.Backup], "\n"))
@@ -212,5 +212,18 @@ func (c *cluster) checkDestinations(old auth.Key, secret string) {
 		if d, err := destination.OnNode(c.session, auth.FixedKeys(key)).Open(c.t.Context(), name); err != nil || d.Secret.SecretKey != secret {
 			c.t.Errorf("the secret of destination %s is lost: %v", name, err)
 		}
+	}
+}
+
+// Two clusters share a repository. A restore into one of them must not take the newer backup of the other.
+func TestRestorePrefersItsOwnCluster(t *testing.T) {
+	dir := t.TempDir()
+	own, other := startCluster(t, 1, auth.Key{1}), startCluster(t, 1, auth.Key{2})
+	own.put("docs", "plan", []byte("own"), client.PutOptions{})
+	other.put("docs", "plan", []byte("other"), client.PutOptions{})
+	want := own.backup("--incremental", dir).Backup
+	other.backup(dir)
+	if out := own.foci("restore", dir, "--bucket", "docs", "--overwrite"); !strings.Contains(out, want) {
+		t.Errorf("foci restore printed %q, want backup %s", out, want)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -33,24 +32,7 @@ var binary string
 
 const repository = "dest://offsite/backups/site"
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
-
-func buildAndRun(m *testing.M) int {
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
-		return 0
-	}
-	dir, err := os.MkdirTemp("", "foci-backup-*")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		binary, err = process.Build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(process.RunSystem(m.Run, &binary)) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -88,8 +70,15 @@ type cluster struct {
 	home       string
 }
 
-// startCluster starts a cluster that has the store at an address as the destination "offsite".
-func startCluster(t *testing.T, nodes int, key auth.Key, address, secret string) *cluster {
+// startCluster starts a cluster that has the store as the destination "offsite".
+func (s *store) startCluster(t *testing.T, nodes int, key auth.Key) *cluster {
+	t.Helper()
+	c := startCluster(t, nodes, key)
+	c.addDestination("offsite", s.URL, s.server.Secret())
+	return c
+}
+
+func startCluster(t *testing.T, nodes int, key auth.Key) *cluster {
 	t.Helper()
 	c := &cluster{t: t, key: key, home: t.TempDir()}
 	var err error
@@ -103,7 +92,6 @@ func startCluster(t *testing.T, nodes int, key auth.Key, address, secret string)
 	must(t, err)
 	t.Cleanup(func() { _ = c.conn.Close() })
 	c.session = c.conn.Session(client.SessionOptions{})
-	c.addDestination("offsite", address, secret)
 	return c
 }
 

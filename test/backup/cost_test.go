@@ -26,7 +26,7 @@ func TestIncrementalCost(t *testing.T) {
 		t.Skip("this measurement needs -objects")
 	}
 	s := startStore(t)
-	c := startCluster(t, 3, auth.Key{1}, s.URL, s.server.Secret())
+	c := s.startCluster(t, 3, auth.Key{1})
 	rng := rand.New(rand.NewPCG(1, 1))
 	write := func(keys []int) {
 		var eg errgroup.Group

@@ -37,7 +37,8 @@ func deleteRoots(ctx context.Context, s Store, id string) error {
 }
 
 // Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup
-// of a series. If both fields are set, a backup must meet both conditions.
+// of a series. If both fields are set, a backup must meet both conditions. A backup that is
+// [Manifest.Incomplete] does not count, because an older backup may hold the last copy of the missing items.
 type Policy struct {
 	Keep      int           // Keep, if positive, selects all but this many complete backups.
 	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
@@ -55,7 +56,7 @@ func (p Policy) Select(all []Backup, now time.Time) (ids []string) {
 		}
 		newer := 0
 		for _, later := range all[i+1:] {
-			if later.Complete && later.Manifest != nil && later.Manifest.SameSeries(b.Manifest) {
+			if later.Complete && later.Manifest != nil && !later.Manifest.Incomplete && later.Manifest.SameSeries(b.Manifest) {
 				newer++
 			}
 		}

@@ -47,6 +47,8 @@ type Manifest struct {
 	Volumes map[string]Volume `json:"volumes,omitempty"`
 	// Tentative marks a draft whose parent may have been removed, so that its files may be gone.
 	Tentative bool `json:"tentative,omitempty"`
+	// Incomplete marks a backup that has finished without some items, such as a damaged file system.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Written is the size of the data files that this backup has added.
 	Written int64 `json:"written"`
 }
@@ -105,8 +107,12 @@ func (m *Manifest) AllParts() iter.Seq[Part] {
 
 // SameSeries reports whether two backups cover the same buckets of the same cluster.
 func (m *Manifest) SameSeries(o *Manifest) bool {
-	return m.Cluster == o.Cluster && slices.Equal(m.Buckets, o.Buckets) &&
-		slices.ContainsFunc(m.Nodes, func(id foci.NodeID) bool { return slices.Contains(o.Nodes, id) })
+	return m.SameCluster(o) && slices.Equal(m.Buckets, o.Buckets)
+}
+
+// SameCluster reports whether two backups come from the same cluster.
+func (m *Manifest) SameCluster(o *Manifest) bool {
+	return m.Cluster == o.Cluster && slices.ContainsFunc(m.Nodes, func(id foci.NodeID) bool { return slices.Contains(o.Nodes, id) })
 }
 
 // envelope is the content of a manifest's file.

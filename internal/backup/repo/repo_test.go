@@ -257,7 +257,9 @@ func TestPolicy(t *testing.T) {
 		return Backup{ID: id, Complete: complete, Manifest: &Manifest{Nodes: []foci.NodeID{{1}}, Buckets: buckets, Description: archive.Description{Began: at, Ended: at}}}
 	}
 	all := []Backup{
-		backup("other", 99, true, "photos"), {ID: "damaged"}, backup("9", 9, true), backup("killed", 8, false), backup("7", 7, true),
+		backup("other", 99, true, "photos"),
+		{ID: "damaged"},
+		backup("9", 9, true), backup("killed", 8, false), backup("7", 7, true),
 		backup("running", 0, false), backup("5", 5, true), backup("resumable", 4, false),
 	}
 	const day = 24 * time.Hour

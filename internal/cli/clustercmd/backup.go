@@ -81,7 +81,7 @@ func backupCommand(a *command.App) *cobra.Command {
 			case verify:
 				return runBackup(a, c, &f, "verified", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
 					err = withLocation(ctx, &f.Remote, args[0], false, o.Patience, func(ctx context.Context, _ *client.Client, l location) error {
-						from, err := l.open(ctx, f.id, "")
+						from, err := l.open(ctx, f.id)
 						if err == nil {
 							r, err = backup.VerifySource(ctx, from, o)
 						}
@@ -200,15 +200,23 @@ func (l location) save(ctx context.Context, cl *client.Client, needsRepository b
 	return backup.SaveTo(ctx, cl, l.store, plan, o)
 }
 
-// open returns the backup with the given ID, or the newest one that covers the bucket.
-func (l location) open(ctx context.Context, id, bucket string) (backup.Source, error) {
+// open returns the backup with the given ID, or the newest backup.
+func (l location) open(ctx context.Context, id string) (backup.Source, error) {
 	if l.dir == "" {
-		return backup.OpenRepository(ctx, l.store, id, bucket)
+		return backup.OpenRepository(ctx, l.store, id)
 	}
 	if id != "" {
 		return nil, l.requireRepository()
 	}
 	return backup.OpenDirectory(l.dir, backup.Options{})
+}
+
+// openForBucket is like open, for the restore of one bucket into the cluster of cl.
+func (l location) openForBucket(ctx context.Context, cl *client.Client, id, bucket string) (backup.Source, error) {
+	if l.dir == "" {
+		return backup.OpenForBucket(ctx, cl, l.store, id, bucket)
+	}
+	return l.open(ctx, id)
 }
 
 func (l location) requireRepository() error {

@@ -55,7 +55,7 @@ func withBackups(c *cobra.Command, r *command.Remote, name string, do func(conte
 // listedBackup is the JSON form of a row of foci backups ls.
 type listedBackup struct {
 	backup.Report
-	State string `json:"state"` // State is "complete", "unfinished" or "damaged".
+	State string `json:"state"` // State is "complete", "incomplete", "unfinished" or "damaged".
 }
 
 func backupsListCommand(a *command.App) *cobra.Command {
@@ -82,6 +82,8 @@ func printBackups(a *command.App, all []repo.Backup) error {
 		if b.Manifest != nil {
 			if item.Report, item.State = backup.Describe(b.Manifest), "complete"; !b.Complete {
 				item.State = "unfinished"
+			} else if b.Manifest.Incomplete {
+				item.State = "incomplete"
 			}
 			row = []string{
 				b.ID, item.State, command.FormatTime(item.Began), command.Printable(item.Cluster), command.Printable(cmp.Or(strings.Join(item.Buckets, ","), "all")),

@@ -87,7 +87,7 @@ func restoreCommand(a *command.App) *cobra.Command {
 func restoreAll(a *command.App, c *cobra.Command, f *backupFlags, name string) error {
 	return runBackup(a, c, f, "restored", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
 		err = withLocation(ctx, &f.Remote, name, true, o.Patience, func(ctx context.Context, cl *client.Client, l location) error {
-			from, err := l.open(ctx, f.id, "")
+			from, err := l.open(ctx, f.id)
 			if err != nil {
 				return err
 			}
@@ -108,7 +108,7 @@ func restorePart(a *command.App, c *cobra.Command, f *backupFlags, name string, 
 	var r backup.PartReport
 	began, finish := time.Now(), showBackup(a, o.Progress)
 	err = withLocation(c.Context(), &f.Remote, name, true, o.Patience, func(ctx context.Context, cl *client.Client, l location) error {
-		from, err := l.open(ctx, f.id, q.Bucket)
+		from, err := l.openForBucket(ctx, cl, f.id, q.Bucket)
 		if err == nil {
 			r, err = backup.RestorePart(ctx, cl, from, q, o)
 		}
