@@ -105,10 +105,14 @@ func TestNotificationRights(t *testing.T) {
 	// A user may keep an administrator's rule, but not change it.
 	admin.want(admin.putNotifications(bucket, queue("for-admins", "<Id>a</Id>")), 200, "")
 	user.want(user.putNotifications(bucket, queue("for-admins", "<Id>a</Id><Event>s3:ObjectRemoved:*</Event>")), 403, "administrators")
+	user.want(user.putNotifications(bucket, queue("for-admins", "<Id>b</Id>")), 403, "administrators")
 	user.want(user.putNotifications(bucket, queue("for-admins", "<Id>a</Id>"), queue("for-user", ""), queue("for-bucket", "")), 200, "")
 	var owners []string
 	for _, j := range user.ruleJobs(bucket) {
-		owners = append(owners, j.Owner)
+		owners = append(owners, j.Owner.Name)
+		if j.DestinationCreated.IsZero() || j.Owner.Name != "" && (j.Owner.Rights != "*=rw" || j.Owner.Conditions["aws:sourceip"] == "") {
+			t.Errorf("the rule %+v cannot be authorized again", j)
+		}
 	}
 	if !slices.Equal(owners, []string{"", "tester", "tester"}) {
 		t.Errorf("the rules have the owners %q", owners)

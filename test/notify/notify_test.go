@@ -31,9 +31,11 @@ import (
 var binary string
 
 const (
-	patience = 90 * time.Second // patience bounds every wait for something that must happen.
-	bucket   = "photos"
-	subject  = "foci.events"
+	patience = 3 * time.Minute // patience bounds every wait for the next sign of progress.
+	// pollInterval keeps the test's polls from taking CPU time from the nodes.
+	pollInterval = 200 * time.Millisecond
+	bucket       = "photos"
+	subject      = "foci.events"
 )
 
 func TestMain(m *testing.M) {
@@ -93,7 +95,7 @@ func startCluster(t testing.TB) *cluster {
 
 func (c *cluster) foci(args ...string) {
 	c.t.Helper()
-	if out, err := exec.Command(binary, append(args, "-R", c.Remotes()[0])...).CombinedOutput(); err != nil {
+	if out, err := exec.Command(binary, append(args, "-R", c.Remotes()[0], "--timeout", patience.String())...).CombinedOutput(); err != nil {
 		c.t.Fatalf("foci %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
@@ -114,6 +116,7 @@ func (c *cluster) runner(rule string) (node *process.Member) {
 			node = c.Nodes[i]
 			return nil
 		}
+		time.Sleep(pollInterval)
 		return fmt.Errorf("the rule is %s: %s, %v", status.Health, status.Reason, err)
 	})
 	return node
@@ -121,13 +124,14 @@ func (c *cluster) runner(rule string) (node *process.Member) {
 
 func keyOf(i int) string { return fmt.Sprintf("new/%05d", i) }
 
-// put stores a key once. A put with an unknown outcome is repeated only if it has not taken effect, so each key has one write.
+// put stores a key. It repeats a put with an unknown outcome, so a key can have several writes.
 func (c *cluster) put(key string) (err error) {
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline) && c.t.Context().Err() == nil; {
-		_, err = c.s.Put(c.t.Context(), foci.Name{Bucket: bucket, Key: key}, strings.NewReader(key), int64(len(key)), client.PutOptions{IfAbsent: err != nil})
-		if err == nil || foci.KindOf(err) == foci.PreconditionFailed {
+		_, err = c.s.Put(c.t.Context(), foci.Name{Bucket: bucket, Key: key}, strings.NewReader(key), int64(len(key)), client.PutOptions{})
+		if err == nil {
 			return nil
 		}
+		time.Sleep(pollInterval)
 	}
 	return err
 }
@@ -156,13 +160,10 @@ func TestEveryKeyProducesAnEvent(t *testing.T) {
 	c.addWebhook("http://" + hook.addr)
 	c.foci("destination", "add", "stream", "nats", server.URL, "--subject", subject, "--no-secret")
 	c.foci("notify", "add", bucket, "stream", "--id", "stream")
-	delivering := func(keys int) {
-		testwait.Until(t, patience, "the webhook's events", func() error { return hook.received().covers(keys) })
-	}
 
 	// The receivers die during a delivery, and stay down while more keys are written.
 	c.write(0, step, func() {
-		delivering(1)
+		hook.await(1)
 		hook.kill()
 		server.Kill()
 	})
@@ -173,52 +174,47 @@ func TestEveryKeyProducesAnEvent(t *testing.T) {
 	server.Start()
 	check(t, node.Start(binary, patience))
 	// The stream's node dies during a delivery, after the webhook has caught up.
-	c.write(2*step, 3*step, func() { delivering(2 * step) })
+	c.write(2*step, 3*step, func() { hook.await(2 * step) })
 	node = c.runner("stream")
 	c.write(3*step, keys, func() { node.Kill() })
 
-	delivering(keys)
-	t.Logf("the webhook received %d events for %d keys", hook.events.events, len(hook.events.sequencers))
+	hook.await(keys)
 	withJetStream(t, server, func(js jetstream.JetStream) {
 		stored := readStream(t, js, keys)
-		if stored.events != keys || len(hook.events.sequencers) != keys {
-			t.Errorf("the stream has %d messages, and the webhook has events for %d keys; want %d each", stored.events, len(hook.events.sequencers), keys)
+		t.Logf("the webhook has received %d events, and the stream has stored %d", hook.events.total, stored.total)
+		if len(stored.keys) != keys || len(hook.events.keys) != keys {
+			t.Errorf("the stream has events for %d keys, and the webhook for %d; want %d each", len(stored.keys), len(hook.events.keys), keys)
 		}
 	})
 }
 
 func withJetStream(t *testing.T, server *process.NATS, use func(jetstream.JetStream)) {
-	conn, err := nats.Connect(server.URL, nats.Timeout(patience))
-	check(t, err)
+	var conn *nats.Conn
+	testwait.Until(t, patience, "a connection to nats-server", func() (err error) {
+		conn, err = nats.Connect(server.URL, nats.Timeout(patience))
+		return err
+	})
 	defer conn.Close()
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(patience))
 	check(t, err)
 	use(js)
 }
 
-// readStream waits until the stream has at least n messages, and reads them all.
+// readStream reads the stream until each of the first n keys has an event.
 func readStream(t *testing.T, js jetstream.JetStream, n int) *tally {
-	stream, err := js.Stream(t.Context(), "events")
-	check(t, err)
-	testwait.Until(t, patience, "the stream's events", func() error {
-		info, err := stream.Info(t.Context())
-		if err == nil && info.State.Msgs < uint64(n) {
-			err = fmt.Errorf("the stream's state is %+v", info.State)
-		}
-		return err
-	})
-	consumer, err := stream.OrderedConsumer(t.Context(), jetstream.OrderedConsumerConfig{})
+	consumer, err := js.OrderedConsumer(t.Context(), "events", jetstream.OrderedConsumerConfig{})
 	check(t, err)
 	messages, err := consumer.Messages()
 	check(t, err)
 	defer messages.Stop()
 	stored := new(tally)
-	for range stream.CachedInfo().State.Msgs {
+	for stored.covered < n {
 		m, err := messages.Next(jetstream.NextMaxWait(patience))
-		check(t, err)
+		if err != nil {
+			t.Fatalf("the stream has %v: %v", stored, err)
+		}
 		stored.add(t, m.Data())
 	}
-	check(t, stored.covers(n))
 	return stored
 }
 

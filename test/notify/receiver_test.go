@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7/pkg/notification"
 
@@ -86,8 +87,20 @@ func (r *receiver) kill() {
 	}
 }
 
-// received counts the events that have arrived since the last call, and returns the totals.
-func (r *receiver) received() *tally {
+// await waits until each of the first n keys has an event. Its time limit restarts with each new key.
+func (r *receiver) await(n int) {
+	for progressed := time.Now(); r.events.covered < n; time.Sleep(pollInterval) {
+		before, late := len(r.events.keys), time.Since(progressed) > patience
+		if r.count(); len(r.events.keys) > before {
+			progressed = time.Now()
+		} else if late {
+			r.t.Fatalf("after %v without a new key, the webhook has %v", patience, &r.events)
+		}
+	}
+}
+
+// count counts the events that have arrived since the last call.
+func (r *receiver) count() {
 	text, err := io.ReadAll(io.NewSectionReader(r.log, r.read, 1<<40))
 	check(r.t, err)
 	text = text[:bytes.LastIndexByte(text, '\n')+1]
@@ -97,13 +110,13 @@ func (r *receiver) received() *tally {
 			r.events.add(r.t, line)
 		}
 	}
-	return &r.events
 }
 
 // tally counts events. It decodes them with minio-go, which knows S3's format independently of Foci.
 type tally struct {
-	events     int
-	sequencers map[string]string // sequencers has the sequencer of each key.
+	total   int
+	keys    map[string]bool
+	covered int // covered is the number of the first key that has no event.
 }
 
 func (c *tally) add(t testing.TB, body []byte) {
@@ -116,19 +129,16 @@ func (c *tally) add(t testing.TB, body []byte) {
 	if e.EventName != "ObjectCreated:Put" || e.S3.Bucket.Name != bucket || o.Size != int64(len(o.Key)) || o.ETag == "" || o.Sequencer == "" {
 		t.Fatalf("the event %s does not report a put of the test", body)
 	}
-	if c.sequencers == nil {
-		c.sequencers = map[string]string{}
+	if c.keys == nil {
+		c.keys = map[string]bool{}
 	}
-	c.events++
-	c.sequencers[o.Key] = o.Sequencer
+	c.total++
+	c.keys[o.Key] = true
+	for c.keys[keyOf(c.covered)] {
+		c.covered++
+	}
 }
 
-// covers fails unless each of the first n keys has an event.
-func (c *tally) covers(n int) error {
-	for i := range n {
-		if c.sequencers[keyOf(i)] == "" {
-			return fmt.Errorf("%d keys have an event, but not %s", len(c.sequencers), keyOf(i))
-		}
-	}
-	return nil
+func (c *tally) String() string {
+	return fmt.Sprintf("%d events for %d keys, but none for %s", c.total, len(c.keys), keyOf(c.covered))
 }

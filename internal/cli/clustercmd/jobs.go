@@ -14,13 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// jobKinds has the workers of the jobs that a node can run.
-var jobKinds = map[job.Kind]runner.Open{
-	job.Notification:     notify.Open,
-	job.Mirror:           mirror.Open,
-	job.FileSystemMirror: mirror.Open,
-}
-
 // runJobs runs the node's share of the mirrors and notification rules until ctx ends.
 func runJobs(ctx context.Context, n *node.Node, own *client.Client, keys *auth.Keys, log *slog.Logger) {
 	for n.Layout() == nil || n.Layout().Node(n.ID()) == nil { // A node gets its name when it joins a layout.
@@ -31,7 +24,8 @@ func runJobs(ctx context.Context, n *node.Node, own *client.Client, keys *auth.K
 		}
 	}
 	runner.Runner{
-		Client: own, Keys: keys, Log: log, Kinds: jobKinds, Node: n.NameOf(n.ID()),
+		Client: own, Keys: keys, Log: log, Node: n.NameOf(n.ID()),
+		Kinds: map[job.Kind]runner.Open{job.Notification: notify.Opener(n.Denied), job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open},
 		Others: func() (up []string) {
 			for _, other := range n.Layout().Nodes {
 				if other.ID != n.ID() && n.Peer().Paths().IsUp(other.ID) {

@@ -82,7 +82,7 @@ foci destination add. The rule covers the writes that begin after this command h
 // eventAliases maps the short names that mc uses to S3's names.
 var eventAliases = map[string]string{"put": notification.AllCreated, "delete": notification.AllRemoved}
 
-// addRule completes a rule and stores it. Adding the same rule again changes nothing.
+// addRule completes a rule and stores it. If the same rule exists, it keeps its events and becomes an administrator's rule.
 func addRule(ctx context.Context, s *client.Session, bucket, to string, rule *notification.Rule) error {
 	d, err := destination.NewStore(s).Get(ctx, to)
 	if err != nil {
@@ -90,12 +90,23 @@ func addRule(ctx context.Context, s *client.Session, bucket, to string, rule *no
 	}
 	rule.ARN = notification.ARN(d.Name, string(d.Kind))
 	rule.ID = cmp.Or(rule.ID, rule.DefaultID())
-	return notification.Store{Session: s}.Edit(ctx, bucket, "", func(old []notification.Rule) ([]notification.Rule, error) {
-		if slices.ContainsFunc(old, func(o notification.Rule) bool { return o.ID == rule.ID && o.SameEffect(rule) }) {
+	exists := false
+	err = notification.Store{Session: s}.Edit(ctx, bucket, job.Owner{}, func(old []notification.Rule) ([]notification.Rule, error) {
+		if exists = slices.ContainsFunc(old, rule.Equal); exists {
 			return old, nil
 		}
 		return append(old, *rule), nil
 	})
+	if err != nil || !exists {
+		return err
+	}
+	_, err = job.Store{Session: s}.Update(ctx, job.RuleName(bucket, rule.ID), func(j *job.Job) error {
+		if stored, err := notification.RuleOf(j); err == nil && rule.Equal(stored) { // The owner may have changed the rule meanwhile.
+			j.Owner = job.Owner{}
+		}
+		return nil
+	})
+	return err
 }
 
 // ruleRow is the JSON form of a rule. Only foci notify ls sets the fields of the job's status.
@@ -161,7 +172,7 @@ func ruleRows(ctx context.Context, s *client.Session, buckets []string) (rows []
 		if err != nil {
 			return nil, err
 		}
-		rows = append(rows, ruleRow{j.Bucket, j.Destination, rule, j.Owner, status.Health, status.Reason})
+		rows = append(rows, ruleRow{j.Bucket, j.Destination, rule, j.Owner.Name, status.Health, status.Reason})
 	}
 	return rows, nil
 }
@@ -204,7 +215,7 @@ its events, use foci jobs pause.
 		}
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			row := ruleRow{Bucket: bucket}
-			err := notification.Store{Session: s}.Edit(c.Context(), bucket, "", func(old []notification.Rule) ([]notification.Rule, error) {
+			err := notification.Store{Session: s}.Edit(c.Context(), bucket, job.Owner{}, func(old []notification.Rule) ([]notification.Rule, error) {
 				i := slices.IndexFunc(old, func(o notification.Rule) bool { return o.ID == id })
 				if i < 0 {
 					return nil, &foci.Error{Kind: foci.NotFound, Where: "bucket " + bucket, Msg: fmt.Sprintf("there is no notification rule %q", foci.Clip(id)), Fix: "list the rules with foci notify ls"}

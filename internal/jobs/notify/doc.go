@@ -7,11 +7,11 @@
 //  2. Derive the event from that state. The event's ID depends only on the job, the key and the reported write.
 //     The order of the feed decides the sequencer of a version's deletion.
 //  3. Drop the event if it has been sent recently, or if the change only stored an old write again.
-//  4. Send the event, and wait for the destination's acknowledgement.
+//  4. Check that the rule's owner may still list the bucket, send the event, and wait for the destination's acknowledgement.
 //
 // Step 3 only avoids duplicates. It drops an event only if the destination has acknowledged the event, or if the write
 // preceded the rule.
 //
 // The runner's goroutines make all calls. The HTTP transport and the NATS connection have goroutines of their own, which
-// Close ends. The package's mutexes never nest.
+// Close ends. The lock order is worker.mu, then history.mu. The other mutexes never nest.
 package notify

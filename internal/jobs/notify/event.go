@@ -27,6 +27,8 @@ type event struct {
 	// after is zero unless the event is the deletion of a version. It is then the newest write of the key that preceded the deletion.
 	after foci.Version
 	time  time.Time
+	// andOlder reports that the deletion of a version has left no older version.
+	andOlder bool
 	// size is nil unless the event reports new content. etag is empty if that content is gone.
 	size *int64
 	etag string
@@ -105,7 +107,7 @@ func (i id) String() string { return hex.EncodeToString(i[:]) }
 
 func (e *event) id(job string) id {
 	name := e.name
-	if name == notification.Multipart { // The upload is reported as a put once its version is deleted.
+	if name == notification.Multipart || name == notification.MarkerCreated { // A version that is gone can be reported as a put.
 		name = notification.Put
 	}
 	return idOf(job, e.key, name, e.write.String())
@@ -177,10 +179,14 @@ func (e *event) encode(bucket, rule string) []byte {
 	if e.name == notification.Gap {
 		gap = gapEntity{formatTime(e.gapFrom), formatTime(e.time)}
 	}
+	response := map[string]string{"x-amz-request-id": "", "x-amz-id-2": ""}
+	if e.andOlder { // Compaction drops the deletions of those older versions, so the rule may never read them.
+		response["x-foci-and-older"] = "true"
+	}
 	body, _ := json.Marshal(message{[]eventRecord{{ // The message holds only strings and numbers.
 		EventVersion: "2.1", EventSource: "aws:s3", Region: "us-east-1", EventName: e.name, EventTime: formatTime(e.time), Gap: gap,
 		RequestParameters: map[string]string{"sourceIPAddress": ""},
-		ResponseElements:  map[string]string{"x-amz-request-id": "", "x-amz-id-2": ""},
+		ResponseElements:  response,
 		S3: s3Entity{
 			SchemaVersion: "1.0", ConfigurationID: rule,
 			Bucket: bucketEntity{Name: bucket, OwnerIdentity: identity{iam.OwnerID}, ARN: "arn:aws:s3:::" + bucket},

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // generation is the number of entries that a [recent] holds at least. It holds at most twice as many.
@@ -41,81 +43,134 @@ func idOf(parts ...string) id {
 //
 // The deletion of a version has no timestamp. Each log holds the changes of a key in the order in which they happened, and the
 // feed keeps that order unless a replica has missed a change or has compacted unread records. history therefore places
-// a deletion after the newest write of its key that the feed reported earlier.
+// a deletion after the newest write of its key that the feed reported earlier. If this run has seen no such write, the
+// deletion precedes the first write that the feed reports later.
+//
+// Compaction can also remove a deleted version before the feed has read it. history notices that the feed has reported
+// only the deletion.
 type history struct {
 	mu        sync.Mutex
 	sent      recent[struct{}]     // sent holds the IDs of delivered events.
-	newest    recent[foci.Version] // newest holds the newest reported write of each key.
-	versions  recent[foci.Version] // versions holds the write that added each reported version.
+	keys      recent[writes]       // keys holds the reported writes of each key.
+	versions  recent[foci.Version] // versions holds a write of each reported version.
 	deletions recent[deletion]
-	// newestSince and versionsSince are times in nanoseconds. Their maps cover every later write that the feed has reported.
-	newestSince, versionsSince int64
-	last                       time.Time // last is the time of the latest deletion.
+	last      time.Time // last is the time of the latest deletion.
+
+	// The remaining fields are times in nanoseconds.
+
+	// keysSince is an estimate of the newest reported write that keys does not hold.
+	keysSince int64
+	// versionsSince is a time before which every version has been reported, or preceded the rule. recordsSince is the
+	// same for the deletions in the retry records of an earlier run.
+	versionsSince, recordsSince int64
+	// read is the latest time that versionsSince may reach. It follows the job's saved position.
+	read int64
 }
+
+// writes describes the reported writes of a key.
+type writes struct{ first, newest foci.Version }
 
 // deletion is the place of a version's deletion among the changes of its key.
 type deletion struct {
-	after    foci.Version // after is at least as new as every earlier write.
-	reported time.Time    // reported increases with each deletion.
+	after     foci.Version // after is at least as new as every earlier write.
+	estimated bool         // estimated reports that the feed had reported no write of the key.
+	reported  time.Time    // reported increases with each deletion.
+	since     int64        // since is history.versionsSince when the feed reported the deletion.
 }
 
-// observe notes a change. It must be called in the order of the feed.
+// commitMargin is the longest usual time from a version's ID to its acknowledgement, including clock skew. A larger margin
+// would cause more needless gap events after a takeover.
+const commitMargin = 5 * time.Second
+
+// resume sets the times for a run that continues from a saved state.
+func (h *history) resume(start time.Time, s *job.State) {
+	h.keysSince = later(start, s.CursorTime).UnixNano()
+	h.versionsSince = later(start, s.CursorTime.Add(-commitMargin)).UnixNano()
+	h.recordsSince = later(start, s.Through.Add(-commitMargin)).UnixNano()
+}
+
+// advance notes the time of the job's saved cursor.
+func (h *history) advance(cursor time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.read = later(time.Unix(0, 0), cursor.Add(-commitMargin)).UnixNano()
+}
+
+// observe notes a change. It must be called in the order of the feed. It sets the Version of a deletion just above the
+// deletion's place, so that the place survives in a retry record.
 func (h *history) observe(c *client.Change, now time.Time) {
-	if c.VersionID == "" {
+	if c.VersionID == "" && c.Kind != client.ChangeRemove {
 		return
 	}
+	h.noteVersion(c)
 	key, version := idOf(c.Key), idOf(c.Key, string(c.VersionID))
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	newest, known := h.newest.get(key)
+	w, known := h.keys.get(key)
 	if c.Kind != client.ChangeVersionDelete {
-		h.versionsSince = latest(h.versionsSince, h.versions.set(version, c.Version))
-		if newest.Less(c.Version) {
-			h.newestSince = latest(h.newestSince, h.newest.set(key, c.Version))
+		for _, old := range h.keys.set(key, writes{cmp.Or(w.first, c.Version), newer(w.newest, c.Version)}) {
+			h.keysSince = max(h.keysSince, old.newest.Time)
 		}
 		return
 	}
-	if _, repeated := h.deletions.get(version); repeated {
+	d, repeated := h.deletions.get(version)
+	if !repeated {
+		if h.last = h.last.Add(time.Nanosecond); h.last.Before(now) {
+			h.last = now.Round(0) // The sequencer uses the wall clock.
+		}
+		d = deletion{after: cmp.Or(w.newest, foci.Version{Time: h.keysSince + 1}), estimated: !known, reported: h.last, since: h.versionsSince}
+		h.deletions.set(version, d)
+	}
+	c.Version = newer(c.Version, d.after.Next())
+}
+
+// noteVersion notes that the version which a change has stored needs no other report.
+func (h *history) noteVersion(c *client.Change) {
+	if c.VersionID == "" || c.Kind == client.ChangeVersionDelete {
 		return
 	}
-	if !known {
-		newest = foci.Version{Time: h.newestSince + 1}
-	}
-	if h.last = h.last.Add(time.Nanosecond); h.last.Before(now) {
-		h.last = now.Round(0) // The sequencer uses the wall clock.
-	}
-	h.deletions.set(version, deletion{newest, h.last})
-}
-
-func latest(t int64, writes map[id]foci.Version) int64 {
-	for _, v := range writes {
-		t = max(t, v.Time)
-	}
-	return t
-}
-
-// place returns the place of a deletion. newest is the key's newest write at present, or zero. A deletion that history
-// does not know, such as one from a retry record, is placed after that write.
-func (h *history) place(c *client.Change, newest foci.Version, now time.Time) deletion {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	d, ok := h.deletions.get(idOf(c.Key, string(c.VersionID)))
-	if !ok {
-		return deletion{newest, now}
+	for _, old := range h.versions.set(idOf(c.Key, string(c.VersionID)), c.Version) {
+		h.versionsSince = max(h.versionsSince, min(old.Time, h.read))
+	}
+}
+
+// place returns the place of the deletion of a version, and reports whether the feed may have missed the version's
+// creation. newest is the key's newest write at present, or zero.
+func (h *history) place(c *client.Change, version, newest foci.Version, now time.Time) (d deletion, missed bool) {
+	i := idOf(c.Key, string(c.VersionID))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	d, known := h.deletions.get(i)
+	if !known {
+		d = deletion{after: previous(c.Version), reported: now, since: h.recordsSince}
+	}
+	if w, written := h.keys.get(idOf(c.Key)); d.estimated && written && version.Less(w.first) {
+		d.after = previous(w.first)
 	}
 	if !newest.IsZero() && newest.Less(d.after) {
 		d.after = newest
 	}
-	return d
+	d.after = newer(d.after, version)
+	_, reported := h.versions.get(i)
+	return d, !reported && version.Time > d.since
 }
 
-// missed reports whether the feed has reported the deletion of a version, but not its creation. Compaction has then
-// removed the version before the feed read it.
-func (h *history) missed(c *client.Change) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	_, reported := h.versions.get(idOf(c.Key, string(c.VersionID)))
-	return !reported && c.Version.Time > h.versionsSince
+func newer(a, b foci.Version) foci.Version {
+	if a.Less(b) {
+		return b
+	}
+	return a
+}
+
+// previous is the inverse of [foci.Version.Next].
+func previous(v foci.Version) foci.Version {
+	if v.Nonce == 0 {
+		v.Time--
+	}
+	v.Nonce--
+	return v
 }
 
 func (h *history) wasSent(i id) bool {

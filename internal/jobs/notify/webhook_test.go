@@ -81,7 +81,7 @@ func TestWebhookResponses(t *testing.T) {
 			t.Errorf("%s: got %v, want %+v", c.path, err, c)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	wantError(t, webhookAt(t, server.URL+"/silent", "").send(ctx, "id", nil), "did not respond")
 }
@@ -104,7 +104,5 @@ func check(t *testing.T, err error) {
 
 func wantError(t *testing.T, err error, text string) {
 	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), text) {
-		t.Fatalf("got %v, want an error with %q", err, text)
-	}
+	check(t, lacking(err, text))
 }

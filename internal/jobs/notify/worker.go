@@ -19,6 +19,8 @@ const (
 	sendTimeout = 10 * time.Second
 	// ackMargin bounds the time from the timestamp of a write to its acknowledgement, including clock skew.
 	ackMargin = 5 * time.Minute
+	// stateAge is how long the worker uses the job's saved state before it reads the state again.
+	stateAge = 5 * time.Second
 )
 
 // sender delivers events to one destination. It is safe for concurrent use.
@@ -35,6 +37,7 @@ type worker struct {
 	job     job.Job
 	rule    notification.Rule
 	session *client.Session
+	owner   *ownerCheck
 	history history
 
 	mu sync.Mutex
@@ -42,8 +45,12 @@ type worker struct {
 	through, throughRead time.Time
 }
 
-// Open implements [runner.Open] for notification rules. It fails if the rule may no longer use its destination.
-func Open(ctx context.Context, env runner.Env) (runner.Worker, error) {
+// Opener returns the [runner.Open] of notification rules, which fails if the rule may not use its destination.
+func Opener(denied DenyList) runner.Open {
+	return func(ctx context.Context, env runner.Env) (runner.Worker, error) { return open(ctx, env, denied) }
+}
+
+func open(ctx context.Context, env runner.Env, denied DenyList) (runner.Worker, error) {
 	rule, err := notification.RuleOf(&env.Job)
 	if err != nil {
 		return nil, err
@@ -56,12 +63,15 @@ func Open(ctx context.Context, env runner.Env) (runner.Worker, error) {
 	if err := notification.Permit(&d.Destination, &env.Job); err != nil {
 		return nil, err
 	}
+	w.owner = newOwnerCheck(w.session, &w.job, denied)
+	if err := w.owner.permit(ctx); err != nil {
+		return nil, err
+	}
 	state, err := job.Store{Session: w.session}.State(ctx, w.job.ID)
 	if err != nil {
 		return nil, err
 	}
-	w.history.newestSince = later(w.job.Start.Time, state.CursorTime).UnixNano()
-	w.history.versionsSince = later(w.job.Start.Time, state.Saved).UnixNano()
+	w.history.resume(w.job.Start.Time, &state)
 	w.sender = newSender(d)
 	return w, nil
 }
@@ -92,12 +102,15 @@ func Check(ctx context.Context, d *destination.Opened) error {
 	return s.send(ctx, idOf(rand.Text()).String(), testEvent(time.Now()))
 }
 
-// Wants implements [runner.Notifier]. It ignores the kind of the change, because the object's state decides the event.
-func (w *worker) Wants(c client.Change) bool {
+// Wants implements [runner.Notifier].
+func (w *worker) Wants(c client.Change) bool { return w.Admit(&c) }
+
+// Admit implements [runner.Notifier]. It ignores the kind of the change, because the object's state decides the event.
+func (w *worker) Admit(c *client.Change) bool {
 	if !w.rule.Matches(c.Key) {
 		return false
 	}
-	w.history.observe(&c, time.Now())
+	w.history.observe(c, time.Now())
 	return true
 }
 
@@ -123,6 +136,7 @@ func (w *worker) Notify(ctx context.Context, work *runner.Work) error {
 
 // eventsOf returns the events that the rule sends for a change.
 func (w *worker) eventsOf(ctx context.Context, c *client.Change) (events []event, err error) {
+	w.history.noteVersion(c) // The change may come from a retry record.
 	outcome, err := w.session.StatChange(ctx, w.job.Bucket, *c)
 	if err != nil {
 		return nil, err
@@ -132,37 +146,43 @@ func (w *worker) eventsOf(ctx context.Context, c *client.Change) (events []event
 	if !ok {
 		return nil, nil
 	}
-	if e.restated {
-		if horizon, err := w.horizon(ctx); err != nil || e.time.Before(horizon) {
+	if e.restated || outcome.Versioned {
+		if horizon, err := w.horizon(ctx); err != nil || e.restated && e.time.Before(horizon) {
 			return nil, err
 		}
 	}
+	// A deleted version does not show whether it was uploaded in parts.
+	selects := func(name string) bool {
+		return w.rule.Selects(name) || name == notification.Put && !outcome.Exists && w.rule.Selects(notification.Multipart)
+	}
 	if c.Kind == client.ChangeVersionDelete {
-		d := w.history.place(c, outcome.Newest, time.Now())
-		if w.history.missed(c) {
+		d, missed := w.history.place(c, e.write, outcome.Newest, time.Now())
+		if missed { // The gap says that the version may have been a delete marker, and that older versions may be missing.
 			events = append(events, event{name: notification.Gap, key: c.Key, write: e.write, gapFrom: e.time, time: d.reported})
 		}
-		if e.after, e.time = d.after, d.reported; e.after.Less(e.write) {
-			e.after = e.write
+		if missed && selects(notification.Put) {
+			events = append(events, event{name: notification.Put, key: c.Key, versionID: e.versionID, write: e.write, time: e.time})
 		}
+		e.after, e.time, e.andOlder = d.after, d.reported, c.AndOlder
 	}
-	// A deleted version no longer shows whether it was uploaded in parts.
-	if w.rule.Selects(e.name) || e.name == notification.Put && !outcome.Exists && w.rule.Selects(notification.Multipart) {
+	if selects(e.name) {
 		events = append(events, e)
 	}
 	return events, nil
 }
 
-// horizon returns a time before which every write has been reported, or preceded the rule.
+// horizon returns a time before which every write has been reported, or preceded the rule. It also keeps the history
+// informed of the job's position.
 func (w *worker) horizon(ctx context.Context) (time.Time, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.throughRead) > time.Minute {
+	if time.Since(w.throughRead) > stateAge {
 		state, err := job.Store{Session: w.session}.State(ctx, w.job.ID)
 		if err != nil {
 			return time.Time{}, err
 		}
 		w.through, w.throughRead = state.Through, time.Now()
+		w.history.advance(state.CursorTime)
 	}
 	return later(w.job.Start.Time, w.through.Add(-ackMargin)), nil
 }
@@ -173,6 +193,9 @@ func (w *worker) NotifyGap(ctx context.Context, from, to time.Time) error {
 }
 
 func (w *worker) deliver(ctx context.Context, e *event) error {
+	if err := w.owner.permit(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	id := e.id(w.job.ID)

@@ -1,12 +1,6 @@
 package notify
 
 import (
-	"cmp"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -16,7 +10,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/notification"
@@ -24,36 +17,22 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-// rig is a bucket with a rule and a webhook. The test takes the runner's place, so it decides when the worker reads.
-type rig struct {
-	t      *testing.T
-	s      *client.Session
-	bucket string
-	env    runner.Env
-	worker runner.Notifier
-	feed   *client.ChangeFeed
-	// layoutChanges lets only one rig at a time change the layout.
-	layoutChanges *sync.Mutex
-
-	mu     sync.Mutex
-	events []eventRecord
-}
-
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
 	check(t, err)
 	t.Cleanup(func() { check(t, cluster.Close()) })
-	s := client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{})
+	s := client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: patience})
 	var layoutChanges sync.Mutex
 	for name, test := range map[string]func(*rig){
 		"unversioned": testUnversioned, "tags": testTags, "filter": testFilter, "versions": testVersions,
 		"deleted-versions": testDeletedVersions, "null-versions": testNullVersions, "failed-writes": testFailedWrites,
 		"gap": testGap, "permission": testPermission, "protected": testProtected, "compacted": testCompacted,
+		"compacted-in-a-pause": testCompactedInAPause, "takeover": testTakeover, "owner": testOwner, "redefined": testRedefined,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{t: t, s: s, bucket: name, layoutChanges: &layoutChanges}
+			r := &rig{t: t, s: s, bucket: name, layoutChanges: &layoutChanges, ids: map[string]bool{}, owner: job.Owner{Name: "alice", Rights: "*=rw"}}
 			must(s.RegisterBucket(t.Context(), name))(t)
 			server := httptest.NewServer(r)
 			t.Cleanup(server.Close)
@@ -62,111 +41,6 @@ func TestEvents(t *testing.T) {
 			test(r)
 		})
 	}
-}
-
-// must returns a function that fails the test on an error, and otherwise returns the value.
-func must[T any](v T, err error) func(*testing.T) T {
-	return func(t *testing.T) T {
-		t.Helper()
-		check(t, err)
-		return v
-	}
-}
-
-func (r *rig) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
-	body, _ := io.ReadAll(req.Body) // A short body fails the checks below.
-	var m message
-	h := req.Header
-	if err := json.Unmarshal(body, &m); err != nil || h.Get("Webhook-Signature") != signature([]byte(testKey), h.Get("Webhook-Id"), h.Get("Webhook-Timestamp"), body) {
-		r.t.Errorf("the request %v %s is not valid: %v", h, body, err)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.events = append(r.events, m.Records...)
-}
-
-// start stores a rule as the user alice, and opens its worker.
-func (r *rig) start(rule notification.Rule) {
-	t, ctx := r.t, r.t.Context()
-	rule.ID, rule.ARN = "rule", notification.ARN(r.bucket, "webhook")
-	if rule.Events == nil {
-		rule.Events = []string{notification.AllCreated, notification.AllRemoved}
-	}
-	check(t, notification.Store{Session: r.s}.Edit(ctx, r.bucket, "alice", func([]notification.Rule) ([]notification.Rule, error) {
-		return []notification.Rule{rule}, nil
-	}))
-	j := must(job.Store{Session: r.s}.Get(ctx, job.RuleName(r.bucket, rule.ID)))(t)
-	r.env, r.feed = runner.Env{Job: j, Client: r.s.Client()}, must(r.s.Changes(ctx, r.bucket, j.FeedOptions(j.Start.Cursor)))(t)
-	r.open()
-}
-
-// open replaces the worker, as a takeover does.
-func (r *rig) open() {
-	w := must(Open(r.t.Context(), r.env))(r.t)
-	r.t.Cleanup(func() { _ = w.Close() })
-	r.worker = w.(runner.Notifier)
-}
-
-func (r *rig) notify(c client.Change) {
-	r.t.Helper()
-	if err := r.worker.Notify(r.t.Context(), &runner.Work{Key: c.Key, Changes: []client.Change{c}}); !errors.Is(err, runner.ErrSkipped) {
-		check(r.t, err)
-	}
-}
-
-// want passes all changes so far to the worker. It compares the new events, in the order of their keys and sequencers, with
-// lines of the form "NAME KEY [VERSION]", and returns them.
-func (r *rig) want(want ...string) []eventRecord {
-	r.t.Helper()
-	for now, batch := time.Now(), (client.ChangeBatch{}); batch.Through.Before(now); {
-		batch = must(r.feed.Next(r.t.Context()))(r.t)
-		for _, c := range batch.Changes {
-			if r.worker.Wants(c) {
-				r.notify(c)
-			}
-		}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	events := r.events
-	r.events = nil
-	slices.SortFunc(events, func(a, b eventRecord) int {
-		return cmp.Or(strings.Compare(a.S3.Object.Key, b.S3.Object.Key), strings.Compare(a.S3.Object.Sequencer, b.S3.Object.Sequencer))
-	})
-	var got []string
-	for _, e := range events {
-		_, name, _ := strings.Cut(e.EventName, ":")
-		got = append(got, strings.TrimSpace(fmt.Sprint(name, " ", e.S3.Object.Key, " ", e.S3.Object.VersionID)))
-	}
-	if !slices.Equal(got, want) {
-		r.t.Fatalf("got the events\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-	return events
-}
-
-func (r *rig) name(key string) foci.Name { return foci.Name{Bucket: r.bucket, Key: key} }
-
-// put stores "content" with the given metadata, and returns the version ID.
-func (r *rig) put(key, meta string) string {
-	r.t.Helper()
-	return string(must(r.s.Put(r.t.Context(), r.name(key), strings.NewReader("content"), 7, client.PutOptions{Meta: client.Meta([]byte(meta))}))(r.t).VersionID)
-}
-
-func (r *rig) remove(key string) string {
-	r.t.Helper()
-	return string(must(r.s.Delete(r.t.Context(), r.name(key), client.Condition{}))(r.t).VersionID)
-}
-
-func (r *rig) deleteVersion(key, id string) {
-	r.t.Helper()
-	must(r.s.DeleteVersion(r.t.Context(), r.name(key), client.VersionID(id)))(r.t)
-}
-
-func (r *rig) set(s client.BucketSettings) {
-	r.t.Helper()
-	r.layoutChanges.Lock()
-	defer r.layoutChanges.Unlock()
-	check(r.t, r.s.Client().SetBucket(r.t.Context(), r.bucket, s))
 }
 
 // s3Meta is the metadata that the gateway stores for "content".
@@ -278,10 +152,47 @@ func testCompacted(r *rig) {
 	old := r.put("k", "")
 	r.start(notification.Rule{})
 	unread := r.put("k", "")
-	r.feed = must(r.s.Changes(r.t.Context(), r.bucket, client.ChangeOptions{}))(r.t)
+	r.skip()
 	r.deleteVersion("k", old)
+	r.want("Delete k " + old)
 	r.deleteVersion("k", unread)
-	r.want("Delete k "+old, "Gap k", "Delete k "+unread)
+	if e := r.want("Gap k", "Put k "+unread, "Delete k "+unread)[2]; e.ResponseElements["x-foci-and-older"] != "true" {
+		r.t.Errorf("the deletion %+v does not cover the older versions", e)
+	}
+}
+
+func testCompactedInAPause(r *rig) {
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	r.start(notification.Rule{})
+	paused := time.Now()
+	unread := r.put("k", "")
+	r.skip()
+	r.deleteVersion("k", unread)
+	r.takeOver(paused)
+	r.want("Gap k", "Put k "+unread, "Delete k "+unread)
+}
+
+// A deletion keeps its place although the next run has not seen the key's earlier writes.
+func testTakeover(r *rig) {
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	b1, c1 := r.put("backlog", ""), r.put("retried", "")
+	r.start(notification.Rule{})
+	behind := time.Now()
+	b2, c2 := r.put("backlog", ""), r.put("retried", "")
+	before := r.want("Put backlog "+b2, "Put retried "+c2)
+	r.deleteVersion("retried", c1)
+	c3 := r.put("retried", "")
+	records := r.read()
+
+	r.takeOver(behind) // The time of a cursor stays behind while the feed has a backlog.
+	r.deleteVersion("backlog", b1)
+	b3 := r.put("backlog", "")
+	for _, c := range records {
+		r.notify(job.ChangeOf(c).Of(c.Key))
+	}
+	after := r.want("Delete backlog "+b1, "Put backlog "+b3, "Delete retried "+c1, "Put retried "+c3)
+	wantOrder(r.t, before[0], after[0])
+	wantOrder(r.t, before[1], after[2])
 }
 
 func testNullVersions(r *rig) {
@@ -332,25 +243,10 @@ func testFailedWrites(r *rig) {
 func testGap(r *rig) {
 	r.start(notification.Rule{Prefix: "in/", Events: []string{notification.AllRemoved}})
 	from := time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
-	check(r.t, r.worker.NotifyGap(r.t.Context(), from, from.Add(time.Hour)))
+	r.retry("the gap event", func() error { return r.worker.NotifyGap(r.t.Context(), from, from.Add(time.Hour)) })
 	if gap := r.want("Gap in/")[0].Gap; gap != (gapEntity{"2030-01-02T03:04:05.000Z", "2030-01-02T04:04:05.000Z"}) {
 		r.t.Errorf("the gap is %+v", gap)
 	}
-}
-
-func testPermission(r *rig) {
-	r.start(notification.Rule{})
-	allow := func(users, buckets []string) {
-		check(r.t, destination.NewStore(r.s).Update(r.t.Context(), r.bucket, nil, func(d *destination.Destination) error {
-			d.Users, d.Buckets = users, buckets
-			return nil
-		}))
-	}
-	allow([]string{"bob"}, nil)
-	_, err := Open(r.t.Context(), r.env)
-	wantError(r.t, err, "only administrators")
-	allow(nil, []string{r.bucket})
-	r.open()
 }
 
 // Encryption and object lock add records to the logs, but no events.

@@ -1,6 +1,7 @@
 package destination
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -256,15 +257,16 @@ func (d *Destination) checkCA() error {
 	return nil
 }
 
-// onlyCertificates reports whether text has PEM blocks, and all of them are certificates.
-func onlyCertificates(text []byte) (found bool) {
+// onlyCertificates reports whether text has PEM blocks, and all of them are valid certificates.
+func onlyCertificates(text []byte) bool {
+	found := 0
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
 			return false
 		}
-		found = true
+		found++
 	}
-	return found
+	return found > 0 && found == bytes.Count(text, []byte("-----BEGIN")) // Package pem skips a malformed block.
 }
 
 func (d *Destination) checkAllowed() error {

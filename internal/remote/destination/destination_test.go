@@ -45,6 +45,7 @@ func TestValidate(t *testing.T) {
 		{Destination{Kind: NATS, Address: "tls://a.example,nats://b.example", Subject: "s", CA: cert}, "does not use TLS"},
 		{Destination{Kind: S3, Address: "https://h.example", CA: cert + key}, "no private key"},
 		{Destination{Kind: S3, Address: "https://h.example", CA: "text"}, "PEM"},
+		{Destination{Kind: S3, Address: "https://h.example", CA: cert + cert[:len(cert)/2]}, "PEM"},
 		{Destination{Kind: S3, Address: "https://h.example", Users: []string{""}}, "name"},
 		{Destination{Kind: S3, Address: "https://h.example", Buckets: []string{"foci.s3"}}, "foci."},
 	} {

@@ -24,6 +24,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/destination"
 )
 
 // Bucket holds the objects of all jobs. Only nodes and administrators can read or write it.
@@ -64,8 +65,10 @@ type Job struct {
 	Locks  bool   `json:"locks,omitempty"`
 	// Destination is the name of the destination.
 	Destination string `json:"destination"`
-	// Owner is the user who defined the job. It is empty for an administrator.
-	Owner string `json:"owner,omitempty"`
+	// DestinationCreated tells the destination from a later destination with the same name. See [Job.Bind].
+	DestinationCreated time.Time `json:"destination_created,omitzero"`
+	// Owner is the user who defined the job. Its name is empty for an administrator.
+	Owner Owner `json:"owner,omitzero"`
 	// Interval is the time between two rounds of a FileSystemMirror.
 	Interval time.Duration `json:"interval_ns,omitempty"`
 	// Spec holds the settings of the job's kind. It must not hold secrets.
@@ -84,6 +87,30 @@ type Job struct {
 	Resumed time.Time `json:"resumed,omitzero"`
 	// Restored reports that the job came from a backup and has not been resumed.
 	Restored bool `json:"restored,omitempty"`
+}
+
+// Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
+type Owner struct {
+	Name string `json:"name"`
+	// Rights is the text of the access key's rights. If the user has a record, the record's rights apply instead.
+	Rights string `json:"rights,omitempty"`
+	// Conditions holds the request's values for the condition keys of a bucket policy, such as the source address.
+	Conditions map[string]string `json:"conditions,omitempty"`
+}
+
+// Bind ties a new job to its destination. If the job is already tied, Bind fails unless d is the same destination.
+// Removing a destination is not atomic with creating a job, so a job can outlive its destination.
+func (j *Job) Bind(d *destination.Destination) error {
+	if j.DestinationCreated.IsZero() {
+		j.DestinationCreated = d.Created
+	}
+	if j.DestinationCreated.Equal(d.Created) {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.PreconditionFailed, Where: "destination " + d.Name, Msg: "the job's destination was removed, and the name now belongs to a new destination",
+		Fix: "remove the job, or run foci jobs resume to use the new destination",
+	}
 }
 
 // Start is the point from which a job follows its bucket. A job gets a new Start when it is resumed

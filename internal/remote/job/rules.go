@@ -30,11 +30,6 @@ func (j *Job) isRuleOf(bucket string) bool { return j.Kind == Notification && j.
 // markers new versions, so a restored job belongs to any bucket with its bucket's name.
 func (j *Job) belongsTo(marker foci.Version) bool { return j.Restored || j.Start.Marker == marker }
 
-// SetRules atomically replaces all notification rules of a bucket. See [Store.EditRules].
-func (s Store) SetRules(ctx context.Context, bucket string, rules []Job) error {
-	return s.EditRules(ctx, bucket, func([]Job) ([]Job, error) { return rules, nil })
-}
-
 // EditRules atomically replaces the notification rules of a bucket with the result of change, which receives
 // the present rules and may be called several times. Each rule needs the kind Notification and a name from
 // [RuleName].
@@ -89,6 +84,7 @@ func (s Store) continueRules(ctx context.Context, bucket string, old, wanted []J
 			if k := slices.IndexFunc(old, func(o Job) bool { return r.ID == "" && r.sameSource(&o) && same(r, &o) }); k >= 0 {
 				o := old[k]
 				r.ID, r.Created, r.Start, r.CompareAsked, r.Paused, r.Restored = o.ID, o.Created, o.Start, o.CompareAsked, o.Paused, o.Restored
+				r.Resumed = o.Resumed
 				old = slices.Delete(old, k, k+1)
 			}
 		}

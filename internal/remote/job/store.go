@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/destination"
 )
 
 // Store reads and changes the jobs of a cluster. It is safe for concurrent use. The nodes notice a change
@@ -211,6 +212,9 @@ func (s Store) Update(ctx context.Context, name string, change func(j *Job) erro
 		if !updated.sameSource(&old) || updated.Name != old.Name || updated.ID != old.ID {
 			return nil, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the name and the source of a job cannot change", Fix: "remove the job and create a new job"}
 		}
+		if updated.Destination != old.Destination {
+			updated.DestinationCreated = time.Time{}
+		}
 		if updated.Kind == Mirror && (updated.Destination != old.Destination || !sameJSON(updated.Spec, old.Spec)) {
 			updated.askCompare()
 		}
@@ -250,7 +254,8 @@ func (s Store) Pause(ctx context.Context, name string) error {
 }
 
 // Resume continues a job. A job that was restored from a backup, or whose bucket was removed, starts again with
-// the present bucket: a mirror compares the whole bucket, and a notification rule sends a gap event.
+// the present bucket: a mirror compares the whole bucket, and a notification rule sends a gap event. A job whose destination
+// was removed and defined again continues with the new destination.
 func (s Store) Resume(ctx context.Context, name string) error {
 	old, err := s.Get(ctx, name)
 	if err != nil {
@@ -264,7 +269,14 @@ func (s Store) Resume(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	d, err := destination.NewStore(s.Session).Get(ctx, old.Destination)
+	if err != nil && foci.KindOf(err) != foci.NotFound { // The job's status reports a missing destination.
+		return err
+	}
 	_, err = s.Update(ctx, name, func(j *Job) error {
+		if d != nil && j.Destination == d.Name {
+			j.DestinationCreated = d.Created
+		}
 		if j.ID == old.ID && j.Start.Number < start.Number {
 			j.Start, j.Restored = start, false
 		}

@@ -40,6 +40,10 @@ func rule(bucket, id, prefix, spec string) job.Job {
 	return job.Job{Name: job.RuleName(bucket, id), Kind: job.Notification, Bucket: bucket, Prefix: prefix, Destination: "d", Spec: json.RawMessage(spec)}
 }
 
+func setRules(t *testing.T, s job.Store, bucket string, rules []job.Job) error {
+	return s.EditRules(t.Context(), bucket, func([]job.Job) ([]job.Job, error) { return rules, nil })
+}
+
 func wantKind(t *testing.T, what string, err error, want foci.Kind) {
 	t.Helper()
 	if err == nil || foci.KindOf(err) != want {
@@ -54,7 +58,7 @@ func TestJobsNeedTheFeatureLevel(t *testing.T) {
 	if _, err := s.Create(t.Context(), mirrorOf("old"), nil); err == nil || !strings.Contains(err.Error(), "feature level 3") {
 		t.Errorf("got %v", err)
 	}
-	check(s.SetRules(t.Context(), "old", nil))
+	check(setRules(t, s, "old", nil))
 	if page := must(s.Session.ListPage(t.Context(), job.Bucket, client.ListOptions{})); len(page.Items) > 0 {
 		t.Errorf("the cluster has stored %v", page.Items)
 	}
@@ -116,13 +120,13 @@ func testDefinitions(t *testing.T, s job.Store) {
 func testRules(t *testing.T, s job.Store) {
 	ctx := t.Context()
 	must(s.Session.RegisterBucket(ctx, "events"))
-	check(s.SetRules(ctx, "events", []job.Job{rule("events", "a", "", "1"), rule("events", "b", "", "2"), rule("events", "c", "", "3"), rule("events", "d", "", "4")}))
+	check(setRules(t, s, "events", []job.Job{rule("events", "a", "", "1"), rule("events", "b", "", "2"), rule("events", "c", "", "3"), rule("events", "d", "", "4")}))
 	check(s.Pause(ctx, "events/a"))
 	old := must(s.Rules(ctx, "events"))
-	wantKind(t, "equal IDs", s.SetRules(ctx, "events", []job.Job{rule("events", "x", "", "1"), rule("events", "x", "", "2")}), foci.Invalid)
-	wantKind(t, "another bucket's rule", s.SetRules(ctx, "events", []job.Job{rule("photos", "x", "", "1")}), foci.Invalid)
+	wantKind(t, "equal IDs", setRules(t, s, "events", []job.Job{rule("events", "x", "", "1"), rule("events", "x", "", "2")}), foci.Invalid)
+	wantKind(t, "another bucket's rule", setRules(t, s, "events", []job.Job{rule("photos", "x", "", "1")}), foci.Invalid)
 
-	check(s.SetRules(ctx, "events", []job.Job{rule("events", "a", "", "9"), rule("events", "b2", "", "2"), rule("events", "c", "p", "3")}))
+	check(setRules(t, s, "events", []job.Job{rule("events", "a", "", "9"), rule("events", "b2", "", "2"), rule("events", "c", "p", "3")}))
 	now := must(s.Rules(ctx, "events"))
 	if len(now) != 3 || now[0].ID != old[0].ID || !now[0].Paused || string(now[0].Spec) != "9" || now[1].ID != old[1].ID || now[2].ID == old[2].ID {
 		t.Errorf("the rules %+v became %+v", old, now)
@@ -133,7 +137,7 @@ func testRules(t *testing.T, s job.Store) {
 	if inherited := must(s.Rules(ctx, "events")); len(inherited) > 0 || must(s.RemovalTime(ctx, &now[0])).IsZero() {
 		t.Errorf("the new bucket has the rules %+v, or the time of the removal is unknown", inherited)
 	}
-	check(s.SetRules(ctx, "events", []job.Job{rule("events", "a", "", "9")}))
+	check(setRules(t, s, "events", []job.Job{rule("events", "a", "", "9")}))
 	if fresh := must(s.Rules(ctx, "events")); len(fresh) != 1 || fresh[0].ID == old[0].ID || fresh[0].Paused {
 		t.Errorf("the new bucket has the rules %+v", fresh)
 	}

@@ -41,6 +41,8 @@ type Checker struct {
 	// lockFields holds the body of PutObjectRetention or PutObjectLegalHold as headers, once it is read.
 	lockFields  http.Header
 	uploadEnded bool
+	// earlier holds the [Checker.Conditions] of an earlier request that is authorized again. Otherwise it is nil.
+	earlier map[string]string
 }
 
 // NewChecker returns the checker of a request.

@@ -28,6 +28,9 @@ func (c *Checker) value(q *access, key string) (string, bool) {
 		}
 		return values[0], true
 	}
+	if value, ok := c.earlier[key]; ok {
+		return value, true
+	}
 	switch key {
 	case "aws:sourceip":
 		addr := c.req.ClientAddr()
@@ -83,6 +86,8 @@ func (c *Checker) extendedValues(q *access, key string) (values []string, pendin
 func (c *Checker) extendedValue(q *access, key string) string {
 	name := strings.TrimPrefix(key, "s3:")
 	switch {
+	case key == iam.TLSVersion && c.earlier != nil:
+		return c.earlier[key]
 	case key == iam.TLSVersion:
 		return c.tlsVersion()
 	case key == iam.CopySource:

@@ -122,6 +122,21 @@ func (u Users) Find(ctx context.Context, name string) (*User, error) {
 	return user, err
 }
 
+// PresentRights returns the rights of a client that has made an earlier request with the given rights. Those rights
+// still apply only if the client has a derived pair, which has no record. PresentRights fails with Denied if the user was removed.
+func (u Users) PresentRights(ctx context.Context, name, earlier string) (rights.Rights, error) {
+	switch user, _, err := u.read(ctx, name); {
+	case err != nil:
+		return rights.Rights{}, err
+	case user == nil:
+		return rights.Parse(earlier)
+	case len(user.Secrets) == 0:
+		return rights.Rights{}, foci.Errorf(foci.Denied, "the user was removed")
+	default:
+		return rights.Parse(user.Rights)
+	}
+}
+
 // Remove removes a user. The record stays, so that a derived pair with the same name does not become
 // valid.
 func (u Users) Remove(ctx context.Context, name string) error {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -59,9 +60,9 @@ func (h Notifications) Put() error {
 			return err
 		}
 	}
-	user := req.Client.Name // Anonymous requests never get here.
-	if req.Client.Rights.Allows(rights.Admin, "") {
-		user = ""
+	var user job.Owner
+	if !req.Client.Rights.Allows(rights.Admin, "") { // Anonymous requests never get here.
+		user = job.Owner{Name: req.Client.Name, Rights: req.Client.Rights.String(), Conditions: h.Access.Conditions()}
 	}
 	err = h.Store.Edit(req.Context(), req.Bucket, user, func([]notification.Rule) ([]notification.Rule, error) { return rules, nil })
 	switch kind := foci.KindOf(err); {

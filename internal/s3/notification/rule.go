@@ -77,9 +77,9 @@ func (r *Rule) Matches(key string) bool {
 	return strings.HasPrefix(key, r.Prefix) && strings.HasSuffix(key, r.Suffix)
 }
 
-// SameEffect reports whether two rules send the same events to the same destination.
-func (r *Rule) SameEffect(o *Rule) bool {
-	return r.ARN == o.ARN && r.Prefix == o.Prefix && r.Suffix == o.Suffix && slices.Equal(r.Events, o.Events)
+// Equal reports whether two rules send the same events to the same destination. The ID is part of each event.
+func (r *Rule) Equal(o Rule) bool {
+	return r.ID == o.ID && r.ARN == o.ARN && r.Prefix == o.Prefix && r.Suffix == o.Suffix && slices.Equal(r.Events, o.Events)
 }
 
 // overlaps reports whether two rules could send one event to the same destination.

@@ -71,10 +71,10 @@ func (s Store) Rules(ctx context.Context, bucket string) ([]Rule, error) {
 // Edit atomically replaces the rules of a bucket with the result of change, which may be called several times. A new
 // rule covers the writes that begin after Edit has returned.
 //
-// user is the name of the user who makes the change, or empty for an administrator. Each new or changed rule needs a
-// destination that allows the user or the bucket; otherwise Edit fails with Denied. An unchanged rule keeps its
-// owner, so a user can put back a configuration that includes an administrator's rules.
-func (s Store) Edit(ctx context.Context, bucket, user string, change func(old []Rule) ([]Rule, error)) error {
+// user makes the change, and is zero for an administrator. Each new or changed rule needs a destination that allows
+// the user or the bucket; otherwise Edit fails with Denied. An unchanged rule keeps its owner, so a user can put back
+// a configuration that includes an administrator's rules.
+func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change func(old []Rule) ([]Rule, error)) error {
 	return job.Store{Session: s.Session}.EditRules(ctx, bucket, func(oldJobs []job.Job) (jobs []job.Job, err error) {
 		old, err := rulesOf(oldJobs)
 		if err != nil {
@@ -95,8 +95,10 @@ func (s Store) Edit(ctx context.Context, bucket, user string, change func(old []
 				Name: job.RuleName(bucket, r.ID), Kind: job.Notification, Bucket: bucket, Prefix: r.Prefix,
 				Destination: r.Destination(), Owner: user, Spec: r.spec(),
 			}
-			if i := slices.IndexFunc(old, func(o Rule) bool { return r.SameEffect(&o) }); i >= 0 {
-				j.Owner = oldJobs[i].Owner
+			if i := slices.IndexFunc(old, r.Equal); i >= 0 {
+				if j.DestinationCreated = oldJobs[i].DestinationCreated; oldJobs[i].Owner.Name != user.Name {
+					j.Owner = oldJobs[i].Owner
+				}
 			} else if err := s.admit(ctx, &j, &r); err != nil {
 				return nil, err
 			}
@@ -117,7 +119,7 @@ func (s Store) admit(ctx context.Context, j *job.Job, r *Rule) error {
 	}
 	d, err := destination.NewStore(s.Session).Get(ctx, j.Destination)
 	switch {
-	case foci.KindOf(err) == foci.NotFound && j.Owner != "": // A user must not learn which destinations exist.
+	case foci.KindOf(err) == foci.NotFound && j.Owner.Name != "": // A user must not learn which destinations exist.
 		return Permit(&destination.Destination{Name: j.Destination}, j)
 	case foci.KindOf(err) == foci.NotFound:
 		return invalid("define it with foci destination add", "there is no destination named %s", j.Destination)
@@ -136,10 +138,12 @@ func (s Store) admit(ctx context.Context, j *job.Job, r *Rule) error {
 	return nil
 }
 
-// Permit fails with Denied unless a destination allows the owner or the bucket of a rule's job.
+// Permit fails with Denied unless a destination allows the owner or the bucket of a rule's job. It then calls [job.Job.Bind].
 func Permit(d *destination.Destination, j *job.Job) error {
-	if j.Owner == "" {
-		return nil
+	if j.Owner.Name != "" {
+		if err := d.Permit(j.Owner.Name, rights.Rights{}, j.Bucket); err != nil {
+			return err
+		}
 	}
-	return d.Permit(j.Owner, rights.Rights{}, j.Bucket)
+	return j.Bind(d)
 }

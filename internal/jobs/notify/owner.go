@@ -1,0 +1,73 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// DenyList returns an error for a principal that the node refuses to serve.
+type DenyList func(rights.Principal) error
+
+// ownerCheck stops the rule of a user who may not list the bucket any more. It is safe for concurrent use.
+type ownerCheck struct {
+	job     *job.Job
+	denied  DenyList
+	users   account.Users
+	buckets *catalog.Catalog
+
+	mu        sync.Mutex
+	allowedAt time.Time // allowedAt is when the last successful check began.
+}
+
+func newOwnerCheck(s *client.Session, j *job.Job, denied DenyList) *ownerCheck {
+	return &ownerCheck{job: j, denied: denied, users: account.Users{Session: s}, buckets: catalog.New(s, time.Now)}
+}
+
+// permit fails unless the rule may send an event. It caches a success for as long as a gateway caches a user.
+func (o *ownerCheck) permit(ctx context.Context) error {
+	if o.job.Owner.Name == "" {
+		return nil
+	}
+	asked := time.Now()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if asked.Sub(o.allowedAt) < account.CacheTTL {
+		return nil
+	}
+	began := time.Now()
+	err := o.check(ctx)
+	switch {
+	case err == nil:
+		o.allowedAt = began
+	case foci.KindOf(err) == foci.Denied || errors.Is(err, s3err.AccessDenied):
+		return &foci.Error{
+			Kind: foci.Denied, Msg: fmt.Sprintf("the rule's owner %s was removed, is denied, or may not list the bucket", o.job.Owner.Name),
+			Fix: "restore the user's access, remove the rule, or take it over by adding the same rule with foci notify add",
+		}
+	}
+	return err
+}
+
+func (o *ownerCheck) check(ctx context.Context) (err error) {
+	owner := &o.job.Owner
+	user := &account.Client{Name: owner.Name}
+	if err := o.denied(user.Principal()); err != nil {
+		return err
+	}
+	if user.Rights, err = o.users.PresentRights(ctx, owner.Name, owner.Rights); err != nil {
+		return err
+	}
+	return access.MayStillList(ctx, o.buckets, user, owner.Conditions, o.job.Bucket)
+}
