@@ -114,8 +114,8 @@ func (e *event) id(job string) id {
 }
 
 // sequencer returns 48 hexadecimal digits that sort the events of one key. The first 32 are the newest write of
-// the key when the event happened. The others are zero, or the time of a version's deletion, which puts the deletion
-// after that write and before the next write.
+// the key when the event happened. The last 16 are zero, except for the deletion of a version. They then hold the deletion's
+// time, which sorts the deletion after that write and before the next write.
 func (e *event) sequencer() string {
 	if e.after.IsZero() {
 		return fmt.Sprintf("%X%016X", e.write.Bytes(), 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// generation is the number of entries that a [recent] holds at least. It holds at most twice as many.
+// generation is the number of newest entries that a [recent] always keeps. A recent holds at most twice as many.
 const generation = 16 << 10
 
 // recent is a map that forgets its oldest entries. The zero value is empty.

@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	// SilentAfter is the age of a saved state at which its node counts as gone.
+	// SilentAfter is the time without a save after which a job's node counts as down.
 	SilentAfter = 15 * time.Second
 	// AbandonedAfter is how long a job may be without a node before it counts as stuck.
 	AbandonedAfter = time.Minute
