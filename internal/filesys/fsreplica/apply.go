@@ -2,8 +2,8 @@ package fsreplica
 
 import (
 	"context"
+	"math"
 	"slices"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -89,37 +89,32 @@ func (r *Replica) applyPage(ctx context.Context, c *fsformat.Catalog, g fsformat
 // namePrefix begins the names of a replica's snapshots.
 const namePrefix = "mirror-"
 
-// A replica keeps its most recent snapshots, and the last snapshot of each of the most recent hours and days that
-// have one. The sum leaves room for the snapshots that users take after a promotion.
 const (
+	// MaxKept is the number of snapshots that a replica can hold. It leaves room for the snapshots that users take
+	// after a promotion.
+	MaxKept = fsformat.MaxSnapshots - 124
+	// keptRecent is the number of newest snapshots that always stay.
 	keptRecent = 4
-	keptHours  = 24
-	keptDays   = 730
 )
 
-// kept returns the snapshots that stay. Both lists are sorted by generation.
-func kept(snapshots []fsformat.Snapshot, recentOnly bool) (result []fsformat.Snapshot) {
-	periods := []struct {
-		length       time.Duration
-		left         int
-		lastAccepted int64
-	}{{time.Hour, keptHours, -1}, {24 * time.Hour, keptDays, -1}}
+// kept returns the snapshots that stay. Both lists are sorted by generation. Unless recentOnly is set, only a full
+// catalog loses a snapshot: the snapshot whose removal leaves the smallest gap in relation to its age. The oldest
+// snapshot always stays.
+func kept(snapshots []fsformat.Snapshot, recentOnly bool) []fsformat.Snapshot {
 	if recentOnly {
-		periods = nil
+		return snapshots[max(0, len(snapshots)-keptRecent):]
 	}
-	for i, s := range slices.Backward(snapshots) {
-		keep := len(snapshots)-i <= keptRecent
-		for k := range periods {
-			if p := &periods[k]; p.left > 0 && s.Time/int64(p.length) != p.lastAccepted {
-				keep, p.left, p.lastAccepted = true, p.left-1, s.Time/int64(p.length)
+	for len(snapshots) > MaxKept {
+		now, drop, smallest := snapshots[len(snapshots)-1].Time, 1, math.Inf(1)
+		for i := 1; i < len(snapshots)-keptRecent; i++ {
+			gap, age := snapshots[i+1].Time-snapshots[i-1].Time, now-snapshots[i].Time
+			if share := float64(gap) / float64(max(age, 1)); share < smallest {
+				drop, smallest = i, share
 			}
 		}
-		if keep {
-			result = append(result, s)
-		}
+		snapshots = slices.Concat(snapshots[:drop], snapshots[drop+1:])
 	}
-	slices.Reverse(result)
-	return result
+	return snapshots
 }
 
 // free deletes the staged objects of finished rounds, and the objects that only removed snapshots need. The vacant

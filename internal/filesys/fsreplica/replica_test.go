@@ -336,13 +336,20 @@ func (r *rig) encrypted() {
 	r.want(r.files(r.mount), readOnly)
 }
 
+// By default, a replica removes a snapshot only when its catalog is full, and never the oldest snapshot.
 func TestKeptSnapshots(t *testing.T) {
 	var all []fsformat.Snapshot
-	for i := range 800 * 4 {
-		all = kept(append(all, fsformat.Snapshot{Generation: fsformat.Generation(i + 1), Time: int64(i) * int64(6*time.Hour)}), false)
+	const rounds = 5 * MaxKept
+	for i := range rounds {
+		all = kept(append(all, fsformat.Snapshot{Generation: fsformat.Generation(i + 1), Time: int64(i) * int64(time.Minute)}), false)
+		if len(all) != min(i+1, MaxKept) || all[0].Generation != 1 {
+			t.Fatalf("after %d rounds, %d snapshots are left, and the oldest has generation %d", i+1, len(all), all[0].Generation)
+		}
 	}
-	if span := time.Duration(all[len(all)-1].Time - all[0].Time); len(all) > keptRecent+keptHours+keptDays || span < (keptDays-1)*24*time.Hour {
-		t.Errorf("%d snapshots cover %v", len(all), span)
+	for i, s := range all[1:] {
+		if gap, age := s.Generation-all[i].Generation, rounds-all[i].Generation; gap > 1+age/50 {
+			t.Errorf("%d snapshots are missing at an age of %d rounds", gap-1, age)
+		}
 	}
 }
 

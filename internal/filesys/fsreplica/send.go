@@ -23,7 +23,7 @@ type SendOptions struct {
 	Encrypt func(ctx context.Context, key string) (client.Encryption, error)
 	// Report is called often with a phrase that describes the progress. It may be called concurrently.
 	Report func(activity string)
-	// RecentOnly keeps only the most recent snapshots, instead of hourly and daily snapshots too.
+	// RecentOnly keeps only the most recent snapshots, instead of up to [MaxKept] snapshots.
 	RecentOnly bool
 }
 

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -39,6 +40,9 @@ func (t *fileSystemTarget) Prepare(ctx context.Context) (notes []string, err err
 		return nil, err
 	}
 	notes, err = t.prepareEncryption(ctx, source, t.cluster.Bucket(t.options.Bucket).Encryption.IsZero())
+	if !t.options.Delete {
+		notes = append(notes, fmt.Sprintf("the destination keeps every snapshot until it has %d, and then drops snapshots that are close to their neighbors", fsreplica.MaxKept))
+	}
 	return append(notes, "the destination is read-only until foci fs promote; the source's own snapshots, schedule and quota are not copied"), err
 }
 
