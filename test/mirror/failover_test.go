@@ -111,14 +111,16 @@ func TestFailover(t *testing.T) {
 // destination. It returns the dead node once the first mirror has a new node and the second mirror reports the outage.
 func (s *site) disrupt(moving, failing string, killDestination func()) *process.Member {
 	s.until(failing, "the mirror delivers", func(j *job.Status) bool { return j.Delivered > 0 })
-	runner := s.until(moving, "the mirror delivers", func(j *job.Status) bool { return j.Health == job.Running && j.Delivered > 0 }).Node
 	killDestination()
-	s.write("sending-" + moving)
+	s.put("outage", failing, client.ObjectLock{})
 	written := time.Now()
+	before := s.until(moving, "the mirror delivers", func(j *job.Status) bool { return j.Health == job.Running && j.Delivered > 0 })
+	runner := before.Node
 	node := s.Nodes[runner[1]-'1']
+	s.write("sending-" + moving)
 	node.Kill()
 	s.write("killed-" + moving)
-	s.until(moving, "another node takes over", func(j *job.Status) bool { return j.Node != "" && j.Node != runner })
+	s.until(moving, "another node delivers", func(j *job.Status) bool { return j.Node != "" && j.Node != runner && j.Delivered > before.Delivered })
 	outage := s.until(failing, "the outage shows", func(j *job.Status) bool { return j.Node != runner && j.State.Problem != "" })
 	if outage.Through.After(written) || outage.Health == job.Running || outage.Reason == "" {
 		s.t.Errorf("during the outage, the status is %+v", outage)

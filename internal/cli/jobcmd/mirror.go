@@ -31,6 +31,9 @@ All subcommands need an administrator's credential.
 func mirrorCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{Use: "mirror", Short: "Keep a bucket copied to another cluster or an S3 store", Long: mirrorHelp}
 	c.AddCommand(mirrorAdd(a), listJobs(a, job.Mirror, job.FileSystemMirror), showJob(a), mirrorSet(a), pauseJob(a), resumeJob(a), waitJob(a), mirrorVerify(a), mirrorRemove(a))
+	for _, sub := range c.Commands() { // Some subcommands come from foci jobs, with its examples.
+		sub.Long = strings.ReplaceAll(sub.Long, "\n  foci jobs ", "\n  foci mirror ")
+	}
 	return c
 }
 

@@ -23,10 +23,10 @@
 //
 // # Outages
 //
-// An error either concerns one key or may concern the whole destination. After errors of the second sort for
-// several keys in a row, the destination counts as down. The window then starts one task per backoff interval, as
+// An error either concerns one key or may concern the whole destination. If several keys in a row fail with errors that may
+// concern the whole destination, the destination counts as down. The window then starts one task per backoff interval, as
 // a probe, and records nothing. A key that fails several times while other keys succeed counts as refused.
-// Only refusals and such failures lengthen a refused key's backoff, so the key is retried soon after an outage.
+// Only errors that concern the key itself cause a long backoff, so the key is retried soon after an outage.
 //
 // # Takeovers
 //

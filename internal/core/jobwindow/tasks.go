@@ -23,9 +23,9 @@ const (
 	// firstRefusedDelay and maxRefusedDelay bound the backoff of a refused key.
 	firstRefusedDelay = time.Second
 	maxRefusedDelay   = 10 * time.Minute
-	// unblamedDelay is the backoff of a refused key whose last failure may be due to an outage. It is at least
-	// delayPerKey for each refused key, which limits the rate of such attempts.
-	unblamedDelay = 30 * time.Second
+	// unblamedDelay limits the backoff of a refused key whose last error may concern the whole destination. The limit
+	// is at least delayPerKey for each refused key, which bounds the rate of such attempts.
+	unblamedDelay = 10 * time.Second
 	delayPerKey   = 100 * time.Millisecond
 	// downKeys is the number of keys that must fail in a row before the destination counts as down.
 	downKeys = 4
@@ -33,7 +33,7 @@ const (
 	maxStrikes = 3
 )
 
-// backoff doubles first for each attempt after the first, up to limit.
+// backoff returns a delay that starts at the argument first, and doubles with each attempt up to limit.
 func backoff(first, limit time.Duration, attempts int) time.Duration {
 	return min(first<<min(max(attempts-1, 0), 20), limit)
 }
@@ -260,8 +260,9 @@ func (w *Window[C]) fail(e *entry[C], r Result, now time.Time) {
 		return
 	}
 	w.record(e)
-	delay := min(max(unblamedDelay, time.Duration(w.failing)*delayPerKey), maxRefusedDelay)
-	if r.Outcome == Refused || othersSucceeded { // The failures during an outage must not lengthen the backoff.
+	limit := min(max(unblamedDelay, time.Duration(w.failing)*delayPerKey), maxRefusedDelay)
+	delay := backoff(firstRefusedDelay, limit, e.attempts)
+	if r.Outcome == Refused {
 		e.refusals++
 		delay = backoff(firstRefusedDelay, maxRefusedDelay, e.refusals)
 	}

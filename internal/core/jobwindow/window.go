@@ -66,7 +66,7 @@ type entry[C comparable] struct {
 	refused      bool
 	reason       string
 	attempts     int
-	refusals     int // refusals counts the failures that the key is to blame for, since it became a refused key.
+	refusals     int // refusals counts the attempts with the outcome Refused.
 	firstFailure time.Time
 	lastFailure  time.Time
 	// successes is Window.successes at the last failure. strikes counts the failures that followed another key's success.
@@ -103,7 +103,7 @@ type Window[C comparable] struct {
 }
 
 // New returns a window that continues from a saved position and the saved retry records. If a former runner may
-// still be sending, graceEnd is the time until which it may. Otherwise graceEnd is zero.
+// still be sending, graceEnd is the latest time at which its requests can arrive. Otherwise graceEnd is zero.
 func New[C comparable](cfg Config[C], saved Position, records []Record[C], graceEnd, now time.Time) *Window[C] {
 	w := &Window[C]{cfg: cfg, entries: map[string]*entry[C]{}, head: saved, comparing: saved.Comparison.Position != "", revision: 1}
 	w.head.CursorTime = earlier(saved.CursorTime, now) // The former runner's clock may have been ahead.

@@ -184,6 +184,12 @@ func TestOutageDoesNotDelayLaterRetries(t *testing.T) {
 				s.run(time.Second, badKeys(Failed))
 			}
 		},
+		"an hour of timeouts while other keys succeed": func(s *script) {
+			for range 360 {
+				s.read("good")
+				s.run(10*time.Second, badKeys(Failed))
+			}
+		},
 		"a refusal and a second outage": func(s *script) {
 			s.run(maxDelay, always(Refused))
 			s.run(time.Hour, always(Failed))
@@ -193,7 +199,7 @@ func TestOutageDoesNotDelayLaterRetries(t *testing.T) {
 		s.read("bad")
 		s.run(time.Hour, always(Failed))
 		lastFailures(s)
-		if s.run(30*time.Second, always(Delivered)); !s.Empty() {
+		if s.run(10*time.Second, always(Delivered)); !s.Empty() {
 			t.Errorf("after %s, the next attempt is %v away", name, s.Wake(s.now).Sub(s.now))
 		}
 	}

@@ -55,8 +55,8 @@ func (k *Key) Owns(c *Copy) bool {
 	return c.Stamp != nil && c.Stamp.Path[len(c.Stamp.Path)-1] == k.Mirror
 }
 
-// Boundary reports whether a plan for the versions from floor upwards needs nothing below a copy. No copy
-// below a boundary belongs to a newer version than the boundary does.
+// Boundary reports whether a plan for the versions at or above floor can ignore everything below a copy. No copy below a boundary
+// holds a newer version than the boundary holds.
 func (k *Key) Boundary(c *Copy, floor foci.Version) bool {
 	return k.Owns(c) && c.Stamp.Version == c.Stamp.High && !floor.Less(c.Stamp.Version)
 }

@@ -49,8 +49,8 @@ func (k *Key) Plan() Plan {
 	return p.Plan
 }
 
-// findEchoes finds the versions that a loop has brought back. A version that a client has restored from the
-// destination is no echo, although it has this mirror's stamp. A mirror between Foci clusters leaves the stamp
+// findEchoes finds the versions that a loop has brought back. A version that a client has restored from the destination is not an
+// echo, although it has this mirror's stamp. A mirror between Foci clusters leaves the stamp
 // unchanged too, but it also keeps the copy's ID.
 func (p *planner) findEchoes() {
 	p.echo = make([]bool, len(p.Source))

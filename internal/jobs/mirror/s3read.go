@@ -273,8 +273,7 @@ func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Versio
 	return v, s3Details{null: info.VersionID == client.NullVersion, customer: info.Encryption.Customer, tags: tagSum(tags), badTags: !ok}, a
 }
 
-// exposes reports whether a copy of content with the given encryption would need a permission that the
-// mirror lacks.
+// exposes reports whether a copy of content with the given encryption would be plain text that the mirror's options do not allow.
 func (k *s3Key) exposes(e client.Encryption) bool {
 	return !e.IsZero() && k.to.encryption == nil && !k.spec.AllowPlaintext
 }

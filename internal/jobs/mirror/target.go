@@ -10,7 +10,7 @@ import (
 
 // Spec is the part of a job's definition that belongs to mirrors.
 type Spec struct {
-	// ID is 16 random hex digits. It tells this mirror's copies from all other data at the destination.
+	// ID is 16 random hex digits. It distinguishes this mirror's copies from all other data at the destination.
 	ID string `json:"id"`
 	// Bucket is the bucket at the destination.
 	Bucket string `json:"bucket"`
@@ -55,7 +55,7 @@ type Target interface {
 type Listed struct {
 	Key string
 	// Digest covers all versions of the key; see [Digests]. A comparison skips a key whose digests are equal,
-	// unless the source has object lock. The zero value equals nothing.
+	// unless the source has object lock. A zero digest never counts as equal.
 	Digest [16]byte
 }
 

@@ -57,7 +57,7 @@ func newFollower(ctx context.Context, r *run, target string) (*follower, error) 
 	if r.job.Kind == job.Notification {
 		cfg.Gap = gapOf
 	}
-	// The first save replaces the evidence of the loss, so the remedy must be part of the same position or records.
+	// The first save overwrites the state that shows the loss, so that save must include the comparison or the gap event.
 	switch {
 	case !lost.Needed():
 	case r.job.Kind == job.Mirror:

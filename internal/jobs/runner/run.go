@@ -150,8 +150,7 @@ func (r *run) start(ctx context.Context) error {
 	if err := r.save(ctx); err != nil {
 		return err
 	}
-	// The definition is read after the save. A command that has paused the job and then finds it stopped can
-	// therefore rely on that.
+	// The definition is read after the save. If a command pauses the job and then finds it stopped, the job therefore stays stopped.
 	current, err := r.store.Get(ctx, r.job.Name)
 	if foci.KindOf(err) == foci.NotFound || err == nil && !sameRun(current, r.job) {
 		err = errChanged
@@ -172,7 +171,7 @@ func sameRun(a, b job.Job) bool {
 // destination leads elsewhere. Both are zero if the destination cannot be used. The worker reports the reason.
 func (r *run) readDestination(ctx context.Context, version *foci.Version) (target string, err error) {
 	d, err := destination.OnNode(r.store.Session, r.Keys).Get(ctx, r.job.Destination)
-	if k := foci.KindOf(err); err != nil && (k == foci.NotFound || k == foci.Invalid || k == foci.Internal) {
+	if k := foci.KindOf(err); err != nil && (k == foci.NotFound || k == foci.Invalid || k == foci.Corrupt || k == foci.Internal) {
 		return "", nil
 	}
 	if err != nil {
