@@ -3,7 +3,6 @@ package mirror
 import (
 	"bytes"
 	"crypto/sha256"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -29,24 +28,7 @@ var binary string
 // patience bounds every wait for something that must happen.
 const patience = 8 * time.Minute
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
-
-func buildAndRun(m *testing.M) int {
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
-		return 0
-	}
-	dir, err := os.MkdirTemp("", "foci-mirror-*")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		binary, err = process.Build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
+func TestMain(m *testing.M) { os.Exit(process.RunSystem(m.Run, &binary)) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
