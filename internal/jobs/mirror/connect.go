@@ -53,13 +53,16 @@ func (c *connection) Close() error {
 // s3Attempts is how often a request to an S3 store is sent. The runner repeats a failed key anyway.
 const s3Attempts = 3
 
-// connect opens the destination of a mirror. The logger may be nil.
+// connect opens the destination of a mirror, and binds a new job to that destination. The logger may be nil.
 func connect(ctx context.Context, c *client.Client, all *destination.Store, j *job.Job, log *slog.Logger) (*connection, error) {
 	spec, err := SpecOf(j)
 	if err != nil {
 		return nil, err
 	}
 	d, err := all.Open(ctx, j.Destination, destination.S3, destination.Foci)
+	if err == nil {
+		err = j.Bind(&d.Destination)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -48,8 +48,10 @@ func (r *s3Rig) start(spec Spec) *s3Job {
 	j := &s3Job{r, Admin{r.client, destination.OnNode(r.src.Session, nil)}, r.from.name}
 	s3Must(r.t, j.admin.Destinations.Add(ctx, destination.Destination{Name: j.name, Kind: destination.S3, Address: r.proxied.url, Region: "us-east-1"}, r.proxied.secret))
 	spec.Bucket = r.to.name
-	_, _, err := j.admin.Add(ctx, Definition{Name: j.name, Bucket: r.from.name, Destination: j.name, Spec: spec})
-	s3Must(r.t, err)
+	added, _, err := j.admin.Add(ctx, Definition{Name: j.name, Bucket: r.from.name, Destination: j.name, Spec: spec})
+	if s3Must(r.t, err); added.DestinationCreated.IsZero() {
+		r.t.Error("the mirror is not bound to its destination")
+	}
 	r.t.Cleanup(func() { _, _ = j.admin.jobs().Remove(context.Background(), j.name) })
 	return j
 }

@@ -102,9 +102,6 @@ func Check(ctx context.Context, d *destination.Opened) error {
 	return s.send(ctx, idOf(rand.Text()).String(), testEvent(time.Now()))
 }
 
-// Wants implements [runner.Notifier].
-func (w *worker) Wants(c client.Change) bool { return w.Admit(&c) }
-
 // Admit implements [runner.Notifier]. It ignores the kind of the change, because the object's state decides the event.
 func (w *worker) Admit(c *client.Change) bool {
 	if !w.rule.Matches(c.Key) {

@@ -44,7 +44,7 @@ func (f *follower) drive(ctx context.Context, w Worker) error {
 		deliver = func(work *Work, _ *jobwindow.Task[job.Change]) error { return m.Apply(f.working, work) }
 		f.tasks.Go(func() { f.compare(ctx, m) })
 	} else if n, ok := w.(Notifier); ok && f.job.Kind == job.Notification {
-		deliver, source.wants = func(work *Work, t *jobwindow.Task[job.Change]) error { return f.notify(n, work, t) }, n.Wants
+		deliver, source.admit = func(work *Work, t *jobwindow.Task[job.Change]) error { return f.notify(n, work, t) }, n.Admit
 	} else {
 		return errWrongWorker(w)
 	}

@@ -208,7 +208,7 @@ func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
 	return nil
 }
 
-func (w *worker) Wants(c client.Change) bool {
+func (w *worker) Admit(c *client.Change) bool {
 	return c.Key != "unwanted" && (c.Kind == client.ChangePut || c.Kind == client.ChangeRemove)
 }
 

@@ -20,7 +20,7 @@ const bucketInterval = 4 * time.Second
 // removal, and then removes itself.
 type source struct {
 	*follower
-	wants func(client.Change) bool // wants is nil for a mirror.
+	admit func(*client.Change) bool // admit is nil for a mirror.
 
 	checkedAt time.Time // checkedAt is when the bucket was last checked.
 	// noticedAt is when the source noticed the removal of the bucket, or zero. removedAt is when the removal happened,
@@ -72,7 +72,7 @@ func (s *source) filter(ctx context.Context, changes []client.Change) (wanted []
 	}
 	for _, c := range changes {
 		ours := s.noticedAt.IsZero() || time.Unix(0, c.Version.Time).Before(s.removedAt)
-		if ours && (s.wants == nil || s.wants(c)) {
+		if ours && (s.admit == nil || s.admit(&c)) {
 			wanted = append(wanted, jobwindow.Change[job.Change]{Key: c.Key, Change: job.ChangeOf(c)})
 		}
 	}

@@ -97,8 +97,9 @@ type Comparison interface {
 // Notifier is the worker of a [job.Notification].
 type Notifier interface {
 	Worker
-	// Wants filters the feed. It must not block.
-	Wants(c client.Change) bool
+	// Admit filters the feed, in the feed's order. It may change c.Version, which sorts the changes of a key and is
+	// kept in retry records. It must not block.
+	Admit(c *client.Change) bool
 	// Notify delivers the events of w.Changes, and returns nil when the destination has acknowledged them.
 	// Errors and deadlines are as for [Mirror.Apply].
 	Notify(ctx context.Context, w *Work) error
