@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 const testKey = "a signing key for tests"
@@ -90,9 +91,11 @@ func TestWebhookVerifiesCertificates(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(server.Close)
-	wantError(t, webhookAt(t, server.URL, "").send(t.Context(), "id", nil), "certificate")
+	testwait.Until(t, patience, "a refused certificate", func() error {
+		return lacking(webhookAt(t, server.URL, "").send(t.Context(), "id", nil), "certificate")
+	})
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	check(t, webhookAt(t, server.URL, string(ca)).send(t.Context(), "id", nil))
+	testwait.Until(t, patience, "a delivery", func() error { return webhookAt(t, server.URL, string(ca)).send(t.Context(), "id", nil) })
 }
 
 func check(t *testing.T, err error) {

@@ -86,6 +86,7 @@ func TestParseSecret(t *testing.T) {
 		{S3, "# keys\n[default]\naws_access_key_id = AK\naws_secret_access_key = hunter2==\n", pair},
 		{S3, "export AWS_SECRET_ACCESS_KEY='hunter2=='\nexport AWS_ACCESS_KEY_ID=\"AK\"\n", pair},
 		{S3, "access_key AK\nsecret_key hunter2==\n", pair},
+		{S3, "aws_access_key_id = \"AK\" ; old\naws_secret_access_key = hunter2== # new\n", pair},
 		{S3, "[a]\naws_access_key_id=A\naws_secret_access_key=hunter2\n[b]\naws_access_key_id=B\n", Secret{}},
 		{S3, "aws_secret_access_key=hunter2\n", Secret{}},
 		{S3, "hunter2", Secret{}},

@@ -126,9 +126,24 @@ func awsSecret(lines []string) (s Secret, found bool) {
 		if *field != "" {
 			return Secret{}, true
 		}
-		*field, found = strings.Trim(value, " \t\"'"), true
+		*field, found = assigned(value), true
 	}
 	return s, found
+}
+
+// assigned returns the value of an assignment without its quotes, and without a comment that follows a space.
+func assigned(value string) string {
+	value = strings.TrimSpace(value)
+	for _, quote := range []string{`"`, "'"} {
+		if quoted, ok := strings.CutPrefix(value, quote); ok {
+			value, _, _ = strings.Cut(quoted, quote)
+			return value
+		}
+	}
+	for _, comment := range []string{" #", "\t#", " ;", "\t;"} {
+		value, _, _ = strings.Cut(value, comment)
+	}
+	return strings.TrimSpace(value)
 }
 
 // validate fails with Invalid unless a destination of the given kind can use every field of the secret.

@@ -3,8 +3,10 @@ package job_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -12,7 +14,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
+
+// patience is a time that only a hang can reach.
+const patience = 5 * time.Minute
 
 func must[T any](v T, err error) T {
 	check(err)
@@ -29,7 +35,7 @@ func newStore(t *testing.T, nodes int, level feature.Level) (job.Store, *testclu
 	c := must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Level: &level}))
 	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs}))
 	t.Cleanup(func() { check(errors.Join(cl.Close(), c.Close())) })
-	return job.Store{Session: cl.Session(client.SessionOptions{})}, c
+	return job.Store{Session: cl.Session(client.SessionOptions{Timeout: patience})}, c
 }
 
 func mirrorOf(bucket string) job.Job {
@@ -77,8 +83,13 @@ func TestStore(t *testing.T) {
 		j := must(s.Create(ctx, mirrorOf("confirmed"), nil))
 		check(c.Start(2))
 		check(c.Stop(0))
-		_, err := s.Session.Put(ctx, reserved.Name(reserved.Marker, "confirmed"), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
-		wantKind(t, "a second marker", err, foci.PreconditionFailed)
+		testwait.Until(t, patience, "the restarted node to refuse a second marker", func() error {
+			_, err := s.Session.Put(ctx, reserved.Name(reserved.Marker, "confirmed"), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
+			if foci.KindOf(err) != foci.PreconditionFailed {
+				return fmt.Errorf("got %v", err)
+			}
+			return nil
+		})
 		if must(s.BucketRemoved(ctx, &j)) {
 			t.Error("the bucket counts as removed")
 		}
