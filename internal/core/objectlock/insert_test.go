@@ -55,7 +55,14 @@ func TestInterruptedInsertionCanBeLocked(t *testing.T) {
 func TestInsertionFindsTheFloorOfOneReplica(t *testing.T) {
 	for seed := range uint64(10) {
 		w, floor := newWorld(seed), record.Erasure{ID: foci.Version{Time: 9}, AndOlder: true}
-		w.watermark.Version = floor.ID
+		if seed%2 == 0 {
+			w.watermark.Version = floor.ID
+		} else { // The floor lies at a tombstone.
+			tombstone := sealed(record.OpEmpty, floor.ID, new(record.VersionHeader).Append(new(record.Lineage).Append(nil)), "")
+			for i := range w.replicas {
+				w.store(&w.replicas[i], &wire.Store{Record: tombstone})
+			}
+		}
 		if _, err := w.replicas[0].log(objectID).Add(floor.Record(objectID, objectName)); err != nil {
 			t.Fatal(err)
 		}

@@ -20,7 +20,7 @@ import (
 //     was read. The condition ensures that nobody has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
-//  5. If the watermark covers the ID, look for a floor that only a minority of the replicas has.
+//  5. If a first write could have stated a floor above the ID, look for a floor that only a minority of the replicas has.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -39,6 +39,8 @@ type insertion struct {
 	*Machine[bool]
 	v         Import
 	watermark foci.Version // watermark is the highest watermark that the reads have returned.
+	// emptied is the highest base without a version that the reads have returned.
+	emptied foci.Version
 }
 
 // NewInsert returns a machine that gives an object the version v. The version is current if no version has a
@@ -62,6 +64,9 @@ func (m *insertion) again(now time.Duration) quorum.Out { return m.restart(now, 
 func (m *insertion) read(now time.Duration) quorum.Out {
 	return m.versioned(now, foci.Version{}, func(now time.Duration, c Current) quorum.Out {
 		m.watermark = later(m.watermark, c.State.Watermark.Version)
+		if c.State.BaseOp.IsVersioned() && c.ID.IsZero() && !c.Header.Older {
+			m.emptied = later(m.emptied, c.State.Base)
+		}
 		switch {
 		case m.cfg.Plan.Versioning == record.VersioningOff:
 			return m.fail(errUnversioned)
@@ -113,9 +118,9 @@ func (v *Import) supersedes(held *Version) bool {
 
 // present ends the insertion of a version that the object has. A destroyed tombstone or an outbid first put may have left
 // a floor on a minority of the replicas. Repair would spread that floor and erase the version, so present reports the
-// erasure at once. Such a floor is never above the watermark.
+// erasure at once. Such a floor is a watermark or a base without a version.
 func (m *insertion) present(now time.Duration) quorum.Out {
-	if m.watermark.Less(m.v.ID) {
+	if later(m.watermark, m.emptied).Less(m.v.ID) {
 		return m.finish(now, true)
 	}
 	request := func(t wire.Target) codec.Message { return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID} }

@@ -313,8 +313,8 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 		reply(quorum.Answer{Msg: &wire.StoreReply{Epoch: m.Epoch, Clock: n.wall(), Dup: dup}})
 	}
 	before := len(n.disk.unsynced)
-	if m.Record.Op.HoldsVersion() {
-		n.versions.payloads[m.Record.Version] = contentOf(&m.Record)
+	if m.Record.Op.IsVersioned() {
+		n.versions.noteVersioned(&m.Record)
 	}
 	n.disk.put(m, evidence, n.versioningOf(m.Record.Name), n.wall(), ack)
 	if len(n.disk.unsynced) > before {

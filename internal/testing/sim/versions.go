@@ -33,11 +33,13 @@ const versionOps = 90
 
 // versionState holds what a run records about versions.
 type versionState struct {
-	ops      []check.VersionOp          // the operations that cluster.history does not have
-	writes   map[int]*write             // by index in cluster.history
-	names    map[uint64]string          // by nonce: the operation that drew the nonce
-	payloads map[foci.Version]string    // the content of every versioned record
-	inserted map[string]foci.Version    // by name: the IDs of the acknowledged insertions
+	ops      []check.VersionOp       // the operations that cluster.history does not have
+	writes   map[int]*write          // by index in cluster.history
+	names    map[uint64]string       // by nonce: the operation that drew the nonce
+	payloads map[foci.Version]string // the content of every versioned record
+	inserted map[string]foci.Version // by name: the IDs of the acknowledged insertions
+	followed map[foci.Version]bool   // the versioned records that have a successor
+	floors   []firstFloor
 	targets  map[string][]check.Version // by key: the versions that clients know
 }
 
@@ -50,7 +52,7 @@ type write struct {
 func newVersionState() versionState {
 	return versionState{
 		writes: map[int]*write{}, names: map[uint64]string{}, payloads: map[foci.Version]string{},
-		targets: map[string][]check.Version{}, inserted: map[string]foci.Version{},
+		targets: map[string][]check.Version{}, inserted: map[string]foci.Version{}, followed: map[foci.Version]bool{},
 	}
 }
 
@@ -381,22 +383,28 @@ func (c *client) insertVersion(key string, then func()) {
 	}
 }
 
-// racedInsertions returns a deletion of unknown outcome for each inserted version that the floor of an outbid write may
-// erase. Only an object's first write states such a floor, and the floor is a watermark.
-func (c *cluster) racedInsertions() (all []check.VersionOp) {
-	for _, o := range c.versions.ops {
-		id, ok := c.versions.inserted[o.Name]
-		if !ok || o.Action != check.ImportVersion {
-			continue
-		}
-		first := o.Return // By this time, the object certainly had a versioned record.
-		for _, other := range c.versions.ops {
-			if other.Key == o.Key && other.Action == check.ImportVersion && other.Outcome == check.Acknowledged {
-				first = min(first, other.Return)
-			}
-		}
-		raced := slices.ContainsFunc(c.history, func(w check.Op) bool { return w.Key == o.Key && w.Action != check.Get && w.Call <= first })
-		if raced && slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.disk.watermark[rangeOf(objectID(o.Key))].Version.Less(id) }) {
+// noteVersioned records the content of a versioned record, and the floor that an object's first record states.
+func (s *versionState) noteVersioned(r *record.Record) {
+	s.payloads[r.Version] = contentOf(r)
+	h, _ := record.VersionHeaderOf(r.Meta) // the record is valid
+	if s.followed[h.Prev] = true; h.PrevID.IsZero() && h.Erased.AndOlder {
+		s.floors = append(s.floors, firstFloor{r.Name.Key, r.Version, h.Erased})
+	}
+}
+
+// firstFloor is the floor in the header of an object's first record.
+type firstFloor struct {
+	key    string
+	record foci.Version
+	record.Erasure
+}
+
+// racedInsertions returns a deletion of unknown outcome for each inserted version that the floor of an outbid record may erase.
+func (s *versionState) racedInsertions() (all []check.VersionOp) {
+	for _, o := range s.ops {
+		id, ok := s.inserted[o.Name]
+		erases := func(f firstFloor) bool { return f.key == o.Key && !s.followed[f.record] && f.Covers(id) }
+		if ok && o.Action == check.ImportVersion && slices.ContainsFunc(s.floors, erases) {
 			all = append(all, check.VersionOp{Key: o.Key, Action: check.DeleteVersion, Name: o.Name, Call: o.Call, Outcome: check.Unknown})
 		}
 	}

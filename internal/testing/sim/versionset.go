@@ -198,7 +198,7 @@ func isForgotten(r *record.Record, set *versionset.Set) bool {
 
 // versionHistory merges the gets and writes with the operations on versions.
 func (c *cluster) versionHistory() []check.VersionOp {
-	all := slices.Concat(c.versions.ops, c.racedInsertions())
+	all := slices.Concat(c.versions.ops, c.versions.racedInsertions())
 	creators := map[string]bool{} // the appends that added a version
 	for i := range all {
 		for _, v := range all[i].Seen {
