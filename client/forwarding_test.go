@@ -78,17 +78,7 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 		s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, name("").Bucket+"=w")}).Session(ackAll)
 		c.wantSent(t, "put", 1, len(small), func() { put(t, s, "allowed", small) })
 	})
-	t.Run("trace", func(t *testing.T) {
-		conn, id := c.connect(t, forwardAlways), foci.TraceID(35).Note()
-		checked(conn.Session(ackAll).Put(client.WithTrace(t.Context(), id), name("traced"), bytes.NewReader(small), int64(len(small)), client.PutOptions{}))(t)
-		steps := fmt.Sprint(checked(conn.Trace(t.Context(), id))(t))
-		if fallsBackByChance() && peer.Of(conn).Txns().Counters.Resent > 0 {
-			return
-		}
-		if strings.Count(steps, "which forwards 2 copies") != 1 || strings.Count(steps, "through forwarder node ") != 2 || strings.Count(steps, "came from a forwarder") != 2 {
-			t.Errorf("the trace does not show one forwarder and two copies:\n%s", steps)
-		}
-	})
+	t.Run("trace", func(t *testing.T) { tracesForwarding(t, c, small) })
 	t.Run("encryption, versioning and object lock", func(t *testing.T) { forwardsProtectedContent(t, c) })
 	t.Run("quota", func(t *testing.T) { forwardsWithinQuota(t, c) })
 	// The bytes of a refused put may still arrive after its result, so no measurement follows this subtest.
@@ -101,6 +91,18 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 			}
 		}
 	})
+}
+
+func tracesForwarding(t *testing.T, c *twoNetworks, content []byte) {
+	conn, id := c.connect(t, forwardAlways), foci.TraceID(35).Note()
+	checked(conn.Session(ackAll).Put(client.WithTrace(t.Context(), id), name("traced"), bytes.NewReader(content), int64(len(content)), client.PutOptions{}))(t)
+	steps := fmt.Sprint(checked(conn.Trace(t.Context(), id))(t))
+	if fallsBackByChance() && peer.Of(conn).Txns().Counters.Resent > 0 {
+		return
+	}
+	if strings.Count(steps, "which forwards 2 copies") != 1 || strings.Count(steps, "through forwarder node ") != 2 || strings.Count(steps, "came from a forwarder") != 2 {
+		t.Errorf("the trace does not show one forwarder and two copies:\n%s", steps)
+	}
 }
 
 func forwardsWithinQuota(t *testing.T, c *twoNetworks) {
