@@ -80,8 +80,8 @@ type ChangeBatch struct {
 	Changes []Change
 	// Cursor resumes the feed after this batch. Save it only after handling this batch and all earlier batches.
 	Cursor ChangeCursor
-	// Through is a time on this process's clock. This batch and the earlier batches hold every change that was
-	// acknowledged by a quorum before that time, except for gaps. It stops advancing while too few groups respond.
+	// Through is a time on this process's clock. Except for gaps, this batch and the earlier batches hold every change that began
+	// after the feed's start and that a quorum acknowledged before that time. It stops advancing while too few groups respond.
 	Through time.Time
 	// Gap reports that the cluster has lost a part of the history since the previous batch, for example because
 	// it has destroyed tombstones that the feed had not read. List the prefix to find the missed changes.

@@ -138,11 +138,17 @@ func (r *mirrorRunner) checkLag(through time.Time) {
 	}
 	covered := r.ackedBefore(through)
 	for i := range covered {
-		if a, m := &covered[i], r.destination[covered[i].Name.Key]; m == nil || !m.view.sees(a) {
+		if a, m := &covered[i], r.destination[covered[i].Name.Key]; m == nil || !m.view.sees(a) && !r.spansStart(a) {
 			r.fail(a.Name.Key, "at %v, the reported lag covers the %v %v that was acknowledged at %v, but the destination may lack it", r.Now, a.Op, a.Version, a.at)
 		}
 	}
 	r.Feed.Vouchsafed = max(r.Feed.Vouchsafed, len(covered))
+}
+
+// spansStart reports whether a write was in progress when the feed started. The lag may omit such a write, as
+// TestWriteInProgressAtTheStart in package feed shows. verifyMirror still requires its delivery.
+func (o *feedOracle) spansStart(a *ackedRecord) bool {
+	return o.sentAt[recordKey{a.ID, a.Version}] <= o.startedAt && o.startedAt < a.at
 }
 
 // noteBatch checks that the feed reports every version by itself, unless compaction has dropped the version.
