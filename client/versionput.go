@@ -32,8 +32,8 @@ type PutVersionOptions struct {
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
 	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
-	// treats every ID as deleted that a destroyed tombstone may cover, because an index rebuild can bring back that
-	// deletion. Store the versions of such an object with increasing IDs.
+	// treats every ID as deleted that a destroyed tombstone may cover. An index rebuild can bring back a deletion from
+	// before feature level 3. Store the versions of such an object with increasing IDs.
 	Undelete bool
 }
 
@@ -53,6 +53,7 @@ type PutVersionOptions struct {
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
 //   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
+//     So does an ID that is older than a tombstone that the cluster has destroyed.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {

@@ -118,13 +118,14 @@ func (v *Import) supersedes(held *Version) bool {
 
 // present ends the insertion of a version that the object has. A destroyed tombstone or an outbid first put may have left
 // a floor on a minority of the replicas. Repair would spread that floor and erase the version, so present reports the
-// erasure at once. Such a floor is a watermark or a base without a version.
+// erasure at once. Such a floor is a watermark or a base without a version. Every group must respond, because a silent
+// group may be the one that has the floor.
 func (m *insertion) present(now time.Duration) quorum.Out {
 	if later(m.watermark, m.emptied).Less(m.v.ID) {
 		return m.finish(now, true)
 	}
 	request := func(t wire.Target) codec.Message { return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID} }
-	return askAll(now, &m.operation, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
+	return askAll(now, &m.operation, foci.All, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
 		for _, r := range replies {
 			if !r.Floor.Less(m.v.ID) {
 				return m.store(now, record.Erasure{ID: r.Floor, AndOlder: true}.Record(m.id, m.name), m.again)
@@ -142,7 +143,7 @@ func (m *insertion) resume(now time.Duration) quorum.Out {
 	request := func(t wire.Target) codec.Message {
 		return &wire.Fetch{Target: t, ID: m.id, From: from, To: plus(from, recordSpread), Limit: limit}
 	}
-	return askAll(now, &m.operation, request, func(now time.Duration, replies []*wire.FetchReply, needs int) quorum.Out {
+	return askAll(now, &m.operation, m.cfg.Level, request, func(now time.Duration, replies []*wire.FetchReply, needs int) quorum.Out {
 		var found []record.Entry
 		holders := map[record.Entry]int{}
 		for _, r := range replies {
@@ -168,10 +169,12 @@ func (v *Import) isHeldBy(e *wire.FetchedEntry) bool {
 	return e.Op == record.OpVersion && e.Size == v.Record.Size && err == nil && h.Imported && h.ID == v.ID && h.Written == v.Written
 }
 
-// askAll sends a request to every group. It passes to next the responses of a quorum and of the other groups that respond
-// soon, and the size of a quorum.
-func askAll[R codec.Message](now time.Duration, o *operation, request func(wire.Target) codec.Message, next func(time.Duration, []R, int) quorum.Out) quorum.Out {
-	b := quorum.NewBroadcast(o.cfg, request, func([]R, int) bool { return false })
+// askAll sends a request to every group. It passes to next the responses that the level requires, those of the other groups
+// that respond soon, and the size of a quorum.
+func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, request func(wire.Target) codec.Message, next func(time.Duration, []R, int) quorum.Out) quorum.Out {
+	cfg := o.cfg
+	cfg.Level = level
+	b := quorum.NewBroadcast(cfg, request, func([]R, int) bool { return false })
 	return o.Begin(now, b, func(now time.Duration) quorum.Out {
 		replies, err := b.Result()
 		if err != nil {

@@ -160,7 +160,24 @@ func TestDelayedKeepDoesNotHideAnInsertedRecord(t *testing.T) {
 	r.want("b", "a")
 }
 
-// The floor of a destroyed tombstone returns if a replica rebuilds its index.
+// Group 3 is down, and may not have destroyed the tombstone. Groups 1 and 2 share one log.
+func TestInsertionBelowTheWatermarkNeedsAllGroups(t *testing.T) {
+	r, _, _ := destroyed(t)
+	r.plan.Groups, r.down = []foci.Group{1, 2, 3}, 3
+	if err := r.insert("old", Import{ID: idAt(5)}); foci.KindOf(err) != foci.OutcomeUnknown {
+		t.Errorf("an ID below the watermark: got %v, want OutcomeUnknown", err)
+	}
+	if err := r.insert("new", Import{ID: idAt(r.clock)}); err != nil {
+		t.Errorf("an ID above the watermark: %v", err)
+	}
+	r.down = 0
+	if err := r.insert("old", Import{ID: idAt(5)}); err != nil {
+		t.Errorf("with all groups: %v", err)
+	}
+	r.want("new", "old")
+}
+
+// The floor of a tombstone that was destroyed below feature level 3 returns if a replica rebuilds its index.
 func TestUndeletionAvoidsTheIDsOfADestroyedFloor(t *testing.T) {
 	r, _, floor := destroyed(t)
 	if err := r.insert("a", Import{ID: idAt(5), Undelete: true}); foci.KindOf(err) != foci.Gone {

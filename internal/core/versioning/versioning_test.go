@@ -23,6 +23,7 @@ type replica struct {
 	log   object.Log
 	clock int64
 	plan  quorum.Plan
+	down  foci.Group // down is a group that does not respond.
 	// watermark is only reported. The replica refuses no record because of it.
 	watermark record.Watermark
 	// before, if not nil, runs once before the next versioned record is stored.
@@ -41,7 +42,11 @@ func (r *replica) config() quorum.Config {
 func (r *replica) run(m quorum.Machine) {
 	out := m.Start(0)
 	for asks := slices.Clone(out.Asks); !out.Done; asks = append(asks[1:], out.Asks...) {
-		out = m.Answer(0, asks[0].RequestID, r.answer(asks[0].Msg))
+		a := quorum.Answer{Err: foci.Errorf(foci.NoRoute, "the node is down")}
+		if asks[0].Group != r.down {
+			a = r.answer(asks[0].Msg)
+		}
+		out = m.Answer(0, asks[0].RequestID, a)
 	}
 }
 
