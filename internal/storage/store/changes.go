@@ -44,7 +44,7 @@ func laterOf(p, q segment.Pos) segment.Pos {
 
 // origin returns p if the feature level allows records with an origin, and zero otherwise.
 func (o *Options) origin(p segment.Pos) segment.Pos {
-	if o.Allows != nil && !o.Allows(feature.Recovery) {
+	if !o.allows(feature.Recovery) {
 		return segment.Pos{}
 	}
 	return p

@@ -329,7 +329,7 @@ func (k *compactor) space() compaction.Space {
 	return compaction.Space{
 		Free:  free - min(free, indexSlack),
 		Tight: free < uint64(max(k.opts.ReserveBytes, 0)+2*k.opts.SegmentBytes),
-		Steps: free > stepSlack && (k.opts.Allows == nil || k.opts.Allows(feature.Recovery)),
+		Steps: free > stepSlack && k.opts.allows(feature.Recovery),
 		// Scattered deletes can use up the reserve before any segment has much garbage.
 		Critical: free < uint64(max(k.opts.ReserveBytes, 0)/2) || k.lastEligible != 0 && !k.health.hasRoom(),
 	}

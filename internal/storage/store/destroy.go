@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 )
@@ -20,6 +21,7 @@ type Garbage struct {
 	compaction *Compaction
 	heads      *headTracker
 	listings   *headListings
+	destroyed  *destroyedList
 }
 
 // onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
@@ -84,16 +86,10 @@ func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 // Destroy deletes tombstones. It first raises the watermark of their id range to the version of the
 // newest tombstone, so that a late repair cannot bring back deleted data. gone reports which
 // objects no longer exist; an object that has received another record is kept. If the index is
-// rebuilt, a destroyed tombstone reappears until compaction removes its segment.
+// rebuilt, a destroyed tombstone reappears until compaction removes its segment, unless it is in the [destroyedList].
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
 func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
-	var newest foci.Version
-	for _, v := range versions {
-		if newest.Less(v) {
-			newest = v
-		}
-	}
 	if len(ids) == 0 {
 		return nil, nil
 	}
@@ -102,38 +98,67 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 		return nil, err
 	}
 	from, to := g.rangeToRaise(ids)
-	if err := g.watermarks.raise(from, to, newest, g.history.opts.origin(arrival)); err != nil {
+	if err := g.watermarks.raise(from, to, slices.MaxFunc(versions, foci.Version.Compare), g.history.opts.origin(arrival)); err != nil {
 		return nil, err
 	}
 	gone = make([]bool, len(ids))
 	ended := make(chan error, len(ids))
-	sent := 0
+	var items []item
+	var listed []destroyedEntry
 	for i := range ids {
-		r, seen, found := g.reader.anyRecord(&ids[i])
-		if found != nil && foci.KindOf(found) == foci.Corrupt {
-			continue // keep this tombstone until it is repaired, and continue with the others
-		}
-		if err = found; err != nil {
-			break
-		}
-		if r == nil {
-			gone[i] = true
-			continue
-		}
-		if !onlyTombstone(&seen.sum) || seen.sum.ReplicaState.Base != versions[i] {
-			continue
-		}
-		err = g.queue.put(eraseItem(r, seen, func(stays bool, err error) {
-			gone[i] = err == nil && !stays
-			ended <- err
-		}))
+		it, err := g.destroyItem(&ids[i], versions[i], &gone[i], ended)
 		if err != nil {
+			return gone, err
+		}
+		if it != nil {
+			items, listed = append(items, *it), append(listed, it.listed...)
+		}
+	}
+	k := g.compaction.running.Load() // It is not nil, because the backend has stored the watermark.
+	if len(listed) > 0 {
+		if err := g.destroyed.add(listed, k.manifest); err != nil {
+			return gone, foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", err)
+		}
+	}
+	sent := 0
+	for ; sent < len(items); sent++ {
+		if err = g.queue.put(items[sent]); err != nil {
 			break
 		}
-		sent++
 	}
 	for range sent {
 		err = cmp.Or(err, <-ended)
 	}
+	if len(listed) > 0 { // Otherwise a crash could bring back the rows of the erasures.
+		err = cmp.Or(err, k.health.flushIndex())
+	}
 	return gone, err
+}
+
+// destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do. The
+// item sets gone, and then sends its result to ended.
+func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended chan<- error) (*item, error) {
+	r, seen, err := g.reader.anyRecord(id)
+	switch {
+	case err != nil && foci.KindOf(err) == foci.Corrupt:
+		return nil, nil // The tombstone stays until it is repaired.
+	case err != nil || r == nil:
+		*gone = err == nil
+		return nil, err
+	case !onlyTombstone(&seen.sum) || seen.sum.ReplicaState.Base != v:
+		return nil, nil
+	}
+	it := eraseItem(r, seen, func(stays bool, err error) {
+		*gone = err == nil && !stays
+		ended <- err
+	})
+	if seen.sum.ReplicaState.BaseOp != record.OpEmpty || !g.history.opts.allows(feature.Recovery) {
+		return &it, nil
+	}
+	if err := g.reader.enterUse(); err != nil {
+		return nil, err
+	}
+	defer g.reader.leaveUse()
+	it.listed, err = destroyedEntries(g.reader.index, id, &seen.sum)
+	return &it, err
 }

@@ -90,6 +90,7 @@
 //	sharedLive.mu      live record counts per segment
 //	rowCacheSlot.mu    one slot of the lookup cache
 //	Directory.fileMu   writes to backend.json and left.json
+//	destroyedList.mu   writes to the list of destroyed records
 //
 // None of these locks is taken under the compactor's locks (compactor.mu, inFlightCopies.mu and
 // originals.mu). Everything else belongs to one goroutine, is set before the backend is shared, or

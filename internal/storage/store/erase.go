@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -22,6 +24,10 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 		return
 	}
 	err := c.plan.collectAll(o, &r.ID)
+	if err == nil && !it.lists(c.plan.stale) { // Compaction has moved a record.
+		c.reportDuplicate(it, nil)
+		return
+	}
 	if err == nil {
 		err = c.forgetReplaced(batch.rows, r, func(uint64) bool { return true })
 	}
@@ -36,6 +42,13 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	}
 	c.advanceLog(batch)
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
+}
+
+// lists reports whether an erase that needs entries in the [destroyedList] has them for all given records.
+func (it *item) lists(records []index.Placed) bool {
+	return len(it.listed) == 0 || !slices.ContainsFunc(records, func(p index.Placed) bool {
+		return !hasEntry(it.listed, destroyedEntryOf(&it.rec.ID, p.Entry.Version, p.Loc))
+	})
 }
 
 // advanceLog writes one Mark record for a batch that changes the digest without adding a record. Saved

@@ -154,3 +154,5 @@ func (o *Options) fillCompaction() error {
 }
 
 func (o *Options) segmentsDir() string { return o.FS.PathJoin(o.Dir, segmentsDir) }
+
+func (o *Options) allows(l feature.Level) bool { return o.Allows == nil || o.Allows(l) }

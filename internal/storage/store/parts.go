@@ -17,7 +17,10 @@ func (b *Backend) connectParts() {
 	b.history = historyPolicy{heads: heads, opts: &b.opts, reader: rd, dir: &b.dir, ranges: &b.ranges}
 	b.seals = sealer{queue: b.queue, health: h}
 	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h}
-	b.garbage = Garbage{reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction, heads: heads, listings: new(headListings)}
+	b.garbage = Garbage{
+		reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction, heads: heads,
+		listings: new(headListings), destroyed: &destroyedList{opts: &b.opts},
+	}
 	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, heads: heads, closing: b.closing}
 
 	// These parts may already hold state, so they are not replaced.
@@ -45,6 +48,7 @@ func (b *Backend) newReplayer(x *index.Index, p *plan) *replayer {
 	return &replayer{
 		opts: &b.opts, indexOptions: b.indexOptions(), log: b.log, files: b.files, ranges: &b.ranges,
 		damage: &b.integrity.bad, closing: b.closing, index: x, plan: p, hasShards: b.forms.HasShards(),
+		destroyed: destroyedFilter{list: b.garbage.destroyed},
 	}
 }
 

@@ -23,6 +23,8 @@ type item struct {
 	bytes   int64           // size in the log and in the queue; set by queue.put
 	cached  cachedRow
 
+	listed []destroyedEntry // listed is empty, or must name every record that an erase deletes.
+
 	renumberAs string     // give the object the set number of this bucket; the batch writes one Mark record
 	sweptAt    foci.Epoch // set for a Mark record that ends a sweep
 

@@ -29,6 +29,7 @@ type replayer struct {
 	damage       *damage.List
 	closing      <-chan struct{}
 	hasShards    bool // the result of [Forms.HasShards]
+	destroyed    destroyedFilter
 
 	index             *index.Index
 	plan              *plan
@@ -252,6 +253,9 @@ func (r *replayer) add(rec *segment.Record, loc segment.Loc) error {
 	case segment.Hint, segment.Unhint:
 		return hintRow(r.rows, rec)
 	case segment.Object:
+		if destroyed, err := r.destroyed.has(&rec.Record, loc); destroyed || err != nil {
+			return err
+		}
 		return r.object(rec, loc)
 	}
 	return nil

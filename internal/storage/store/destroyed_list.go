@@ -1,0 +1,170 @@
+package store
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// A destroyed object's records stay in the log until compaction removes their segments. If the object had versions, those
+// records include erasures. An import can then store the same version IDs again, and an index rebuild that restored
+// the erasures would delete the new versions. The backend therefore lists the destroyed records, and replay skips them.
+
+const (
+	destroyedFile = "destroyed"
+	// minPrunedList is the size in bytes below which the file keeps the entries of removed segments.
+	minPrunedList = 64 << 10
+)
+
+// destroyedEntry is a record's log position, followed by a hash of the position and the record's identity. A damaged
+// entry matches no record.
+type destroyedEntry [16]byte
+
+func destroyedEntryOf(id *foci.ID, v foci.Version, at segment.Loc) (e destroyedEntry) {
+	position, version := uint64(positionOf(at.Start())), v.Bytes()
+	binary.LittleEndian.PutUint64(e[:], position)
+	binary.LittleEndian.PutUint64(e[8:], xxh3.HashSeed(slices.Concat(id[:], version[:]), position))
+	return e
+}
+
+func (e destroyedEntry) segment() uint64 { return binary.LittleEndian.Uint64(e[:]) >> 32 }
+
+func (e destroyedEntry) compare(other destroyedEntry) int { return bytes.Compare(e[:], other[:]) }
+
+func hasEntry(sorted []destroyedEntry, e destroyedEntry) bool {
+	_, found := slices.BinarySearchFunc(sorted, e, destroyedEntry.compare)
+	return found
+}
+
+// destroyedEntries returns the sorted entries for an emptied object, whose records are its base and its erasures.
+func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []destroyedEntry, err error) {
+	if s.Total == 1 { // A single record has no version row.
+		return []destroyedEntry{destroyedEntryOf(id, s.ReplicaState.Base, s.Loc)}, nil
+	}
+	err = x.Versions(id, foci.Version{}, func(p index.Placed) bool {
+		all = append(all, destroyedEntryOf(id, p.Entry.Version, p.Loc))
+		return true
+	})
+	slices.SortFunc(all, destroyedEntry.compare)
+	return all, err
+}
+
+// destroyedList is the file that lists the destroyed records of emptied objects.
+type destroyedList struct {
+	opts *Options
+
+	mu     sync.Mutex // mu guards the file and pruned.
+	pruned int64      // pruned is the file's size after it was last pruned.
+}
+
+func (l *destroyedList) name() string { return l.opts.FS.PathJoin(l.opts.Dir, destroyedFile) }
+
+// add durably appends entries. It overwrites an incomplete entry at the end of the file.
+func (l *destroyedList) add(entries []destroyedEntry, m *segment.Manifest) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	size := int64(0)
+	info, err := l.opts.FS.Stat(l.name())
+	if err == nil {
+		size = info.Size() - info.Size()%int64(len(destroyedEntry{}))
+	}
+	if errors.Is(err, fs.ErrNotExist) || size > 2*l.pruned+minPrunedList {
+		size, err = l.prune(m)
+	}
+	if err != nil {
+		return err
+	}
+	var b []byte
+	for i := range entries {
+		b = append(b, entries[i][:]...)
+	}
+	f, err := l.opts.FS.OpenReadWrite(l.name(), "")
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(b, size); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// prune writes the file without the entries of removed segments, and returns its size.
+func (l *destroyedList) prune(m *segment.Manifest) (size int64, err error) {
+	exists := map[uint64]bool{}
+	for _, e := range m.Entries() {
+		exists[e.Number] = true
+	}
+	err = vfs.Replace(l.opts.FS, l.name(), func(to io.Writer) error {
+		w := bufio.NewWriter(to)
+		err := l.each(func(e destroyedEntry) {
+			if exists[e.segment()] {
+				n, _ := w.Write(e[:]) // Flush returns the error.
+				size += int64(n)
+			}
+		})
+		return errors.Join(err, w.Flush())
+	})
+	if err == nil {
+		l.pruned = size
+	}
+	return size, err
+}
+
+func (l *destroyedList) each(yield func(destroyedEntry)) error {
+	f, err := l.opts.FS.Open(l.name())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	var e destroyedEntry
+	for r := bufio.NewReader(io.NewSectionReader(f, 0, math.MaxInt64)); ; yield(e) {
+		if _, err := io.ReadFull(r, e[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// destroyedFilter recognizes destroyed records during a replay, which visits the log in order.
+type destroyedFilter struct {
+	list    *destroyedList
+	loaded  bool
+	entries []destroyedEntry // entries is sorted.
+}
+
+// has reports whether a record was destroyed. It reads the list only if the replay meets a record that the list could name.
+func (f *destroyedFilter) has(r *record.Record, at segment.Loc) (bool, error) {
+	if r.Op != record.OpErase && r.Op != record.OpEmpty {
+		return false, nil
+	}
+	if !f.loaded {
+		err := f.list.each(func(e destroyedEntry) {
+			if e.segment() >= at.Segment {
+				f.entries = append(f.entries, e)
+			}
+		})
+		if err != nil {
+			return false, err
+		}
+		slices.SortFunc(f.entries, destroyedEntry.compare)
+		f.loaded = true
+	}
+	return hasEntry(f.entries, destroyedEntryOf(&r.ID, r.Version, at)), nil
+}

@@ -1,0 +1,112 @@
+package store
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+// emptied stores an object that has lost its only version. It returns that version and the tombstone.
+func emptied(t *testing.T, b *Backend) (version, empty record.Record) {
+	t.Helper()
+	version = versionAfter(0, 100, []byte("content"))
+	empty = storetest.Versioned(record.OpEmpty, "k", 300, record.VersionHeader{Prev: version.Version, Erased: record.Erasure{ID: version.Version, AndOlder: true}}, nil)
+	versionModel{}.inherit(t, b, empty)
+	return version, empty
+}
+
+func destroyOne(b *Backend, r *record.Record) (bool, error) {
+	gone, err := b.Garbage().Destroy([]foci.ID{r.ID}, []foci.Version{r.Version})
+	return len(gone) == 1 && gone[0], err
+}
+
+// An import stores a version again after its object was destroyed.
+func TestDestroyedErasuresStayDestroyed(t *testing.T) {
+	for _, rebuild := range []bool{false, true} {
+		disk := vfs.NewCrashable()
+		o := testOptions(disk)
+		b := open(t, o)
+		old, empty := emptied(t, b)
+		if gone, err := destroyOne(b, &empty); !gone || err != nil {
+			t.Fatal(gone, err)
+		}
+		again := storetest.Versioned(record.OpVersion, "k", 400, record.VersionHeader{ID: old.Version}, old.Payload)
+		versionModel{}.inherit(t, b, again)
+		o.FS = disk.Clone(vfs.Crash{Unit: vfs.Page})
+		if closeIt(t, b); rebuild {
+			noError(t, index.Remove(o.FS, o.Dir))
+		}
+		b = open(t, o)
+		s, _, err := b.index.Object(&old.ID)
+		if err != nil || s.Total != 1 || s.ReplicaState.Base != again.Version || !s.Versions.Floor.IsZero() {
+			t.Errorf("rebuild %t: got %+v, %v; want only the new record", rebuild, s, err)
+		}
+		st := scrubbed(t, b)
+		wantSound(t, &st)
+
+		// The same erasure counts if it is stored again.
+		versionModel{}.inherit(t, b, erasureOf(&old, true))
+		closeIt(t, rebuilt(t, b, o))
+	}
+}
+
+func TestEmptiedObjectIsKeptOnAFullDisk(t *testing.T) {
+	full := fillingFrom(math.MaxInt64)
+	b := open(t, fullOptions(full.on(vfs.NewCrashable())))
+	defer closeIt(t, b)
+	_, empty := emptied(t, b)
+	full.k.Store(0)
+	gone, err := destroyOne(b, &empty)
+	if wantKind(t, err, foci.ReadOnly); gone || !isStored(t, b, &empty) {
+		t.Error("the object was destroyed although its records are not listed")
+	}
+	full.space.Store(true)
+	if gone, err := destroyOne(b, &empty); !gone || err != nil {
+		t.Errorf("with space: destroyed %t, %v", gone, err)
+	}
+}
+
+func TestDestroyedListNeedsLevel3(t *testing.T) {
+	o := testOptions(vfs.NewCrashable())
+	o.Allows = func(l feature.Level) bool { return l < feature.Recovery }
+	b := open(t, o)
+	defer closeIt(t, b)
+	_, empty := emptied(t, b)
+	if gone, err := destroyOne(b, &empty); !gone || err != nil {
+		t.Fatal(gone, err)
+	}
+	if _, err := o.FS.Stat(b.garbage.destroyed.name()); err == nil {
+		t.Error("the list was written before the upgrade was finalized")
+	}
+}
+
+// FuzzDestroyedList starts from any file. A new entry must be readable, and a long file loses the entries of removed segments.
+func FuzzDestroyedList(f *testing.F) {
+	f.Add([]byte("torn"))
+	f.Add(make([]byte, minPrunedList+21))
+	f.Fuzz(func(t *testing.T, content []byte) {
+		b := open(t, testOptions(vfs.NewCrashable()))
+		defer closeIt(t, b)
+		l, r := b.garbage.destroyed, storetest.Versioned(record.OpEmpty, "k", 1, record.VersionHeader{}, nil)
+		noError(t, vfs.WriteFile(l.opts.FS, l.name(), content))
+		at := segment.Loc{Segment: 1, Offset: 100}
+		noError(t, l.add([]destroyedEntry{destroyedEntryOf(&r.ID, r.Version, at)}, b.compaction.running.Load().manifest))
+		filter := destroyedFilter{list: l}
+		if found, err := filter.has(&r, at); !found || err != nil {
+			t.Errorf("found %t, %v", found, err)
+		}
+		var all []destroyedEntry
+		noError(t, l.each(func(e destroyedEntry) { all = append(all, e) }))
+		if len(content) >= minPrunedList+len(destroyedEntry{}) && slices.Contains(all, destroyedEntry{}) {
+			t.Error("the list keeps an entry of a segment that does not exist")
+		}
+	})
+}
