@@ -29,7 +29,7 @@
 //  2. It lists the objects in the leaves that differ, with their sums.
 //  3. It reads each object whose sum differs, and deletes the entries of the objects that no owner lists.
 //
-// The invariant is that an entry's records include the state that its sum stands for. An object is therefore listed before
+// The invariant is that an entry's records are at least as new as its sum. An object is therefore listed before
 // it is read. If the owners disagree, or if other owners serve the read, the entry gets a sum that matches no state, and
 // the next backup reads the object again. An acknowledged write is on one of the owners, and changes that owner's sum.
 //

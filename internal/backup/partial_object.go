@@ -25,8 +25,8 @@ import (
 //  2. If the backup's current content is not current yet, it is written again. That needs the target to have no
 //     current content, or Request.Overwrite.
 //
-// Without Request.Overwrite, step 1 never lets a version hide content that the backup does not know. A delete marker never hides
-// such content, and never undoes an undelete.
+// Without Request.Overwrite, step 1 never lets a version hide content that the backup does not know. A restored delete marker
+// never hides such content, and never hides an object that a client has undeleted.
 
 // objectRestore restores one object.
 type objectRestore struct {
@@ -34,6 +34,7 @@ type objectRestore struct {
 	object   savedObject
 	name     foci.Name // name is the target's name.
 	versions []*savedVersion
+	inPlace  bool // inPlace reports that the target is the object that was backed up.
 	changed  bool
 	conflict bool
 	unread   error // unread is an error of reading the backup, which no retry of the write can cure.
@@ -49,6 +50,7 @@ func (p *partial) restoreObject(ctx context.Context, o savedObject) error {
 		return nil
 	}
 	r.name = p.target(h.name)
+	r.inPlace = r.name == h.name && p.m.Cluster == p.peer.Layout().Cluster
 	if err := cmp.Or(r.name.Validate(), p.prepare(ctx)); err != nil {
 		return err
 	}
@@ -241,7 +243,7 @@ func (r *objectRestore) explainGone(v *savedVersion, err error) error {
 }
 
 func (r *objectRestore) putVersion(ctx context.Context, v *savedVersion, id foci.Version) error {
-	o := client.PutVersionOptions{ID: id, DeleteMarker: v.marker}
+	o := client.PutVersionOptions{ID: id, DeleteMarker: v.marker, Undelete: r.inPlace}
 	if id == v.ID {
 		o.Null = v.Null
 	}

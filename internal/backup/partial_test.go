@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -17,8 +18,10 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // bothKinds backs up a cluster to a directory and to a repository.
@@ -241,4 +244,29 @@ func TestRestoreFileSystemIntoRunningCluster(t *testing.T) {
 	checkBlocks(t, m, 0)
 	must(t, errors.Join(m.WriteFile("file0", blockContent(2), 0o644), m.Mkdir("dir", 0o755), m.Close()))
 	requireClean(t, c)
+}
+
+// An index rebuild can bring back a forgotten deletion, so a restored version must not take its old ID. The second
+// cluster stands for a later state of the first, whose name it shares.
+func TestRestorePartAfterTheTombstoneIsDestroyed(t *testing.T) {
+	t.Parallel()
+	_, from := start(t, 1, 1)
+	ctx, store := t.Context(), repo.Directory(t.TempDir())
+	must(t, from.CreateBucket(ctx, "books", client.BucketOptions{}))
+	must(t, from.SetBucket(ctx, "books", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	old := put(t, from.Session(client.SessionOptions{}), key("key"), []byte("content")).VersionID
+	saveTo(t, from, store, Plan{})
+
+	_, c := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.UploadAge, cfg.HistoryAge = 2*time.Second, time.Millisecond })
+	s := c.Session(client.SessionOptions{})
+	check[foci.Version](t)(s.Remove(ctx, key("key"))) // The key has no other record, so the tombstone is destroyed without a compaction.
+	testwait.True(t, 5*time.Minute, "the tombstone is destroyed", func() bool {
+		page, err := s.ListPage(ctx, "books", client.ListOptions{Removed: true})
+		return err == nil && len(page.Items) == 0
+	})
+	restorePart(t, c, open(t, store, ""), Request{Selection: books}, 1, 0)
+	restorePart(t, c, open(t, store, ""), Request{Selection: books}, 0, 0)
+	if id := check[client.Info](t)(s.Stat(ctx, key("key"))).VersionID; id == old {
+		t.Errorf("the restored version has the deleted ID %s", id)
+	}
 }

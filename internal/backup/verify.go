@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/archive"
 )
 
-// maxListedDamage is the number of damaged files that suffices to see what has happened.
+// maxListedDamage limits the number of damaged files that an error lists.
 const maxListedDamage = 10
 
 // Verify reads a whole backup and returns an error unless every byte is intact. It needs no keys.

@@ -71,19 +71,24 @@ type cluster struct {
 }
 
 // startCluster starts a cluster that has the store as the destination "offsite".
-func (s *store) startCluster(t *testing.T, nodes int, key auth.Key) *cluster {
+func (s *store) startCluster(t *testing.T, nodes int, key auth.Key, changes ...func(*node.Config)) *cluster {
 	t.Helper()
-	c := startCluster(t, nodes, key)
+	c := startCluster(t, nodes, key, changes...)
 	c.addDestination("offsite", s.URL, s.server.Secret())
 	return c
 }
 
-func startCluster(t *testing.T, nodes int, key auth.Key) *cluster {
+func startCluster(t *testing.T, nodes int, key auth.Key, changes ...func(*node.Config)) *cluster {
 	t.Helper()
 	c := &cluster{t: t, key: key, home: t.TempDir()}
 	var err error
 	c.nodes, err = testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) },
+		Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, cfg *node.Config) {
+			cfg.Auth = auth.WithKey(key)
+			for _, change := range changes {
+				change(cfg)
+			}
+		},
 	})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.nodes.Close()) })

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -26,7 +27,8 @@ func TestIncrementalCost(t *testing.T) {
 		t.Skip("this measurement needs -objects")
 	}
 	s := startStore(t)
-	c := s.startCluster(t, 3, auth.Key{1})
+	// By default, replaced content stays for a minute. A backup right after the changes would save that content too.
+	c := s.startCluster(t, 3, auth.Key{1}, func(cfg *node.Config) { cfg.HistoryAge = time.Millisecond })
 	rng := rand.New(rand.NewPCG(1, 1))
 	write := func(keys []int) {
 		var eg errgroup.Group
@@ -47,7 +49,9 @@ func TestIncrementalCost(t *testing.T) {
 		sent, received = s.Bytes()
 		return time.Since(began), sent - sentBefore, received - receivedBefore
 	}
+	began := time.Now()
 	write(rng.Perm(*objects))
+	t.Logf("wrote %d objects in %v", *objects, time.Since(began))
 	first, _, _ := measure()
 	full, size, _ := measure("--full") // The first backup may compete with the nodes' background work.
 	t.Logf("full: %v (the first took %v), %d bytes sent", full, first, size)

@@ -15,8 +15,8 @@
 // which a later entry replaces an earlier one. A manifest lists all layers of all parts, and the top layer lists
 // all packs of the part. A backup therefore never needs another manifest.
 //
-// A new backup starts as a copy of an earlier manifest, its parent, and adds layers with the changed objects. Each
-// entry is true by itself, so a draft is as good a parent as a complete backup. That is how a backup resumes.
+// A new backup starts as a copy of an earlier manifest, its parent, and adds layers with the changed objects. Each entry is valid
+// independently of the others, so a draft can be a parent too. That is how a backup resumes.
 //
 // # Garbage collection
 //

@@ -18,7 +18,7 @@ import (
 // CheckpointInterval is how often a running backup must call [Draft.Checkpoint].
 const CheckpointInterval = 30 * time.Second
 
-// MarkerName is the file that tells a repository from other directories.
+// MarkerName is the file that marks a directory as a repository.
 const MarkerName = "foci-repository.txt"
 
 const markerText = "This is a repository of Foci backups. The backups share files, so remove backups only with foci backups rm.\n"
@@ -40,7 +40,7 @@ type Draft struct {
 	m  *Manifest // guarded by mu
 }
 
-// Begin starts a backup with the manifest m. The parent is the newest backup of the same series that suits. If there is a
+// Begin starts a backup with the manifest m. The parent is the newest suitable backup of the same series. If there is a
 // parent, the draft begins with the parent's parts and data keys.
 func Begin(ctx context.Context, s Store, m Manifest, suits func(parent *Manifest) bool) (*Draft, error) {
 	for range maxAttempts {

@@ -94,7 +94,7 @@ func List(ctx context.Context, s Store) (all []Backup, err error) {
 	return all, nil
 }
 
-// Open returns the manifest of a complete backup. If id is empty, it selects the newest backup that suits. It then
+// Open returns the manifest of a complete backup. If id is empty, it selects the newest suitable backup. It then
 // fails if the manifest of a newer backup is damaged.
 func Open(ctx context.Context, s Store, id string, suits func(*Manifest) bool) (*Manifest, error) {
 	roots, err := listRoots(ctx, s)

@@ -72,7 +72,7 @@ func (s *Store) retry(ctx context.Context, f func() error) error {
 	}
 }
 
-// needsOperator holds the codes of outages that waiting does not end.
+// needsOperator holds the error codes that an operator must fix, so that retrying is useless.
 var needsOperator = map[string]bool{
 	"NoSuchBucket": true, "InvalidAccessKeyId": true, "SignatureDoesNotMatch": true, "ExpiredToken": true, "InvalidToken": true,
 	"AuthorizationHeaderMalformed": true, "PermanentRedirect": true, "RequestTimeTooSkewed": true,

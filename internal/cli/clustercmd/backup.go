@@ -41,9 +41,9 @@ down, because the command reads from enough groups to see every such write.
 LOCATION is a local directory, or dest://DESTINATION/BUCKET[/PREFIX] for an S3 store that foci
 destination has defined. There are two kinds of locations:
 
-- A repository holds many backups. Each backup after the first stores only the changes, and each can be
-  restored by itself. An S3 location is always a repository. A new directory becomes one with
-  --incremental or --bucket. Use foci backups to list and remove the backups.
+- A repository holds many backups. Each backup after the first stores only the changes, and each
+  can be restored by itself. An S3 location is always a repository. A new directory becomes one
+  with --incremental or --bucket. Use foci backups to list and remove the backups.
 - Any other directory holds one backup of the whole cluster, which is complete once the directory
   contains manifest.json.
 

@@ -82,7 +82,7 @@ func importCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for a store whose ETags are not MD5 sums")
 	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store objects that the source encrypts in plain text if the cluster has no default master key")
 	f.IntVar(&o.Parallel, "parallel", 16, "number of keys to copy concurrently")
-	f.Var(&bandwidth, "bandwidth", "most bytes per second to read from the source, such as 50MiB (default: no limit)")
+	f.Var(&bandwidth, "bandwidth", "most bytes per second to read from the source, such as 50MiB; 0 means no limit")
 	r.Add(a, c)
 	r.AddEncrypt(c)
 	return c

@@ -52,7 +52,7 @@ func (k *keySync) readTags(ctx context.Context, e *entry) (tags string, ok bool,
 	return values.Encode(), true, nil
 }
 
-// tagProbes is the number of objects whose tags are requested although their headers announce none. A store
+// tagProbes is the number of objects whose tags are requested even though their headers report no tags. A store
 // omits the header if the credential may not read tags, and some stores always omit it.
 const tagProbes = 16
 

@@ -16,9 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// node is an XML element with its content as text. A struct with named fields would drop unknown elements, and a
+// element is an XML element with its content as text. A struct with named fields would drop unknown elements, and a
 // lifecycle rule without one of its conditions would delete too much.
-type node struct {
+type element struct {
 	XMLName xml.Name
 	Inner   string `xml:",innerxml"`
 }
@@ -26,10 +26,10 @@ type node struct {
 // tree is an XML element with its children.
 type tree struct {
 	XMLName  xml.Name
-	Children []node `xml:",any"`
+	Children []element `xml:",any"`
 }
 
-func (n *node) String() string { return fmt.Sprintf("<%s>%s</%[1]s>", n.XMLName.Local, n.Inner) }
+func (n *element) String() string { return fmt.Sprintf("<%s>%s</%[1]s>", n.XMLName.Local, n.Inner) }
 
 func lifecycleOf(rules ...string) []byte {
 	return []byte(`<LifecycleConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">` + strings.Join(rules, "") + "</LifecycleConfiguration>")

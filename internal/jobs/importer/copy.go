@@ -47,7 +47,7 @@ func (k *keySync) copyObject(ctx context.Context, e *entry, h *held) error {
 
 // copyVersion copies a version or a delete marker into a versioned bucket.
 func (k *keySync) copyVersion(ctx context.Context, e *entry, id foci.Version, null bool) error {
-	o := client.PutVersionOptions{ID: id, Written: foci.Version{Time: max(id.Time, e.time), Nonce: id.Nonce}, Null: null, DeleteMarker: e.marker}
+	o := client.PutVersionOptions{ID: id, Written: foci.Version{Time: max(id.Time, e.time), Nonce: id.Nonce}, Null: null, DeleteMarker: e.marker, Undelete: k.heldBefore}
 	put := func(c *content) error {
 		o.Meta, o.Encryption, o.Lock = c.meta, c.encryption, c.lock
 		size := e.size

@@ -23,6 +23,8 @@ type history struct {
 	Began int64 `json:"began"`
 	// Shared reports that the bucket had objects before the first run.
 	Shared bool `json:"shared,omitempty"`
+	// Reused reports that a removed bucket of the same name had received an import.
+	Reused bool `json:"reused,omitempty"`
 	// Settings has a hash of each setting as the import last stored it.
 	Settings map[string]string `json:"settings,omitempty"`
 }
@@ -43,6 +45,10 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 			if b.history.Shared = true; err != nil {
 				return err
 			}
+		}
+		_, err := b.session.Stat(ctx, reserved.Name(removedPrefix, b.to))
+		if b.history.Reused = err == nil; err != nil && foci.KindOf(err) != foci.NotFound {
+			return err
 		}
 		if err := b.saveHistory(ctx, nil); err != nil {
 			return err

@@ -24,6 +24,7 @@ type keySync struct {
 	confirmed  bool            // confirmed reports that listed comes from a request for only this key.
 	last       bool            // last reports that no further attempt follows.
 	done       map[string]bool // done has the IDs of the source's versions that an earlier attempt has handled.
+	heldBefore bool            // heldBefore reports that Foci may have had versions of the key, and may have forgotten their deletion.
 	incomplete bool            // incomplete reports that a version has failed.
 }
 
@@ -170,6 +171,7 @@ func describeWrite(h *held) string {
 func (k *keySync) syncVersions(ctx context.Context, source []entry) error {
 	p := k.planner(k.readAt)
 	pl := p.versions(k.key, source, k.have, 0)
+	k.heldBefore = len(k.have) == 0 && (k.history.Reused || slices.ContainsFunc(source, func(e entry) bool { return k.earlier.has(handled(k.key, &e)) }))
 	if len(pl.leftovers) > 0 && !k.confirmed {
 		return errUnconfirmed
 	}
@@ -217,7 +219,7 @@ func (k *keySync) restore(ctx context.Context, p *planner, source []entry, pl *p
 		return err
 	}
 	empty := len(k.have) == 0 && tombstone != nil && tombstone.tombstone
-	outdated := empty && tombstone.cursor.Time < p.cleared
+	outdated := empty && tombstone.cursor.Time < p.cleared || k.heldBefore && tombstone == nil
 	inOrder := !slices.ContainsFunc(pl.steps[i:], func(s step) bool { return s.copy != nil })
 	switch {
 	case !k.Overwrite && len(k.have) > 0 && !slices.ContainsFunc(k.have, func(h held) bool { return h.ours }):

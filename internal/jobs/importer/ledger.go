@@ -34,6 +34,8 @@ import (
 const (
 	// ledgerPrefix is followed by the bucket, a hash of the origin and a random name, with slashes between them.
 	ledgerPrefix = "import-ledger/"
+	// removedPrefix is followed by the name of a removed bucket. The empty record replaces that bucket's ledgers.
+	removedPrefix = "import-removed/"
 	// A page is stored when it has pageFacts facts, or when it gets a fact after pageAge.
 	pageFacts = 1 << 15
 	pageAge   = time.Minute
@@ -178,7 +180,7 @@ func (r *run) removeUnusedLedgers(ctx context.Context) error {
 	for item, err := range r.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: ledgerPrefix}) {
 		if next := item.Key[:strings.LastIndexByte(item.Key, '/')+1]; err == nil && next != name {
 			name = next
-			used, err = r.usesLedger(ctx, name)
+			used, err = r.keepsLedger(ctx, name)
 		}
 		if err == nil && !used {
 			_, err = r.session.Remove(ctx, foci.Name{Bucket: reserved.Bucket, Key: item.Key})
@@ -190,7 +192,8 @@ func (r *run) removeUnusedLedgers(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) usesLedger(ctx context.Context, name string) (bool, error) {
+// keepsLedger reports whether a ledger is in use. Otherwise it records that the ledger's bucket was removed.
+func (r *run) keepsLedger(ctx context.Context, name string) (bool, error) {
 	bucket, _, _ := strings.Cut(strings.TrimPrefix(name, ledgerPrefix), "/")
 	all, _, err := r.readHistories(ctx, bucket)
 	for source, h := range all {
@@ -200,6 +203,9 @@ func (r *run) usesLedger(ctx context.Context, name string) (bool, error) {
 	}
 	if foci.KindOf(err) == foci.Corrupt { // The import into that bucket reports the damage.
 		return true, nil
+	}
+	if err == nil {
+		_, err = r.session.Put(ctx, reserved.Name(removedPrefix, bucket), bytes.NewReader(nil), 0, client.PutOptions{})
 	}
 	return false, err
 }

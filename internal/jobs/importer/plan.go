@@ -162,7 +162,7 @@ func nextCopies(steps []step) []int64 {
 
 // oldestFirst orders the versions of one key, given in the order of the source's listing. S3 lists them newest
 // first, and that order overrides their times. Some stores list all delete markers apart from the other versions,
-// so two such runs are merged by time.
+// so oldestFirst merges the markers and the other versions by time.
 func oldestFirst(listed []entry) []entry {
 	seen := make(map[string]bool, len(listed))
 	listed = slices.DeleteFunc(listed, func(e entry) bool { // A page may repeat versions if the key has changed.

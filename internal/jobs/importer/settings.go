@@ -215,7 +215,7 @@ var unsupported = []struct {
 }
 
 func (b *bucket) listUnsupported(ctx context.Context) {
-	// MinIO also lists the uploads of other buckets, so an upload is not certain to be an omission.
+	// MinIO also lists the uploads of other buckets, so a listed upload may not belong to this bucket.
 	if text, _ := b.source.setting(ctx, b.from, "uploads", "ListMultipartUploadsResult"); hasElement(text, "Upload") {
 		b.reportf(Note, "the source lists unfinished multipart uploads; an upload is imported by the first run after its completion")
 	}

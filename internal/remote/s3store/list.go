@@ -47,7 +47,7 @@ func (s *Store) List(ctx context.Context, bucket string, o ListOptions) iter.Seq
 	}
 }
 
-// listPages runs one listing of minio-go. The result more is false if yield has ended the listing.
+// listPages runs one listing of minio-go. It sets its result named more to false if yield has ended the listing.
 func (s *Store) listPages(ctx context.Context, bucket string, o minio.ListObjectsOptions, p *pager, yield func(minio.ObjectInfo, error) bool) (more bool, err error) {
 	ctx, p.stop = context.WithCancel(context.WithValue(ctx, pagerKey{}, p))
 	defer p.stop()
