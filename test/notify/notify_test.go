@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -43,24 +42,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, receive(addr))
 		os.Exit(1)
 	}
-	os.Exit(buildAndRun(m))
-}
-
-func buildAndRun(m *testing.M) int {
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
-		return 0
-	}
-	dir, err := os.MkdirTemp("", "foci-notify-*")
-	if err == nil {
-		defer os.RemoveAll(dir)
-		binary, err = process.Build(dir)
-	}
-	if err != nil {
-		fmt.Println(err)
-		return 1
-	}
-	return m.Run()
+	os.Exit(process.RunSystem(m.Run, &binary))
 }
 
 func check(t testing.TB, err error) {
