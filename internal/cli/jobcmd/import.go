@@ -146,8 +146,12 @@ func (r *importResult) text() string {
 		n    int64
 		kind importer.Kind
 	}{
-		{r.Updated, importer.Updated}, {r.Removed, importer.Removed}, {r.Kept, importer.Kept}, {r.Extra, importer.Extra},
-		{r.Unverified, importer.Unverified}, {r.Omitted, importer.Omitted},
+		{r.Updated, importer.Updated},
+		{r.Removed, importer.Removed},
+		{r.Kept, importer.Kept},
+		{r.Extra, importer.Extra},
+		{r.Unverified, importer.Unverified},
+		{r.Omitted, importer.Omitted},
 	} {
 		if c.n > 0 {
 			text += fmt.Sprintf(", %d %s", c.n, c.kind)

@@ -162,7 +162,7 @@ func (r *mirrorRunner) readFeed() {
 			return
 		}
 		if r.Feed.Rounds++; r.window == nil {
-			r.startedAt = r.Now
+			r.noteStart(r.Now)
 			r.saved = jobwindow.Position{Cursor: r.cursor(), CursorTime: time.Unix(0, b.Through), Comparison: jobwindow.Comparison{Reason: "start", Since: time.Unix(0, 1)}}
 			r.openWindow(false)
 			return

@@ -18,7 +18,8 @@ import (
 type feedOracle struct {
 	startedAt time.Duration // startedAt is when the feed started.
 	acks      map[ackKey][]foci.Group
-	acked     []ackedRecord // acked lists the records that a quorum has acknowledged, oldest first.
+	early     map[recordKey][]foci.Group // early holds the groups that acknowledged a record before the feed started.
+	acked     []ackedRecord              // acked lists the records that a quorum has acknowledged, oldest first.
 	isAcked   map[recordKey]bool
 	imported  map[foci.Version]bool
 	reported  map[recordKey]bool
@@ -41,7 +42,7 @@ type ackedRecord struct {
 func newMirror() *mirror {
 	return &mirror{feedOracle: feedOracle{
 		acks: map[ackKey][]foci.Group{}, isAcked: map[recordKey]bool{}, reported: map[recordKey]bool{}, compacted: map[recordKey]bool{},
-		imported: map[foci.Version]bool{}, sentAt: map[recordKey]time.Duration{},
+		imported: map[foci.Version]bool{}, sentAt: map[recordKey]time.Duration{}, early: map[recordKey][]foci.Group{},
 	}}
 }
 
@@ -67,12 +68,22 @@ func (c *cluster) noteAck(m *wire.Store) {
 		return
 	}
 	key := ackKey{recordKey{r.ID, r.Version}, m.Epoch}
-	if o.isAcked[key.recordKey] || slices.Contains(o.acks[key], m.Group) {
+	if o.isAcked[key.recordKey] || slices.Contains(o.acks[key], m.Group) || slices.Contains(o.early[key.recordKey], m.Group) {
 		return
 	}
 	if o.acks[key] = append(o.acks[key], m.Group); len(o.acks[key]) > len(c.layouts[m.Epoch].set)/2 {
 		o.acked, o.isAcked[key.recordKey] = append(o.acked, ackedRecord{r, c.Now}), true
 	}
+}
+
+// noteStart notes that the feed has started. For a write that is in progress, only the groups that receive it later count towards
+// its quorum. The lag may omit such a write until then, as TestWriteInProgressAtTheStart in package feed shows.
+func (o *feedOracle) noteStart(now time.Duration) {
+	o.startedAt = now
+	for key, groups := range o.acks {
+		o.early[key.recordKey] = append(o.early[key.recordKey], groups...)
+	}
+	clear(o.acks)
 }
 
 // quorumView holds the logs of an object on the owners that could take part in a quorum at one moment.
@@ -138,17 +149,11 @@ func (r *mirrorRunner) checkLag(through time.Time) {
 	}
 	covered := r.ackedBefore(through)
 	for i := range covered {
-		if a, m := &covered[i], r.destination[covered[i].Name.Key]; m == nil || !m.view.sees(a) && !r.spansStart(a) {
+		if a, m := &covered[i], r.destination[covered[i].Name.Key]; m == nil || !m.view.sees(a) {
 			r.fail(a.Name.Key, "at %v, the reported lag covers the %v %v that was acknowledged at %v, but the destination may lack it", r.Now, a.Op, a.Version, a.at)
 		}
 	}
 	r.Feed.Vouchsafed = max(r.Feed.Vouchsafed, len(covered))
-}
-
-// spansStart reports whether a write was in progress when the feed started. The lag may omit such a write, as
-// TestWriteInProgressAtTheStart in package feed shows. verifyMirror still requires its delivery.
-func (o *feedOracle) spansStart(a *ackedRecord) bool {
-	return o.sentAt[recordKey{a.ID, a.Version}] <= o.startedAt && o.startedAt < a.at
 }
 
 // noteBatch checks that the feed reports every version by itself, unless compaction has dropped the version.
