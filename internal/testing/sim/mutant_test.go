@@ -165,7 +165,7 @@ var caughtBy = map[Mutant]uint64{
 	CursorPassesOpen:      Feeds + Regroups + Fences + 95,
 	ThroughPassesOpen:     Feeds + Regroups + Versions + 12,
 	ThroughByOneGroup:     Feeds + Regroups + Versions + 84,
-	SettledByOne:          Feeds + Swaps + 475,
+	SettledByOne:          Feeds + 1896,
 	MergingDrained:        Feeds + Regroups + Swaps + 1693,
 	DestructionUnreported: Feeds + Voids + 862,
 	FormerOwnersIgnored:   Feeds + 1360,
