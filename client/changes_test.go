@@ -182,6 +182,9 @@ func TestChangesRespectRights(t *testing.T) {
 	s := c.dialWith(client.Config{Credential: credential(t, "photos=r,drop=w")}).Session(client.SessionOptions{})
 	checked(s.Changes(t.Context(), "photos", client.ChangeOptions{}))(t)
 	wantKind(t, foci.Denied, failed(s.Changes(t.Context(), "photos", client.ChangeOptions{Locks: true})))
+	admin := c.dialWith(client.Config{Credential: credential(t, "admin,photos=r")}).Session(client.SessionOptions{})
+	checked(admin.Changes(t.Context(), "photos", client.ChangeOptions{Locks: true}))(t)
+	wantKind(t, foci.Denied, failed(admin.Changes(t.Context(), "other", client.ChangeOptions{Locks: true})))
 	for _, bucket := range []string{"drop", "other", "foci.s3", "foci.lock.photos"} {
 		wantKind(t, foci.Denied, failed(s.Changes(t.Context(), bucket, client.ChangeOptions{})))
 	}

@@ -27,6 +27,8 @@ func Check(a *Requester, m codec.Message) error {
 	switch {
 	case n.Anyone:
 		return nil
+	case n.AndAdmin && !a.Rights.Allows(rights.Admin, ""):
+		return a.deny(&wire.Need{Op: rights.Admin, Verb: n.Verb}, n.Bucket)
 	case n.Scope == nil:
 		return a.deny(&n, n.Bucket)
 	case n.Scope.Named():

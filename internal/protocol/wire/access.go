@@ -8,10 +8,11 @@ import (
 
 // Need is the right that a request needs.
 type Need struct {
-	Anyone bool      // no right is required
-	Op     rights.Op // the required right
-	Or     rights.Op // an alternative right; 0 = none
-	Verb   string    // Verb describes the request in error messages.
+	Anyone   bool      // no right is required
+	Op       rights.Op // the required right
+	Or       rights.Op // an alternative right; 0 = none
+	AndAdmin bool      // AndAdmin requires the admin right too.
+	Verb     string    // Verb describes the request in error messages.
 
 	// Scope, ID and Bucket identify the bucket. If Scope is set, the bucket comes
 	// from its preimage, which must hash to ID. Otherwise it is Bucket, where ""

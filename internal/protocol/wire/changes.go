@@ -68,10 +68,7 @@ func (q *Changes) About() foci.ID { return foci.ID{} }
 func (q *Changes) needs() Need { return followNeed(q.Bucket, q.Locks) }
 
 func followNeed(bucket string, locks bool) Need {
-	if locks {
-		return Need{Op: rights.Admin, Verb: "follow the changes of object locks"}
-	}
-	return Need{Op: rights.Read, Verb: "follow the changes of", Bucket: bucket}
+	return Need{Op: rights.Read, AndAdmin: locks, Verb: "follow the changes of", Bucket: bucket}
 }
 
 // ChangesReply is the response to Changes.
