@@ -34,7 +34,8 @@ type Filter struct {
 // Batch is the result of a round.
 type Batch struct {
 	Changes []wire.Changed
-	// Through is a wall clock time. Every change that a quorum acknowledged earlier has been reported, except for gaps.
+	// Through is a wall clock time. Except for gaps, every change that began after the feed's start and that a quorum
+	// acknowledged before that time has been reported.
 	Through int64
 	Gap     bool // Gap reports that changes may be missing.
 	More    bool // More reports that a backend has unread records.
@@ -152,12 +153,21 @@ func keyOf(c *wire.Changed) recordKey { return recordKey{c.Key, c.Record, c.Kind
 type recentSet struct {
 	current, previous map[recordKey]struct{}
 	bytes             int // bytes estimates the memory of current.
+	clearedAt         time.Duration
 }
 
 const (
 	maxRecentBytes = 2 << 20
 	recentOverhead = 64
+	// recentAge limits how long a record is remembered. The same erasure can be stored again after its object was destroyed.
+	recentAge = time.Minute
 )
+
+func (s *recentSet) expire(now time.Duration) {
+	if now-s.clearedAt >= recentAge {
+		*s = recentSet{clearedAt: now}
+	}
+}
 
 func (s *recentSet) has(k recordKey) bool {
 	_, inCurrent := s.current[k]

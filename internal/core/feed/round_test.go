@@ -82,3 +82,19 @@ func TestWriteInProgressAtTheStart(t *testing.T) {
 		}
 	}
 }
+
+// An erasure has the same version each time. Between the two erasures, the object was destroyed and imported again.
+func TestRepeatedErasureIsReported(t *testing.T) {
+	erasure := []wire.Changed{{Key: "key", Kind: wire.ChangeVersionDelete, Record: foci.Version{Time: 1}, Fact: true}}
+	c, f := new(threeLogs), Start(Filter{Bucket: "bucket"})
+	c.round(t, f)
+	for i := range 2 {
+		for g := range c.logs {
+			c.logs[g] = append(make([]wire.Changed, i), erasure...)
+		}
+		if b := c.round(t, f); !slices.Equal(b.Changes, erasure) {
+			t.Errorf("erasure %d: got %+v", i+1, b)
+		}
+		c.now += time.Hour
+	}
+}

@@ -56,6 +56,7 @@ func (v *vote) add(p wire.Presence) {
 // takePages turns the records of this round's pages into open records, and moves the cursors past them.
 func (r *Round) takePages(now time.Duration) {
 	f := r.f
+	f.recent.expire(now)
 	open := make(map[recordKey]*openRecord, len(f.open))
 	for _, o := range f.open {
 		o.vote, open[keyOf(&o.Changed)] = vote{}, o
