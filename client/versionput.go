@@ -53,7 +53,7 @@ type PutVersionOptions struct {
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
 //   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
-//     So does an ID that is older than a tombstone that the cluster has destroyed.
+//     PutVersion also needs every group if the ID is older than the object's tombstone, or than a destroyed tombstone of any key.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {

@@ -21,6 +21,7 @@ import (
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
 //  5. If a first write could have stated a floor above the ID, look for a floor that only a minority of the replicas has.
+//     Do so before step 2 too, and then require a response from every group.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -88,10 +89,7 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 	}
 	switch {
 	case page.IsErased(id), c.Header.Replaces.Covers(id):
-		return m.settle(now, func(time.Duration, Current) quorum.Out {
-			m.changed = false
-			return m.fail(errErased)
-		})
+		return m.refuse(now)
 	case held == nil && m.v.Record.Op == 0 && m.cfg.Plan.Locked && c.Header.Older && id.Less(c.ID):
 		return m.resume(now)
 	case held == nil:
@@ -116,22 +114,34 @@ func (v *Import) supersedes(held *Version) bool {
 	return old.Time < v.Written.Time || old.Time == v.Written.Time && old != v.Written && held.Entry.Size < v.Record.Size
 }
 
-// present ends the insertion of a version that the object has. A destroyed tombstone or an outbid first put may have left
-// a floor on a minority of the replicas. Repair would spread that floor and erase the version, so present reports the
-// erasure at once. Such a floor is a watermark or a base without a version. Every group must respond, because a silent
-// group may be the one that has the floor.
+// present ends the insertion of a version that the object has.
 func (m *insertion) present(now time.Duration) quorum.Out {
+	return m.checkFloors(now, m.cfg.Level, func(now time.Duration) quorum.Out { return m.finish(now, true) })
+}
+
+// checkFloors calls next unless a replica has a floor that covers the ID. A destroyed tombstone or an outbid first put may have
+// left such a floor on a minority of the replicas. Repair would spread that floor and erase the version, so checkFloors spreads
+// the floor at once and fails. Such a floor is at most the watermark or the version of the object's tombstone.
+func (m *insertion) checkFloors(now time.Duration, level foci.Level, next func(time.Duration) quorum.Out) quorum.Out {
 	if later(m.watermark, m.emptied).Less(m.v.ID) {
-		return m.finish(now, true)
+		return next(now)
 	}
 	request := func(t wire.Target) codec.Message { return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID} }
-	return askAll(now, &m.operation, foci.All, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
+	return askAll(now, &m.operation, level, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
 		for _, r := range replies {
 			if !r.Floor.Less(m.v.ID) {
-				return m.store(now, record.Erasure{ID: r.Floor, AndOlder: true}.Record(m.id, m.name), m.again)
+				return m.store(now, record.Erasure{ID: r.Floor, AndOlder: true}.Record(m.id, m.name), m.refuse)
 			}
 		}
-		return m.finish(now, true)
+		return next(now)
+	})
+}
+
+// refuse ends an insertion whose ID an erasure covers.
+func (m *insertion) refuse(now time.Duration) quorum.Out {
+	return m.settle(now, func(time.Duration, Current) quorum.Out {
+		m.changed = false
+		return m.fail(errErased)
 	})
 }
 
@@ -169,8 +179,8 @@ func (v *Import) isHeldBy(e *wire.FetchedEntry) bool {
 	return e.Op == record.OpVersion && e.Size == v.Record.Size && err == nil && h.Imported && h.ID == v.ID && h.Written == v.Written
 }
 
-// askAll sends a request to every group. It passes to next the responses that the level requires, those of the other groups
-// that respond soon, and the size of a quorum.
+// askAll sends a request to every group. It waits for as many groups as level requires, and briefly for the rest. It then
+// calls next with the responses and the operation's quorum size.
 func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, request func(wire.Target) codec.Message, next func(time.Duration, []R, int) quorum.Out) quorum.Out {
 	cfg := o.cfg
 	cfg.Level = level
@@ -184,8 +194,13 @@ func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, 
 	})
 }
 
-// add stores a version that the object does not have.
+// add stores a version that the object does not have. Every group must first report its floor. A check after the store would not
+// be enough: if it failed, the caller would find the version later and consider it safe.
 func (m *insertion) add(now time.Duration, c *Current) quorum.Out {
+	return m.checkFloors(now, foci.All, func(now time.Duration) quorum.Out { return m.addChecked(now, c) })
+}
+
+func (m *insertion) addChecked(now time.Duration, c *Current) quorum.Out {
 	store := func(now time.Duration, null bool) quorum.Out {
 		if c.ID.Less(m.v.ID) {
 			return m.storeCurrent(now, c, null)

@@ -164,9 +164,10 @@ func TestDelayedKeepDoesNotHideAnInsertedRecord(t *testing.T) {
 func TestInsertionBelowTheWatermarkNeedsAllGroups(t *testing.T) {
 	r, _, _ := destroyed(t)
 	r.plan.Groups, r.down = []foci.Group{1, 2, 3}, 3
-	if err := r.insert("old", Import{ID: idAt(5)}); foci.KindOf(err) != foci.OutcomeUnknown {
-		t.Errorf("an ID below the watermark: got %v, want OutcomeUnknown", err)
+	if err := r.insert("old", Import{ID: idAt(5)}); foci.KindOf(err) != foci.NoQuorum {
+		t.Errorf("an ID below the watermark: got %v, want NoQuorum", err)
 	}
+	r.want()
 	if err := r.insert("new", Import{ID: idAt(r.clock)}); err != nil {
 		t.Errorf("an ID above the watermark: %v", err)
 	}
