@@ -30,6 +30,7 @@ type originals struct {
 	mu        sync.Mutex // guards the fields below and the file
 	sources   []uint64   // content of the file: segments from which records were copied
 	remaining []uint64   // the noted segments that still exist after the compaction or repair that copied from them
+	firstCopy uint64     // firstCopy is the oldest segment that may hold a copy from one of the existing sources.
 	temporary uint64     // temporary is the segment that is noted only while originals.during runs, or 0.
 }
 
@@ -104,7 +105,19 @@ func (o *originals) add(number uint64) error {
 	if slices.Contains(o.sources, number) {
 		return nil
 	}
-	return o.write(append(slices.DeleteFunc(slices.Clone(o.sources), o.isRemoved), number))
+	existing := slices.DeleteFunc(slices.Clone(o.sources), o.isRemoved)
+	if all := o.manifest.Entries(); len(existing) == 0 && len(all) > 0 {
+		o.firstCopy = all[len(all)-1].Number
+	}
+	return o.write(append(existing, number))
+}
+
+// mayBeCopiedTo reports whether a segment may hold copies whose originals are still in the log. Unlike [originals.any], it also
+// covers a running compaction.
+func (o *originals) mayBeCopiedTo(number uint64) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return number >= o.firstCopy && slices.ContainsFunc(o.sources, func(n uint64) bool { return !o.isRemoved(n) })
 }
 
 // write replaces the file. The caller holds o.mu.

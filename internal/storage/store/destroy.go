@@ -114,11 +114,13 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 			items, listed = append(items, *it), append(listed, it.listed...)
 		}
 	}
-	k := g.compaction.running.Load() // It is not nil, because the backend has stored the watermark.
+	var listErr error
 	if len(listed) > 0 {
-		if err := g.destroyed.add(listed, k.manifest); err != nil {
-			return gone, foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", err)
-		}
+		listErr = g.withCompactor(func(k *compactor) error { return g.destroyed.add(listed, k.manifest) })
+	}
+	if listErr != nil { // The tombstones that need no entries can still free a full disk.
+		listErr = foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", listErr)
+		items = slices.DeleteFunc(items, func(it item) bool { return len(it.listed) > 0 })
 	}
 	sent := 0
 	for ; sent < len(items); sent++ {
@@ -129,10 +131,23 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	for range sent {
 		err = cmp.Or(err, <-ended)
 	}
-	if len(listed) > 0 { // Otherwise a crash could bring back the rows of the erasures.
-		err = cmp.Or(err, k.health.flushIndex())
+	if len(listed) > 0 && listErr == nil { // Flush the index, so that a crash cannot bring back the erasures' rows.
+		err = cmp.Or(err, g.withCompactor(func(k *compactor) error { return k.health.flushIndex() }))
 	}
-	return gone, err
+	return gone, cmp.Or(err, listErr)
+}
+
+// withCompactor calls f while the backend cannot be closed.
+func (g *Garbage) withCompactor(f func(*compactor) error) error {
+	if err := g.reader.enterUse(); err != nil {
+		return err
+	}
+	defer g.reader.leaveUse()
+	k := g.compaction.running.Load()
+	if k == nil {
+		return foci.Errorf(foci.NotReady, "the backend is starting")
+	}
+	return f(k)
 }
 
 // destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do. The
@@ -155,10 +170,14 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 	if seen.sum.ReplicaState.BaseOp != record.OpEmpty || !g.history.opts.allows(feature.Recovery) {
 		return &it, nil
 	}
-	if err := g.reader.enterUse(); err != nil {
+	hasOriginal := false
+	err = g.withCompactor(func(k *compactor) (err error) {
+		it.listed, err = destroyedEntries(g.reader.index, id, &seen.sum)
+		hasOriginal = slices.ContainsFunc(it.listed, func(e destroyedEntry) bool { return k.originals.mayBeCopiedTo(e.segment()) })
+		return err
+	})
+	if err != nil || hasOriginal { // The entries would not name the original, which stays if its compaction is abandoned.
 		return nil, err
 	}
-	defer g.reader.leaveUse()
-	it.listed, err = destroyedEntries(g.reader.index, id, &seen.sum)
-	return &it, err
+	return &it, nil
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -83,7 +84,10 @@ func (l *destroyedList) add(entries []destroyedEntry, m *segment.Manifest) error
 		size = info.Size() - info.Size()%int64(len(destroyedEntry{}))
 	}
 	if errors.Is(err, fs.ErrNotExist) || size > 2*l.pruned+minPrunedList {
-		size, err = l.prune(m)
+		before := size
+		if size, err = l.prune(m); err != nil {
+			l.pruned = before // The next call appends without a copy, which a nearly full disk may have no room for.
+		}
 	}
 	if err != nil {
 		return err
@@ -161,7 +165,7 @@ func (f *destroyedFilter) has(r *record.Record, at segment.Loc) (bool, error) {
 			}
 		})
 		if err != nil {
-			return false, err
+			return false, fmt.Errorf("%w (the log cannot be replayed safely without this file; restore it, or refill the backend)", err)
 		}
 		slices.SortFunc(f.entries, destroyedEntry.compare)
 		f.loaded = true

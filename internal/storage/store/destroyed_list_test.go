@@ -74,6 +74,17 @@ func TestEmptiedObjectIsKeptOnAFullDisk(t *testing.T) {
 	}
 }
 
+func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
+	b := open(t, testOptions(vfs.NewCrashable()))
+	defer closeIt(t, b)
+	stores(t, b, storetest.NewModel(), small(0))
+	noError(t, b.compaction.running.Load().originals.addSource(1)) // A compaction of the first segment begins.
+	_, empty := emptied(t, b)
+	if gone, err := destroyOne(b, &empty); gone || err != nil {
+		t.Errorf("destroyed %t, %v; want the object to stay", gone, err)
+	}
+}
+
 func TestDestroyedListNeedsLevel3(t *testing.T) {
 	o := testOptions(vfs.NewCrashable())
 	o.Allows = func(l feature.Level) bool { return l < feature.Recovery }

@@ -44,7 +44,7 @@ func (c *committer) erase(batch *commitBatch, it *item) {
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// lists reports whether an erase that needs entries in the [destroyedList] has them for all given records.
+// lists reports whether it.listed names every given record. It returns true if the erase needs no list.
 func (it *item) lists(records []index.Placed) bool {
 	return len(it.listed) == 0 || !slices.ContainsFunc(records, func(p index.Placed) bool {
 		return !hasEntry(it.listed, destroyedEntryOf(&it.rec.ID, p.Entry.Version, p.Loc))

@@ -23,7 +23,7 @@ type item struct {
 	bytes   int64           // size in the log and in the queue; set by queue.put
 	cached  cachedRow
 
-	listed []destroyedEntry // listed is empty, or must name every record that an erase deletes.
+	listed []destroyedEntry // listed holds an erase's entries in the [destroyedList]. If it has any, it must name every record.
 
 	renumberAs string     // give the object the set number of this bucket; the batch writes one Mark record
 	sweptAt    foci.Epoch // set for a Mark record that ends a sweep
