@@ -61,6 +61,10 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"\"foci backend remove":                  TestFreeAndRemoveGroup,
 	"end the change with foci layout groups": TestStuckChange,
 
+	"store the secret again with foci destination set": TestRestoredJobsAsAdvised,
+	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,
+	"or run foci jobs rm":                              TestRestoredJobsAsAdvised,
+
 	"foci bucket check lists as unreadable": TestLostShardsAsAdvised,
 	"objects with foci bucket check BUCKET": TestLostShardsAsAdvised,
 	"these objects, and run foci gc":        TestLostShardsAsAdvised,
