@@ -77,12 +77,13 @@ func forgetMoved(t *testing.T, b *Backend, pace func(int)) int {
 	return n
 }
 
-// holding is what the stats say of the content.
+// holding is what the stats say of the content. It omits the live bytes, because a compaction copy also stores its origin.
+// checkLive checks those bytes.
 func holding(t *testing.T, b *Backend) string {
 	t.Helper()
 	sumsHold(t, b)
 	s := b.Stats()
-	return fmt.Sprint(s.Records, s.Objects, s.Bytes, s.LiveBytes, s.LiveSum, s.AllSum, s.IndexWrong)
+	return fmt.Sprint(s.Records, s.Objects, s.Bytes, s.LiveSum, s.AllSum, s.IndexWrong)
 }
 
 // TestForget leaves a backend as if it had never had what has moved away, gives the space
