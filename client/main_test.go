@@ -3,6 +3,7 @@ package client_test
 import (
 	"flag"
 	"os"
+	"slices"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -22,6 +23,9 @@ func TestMain(m *testing.M) {
 		if err := flag.Set(name, value); err != nil {
 			panic(err)
 		}
+	}
+	if slices.Contains(os.Args, "-test.short=true") { // CI uses -short with the race detector, where four tests starve each other.
+		_ = flag.Set("test.parallel", "2") // The flag exists, as the loop has shown.
 	}
 	flag.Parse()
 	status := m.Run()
