@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,8 +16,59 @@ type JobSource interface {
 	Jobs(context.Context) ([]job.Status, error)
 }
 
-// jobsTimeout keeps a cluster without a quorum from delaying a node's other metrics for long.
-const jobsTimeout = 2 * time.Second
+const (
+	// jobsWait keeps a cluster without a quorum from delaying a node's other metrics.
+	jobsWait    = 100 * time.Millisecond
+	jobsTimeout = 2 * time.Second
+	maxJobsAge  = 5 * time.Minute
+)
+
+// jobReader reads the status of the jobs in the background, one read at a time.
+type jobReader struct {
+	mu      sync.Mutex
+	running chan struct{} // running is closed when the current read ends. It is nil between reads.
+	all     []job.Status
+	readAt  time.Time // readAt is when the last finished read began, or zero if that read failed.
+}
+
+// read returns the status of the jobs. If reading takes longer than jobsWait, it returns the previous result and its age.
+func (r *jobReader) read(source JobSource) (all []job.Status, age time.Duration, readable bool) {
+	r.mu.Lock()
+	if r.running == nil {
+		r.running = make(chan struct{})
+		go r.refresh(source)
+	}
+	done, isFresh := r.running, false
+	r.mu.Unlock()
+	select {
+	case <-done:
+		isFresh = true
+	case <-time.After(jobsWait):
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !isFresh {
+		age = time.Since(r.readAt)
+	}
+	if r.readAt.IsZero() || age > maxJobsAge {
+		return nil, 0, false
+	}
+	return r.all, age, true
+}
+
+func (r *jobReader) refresh(source JobSource) {
+	ctx, cancel := context.WithTimeout(context.Background(), jobsTimeout)
+	defer cancel()
+	began := time.Now()
+	all, err := source.Jobs(ctx)
+	if err != nil {
+		began = time.Time{}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.running)
+	r.all, r.readAt, r.running = all, began, nil
+}
 
 // The label is not called job, because Prometheus uses that name for the scrape configuration.
 var (
@@ -39,14 +91,12 @@ func (c collector) jobs(out chan<- prometheus.Metric) {
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), jobsTimeout)
-	defer cancel()
-	all, err := source.Jobs(ctx)
-	jobsReadable.emit(out, number(err == nil))
+	all, age, readable := c.jobReader.read(source)
+	jobsReadable.emit(out, number(readable))
 	for i := range all {
 		s := &all[i]
 		jobInfo.emit(out, 1, s.Name, string(s.Kind), s.Bucket, s.Destination)
-		jobLag.emit(out, s.Lag.Seconds(), s.Name)
+		jobLag.emit(out, (s.Lag + age).Seconds(), s.Name)
 		jobInterval.emit(out, s.Job.Interval.Seconds(), s.Name)
 		jobRunning.emit(out, number(s.Node != ""), s.Name)
 		jobPaused.emit(out, number(s.Health == job.Paused), s.Name)

@@ -28,7 +28,10 @@ type Source interface {
 const maxChannels = 4096
 
 // collector turns snapshots into metrics.
-type collector struct{ source Source }
+type collector struct {
+	source    Source
+	jobReader *jobReader
+}
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(out chan<- *prometheus.Desc) {
