@@ -8,8 +8,9 @@ import (
 
 // A client behind a slow link uploads each byte of a coded object once, and downloads each byte once. Each chunk
 // takes longer than the stall timeout of its request, because the chunks share the link.
+//
+// The test runs alone, because a client rightly asks another group for a shard if a node is starved of CPU time.
 func TestCodedObjectOverSlowLink(t *testing.T) {
-	t.Parallel()
 	const size, megabits = 10 << 20, 16
 	l := New(t)
 	k := l.twoNetworks(6)
