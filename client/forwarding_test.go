@@ -87,9 +87,13 @@ func TestForwardingSendsContentOnce(t *testing.T) {
 			s := c.connect(t, client.Config{Forward: foci.ForwardAlways, Credential: credential(t, rights)}).Session(client.SessionOptions{})
 			for _, content := range [][]byte{small, large} {
 				_, err := s.Put(t.Context(), name("denied"), bytes.NewReader(content), int64(len(content)), client.PutOptions{})
-				wantKind(t, foci.Denied, err)
+				// The outcome is unknown if the third group is slow to refuse.
+				if foci.KindOf(err) != foci.OutcomeUnknown || !strings.Contains(err.Error(), "lacks the right") {
+					wantKind(t, foci.Denied, err)
+				}
 			}
 		}
+		wantKind(t, foci.NotFound, failed(c.connect(t, client.Config{}).Session(client.SessionOptions{Read: foci.All}).Stat(t.Context(), name("denied"))))
 	})
 }
 
