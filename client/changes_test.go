@@ -113,12 +113,21 @@ func TestChangesOfVersionsAndLocks(t *testing.T) {
 }
 
 // TestChangesIgnoreMovedRecords checks that a move, a refill and a repair repeat no change, and hide none.
+//
+// A follower may repeat a change if an owner outside the quorum responds late. The bucket that must show no
+// repeats therefore has two groups, so that every round waits for both owners.
 func TestChangesIgnoreMovedRecords(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	s := c.dial(client.SessionOptions{})
-	f := follow(t, s, client.ChangeOptions{})
-	fill(t, everywhere(s), 100)
+	s, missed := c.dial(client.SessionOptions{Timeout: patience}), foci.Name{Bucket: "three-groups", Key: "missed"}
+	checked(0, s.Client().CreateBucket(t.Context(), name("").Bucket, client.BucketOptions{Groups: []foci.Group{1, 2}}))(t)
+	f, ofThree := follow(t, s, client.ChangeOptions{}), checked(s.Changes(t.Context(), missed.Bucket, client.ChangeOptions{}))(t)
+	for i := range 40 {
+		put(t, s, fmt.Sprint("old/", i), []byte("x"))
+	}
+	put(t, s, "large", random(foci.MaxPayload+1, 1))
+	checked(s.Append(t.Context(), name("old/0"), strings.NewReader("y"), 1))(t)
+	checked(s.Remove(t.Context(), name("old/1")))(t)
 	catchUp(t, f)
 	f = follow(t, s, client.ChangeOptions{Cursor: f.Cursor()}) // This feed does not remember the recent changes.
 	put(t, s, "during", nil)
@@ -130,7 +139,7 @@ func TestChangesIgnoreMovedRecords(t *testing.T) {
 	dir := filepath.Dir(filepath.Dir(c.segments(1)[0]))
 	checked(0, os.RemoveAll(dir))(t)
 	checked(0, os.Mkdir(dir, 0o700))(t)
-	put(t, s, "missed", nil)
+	checked(s.Put(t.Context(), missed, strings.NewReader("x"), 1, client.PutOptions{}))(t)
 	c.start(1)
 	soon(t, "the refill begins", func() bool {
 		return failed(s.Client().ChangeLayout(t.Context(), &client.LayoutChange{Refill: c.Layout.Backends[1].ID})) == nil
@@ -139,7 +148,9 @@ func TestChangesIgnoreMovedRecords(t *testing.T) {
 		l := c.Nodes[1].Layout()
 		return len(l.Moves) == 0 && !l.Backend(c.Layout.Backends[1].ID).Birth.IsZero()
 	})
-	wantChanges(t, f, "put missed")
+	put(t, s, "after", nil)
+	wantChanges(t, f, "put after")
+	wantChanges(t, ofThree, "put missed")
 }
 
 // TestChangesAfterCompaction follows a bucket with a feed that is away while compaction moves records, and then while tombstones are destroyed.
