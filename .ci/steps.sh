@@ -66,7 +66,7 @@ together() {
 # precompiled fills the build cache for the steps race and mutants.
 precompiled() {
   if command -v "${CC:-gcc}" >/dev/null; then
-    CGO_ENABLED=1 go list -export -test -race -tags invariants,poison "${concurrent[@]}" >/dev/null || return 1
+    CGO_ENABLED=1 go list -export -test -race -tags invariants,poison ./client "${concurrent[@]}" >/dev/null || return 1
   fi
   go list -export -test -tags mutants ./internal/{core/...,cluster/peer,node,storage/store,transport/mesh} >/dev/null
 }
@@ -122,11 +122,14 @@ scripts_checked() {
     actionlint && goreleaser check
 }
 
-# These packages run under the race detector. The slowest is first, so that the others run in parallel with it.
-concurrent=(./client/... ./internal/storage/... ./internal/transport/... ./internal/base/...
-  ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/node/... ./internal/filesys/... ./internal/core/txn/...)
+# These packages and ./client run under the race detector. The slowest are first, so that the others run in parallel with them.
+concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./client/{focifs,lock,otlp}/... ./internal/transport/...
+  ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/core/txn/...)
 
-# raced runs the tests of concurrent packages under the race detector. The detector needs cgo, so
+raced_client() { raced ci ./client; }
+raced_others() { raced ci "${concurrent[@]}"; }
+
+# raced ci|all PACKAGE… runs tests under the race detector. The detector needs cgo, so
 # raced prints a notice and succeeds if there is no C compiler. The build tags also enable the
 # invariant checks of the state machines and overwrite freed buffers.
 raced() {
@@ -139,10 +142,10 @@ raced() {
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison|ManyVersionsOfOneKey'
   # The detector makes tests with a lot of data ten times slower, so only the nightly run includes
   # them.
-  [ "${1:-}" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
+  [ "$1" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
   # The same applies to these tests, which take 10 to 30 s each under the detector.
-  [ "${1:-}" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
-  CGO_ENABLED=1 go test -race -short -timeout 40m -tags invariants,poison -skip "$skip" "${concurrent[@]}"
+  [ "$1" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
+  CGO_ENABLED=1 go test -race -short -timeout 40m -tags invariants,poison -skip "$skip" "${@:2}"
 }
 
 # fuzzed SECONDS [N] runs the fuzz targets in sequence and divides SECONDS among them, so that adding
