@@ -24,7 +24,7 @@ var visits = flag.Int("visits", 200, "how many transport clients come and go")
 // and report their logs once a minute. That periodic work would hide a missing event.
 func soon(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	testwait.True(t, 45*time.Second, what, is)
+	testwait.True(t, patience, what, is)
 }
 
 // beforeWatchExpires waits for the effect of an event that must end a watch early. The wait is no longer

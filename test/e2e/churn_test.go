@@ -120,7 +120,7 @@ func (w *churnWatch) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause(ctx, 100*time.Millisecond)
 		alive := w.load.Alive()
-		if grown = max(grown, alive); w.load.Written() < 2*grown {
+		if grown = max(grown, alive); alive == 0 || w.load.Written() < 2*grown {
 			continue // until the load has written every object
 		}
 		for _, n := range w.cluster.Nodes {

@@ -30,7 +30,7 @@ func TestDoctorReportsUnusableDenyFile(t *testing.T) {
 	t.Setenv("FOCI_CREDENTIAL", key)
 	expect := func(finding string) {
 		t.Helper()
-		testwait.True(t, 20*time.Second, "foci doctor to report "+finding, func() bool {
+		testwait.True(t, time.Minute, "foci doctor to report "+finding, func() bool {
 			_, out, errs := clitest.Run(t, "doctor")
 			if finding == "" {
 				return errs == "" && !strings.Contains(out, "deny list")

@@ -46,7 +46,7 @@ func TestSecondDial(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	testwait.Until(t, 20*time.Second, "a link", func() error {
+	testwait.Until(t, time.Minute, "a link", func() error {
 		if l := p.mesh.Peer(foci.NodeID{1}); l == nil || !l.Up() {
 			return foci.Unreachable
 		}

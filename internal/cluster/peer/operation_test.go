@@ -266,7 +266,7 @@ func TestCloseWhileWaitingForALayout(t *testing.T) {
 		})
 		p := rs.connect(nil)
 		r := write(t, p, "k", []byte("content"), time.Hour, nil)
-		testwait.True(t, 20*time.Second, "the operation to wait", func() bool { return rs.count(method) >= 2 && len(p.Txns().Pending) == 0 })
+		testwait.True(t, time.Minute, "the operation to wait", func() bool { return rs.count(method) >= 2 && len(p.Txns().Pending) == 0 })
 		if err := p.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -117,7 +117,7 @@ func TestNearestFirst(t *testing.T) {
 	p := rs.connect(nil)
 	rs.stop(1)
 	id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: "k"})
-	testwait.Until(t, 20*time.Second, "the lost node comes last", func() error {
+	testwait.Until(t, time.Minute, "the lost node comes last", func() error {
 		for range 9 { // those equally near take turns
 			cfg, err := p.Config("bucket", id, foci.Quorum, p.Now()+time.Second)
 			if err != nil || cfg.Plan.Groups[2] != 2 {

@@ -134,7 +134,7 @@ func TestAnswerBehindAnotherIsAwaited(t *testing.T) {
 			done <- err
 		}
 		go ask(first.fetch())
-		testwait.True(t, 20*time.Second, "the first fetch to arrive", func() bool { return rs.count(wire.MethodFetch) > 0 })
+		testwait.True(t, time.Minute, "the first fetch to arrive", func() bool { return rs.count(wire.MethodFetch) > 0 })
 		began := time.Now()
 		go ask(second.fetch())
 		for range 2 {

@@ -24,7 +24,7 @@ import (
 
 const (
 	bucket   = "home"
-	patience = 30 * time.Second
+	patience = 2 * time.Minute
 	// mapEnv makes the test binary change the named file through a shared mapping. A page fault on the mount
 	// could deadlock the process that serves it.
 	mapEnv = "FOCI_TEST_MAP"

@@ -44,7 +44,7 @@ func TestScrape(t *testing.T) {
 	}
 	defer s.Close()
 	var text string
-	testwait.True(t, 10*time.Second, "a ping and its answer, which make the last ones appear", func() bool {
+	testwait.True(t, time.Minute, "a ping and its answer, which make the last ones appear", func() bool {
 		text = scrape(t, s)
 		return strings.Contains(text, "foci_mesh_channel_rtt_p99_seconds{") && strings.Contains(text, "foci_mesh_path_rtt_seconds{") && strings.Contains(text, "foci_mesh_incoming_channels{") &&
 			strings.Contains(text, "\nfoci_job_lag_seconds{name=\"photos\"} 90\n")

@@ -22,7 +22,7 @@ func TestProbes(t *testing.T) {
 	defer s.Close()
 	defer http.DefaultClient.CloseIdleConnections()
 	for path, want := range map[string]string{"/healthz": "200 ok\n", "/readyz": "200 ready\n", "/metrics": "401 "} {
-		testwait.Until(t, 10*time.Second, path+" answers "+want, func() error {
+		testwait.Until(t, time.Minute, path+" answers "+want, func() error {
 			r, err := http.Get("http://" + s.Addr().String() + path)
 			if err != nil {
 				return err

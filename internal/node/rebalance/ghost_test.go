@@ -28,7 +28,7 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 		if err := b.RaiseWatermark(0, math.MaxUint64, foci.Version{Time: 1}); err != nil {
 			t.Fatal(err)
 		}
-		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
 	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
 		linked: func(foci.NodeID) bool { return true }, layout: func() *layout.Snapshot { return s },

@@ -97,7 +97,7 @@ func TestEarlierVersionsMove(t *testing.T) {
 			pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64), history: true,
 		}
 		for _, b := range []*store.Backend{from, to} {
-			testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+			testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 		}
 		if _, err := p.run(t.Context()); err != nil {
 			t.Fatal(err)

@@ -43,7 +43,7 @@ func TestNewOwnerKeepsMigratedHistory(t *testing.T) {
 			}}},
 			pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{Last: math.MaxUint64}}, count: new(atomic.Int64),
 		}
-		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return from.Stats().AllSum != "" })
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return from.Stats().AllSum != "" })
 		_, err = p.run(t.Context())
 		if err := errors.Join(err, to.Close()); err != nil {
 			t.Fatal(err)

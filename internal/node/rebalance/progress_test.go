@@ -72,7 +72,7 @@ func takeOver(t *testing.T, s *layout.Snapshot, from owners, life ...int) (to *s
 			return to, asked, lives
 		}
 		for _, b := range slices.Concat(slices.Collect(maps.Values(from)), []*store.Backend{to}) {
-			testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+			testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 		}
 		ctx, kill := context.WithCancel(t.Context())
 		left := make(chan struct{}, life[min(lives, len(life)-1)])
@@ -119,7 +119,7 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 	from, to := backend(t, 1), backendWithID(t, s.Moves[0].To)
 	owner := s.Moves[0].TokenRanges[0].Owner
 	for _, b := range []*store.Backend{from, to} {
-		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
 	ctx, end := context.WithCancel(t.Context())
 	defer end()

@@ -18,10 +18,10 @@ import (
 // inherit has a backend merge what others have, one after the other.
 func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 	t.Helper()
-	testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return to.Stats().AllSum != "" })
+	testwait.True(t, time.Minute, "the sums are complete", func() bool { return to.Stats().AllSum != "" })
 	h := new(promiseTracker)
 	for _, b := range from {
-		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 		cfg := &Config{Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
 		}}}

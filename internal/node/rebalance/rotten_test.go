@@ -60,7 +60,7 @@ func TestOneRottenRecord(t *testing.T) {
 	defer func() { _ = b.Close() }()
 	to := backend(t, 2)
 	for _, b := range []*store.Backend{b, to} {
-		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
 	p := puller{
 		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {

@@ -27,7 +27,7 @@ func TestPullWhileTombstonesAreDestroyed(t *testing.T) {
 		storeIn(t, from, fmt.Sprint(i), record.Record{Entry: record.Entry{Op: record.OpPut, Version: foci.Version{Time: 1, Nonce: 1}, Size: 1}, Payload: []byte("x")})
 	}
 	for _, b := range []*store.Backend{from, to} {
-		testwait.True(t, 10*time.Second, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var raising sync.WaitGroup

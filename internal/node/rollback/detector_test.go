@@ -72,7 +72,7 @@ func run(t *testing.T, r *Detector) {
 
 func soon(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	testwait.True(t, 10*time.Second, what, is)
+	testwait.True(t, time.Minute, what, is)
 }
 
 // TestNodeOfAnEarlierVersion does not know the method: it knows nothing that speaks

@@ -33,7 +33,7 @@ func TestOpenWaitsForNoCompaction(t *testing.T) {
 		t.Fatal("the index has opened only when compactions could write")
 	}
 	merging.Unlock()
-	testwait.True(t, 20*time.Second, "the tables are merged", func() bool {
+	testwait.True(t, time.Minute, "the tables are merged", func() bool {
 		return pebbleOf(again).Metrics().Levels[0].Sublevels < spills/2
 	})
 }

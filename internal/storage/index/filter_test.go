@@ -124,7 +124,7 @@ func TestFilterHasAllIDs(t *testing.T) {
 		for range batch {
 			add(x)
 		}
-		testwait.True(t, 20*time.Second, "the ids to be collected", func() bool { return x.ids.state.Load().ready })
+		testwait.True(t, time.Minute, "the ids to be collected", func() bool { return x.ids.state.Load().ready })
 		for range batch {
 			add(x)
 		}

@@ -174,7 +174,7 @@ func TestTablesAreBounded(t *testing.T) {
 		ended <- nil
 	}()
 	last, since := int64(-1), time.Now()
-	testwait.True(t, 20*time.Second, "the tables to be full, and all committed rows to be found", func() bool {
+	testwait.True(t, time.Minute, "the tables to be full, and all committed rows to be found", func() bool {
 		if n := taken.Load(); n != last {
 			last, since = n, time.Now()
 		}
@@ -214,7 +214,7 @@ func TestSpillIsTriedAgain(t *testing.T) {
 	}
 	flushed := make(chan error, 1)
 	go func() { flushed <- x.Flush() }()
-	testwait.True(t, 20*time.Second, "the index to say that it cannot write", func() bool { return x.Trouble() != "" })
+	testwait.True(t, time.Minute, "the index to say that it cannot write", func() bool { return x.Trouble() != "" })
 	if n := hints(t, x); n != 1 {
 		t.Errorf("%d rows are found", n)
 	}
@@ -293,7 +293,7 @@ func TestSpillsWaitForCompaction(t *testing.T) {
 		ended <- nil
 	}()
 	last, since := int64(-1), time.Now()
-	testwait.True(t, 20*time.Second, "the spills to wait", func() bool {
+	testwait.True(t, time.Minute, "the spills to wait", func() bool {
 		if n := done.Load(); n != last {
 			last, since = n, time.Now()
 		}

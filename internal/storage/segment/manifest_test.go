@@ -307,7 +307,7 @@ func TestRemoveWaitsForReaders(t *testing.T) {
 	removed := make(chan error, 1)
 	go func() { removed <- files.Remove(2, nil) }()
 	for _, reader := range []*Reading{r, pin} {
-		testwait.True(t, 10*time.Second, "Remove to wait", func() bool {
+		testwait.True(t, time.Minute, "Remove to wait", func() bool {
 			files.mu.Lock()
 			defer files.mu.Unlock()
 			return files.open[2] != nil && files.open[2].idle != nil

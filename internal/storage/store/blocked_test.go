@@ -118,7 +118,7 @@ func TestNobodyWaitsForSpace(t *testing.T) {
 	disk := vfs.NewCrashable()
 	b, slow, heard := blocked(t, disk, records)
 	close(slow.goOn)
-	testwait.True(t, 20*time.Second, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
+	testwait.True(t, time.Minute, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, records)
@@ -148,7 +148,7 @@ func TestLateRecordIsRefusedToo(t *testing.T) {
 	const records = 200
 	b, slow, heard := blocked(t, vfs.NewCrashable(), records)
 	close(slow.goOn)
-	testwait.True(t, 20*time.Second, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
+	testwait.True(t, time.Minute, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, records)

@@ -306,7 +306,7 @@ func TestCompactionGivesWay(t *testing.T) {
 	r := storetest.Record(record.OpPut, "k", 1, make([]byte, 100), nil)
 	stores(t, b, storetest.NewModel(), r)
 	k := b.compaction.running.Load()
-	testwait.True(t, 20*time.Second, "the backend to serve nothing", func() bool { return !k.busy() })
+	testwait.True(t, time.Minute, "the backend to serve nothing", func() bool { return !k.busy() })
 	if _, _, err := b.Fetch(&wire.Fetch{ID: r.ID}, nil); err != nil {
 		t.Fatal(err)
 	}

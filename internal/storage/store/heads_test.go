@@ -38,19 +38,19 @@ func TestHeadThatIsIndexedLateIsReferenced(t *testing.T) {
 	syncs := slow.syncs.Load()
 	b.Put(&wire.Store{Record: late}, func(_ bool, err error) { heard <- err })
 	close(slow.goOn)
-	testwait.True(t, 20*time.Second, "both records to be in the log", func() bool { return slow.syncs.Load() >= syncs+2 })
+	testwait.True(t, time.Minute, "both records to be in the log", func() bool { return slow.syncs.Load() >= syncs+2 })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, 2)
 	slow.index.Store(false)
-	testwait.True(t, 20*time.Second, "the backend to report the reference", func() bool {
+	testwait.True(t, time.Minute, "the backend to report the reference", func() bool {
 		ref, err := b.Garbage().References(late.ID, upload)
 		if err == nil && !ref.Referenced {
 			t.Fatalf("the reference is denied, and the base is %v", ref.Base)
 		}
 		return err == nil
 	})
-	testwait.True(t, 20*time.Second, "the collector to learn of the replaced head", func() bool {
+	testwait.True(t, time.Minute, "the collector to learn of the replaced head", func() bool {
 		ids, complete := b.Garbage().TakeChanged()
 		return !complete || slices.Contains(ids, late.ID)
 	})

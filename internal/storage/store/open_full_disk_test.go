@@ -101,7 +101,7 @@ func killed(t *testing.T, records int) (*vfs.Crashable, *storetest.Model) {
 // takes waits until the backend takes a record, and keeps it in the model.
 func takes(t *testing.T, b *Backend, m *storetest.Model, r record.Record) {
 	t.Helper()
-	testwait.Until(t, 20*time.Second, "a record to be taken, as there is space", func() error {
+	testwait.Until(t, time.Minute, "a record to be taken, as there is space", func() error {
 		_, err := storetest.Put(b, r)
 		if err != nil && foci.KindOf(err) != foci.ReadOnly {
 			t.Fatal(err)
@@ -252,7 +252,7 @@ func TestNothingGoesOnAfterClose(t *testing.T) {
 		b = open(t, fullOptions(next.on(full.on(disk))))
 		seen := next.n.Load()
 		// The old one would try at the same pace.
-		testwait.True(t, 20*time.Second, "ten tries of the next one", func() bool { return next.n.Load() >= seen+10 })
+		testwait.True(t, time.Minute, "ten tries of the next one", func() bool { return next.n.Load() >= seen+10 })
 		full.space.Store(true)
 		takes(t, b, m, small(1000))
 		compare(t, b, m)

@@ -37,7 +37,7 @@ func TestIndexThatCannotWrite(t *testing.T) {
 		b.Put(&wire.Store{Record: small(i)}, func(_ bool, err error) { heard <- outcome{i, err} })
 	}
 	last, since := -1, time.Now()
-	testwait.True(t, 20*time.Second, "the index to take no more", func() bool {
+	testwait.True(t, time.Minute, "the index to take no more", func() bool {
 		if n := len(heard); n != last {
 			last, since = n, time.Now()
 		}

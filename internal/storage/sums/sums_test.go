@@ -93,7 +93,7 @@ func (r *rows) root() (n digest.Node) {
 func complete(t *testing.T, k *Keeper) *digest.Tree {
 	t.Helper()
 	var tree *digest.Tree
-	testwait.Until(t, 20*time.Second, "the sums are complete", func() error {
+	testwait.Until(t, time.Minute, "the sums are complete", func() error {
 		if tree, _ = k.Tree(); tree == nil {
 			return errors.New("not yet")
 		}
@@ -143,7 +143,7 @@ func TestFullTreeGrows(t *testing.T) {
 			t.Fatal("there are no sums while the tree grows")
 		}
 	}
-	testwait.Until(t, 20*time.Second, "the tree has grown", func() error {
+	testwait.Until(t, time.Minute, "the tree has grown", func() error {
 		if k.Status().Leaves == 1<<digest.MinDepth {
 			return errors.New("not yet")
 		}

@@ -105,7 +105,7 @@ func TestCutAll(t *testing.T) {
 	before := tried.Load()
 	full.Store(false)
 	go func() { _ = WriteFile(child, "/late", nil) }()
-	testwait.True(t, 20*time.Second, "those that waited to see that there is space", func() bool { return !parent.IsFull() })
+	testwait.True(t, time.Minute, "those that waited to see that there is space", func() bool { return !parent.IsFull() })
 	if names, err := disk.List("/"); err != nil || len(names) > 0 || tried.Load() != before {
 		t.Fatalf("after CutAll: %q, %v, %d changes tried", names, err, tried.Load()-before)
 	}

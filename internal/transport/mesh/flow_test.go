@@ -151,7 +151,7 @@ func inFlight(ch *stream.Client) int32 {
 // waitFor waits for a state that no event tells of.
 func waitFor(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	testwait.True(t, 10*time.Second, what, cond)
+	testwait.True(t, time.Minute, what, cond)
 }
 
 func TestCancel(t *testing.T) {

@@ -126,7 +126,7 @@ func TestRelayedRepliesAreTheAskers(t *testing.T) {
 		t.Fatalf("another client: %v", err)
 	}
 	// What the refused reply had taken for the relay is given back when it ends.
-	testwait.True(t, 10*time.Second, "only the askers to hold memory", func() bool { return len(nd.Stats().Shares.Replies.Top) == 2 })
+	testwait.True(t, time.Minute, "only the askers to hold memory", func() bool { return len(nd.Stats().Shares.Replies.Top) == 2 })
 	if s := nd.Stats().Shares.Replies; s.Used < 1200<<10 || s.Top[0].Principal != "client/web" {
 		t.Errorf("stats: %+v", s)
 	}

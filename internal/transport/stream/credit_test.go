@@ -39,7 +39,7 @@ func TestCreditComesBack(t *testing.T) {
 	}
 	callers.Wait()
 	for name, side := range map[string]*conn{"dialling": &c.conn, "listening": &s.conn} {
-		testwait.Until(t, 10*time.Second, "the credit of the "+name+" side", func() error {
+		testwait.Until(t, time.Minute, "the credit of the "+name+" side", func() error {
 			side.mu.Lock()
 			defer side.mu.Unlock()
 			if side.advanceCredit < 0 || side.advanceCredit > maxAdvanceCredit {

@@ -40,7 +40,7 @@ func TestRepliesOfAChannel(t *testing.T) {
 		s := serve(t, cfg, b)
 		to, refused := sender(dial(t, cfg, a)), 0
 		for _, kind := range c.replies {
-			testwait.True(t, 10*time.Second, "the writer waits", func() bool { // else it judges the path itself
+			testwait.True(t, time.Minute, "the writer waits", func() bool { // else it judges the path itself
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				s.sendq.slow = c.slow

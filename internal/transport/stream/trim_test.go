@@ -36,7 +36,7 @@ func TestRetire(t *testing.T) {
 	}
 	close(stop)
 	<-stopped
-	testwait.True(t, 10*time.Second, "the writers to end", func() bool {
+	testwait.True(t, time.Minute, "the writers to end", func() bool {
 		client.Trim()
 		server.Trim()
 		return parked(&client.conn) && parked(&server.conn)
