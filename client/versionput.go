@@ -32,8 +32,8 @@ type PutVersionOptions struct {
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
 	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
-	// treats every ID as deleted that a destroyed tombstone may cover. An index rebuild can bring back a deletion from
-	// before feature level 3. Store the versions of such an object with increasing IDs.
+	// treats every ID as deleted that a destroyed tombstone may cover, so that a deleted ID is not used again.
+	// Store the versions of such an object with increasing IDs.
 	Undelete bool
 }
 

@@ -20,8 +20,8 @@ import (
 //     was read. The condition ensures that nobody has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
-//  5. If a first write could have stated a floor above the ID, look for a floor that only a minority of the replicas has.
-//     Do so before step 2 too, and then require a response from every group.
+//  5. If a first write could have stated a floor above the ID, ask every group for its floor. Do so before step 2 too.
+//     In that case every group must also store the version, so that all of them refuse a delayed first write.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -116,17 +116,36 @@ func (v *Import) supersedes(held *Version) bool {
 
 // present ends the insertion of a version that the object has.
 func (m *insertion) present(now time.Duration) quorum.Out {
+	if m.raiseLevel() {
+		return m.again(now)
+	}
 	return m.checkFloors(now, m.cfg.Level, func(now time.Duration) quorum.Out { return m.finish(now, true) })
+}
+
+// mayBeBelowFloor reports whether a destroyed tombstone or an outbid first put could have a floor that covers the ID. Such a
+// floor is at most the watermark or the version of the object's tombstone.
+func (m *insertion) mayBeBelowFloor() bool { return !later(m.watermark, m.emptied).Less(m.v.ID) }
+
+// raiseLevel makes the remaining steps reach every group, if a delayed first put could state a floor above the ID. A replica refuses
+// that put once it has the object's base. With object lock, no put states a floor. The result reports whether the level has changed.
+func (m *insertion) raiseLevel() bool {
+	if m.cfg.Level == foci.All || m.cfg.Plan.Locked || !m.mayBeBelowFloor() {
+		return false
+	}
+	m.cfg.Level = foci.All
+	return true
 }
 
 // checkFloors calls next unless a replica has a floor that covers the ID. A destroyed tombstone or an outbid first put may have
 // left such a floor on a minority of the replicas. Repair would spread that floor and erase the version, so checkFloors spreads
-// the floor at once and fails. Such a floor is at most the watermark or the version of the object's tombstone.
+// the floor at once and fails.
 func (m *insertion) checkFloors(now time.Duration, level foci.Level, next func(time.Duration) quorum.Out) quorum.Out {
-	if later(m.watermark, m.emptied).Less(m.v.ID) {
+	if !m.mayBeBelowFloor() {
 		return next(now)
 	}
-	request := func(t wire.Target) codec.Message { return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID} }
+	request := func(t wire.Target) codec.Message {
+		return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID, Inserts: true}
+	}
 	return askAll(now, &m.operation, level, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
 		for _, r := range replies {
 			if !r.Floor.Less(m.v.ID) {
@@ -197,7 +216,10 @@ func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, 
 // add stores a version that the object does not have. Every group must first report its floor. A check after the store would not
 // be enough: if it failed, the caller would find the version later and consider it safe.
 func (m *insertion) add(now time.Duration, c *Current) quorum.Out {
-	return m.checkFloors(now, foci.All, func(now time.Duration) quorum.Out { return m.addChecked(now, c) })
+	return m.checkFloors(now, foci.All, func(now time.Duration) quorum.Out {
+		m.raiseLevel()
+		return m.addChecked(now, c)
+	})
 }
 
 func (m *insertion) addChecked(now time.Duration, c *Current) quorum.Out {

@@ -178,7 +178,22 @@ func TestInsertionBelowTheWatermarkNeedsAllGroups(t *testing.T) {
 	r.want("new", "old")
 }
 
-// The floor of a tombstone that was destroyed below feature level 3 returns if a replica rebuilds its index.
+// A group that lacks the version could still accept a delayed first put, whose floor would erase the version.
+func TestInsertionBelowTheWatermarkIsStoredByAllGroups(t *testing.T) {
+	r, _, _ := destroyed(t)
+	r.plan.Groups, r.before = []foci.Group{1, 2, 3}, func() { r.down = 3 }
+	for _, attempt := range []string{"first", "repeated"} {
+		if err := r.insert("old", Import{ID: idAt(5)}); err == nil {
+			t.Errorf("the %s insertion succeeded without group 3", attempt)
+		}
+	}
+	r.down = 0
+	if err := r.insert("old", Import{ID: idAt(5)}); err != nil {
+		t.Errorf("with all groups: %v", err)
+	}
+	r.want("old")
+}
+
 func TestUndeletionAvoidsTheIDsOfADestroyedFloor(t *testing.T) {
 	r, _, floor := destroyed(t)
 	if err := r.insert("a", Import{ID: idAt(5), Undelete: true}); foci.KindOf(err) != foci.Gone {

@@ -68,6 +68,8 @@ func (r *replica) answer(m codec.Message) quorum.Answer {
 		return quorum.Answer{Msg: &wire.FetchReply{Epoch: 1, Name: name, Entries: []wire.FetchedEntry{{Entry: rec.Entry, Meta: rec.Meta, Bytes: n}}}, Body: rec.Payload[:n]}
 	case *wire.VersionSet:
 		return quorum.Answer{Msg: versionset.Of(r.log.From(foci.Version{})).Answer(m)}
+	case *wire.Hint:
+		return quorum.Answer{Err: foci.Errorf(foci.Invalid, "this replica keeps no hints")}
 	}
 	return r.store(m.(*wire.Store))
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// TestGuessFieldsAreAppended checks that Store.Guessed, Store.Adds and Prepare.Anchor only extend the encoding of 0.4.0, and that
+// TestGuessFieldsAreAppended checks that Store.Guessed, Store.Adds, VersionSet.Inserts and Prepare.Anchor only extend the encoding of 0.4.0, and that
 // a reused message does not keep them.
 func TestGuessFieldsAreAppended(t *testing.T) {
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut}}
 	for _, c := range []struct{ with, without, decoded codec.Message }{
 		{&Store{Record: rec, Access: AccessData, Guessed: true}, &Store{Record: rec, Access: AccessData}, &Store{}},
 		{&Store{Record: rec, Adds: true}, &Store{Record: rec}, &Store{}},
+		{&VersionSet{Limit: 1, Inserts: true}, &VersionSet{Limit: 1}, &VersionSet{}},
 		{&Prepare{Anchor: "s/1"}, &Prepare{}, &Prepare{}},
 	} {
 		with, without := c.with.Append(nil), c.without.Append(nil)

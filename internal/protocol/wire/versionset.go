@@ -18,12 +18,17 @@ type VersionSet struct {
 	Only   foci.Version // Only, if not zero, selects just this ID.
 	Limit  uint32       // 0 or more than MaxVersionRows means MaxVersionRows
 	Scope
+	// Inserts makes the replica respond only if no destroyed erasure can return. It needs feature level 3, and is omitted when false.
+	Inserts bool
 }
 
 // Append appends the binary encoding to b.
 func (v *VersionSet) Append(b []byte) []byte {
 	b = codec.AppendVersion(append(v.append(b), v.ID[:]...), v.Before)
-	return v.appendScope(codec.AppendU32(codec.AppendVersion(b, v.Only), v.Limit))
+	if b = v.appendScope(codec.AppendU32(codec.AppendVersion(b, v.Only), v.Limit)); v.Inserts {
+		b = codec.AppendBool(b, true)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -35,6 +40,7 @@ func (v *VersionSet) Decode(r *codec.Reader) {
 		v.Limit = MaxVersionRows
 	}
 	v.decodeScope(r)
+	v.Inserts = readOptional(r)
 }
 
 // About returns the ID of the object.

@@ -50,6 +50,10 @@ type compactor struct {
 	history *historyPolicy
 	closing <-chan struct{}
 
+	watermarks *WatermarkStore
+	destroyed  *destroyedList
+	search     destroyedSearch
+
 	thorough *atomic.Bool // Compaction.thorough
 	// lastEligible, if not zero, is the newest segment that the running compaction may rewrite.
 	lastEligible uint64
@@ -105,6 +109,7 @@ func (b *Backend) startCompaction(m *segment.Manifest) {
 	k := &compactor{
 		opts: &b.opts, log: b.log, reader: &b.reader, health: &b.health, queue: b.queue,
 		hints: &b.hints, history: &b.history, closing: b.closing, thorough: &b.compaction.thorough,
+		watermarks: &b.watermarks, destroyed: b.garbage.destroyed,
 		manifest: m, began: time.Now(), limiter: compactionPace{rate: &b.compaction.rate},
 		chooser:     compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
 		runRequests: make(chan chan<- error), wakeup: make(chan struct{}, 1), asyncRequests: make(chan struct{}, 1), ended: make(chan struct{}),
@@ -169,10 +174,14 @@ func (cp *Compaction) BeThorough() { cp.thorough.Store(true) }
 // wake notifies the compactor that the disk is full or a segment was sealed.
 func (cp *Compaction) wake() {
 	if k := cp.running.Load(); k != nil {
-		select {
-		case k.wakeup <- struct{}{}:
-		default:
-		}
+		k.wake()
+	}
+}
+
+func (k *compactor) wake() {
+	select {
+	case k.wakeup <- struct{}{}:
+	default:
 	}
 }
 
@@ -225,6 +234,7 @@ func (k *compactor) work() {
 		if result != nil {
 			result <- err
 		}
+		k.searchDestroyed()
 	}
 }
 

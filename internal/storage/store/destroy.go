@@ -93,6 +93,8 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
+	g.destroyed.destructions.running.Add(1)
+	defer g.destroyed.destructions.running.Add(-1)
 	arrival, err := g.reader.latestArrival(ids, versions)
 	if err != nil {
 		return nil, err
@@ -132,7 +134,7 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 		err = cmp.Or(err, <-ended)
 	}
 	if len(listed) > 0 && listErr == nil { // Flush the index, so that a crash cannot bring back the erasures' rows.
-		err = cmp.Or(err, g.withCompactor(func(k *compactor) error { return k.health.flushIndex() }))
+		err = cmp.Or(err, g.withCompactor(func(k *compactor) error { return g.destroyed.destructions.flush(k.health) }))
 	}
 	return gone, cmp.Or(err, listErr)
 }

@@ -11,6 +11,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
 
@@ -46,6 +47,8 @@ func (e destroyedEntry) segment() uint64 { return binary.LittleEndian.Uint64(e[:
 
 func (e destroyedEntry) compare(other destroyedEntry) int { return bytes.Compare(e[:], other[:]) }
 
+func isListable(op record.Op) bool { return op == record.OpErase || op == record.OpEmpty }
+
 func hasEntry(sorted []destroyedEntry, e destroyedEntry) bool {
 	_, found := slices.BinarySearchFunc(sorted, e, destroyedEntry.compare)
 	return found
@@ -66,7 +69,9 @@ func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []dest
 
 // destroyedList is the file that lists the destroyed records of emptied objects.
 type destroyedList struct {
-	opts *Options
+	opts         *Options
+	destructions destructions
+	complete     atomic.Bool // complete caches the existence of completeFile.
 
 	mu     sync.Mutex // mu guards the file and pruned.
 	pruned int64      // pruned is the file's size after it was last pruned.
@@ -155,7 +160,7 @@ type destroyedFilter struct {
 
 // has reports whether a record was destroyed. It reads the list only if the replay meets a record that the list could name.
 func (f *destroyedFilter) has(r *record.Record, at segment.Loc) (bool, error) {
-	if r.Op != record.OpErase && r.Op != record.OpEmpty {
+	if !isListable(r.Op) {
 		return false, nil
 	}
 	if !f.loaded {

@@ -3,15 +3,21 @@ package store
 import (
 	"math"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // emptied stores an object that has lost its only version. It returns that version and the tombstone.
@@ -97,6 +103,54 @@ func TestDestroyedListNeedsLevel3(t *testing.T) {
 	if _, err := o.FS.Stat(b.garbage.destroyed.name()); err == nil {
 		t.Error("the list was written before the upgrade was finalized")
 	}
+}
+
+// confirmed sends the request with which an insertion checks the floor.
+func confirmed(b *Backend, r *record.Record) error {
+	_, err := b.VersionSet(&wire.VersionSet{ID: r.ID, Only: r.Version, Inserts: true})
+	return err
+}
+
+func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
+	var finalized atomic.Bool
+	o := testOptions(vfs.NewCrashable())
+	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || finalized.Load() }, true
+	b := open(t, o)
+	old, empty := emptied(t, b)
+	if gone, err := destroyOne(b, &empty); !gone || err != nil {
+		t.Fatal(gone, err)
+	}
+	other := storetest.Versioned(record.OpEmpty, "other", 350, record.VersionHeader{Prev: old.Version, Erased: record.Erasure{ID: old.Version, AndOlder: true}}, nil)
+	versionModel{}.inherit(t, b, other)
+	wantKind(t, confirmed(b, &old), foci.NotReady)
+
+	finalized.Store(true)
+	b.compaction.wake()
+	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
+	versionModel{}.inherit(t, b, storetest.Versioned(record.OpVersion, "k", 400, record.VersionHeader{ID: old.Version}, old.Payload))
+	b = rebuilt(t, b, o) // The rebuilt index must have the erasure of the other key, and not the destroyed erasure.
+	defer closeIt(t, b)
+	noError(t, confirmed(b, &old))
+}
+
+// If the index cannot be flushed, a crash brings back the rows of a destroyed object.
+func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
+	var full atomic.Bool
+	b := open(t, fullOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+		if full.Load() && op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "/index/") {
+			return &pathError{op.Path}
+		}
+		return nil
+	})))
+	defer closeIt(t, b)
+	old, empty := emptied(t, b)
+	full.Store(true)
+	if gone, err := destroyOne(b, &empty); !gone || err == nil {
+		t.Fatalf("destroyed %t, %v; want a destruction whose flush fails", gone, err)
+	}
+	wantKind(t, confirmed(b, &old), foci.ReadOnly)
+	full.Store(false)
+	testwait.Until(t, storetest.Patience, "the index is flushed", func() error { return confirmed(b, &old) })
 }
 
 // FuzzDestroyedList starts from any file. A new entry must be readable, and a long file loses the entries of removed segments.

@@ -16,10 +16,11 @@ func (b *Backend) connectParts() {
 	heads.freedSince.Store(b.opts.Now())
 	b.history = historyPolicy{heads: heads, opts: &b.opts, reader: rd, dir: &b.dir, ranges: &b.ranges}
 	b.seals = sealer{queue: b.queue, health: h}
-	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h}
+	destroyed := &destroyedList{opts: &b.opts}
+	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h, destroyed: destroyed}
 	b.garbage = Garbage{
 		reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction, heads: heads,
-		listings: new(headListings), destroyed: &destroyedList{opts: &b.opts},
+		listings: new(headListings), destroyed: destroyed,
 	}
 	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, heads: heads, closing: b.closing}
 

@@ -22,7 +22,10 @@ func (b *Backend) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err 
 		return rep, err
 	}
 	defer b.leaveUse()
-	if rep, err = b.setRows(m); err != nil {
+	if rep, err = b.setRows(m); err == nil && m.Inserts {
+		err = b.garbage.confirmDestroyed()
+	}
+	if err != nil {
 		return wire.VersionSetReply{}, err
 	}
 	meta := 0

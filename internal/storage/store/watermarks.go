@@ -11,10 +11,14 @@ import (
 // WatermarkStore reads and raises the watermarks of the backend's id ranges. A raise is a record in
 // the log.
 type WatermarkStore struct {
-	visible *visibleState
-	queue   *queue
-	health  *health
+	visible   *visibleState
+	queue     *queue
+	health    *health
+	destroyed *destroyedList
 }
+
+// isEmpty reports whether the backend has no watermark, and has therefore never destroyed a record.
+func (w *WatermarkStore) isEmpty() bool { return len(w.visible.watermarks.Load().Ranges()) == 0 }
 
 // Newest returns the newest watermark of the ids in tokenRanges.
 func (w *WatermarkStore) Newest(tokenRanges []ring.TokenRange) foci.Version {
@@ -59,6 +63,9 @@ func (w *WatermarkStore) Raise(from, to uint64, v foci.Version) error {
 func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.Pos) error {
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
+	}
+	if w.isEmpty() {
+		w.destroyed.beforeFirstWatermark()
 	}
 	rec := watermarkRecord(from, to, v)
 	rec.Origin = origin
