@@ -32,7 +32,7 @@ type PutVersionOptions struct {
 	// shortens a retention or lifts a hold. The bucket's default retention does not apply.
 	Lock ObjectLock
 	// Undelete reports that this bucket may have held the object before. If the object has no records, PutVersion then
-	// treats every ID as deleted that a destroyed tombstone may cover, so that a deleted ID is not used again.
+	// refuses every ID that a destroyed tombstone may cover, so that it never reuses a deleted ID.
 	// Store the versions of such an object with increasing IDs.
 	Undelete bool
 }
@@ -53,7 +53,7 @@ type PutVersionOptions struct {
 //   - ClockAhead if the version is more than [foci.MaxClockAhead] in the future.
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
 //   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
-//     PutVersion also needs every group if the ID is older than the object's tombstone, or than a destroyed tombstone of any key.
+//     PutVersion also needs every group if the ID is older than 12 hours, the object's tombstone, or a destroyed tombstone of any key.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {

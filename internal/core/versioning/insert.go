@@ -21,7 +21,7 @@ import (
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
 //  5. If a first write could have stated a floor above the ID, ask every group for its floor. Do so before step 2 too.
-//     In that case every group must also store the version, so that all of them refuse a delayed first write.
+//     Without object lock, every group must then also store the version, so that all of them refuse a delayed first write.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -42,7 +42,12 @@ type insertion struct {
 	watermark foci.Version // watermark is the highest watermark that the reads have returned.
 	// emptied is the highest base without a version that the reads have returned.
 	emptied foci.Version
+	// old reports that a group outside the quorum may have a watermark above the ID.
+	old bool
 }
+
+// minWatermarkAge is half of the age at which tombstones are destroyed by default. The other half allows for wrong clocks.
+const minWatermarkAge = 12 * time.Hour
 
 // NewInsert returns a machine that gives an object the version v. The version is current if no version has a
 // higher ID. If the object has that ID with an older Written, the machine replaces the version's content. If the
@@ -53,6 +58,7 @@ type insertion struct {
 func NewInsert(cfg quorum.Config, n foci.Name, v Import) *Machine[bool] {
 	cfg.NoFloor = true
 	m := &insertion{Machine: newMachine[bool](cfg, n), v: v}
+	m.old = !cfg.Plan.Locked && v.ID.Time < cfg.Clock()-int64(minWatermarkAge)
 	m.inserts, m.start = true, m.read
 	return m.Machine
 }
@@ -123,11 +129,13 @@ func (m *insertion) present(now time.Duration) quorum.Out {
 }
 
 // mayBeBelowFloor reports whether a destroyed tombstone or an outbid first put could have a floor that covers the ID. Such a
-// floor is at most the watermark or the version of the object's tombstone.
-func (m *insertion) mayBeBelowFloor() bool { return !later(m.watermark, m.emptied).Less(m.v.ID) }
+// floor is at most a group's watermark or the version of the object's tombstone.
+func (m *insertion) mayBeBelowFloor() bool {
+	return m.old || !later(m.watermark, m.emptied).Less(m.v.ID)
+}
 
-// raiseLevel makes the remaining steps reach every group, if a delayed first put could state a floor above the ID. A replica refuses
-// that put once it has the object's base. With object lock, no put states a floor. The result reports whether the level has changed.
+// raiseLevel makes the remaining steps reach every group, if a delayed first put could state a floor above the ID. A replica that
+// has stored the inserted version refuses the delayed put, whose ballot is lower. With object lock, no put states a floor. The result reports whether the level has changed.
 func (m *insertion) raiseLevel() bool {
 	if m.cfg.Level == foci.All || m.cfg.Plan.Locked || !m.mayBeBelowFloor() {
 		return false
@@ -136,9 +144,9 @@ func (m *insertion) raiseLevel() bool {
 	return true
 }
 
-// checkFloors calls next unless a replica has a floor that covers the ID. A destroyed tombstone or an outbid first put may have
-// left such a floor on a minority of the replicas. Repair would spread that floor and erase the version, so checkFloors spreads
-// the floor at once and fails.
+// checkFloors calls next unless a replica has a floor or another erasure that covers the ID. A destroyed tombstone or an outbid first
+// put may have left such an erasure on a minority of the replicas. Repair would spread that erasure and delete the version, so
+// checkFloors spreads the erasure at once and fails.
 func (m *insertion) checkFloors(now time.Duration, level foci.Level, next func(time.Duration) quorum.Out) quorum.Out {
 	if !m.mayBeBelowFloor() {
 		return next(now)
@@ -150,6 +158,9 @@ func (m *insertion) checkFloors(now time.Duration, level foci.Level, next func(t
 		for _, r := range replies {
 			if !r.Floor.Less(m.v.ID) {
 				return m.store(now, record.Erasure{ID: r.Floor, AndOlder: true}.Record(m.id, m.name), m.refuse)
+			}
+			if len(r.Rows) > 0 && r.Rows[0].Erased {
+				return m.store(now, record.Erasure{ID: m.v.ID}.Record(m.id, m.name), m.refuse)
 			}
 		}
 		return next(now)

@@ -178,6 +178,18 @@ func TestInsertionBelowTheWatermarkNeedsAllGroups(t *testing.T) {
 	r.want("new", "old")
 }
 
+// Group 3 has rebuilt its index and found a destroyed erasure. The other groups have no watermark that would hint at it.
+func TestInsertionOfAnOldIDFindsAStrayErasure(t *testing.T) {
+	for _, stray := range []wire.VersionSetReply{{Epoch: 1, Floor: idAt(6)}, {Epoch: 1, Rows: []wire.VersionRow{{ID: idAt(5), Erased: true}}}} {
+		r := newReplica(t)
+		r.plan.Groups, r.stray, r.clock = []foci.Group{1, 2, 3}, &stray, int64(2*minWatermarkAge)
+		if err := r.insert("old", Import{ID: idAt(5)}); foci.KindOf(err) != foci.Gone {
+			t.Errorf("with %+v: got %v, want Gone", stray, err)
+		}
+		r.want()
+	}
+}
+
 // A group that lacks the version could still accept a delayed first put, whose floor would erase the version.
 func TestInsertionBelowTheWatermarkIsStoredByAllGroups(t *testing.T) {
 	r, _, _ := destroyed(t)

@@ -24,6 +24,8 @@ type replica struct {
 	clock int64
 	plan  quorum.Plan
 	down  foci.Group // down is a group that does not respond.
+	// stray, if not nil, is the version set that group 3 reports instead of the log's.
+	stray *wire.VersionSetReply
 	// watermark is only reported. The replica refuses no record because of it.
 	watermark record.Watermark
 	// before, if not nil, runs once before the next versioned record is stored.
@@ -45,6 +47,9 @@ func (r *replica) run(m quorum.Machine) {
 		a := quorum.Answer{Err: foci.Errorf(foci.NoRoute, "the node is down")}
 		if asks[0].Group != r.down {
 			a = r.answer(asks[0].Msg)
+		}
+		if _, ok := a.Msg.(*wire.VersionSetReply); ok && asks[0].Group == 3 && r.stray != nil {
+			a.Msg = r.stray
 		}
 		out = m.Answer(0, asks[0].RequestID, a)
 	}

@@ -18,6 +18,8 @@ type sweep struct {
 	classifier   classifier
 	dispositions []disposition // what to do with each record, in log order; one byte each
 	record       int           // index of the record that walk is visiting
+	// onDamage is called for each damaged range of the segment. If it is nil, damage ends the walk.
+	onDamage func(from, to uint32) error
 
 	keepBytes     uint64 // bytes of the records that must be rewritten, including control records
 	deferredBytes uint64 // the part of keepBytes that is expired history but cannot be dropped until an older record is gone

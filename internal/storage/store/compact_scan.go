@@ -92,7 +92,7 @@ func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...dispo
 			return nil
 		}
 		return fn(h, loc)
-	}, nil)
+	}, w.onDamage)
 }
 
 // locatedHead is an object record that walkByID has found. It omits the record's metadata, except

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"sync/atomic"
 
 	"github.com/foci-store/foci"
@@ -22,7 +23,7 @@ const completeFile = "destroyed.complete"
 type destructions struct {
 	running  atomic.Int32  // running counts the calls of Garbage.Destroy.
 	failures atomic.Uint64 // failures counts the failed flushes.
-	covered  atomic.Uint64 // covered is the value of failures at the start of a flush that succeeded.
+	covered  atomic.Uint64 // covered counts the failures that precede a successful flush.
 }
 
 func (d *destructions) flush(h *health) error {
@@ -35,7 +36,8 @@ func (d *destructions) flush(h *health) error {
 	return nil
 }
 
-// mayBeUnflushed loads running first, because Destroy counts a failure before it ends.
+// mayBeUnflushed reports whether a crash could undo a destruction. It reads running first, because Destroy increments
+// failures before it decrements running.
 func (d *destructions) mayBeUnflushed() bool {
 	return d.running.Load() > 0 || d.failures.Load() != d.covered.Load()
 }
@@ -72,16 +74,18 @@ func (l *destroyedList) markComplete() error {
 	return vfs.WriteFile(l.opts.FS, l.opts.FS.PathJoin(l.opts.Dir, completeFile), nil)
 }
 
-// beforeFirstWatermark spares the search on a backend that has destroyed nothing below feature level 3.
-func (l *destroyedList) beforeFirstWatermark() {
-	if l.opts.allows(feature.Recovery) {
+// completeIfUnused marks the list complete if the backend has reached feature level 3 without a watermark. Such a
+// backend has destroyed nothing, so it needs no search.
+func (l *destroyedList) completeIfUnused(w *WatermarkStore) {
+	if l.opts.allows(feature.Recovery) && w.isEmpty() {
 		_ = l.markComplete() // Without the file, the compactor searches the log.
 	}
 }
 
 // destroyedSearch is the compactor's progress in completing the [destroyedList]. It starts again after a restart.
 type destroyedSearch struct {
-	done, last uint64 // The segments after done, up to last, remain. last is 0 before the search has begun.
+	done       uint64 // done is the newest segment that has been searched.
+	last       uint64 // last is the final segment to search, or 0 before the search begins.
 	lastLogged string
 }
 
@@ -94,7 +98,7 @@ func (k *compactor) searchDestroyed() {
 	more, err := k.searchStep()
 	if err != nil && foci.KindOf(err) != foci.Closed && err.Error() != k.search.lastLogged {
 		k.search.lastLogged = err.Error()
-		k.log.Warn("cannot search the log for destroyed versions; imports and mirrors of old versions wait until the search ends", "err", err)
+		k.log.Warn("cannot search the log for destroyed versions; imports and mirrors of old versions fail until the search ends; refill the backend if the error persists", "err", err)
 	}
 	if more && err == nil {
 		k.wake()
@@ -116,7 +120,7 @@ func (k *compactor) searchStep() (more bool, err error) {
 	for _, next := range sealed {
 		if s.done < next.Number && next.Number <= s.last {
 			if err := k.listDead(next); err != nil {
-				return false, err
+				return false, fmt.Errorf("segment %d: %w", next.Number, err)
 			}
 			s.done = next.Number
 			return true, nil
@@ -138,6 +142,7 @@ func (k *compactor) listDead(s compaction.Segment) error {
 	defer file.Done()
 	k.limiter.resume()
 	w := k.newSweep(file, s.Number, segment.HeaderSize, uint32(s.Bytes)+segment.HeaderSize)
+	w.onDamage = func(_, _ uint32) error { return nil } // Replay cannot read a damaged record either.
 	var entries []destroyedEntry
 	err = w.walkByID(func(h *locatedHead) error {
 		if !isListable(h.Op) {

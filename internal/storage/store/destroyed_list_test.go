@@ -133,6 +133,23 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 	noError(t, confirmed(b, &old))
 }
 
+func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
+	disk, _, head, _ := damaged(t)
+	var finalized atomic.Bool
+	o := testOptions(disk)
+	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || finalized.Load() }, true
+	b := open(t, o)
+	defer closeIt(t, b)
+	old, empty := emptied(t, b)
+	if gone, err := destroyOne(b, &empty); !gone || err != nil {
+		t.Fatal(gone, err)
+	}
+	flip(t, disk, firstSegment, head)
+	finalized.Store(true)
+	b.compaction.wake()
+	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
+}
+
 // If the index cannot be flushed, a crash brings back the rows of a destroyed object.
 func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
 	var full atomic.Bool

@@ -64,9 +64,7 @@ func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.P
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
 	}
-	if w.isEmpty() {
-		w.destroyed.beforeFirstWatermark()
-	}
+	w.destroyed.completeIfUnused(w)
 	rec := watermarkRecord(from, to, v)
 	rec.Origin = origin
 	return commitControl(w.queue, w.health, item{rec: rec})
