@@ -53,6 +53,7 @@ func serveCommand(a *command.App) *cobra.Command {
 	f.StringVar(&s.s3, "s3", "", "IP:port, or :port for all addresses, at which to serve S3 clients")
 	f.StringVar(&s.s3IfFree, "s3-if-free", "", "like --s3, but ignored if the configuration sets an S3 address or the port is in use")
 	_ = f.MarkHidden("s3-if-free")
+	f.StringVar(&s.console, "console", "", "IP:port, or :port for all addresses, at which to serve the web console to people who log in")
 	f.Uint32Var(&s.group, "group", 0, "group of a node with one backend")
 	f.BoolVar(&s.stopAtEOF, "stop-at-eof", false, "stop when standard input is closed, for example because the parent process exited")
 	_ = f.MarkHidden("stop-at-eof")
@@ -63,7 +64,7 @@ func serveCommand(a *command.App) *cobra.Command {
 type serveFlags struct {
 	config, name, dir, cluster, role, key, metrics, metricsToken, multicast string
 
-	s3, s3IfFree, masterKeyFile string
+	s3, s3IfFree, console, masterKeyFile string
 
 	insecure     bool
 	addrs, seeds []string
@@ -77,7 +78,7 @@ func (s *serveFlags) settings() (settings.Node, error) {
 	if err != nil {
 		return c, err
 	}
-	for flag, setting := range map[*string]*string{&s.name: &c.Name, &s.dir: &c.Dir, &s.cluster: &c.Cluster, &s.role: &c.Role, &s.key: &c.Key, &s.multicast: &c.Multicast, &s.metrics: &c.Metrics, &s.metricsToken: &c.MetricsToken, &s.s3: &c.S3.Listen} {
+	for flag, setting := range map[*string]*string{&s.name: &c.Name, &s.dir: &c.Dir, &s.cluster: &c.Cluster, &s.role: &c.Role, &s.key: &c.Key, &s.multicast: &c.Multicast, &s.metrics: &c.Metrics, &s.metricsToken: &c.MetricsToken, &s.s3: &c.S3.Listen, &s.console: &c.Console.Listen} {
 		if *flag != "" {
 			*setting = *flag
 		}

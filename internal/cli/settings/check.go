@@ -42,7 +42,7 @@ func (c *Node) Complete() error {
 	if err := c.checkObservability(); err != nil {
 		return err
 	}
-	if err := c.S3.check(c.Key != "" || c.Insecure); err != nil {
+	if err := cmp.Or(c.S3.check(c.Key != "" || c.Insecure), c.checkConsole()); err != nil {
 		return err
 	}
 	for class, n := range c.Connections.perClass() {

@@ -5,9 +5,9 @@ const Help = `Run one node in the foreground. On SIGINT or SIGTERM, the node fin
 backends and exits within 10 s. A second signal stops it at once, without losing data.
 
 Settings come from foci.toml in the working directory, or from --config; flags override the file. SIGHUP
-reloads log, [encryption], the rates of [scrub], [repair] and [compaction] and the certificate of [s3], and
-reports which other changes need a restart. Keys, certificates and the deny list are reloaded whenever they
-change.
+reloads log, [encryption], the rates of [scrub], [repair] and [compaction] and the certificates of [s3] and
+[console], and reports which other changes need a restart. Keys, certificates and the deny list are reloaded
+whenever they change.
 
 The node's directory holds its identity and the layout.json from foci init. A node without a layout owns
 no data.
@@ -51,6 +51,15 @@ foci.toml; every setting is optional:
   key = "s3.key"
   trusted_proxies = ["10.0.0.5"]  # addresses or networks whose X-Forwarded-For and -Proto count; default: none
   disable_signature_v2 = false    # true: accept only signature version 4
+
+  [console]                   # serve the web console to people who log in; needs key
+  listen = ":9001"            # default: off; plain HTTP is served only to browsers that open localhost
+  public_url = "https://console.example.org"  # address that people open; default: any host name
+  cert = "console.pem"        # certificate for HTTPS; reloaded when it changes
+  key = "console.key"
+  self_signed = false         # true: instead of cert and key, use a certificate that the node creates
+  trusted_proxies = ["10.0.0.5"]  # addresses or networks whose X-Forwarded-For and -Proto count; default: none
+  session_lifetime = "12h"    # time from a login to the end of its session; 1m to 12h
 
   [auth]
   deny = "deny"               # denied certificates and names; reloaded when it changes

@@ -71,7 +71,7 @@ func (c *Node) resolvePaths(base string) {
 		return filepath.Join(base, p)
 	}
 	c.Dir = at(c.Dir)
-	for _, p := range []*string{&c.Key, &c.MetricsToken, &c.TLS.Cert, &c.TLS.Key, &c.TLS.CA, &c.TLS.IssuingKey, &c.Auth.Deny, &c.Audit.Dir, &c.S3.Cert, &c.S3.Key, &c.Encryption.MasterKeyFile} {
+	for _, p := range []*string{&c.Key, &c.MetricsToken, &c.TLS.Cert, &c.TLS.Key, &c.TLS.CA, &c.TLS.IssuingKey, &c.Auth.Deny, &c.Audit.Dir, &c.S3.Cert, &c.S3.Key, &c.Console.Cert, &c.Console.Key, &c.Encryption.MasterKeyFile} {
 		if *p != "" {
 			*p = at(*p)
 		}

@@ -38,18 +38,21 @@ type S3 struct {
 }
 
 // Proxies returns TrustedProxies as networks.
-func (s *S3) Proxies() ([]netip.Prefix, error) {
+func (s *S3) Proxies() ([]netip.Prefix, error) { return parseProxies("s3", s.TrustedProxies) }
+
+// parseProxies parses the setting trusted_proxies of a section.
+func parseProxies(section string, list []string) ([]netip.Prefix, error) {
 	var networks []netip.Prefix
-	for _, text := range s.TrustedProxies {
+	for _, text := range list {
 		network, err := netip.ParsePrefix(text)
 		if addr, notAddr := netip.ParseAddr(text); notAddr == nil && addr.Zone() == "" {
 			network, err = addr.Prefix(addr.BitLen())
 		}
 		switch {
 		case err != nil || network.Addr().Is4In6():
-			return nil, foci.Errorf(foci.Invalid, "s3.trusted_proxies %.80q: want an IP address or a network, like 10.0.0.5 or 10.0.0.0/24", text)
+			return nil, foci.Errorf(foci.Invalid, "%s.trusted_proxies %.80q: want an IP address or a network, like 10.0.0.5 or 10.0.0.0/24", section, text)
 		case network != network.Masked():
-			return nil, foci.Errorf(foci.Invalid, "s3.trusted_proxies %q is ambiguous: write %s for one proxy, or %s for the network", text, network.Addr(), network.Masked())
+			return nil, foci.Errorf(foci.Invalid, "%s.trusted_proxies %q is ambiguous: write %s for one proxy, or %s for the network", section, text, network.Addr(), network.Masked())
 		}
 		networks = append(networks, network)
 	}

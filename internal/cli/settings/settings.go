@@ -95,6 +95,9 @@ type Node struct {
 	// S3 configures the S3 gateway.
 	S3 S3 `toml:"s3,omitempty"`
 
+	// Console configures the web console at which people log in.
+	Console Console `toml:"console,omitempty"`
+
 	// Addresses are the addresses that the node advertises. The default is the node's addresses in
 	// the layout.
 	Addresses []Address `toml:"address,omitempty"`

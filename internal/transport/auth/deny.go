@@ -137,6 +137,11 @@ func (c *Certificates) setDenied(d *denyList) {
 
 // reloadDenied reads the deny list again when its file has changed; c.mu is held.
 func (c *Certificates) reloadDenied() {
+	if s, ok := c.source.(*delegatedSource); ok {
+		if list := s.issuer.denied.Load(); list != c.denied.Load() {
+			c.setDenied(list)
+		}
+	}
 	if c.denyFile == nil {
 		return
 	}
