@@ -14,6 +14,7 @@ import (
 const (
 	Native  = "native"
 	S3      = "s3"
+	Console = "console"
 	Metrics = "metrics"
 	Process = "process" // the node itself: its start, its stop and signals
 )
@@ -23,6 +24,7 @@ const (
 	EventChange  = "change"
 	EventDenied  = "denied"
 	EventShare   = "share"
+	EventSession = "session"
 	EventDropped = "dropped"
 )
 
@@ -38,6 +40,10 @@ type Entry struct {
 	Action    string `json:"action,omitempty"`
 	// Principal is the authenticated identity. It is empty if the requester has not proven one.
 	Principal string `json:"principal,omitempty"`
+	// Person is the identity that an OpenID provider has vouched for, if the principal is a role.
+	Person string `json:"person,omitempty"`
+	// AccessKey is the named or temporary access key that signed the request.
+	AccessKey string `json:"access_key,omitempty"`
 	// Claimed is an identity that the requester named but did not prove.
 	Claimed string `json:"claimed,omitempty"`
 	Address string `json:"address,omitempty"`
@@ -62,7 +68,7 @@ const (
 
 // signedQuery matches the secret parameters of a presigned URL. A client that escapes such a URL
 // twice sends them as a part of the key.
-var signedQuery = regexp.MustCompile(`(?i)((?:signature|security-token|customer-key)(?:=|%(?:25)*3d))[^&]*`)
+var signedQuery = regexp.MustCompile(`(?i)((?:signature|security-token|identitytoken|customer-key)(?:=|%(?:25)*3d))[^&]*`)
 
 // clean shortens a text and removes signatures from it.
 func clean(text string) string {
@@ -77,7 +83,7 @@ func clean(text string) string {
 
 // line encodes the entry as one line of JSON that is safe to print on a terminal.
 func (e Entry) line() []byte {
-	for _, text := range []*string{&e.Action, &e.Principal, &e.Claimed, &e.Address, &e.Bucket, &e.Key, &e.Request, &e.Reason} {
+	for _, text := range []*string{&e.Action, &e.Principal, &e.Person, &e.AccessKey, &e.Claimed, &e.Address, &e.Bucket, &e.Key, &e.Request, &e.Reason} {
 		*text = clean(*text)
 	}
 	if e.Detail != nil {

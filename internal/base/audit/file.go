@@ -13,10 +13,11 @@ import (
 
 // The names of the files, without the suffix.
 const (
-	changesName = "changes"
-	deniedName  = "denied"
-	sharesName  = "shares"
-	suffix      = ".log"
+	changesName  = "changes"
+	deniedName   = "denied"
+	sharesName   = "shares"
+	sessionsName = "sessions"
+	suffix       = ".log"
 )
 
 // file is the current file of one kind, NAME.log, with its rotated files, NAME.NUMBER.log.
@@ -39,7 +40,7 @@ func Check(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	for _, name := range []string{changesName, deniedName, sharesName} {
+	for _, name := range []string{changesName, deniedName, sharesName, sessionsName} {
 		out, err := (&file{dir: dir, name: name}).open()
 		if err != nil {
 			return err

@@ -1,7 +1,7 @@
 // Package audit writes a node's audit log: one line of JSON for each administrative change, denied
-// request and share link. docs/operations/audit.md describes the lines.
+// request, share link and session. docs/operations/audit.md describes the lines.
 //
-// The three kinds go to separate files, so a flood of denials or links cannot displace a change. Each
+// The four kinds go to separate files, so a flood of another kind cannot displace a change. Each
 // file has a bounded queue and one goroutine, which does all of its I/O. Callers only append to the
 // queue, and never wait for the disk. A line that does not fit in the queue is dropped and counted.
 // A queue's mutex is never held during I/O or while another lock is taken.
@@ -40,7 +40,7 @@ type Config struct {
 }
 
 // Log is an audit log. It is safe for concurrent use. A nil Log discards all entries.
-type Log struct{ changes, denied, shares *queue }
+type Log struct{ changes, denied, shares, sessions *queue }
 
 // New returns a log. It does no I/O; each file is created when its first line is written.
 func New(cfg Config) *Log {
@@ -49,7 +49,7 @@ func New(cfg Config) *Log {
 		f := &file{dir: cfg.Dir, name: name, maxSize: cmp.Or(cfg.MaxSize, DefaultMaxSize), keep: cmp.Or(cfg.Keep, DefaultKeep), log: log}
 		return startQueue(f.write, log.With("file", f.path()))
 	}
-	return &Log{changes: start(changesName), denied: start(deniedName), shares: start(sharesName)}
+	return &Log{changes: start(changesName), denied: start(deniedName), shares: start(sharesName), sessions: start(sessionsName)}
 }
 
 // Change records an administrative change. If err is not nil, the change has failed, and the
@@ -83,6 +83,15 @@ func (l *Log) Share(e Entry) {
 	l.shares.add(&e)
 }
 
+// Session records the start or the end of a session: the issue of temporary credentials, a login or a logout.
+func (l *Log) Session(e Entry) {
+	if l == nil {
+		return
+	}
+	e.Event = EventSession
+	l.sessions.add(&e)
+}
+
 // Counts describes the lines of one file since the log was created.
 type Counts struct {
 	Written uint64 // Written counts the lines that are fsynced.
@@ -90,12 +99,20 @@ type Counts struct {
 	Dropped uint64 // Dropped counts the lines that did not fit in memory.
 }
 
-// Counts returns the counts of the three files.
+// Counts returns the counts of the files of changes, denials and share links.
 func (l *Log) Counts() (changes, denied, shares Counts) {
 	if l == nil {
 		return Counts{}, Counts{}, Counts{}
 	}
 	return l.changes.snapshot(), l.denied.snapshot(), l.shares.snapshot()
+}
+
+// SessionCounts returns the counts of the file of sessions.
+func (l *Log) SessionCounts() Counts {
+	if l == nil {
+		return Counts{}
+	}
+	return l.sessions.snapshot()
 }
 
 // Close writes the waiting lines. It gives up after a second, and reports the number of lost lines to
@@ -108,6 +125,7 @@ func (l *Log) Close() {
 	closing.Go(l.changes.close)
 	closing.Go(l.denied.close)
 	closing.Go(l.shares.close)
+	closing.Go(l.sessions.close)
 	closing.Wait()
 }
 

@@ -57,6 +57,7 @@ func FuzzLine(f *testing.F) {
 
 func TestSignatureInAKeyIsRedacted(t *testing.T) {
 	for key, want := range map[string]string{
+		"?Action=a&WebIdentityToken=b.c.d":                   "?Action=a&WebIdentityToken=REDACTED",
 		"a?X-Amz-Signature=abc&X-Amz-Security-Token=def&b=c": "a?X-Amz-Signature=REDACTED&X-Amz-Security-Token=REDACTED&b=c",
 		"a%3FSignature%3Dabc":                                "a%3FSignature%3DREDACTED",
 		"year=2024/signature":                                "year=2024/signature",
