@@ -43,6 +43,16 @@ const (
 	GatewayKey = "gateway-key" // GatewayKey holds the key that encrypts the secrets of users and destinations.
 	// Destinations is followed by the name of an outside destination.
 	Destinations = "destination/"
+	// AccessKeys is followed by the name of a user or of an OpenID person. The record holds all named keys of that owner.
+	AccessKeys = "access-keys/"
+	// KeyUse is followed by the same name as AccessKeys. The record says when each named key was last used.
+	KeyUse = "key-use/"
+	// Roles is followed by the name of a role.
+	Roles = "role/"
+	// Providers is followed by the name of an OpenID provider.
+	Providers = "provider/"
+	// Logouts is the prefix of the console sessions that were ended before their expiry.
+	Logouts = "logouts/"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.
 	FullMetadata = "full-metadata/"
 )

@@ -94,6 +94,8 @@ type Owner struct {
 	Name string `json:"name"`
 	// Rights is the text of the access key's rights. If the user has a record, the record's rights apply instead.
 	Rights string `json:"rights,omitempty"`
+	// Key is the ID of the named access key that signed the request, if any.
+	Key string `json:"key,omitempty"`
 	// Conditions holds the request's values for the condition keys of a bucket policy, such as the source address.
 	Conditions map[string]string `json:"conditions,omitempty"`
 }

@@ -1,0 +1,53 @@
+package reserved
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// IsAccess reports whether a key names the record of named keys, of a role or of an OpenID provider.
+func IsAccess(key string) bool {
+	return strings.HasPrefix(key, AccessKeys) || strings.HasPrefix(key, Roles) || strings.HasPrefix(key, Providers)
+}
+
+// DescribeAccess returns the audit action and detail of a write to a record for which [IsAccess] reports true. The
+// detail has only the fields that are listed here, so it never includes a secret.
+func DescribeAccess(key string, payload []byte, removed bool) (action string, detail any, ok bool) {
+	if !IsAccess(key) {
+		return "", nil, false
+	}
+	var d struct {
+		Name string `json:"name"`
+		Keys []struct {
+			Name    string  `json:"name"`
+			Rights  *string `json:"rights,omitempty"`
+			Expires string  `json:"expires,omitempty"`
+		} `json:"keys,omitzero"`
+
+		Rights     *string  `json:"rights,omitempty"`
+		MaxSeconds int64    `json:"max_seconds,omitempty"`
+		Users      []string `json:"users,omitempty"`
+
+		Issuer    string   `json:"issuer,omitempty"`
+		ClientID  string   `json:"client_id,omitempty"`
+		Audiences []string `json:"audiences,omitempty"`
+		JWKS      string   `json:"jwks,omitempty"`
+		Hosts     []string `json:"hosts,omitempty"`
+		Blocked   []string `json:"blocked,omitempty"`
+		Rules     []struct {
+			Role   string `json:"role"`
+			Claims []struct {
+				Claim string `json:"claim"`
+				Value string `json:"value"`
+			} `json:"claims"`
+		} `json:"rules,omitempty"`
+	}
+	kind, name, _ := strings.Cut(key, "/")
+	action = kind + ".remove"
+	if !removed {
+		action = kind + ".set"
+		_ = json.Unmarshal(payload, &d) // A malformed record is logged with its name only.
+	}
+	d.Name = name
+	return action, d, true
+}
