@@ -75,7 +75,10 @@ func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 		Secrets []struct{} `json:"secrets"`
 	}
 	destination, isDestination := strings.CutPrefix(r.Name.Key, reserved.Destinations)
+	action, detail, isAccess := reserved.DescribeAccess(r.Name.Key, r.Payload, r.Op.IsTombstone())
 	switch {
+	case isAccess && r.Name.Bucket == reserved.Bucket:
+		entry.Action, entry.Detail = action, detail
 	case isDestination && r.Name.Bucket == reserved.Bucket:
 		entry.Action, entry.Detail = describeDestination(destination, r)
 	case r.Op.IsTombstone():
@@ -107,12 +110,13 @@ func describeDestination(name string, r *record.Record) (action string, detail a
 	return action, d
 }
 
-// isAdministrative reports whether a record of a reserved bucket holds a user, a destination, a key, a bucket's marker
+// isAdministrative reports whether a record of a reserved bucket holds a user, a role, a provider, a destination, a key, a bucket's marker
 // or setting, or the marker of a restore.
 func isAdministrative(n foci.Name) bool {
 	has := func(prefix string) bool { return strings.HasPrefix(n.Key, prefix) }
 	if n.Bucket != reserved.Bucket {
 		return n == rights.Restoring
 	}
-	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Destinations) || has(reserved.Marker) || slices.ContainsFunc(reserved.Settings[:], has)
+	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Destinations) || has(reserved.Marker) ||
+		reserved.IsAccess(n.Key) || slices.ContainsFunc(reserved.Settings[:], has)
 }
