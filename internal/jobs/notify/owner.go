@@ -51,6 +51,11 @@ func (o *ownerCheck) permit(ctx context.Context) error {
 	switch {
 	case err == nil:
 		o.allowedAt = began
+	case o.job.Owner.Key != "" && (errors.Is(err, account.ErrRevoked) || errors.Is(err, account.ErrExpired)):
+		return &foci.Error{
+			Kind: foci.Denied, Msg: fmt.Sprintf("the access key with which %s added the rule was removed or has expired", o.job.Owner.Name),
+			Fix: "put the rule again with another key, remove the rule, or take it over by adding the same rule with foci notify add",
+		}
 	case foci.KindOf(err) == foci.Denied || errors.Is(err, s3err.AccessDenied):
 		return &foci.Error{
 			Kind: foci.Denied, Msg: fmt.Sprintf("the rule's owner %s was removed, is denied, or may not list the bucket", o.job.Owner.Name),
@@ -60,13 +65,13 @@ func (o *ownerCheck) permit(ctx context.Context) error {
 	return err
 }
 
-func (o *ownerCheck) check(ctx context.Context) (err error) {
+func (o *ownerCheck) check(ctx context.Context) error {
 	owner := &o.job.Owner
-	user := &account.Client{Name: owner.Name}
-	if err := o.denied(user.Principal()); err != nil {
+	if err := o.denied(rights.Client(owner.Name)); err != nil {
 		return err
 	}
-	if user.Rights, err = o.users.PresentRights(ctx, owner.Name, owner.Rights); err != nil {
+	user, err := o.users.Present(ctx, owner.Name, owner.Rights, owner.Key, time.Now())
+	if err != nil {
 		return err
 	}
 	return access.MayStillList(ctx, o.buckets, user, owner.Conditions, o.job.Bucket)

@@ -3,55 +3,47 @@ package account
 import (
 	"context"
 	"crypto/hpke"
+	"crypto/sha256"
+	"crypto/subtle"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Client is the owner of an access key.
-type Client struct {
-	Name    string
-	Rights  rights.Rights
-	Secrets *sigv4.Secrets // Secrets holds all currently valid secrets.
-	// Link refers to the certificate of the owner of a share link. It is nil for other access keys.
-	Link *auth.Reference
-
-	stored bool // stored reports whether the client is a user with a record.
-}
-
-// Principal returns the client's identity in the form that deny lists and certificates use.
-func (c *Client) Principal() rights.Principal {
-	if c.Link != nil {
-		return c.Link.Principal
-	}
-	return rights.Client(c.Name)
-}
-
-// Claimed returns the principal for the log of a request whose signature is not verified. Any name can
-// be the access key of a derived pair, so the name could be a secret that was entered in the wrong
-// field. Claimed abbreviates such a name.
-func (c *Client) Claimed() string {
-	if c.stored || c.Link != nil || len(c.Name) < minSecret {
-		return string(c.Principal())
-	}
-	return string(rights.Client(c.Name[:3])) + "…"
-}
-
-// Directory finds clients by their access keys. It is safe for concurrent use.
+// Directory finds clients by their access keys and tokens. It is safe for concurrent use.
 type Directory struct {
 	keys  *auth.Keys
 	users Users
 	open  bool // open reports whether the cluster has no key.
 
-	cache *ttlcache.Map[*Client] // cache maps access keys to clients; nil marks an invalid key.
+	cache    *ttlcache.Map[outcome] // cache is indexed by the access key.
+	sessions *ttlcache.Map[outcome] // sessions is indexed by the token.
+	records  recordCaches
+	verifier *openid.Verifier
+	uses     *useRecorder
 
 	mu    sync.Mutex
 	pairs []hpke.PrivateKey // pairs holds the loaded gateway keys, which decrypt users' secrets.
+}
+
+// outcome is the result of a lookup: a client or a denial.
+type outcome struct {
+	client *Client
+	denial error
+}
+
+// outcomeOf turns a denial into a value, so that the denial is cached too.
+func outcomeOf(c *Client, err error) (outcome, error) {
+	if err != nil && foci.KindOf(err) == foci.Denied {
+		return outcome{denial: err}, nil
+	}
+	return outcome{client: c}, err
 }
 
 // NewDirectory returns the Directory of a cluster. The keys argument is nil if the cluster has no
@@ -61,7 +53,11 @@ func NewDirectory(keys *auth.Keys, users Users) *Directory {
 	if open {
 		keys = auth.FixedKeys(Open)
 	}
-	return &Directory{keys: keys, users: users, open: open, cache: ttlcache.New[*Client](maxCached, CacheTTL)}
+	return &Directory{
+		keys: keys, users: users, open: open,
+		cache: ttlcache.New[outcome](maxCached, CacheTTL), sessions: ttlcache.New[outcome](maxCached, CacheTTL), records: newRecordCaches(),
+		verifier: openid.NewVerifier(openid.Store{Session: users.Session}, keys), uses: newUseRecorder(users.saveUses),
+	}
 }
 
 // IsOpen reports whether the secrets are derived from the well-known key [Open].
@@ -69,44 +65,113 @@ func (b *Directory) IsOpen() bool { return b.open }
 
 const (
 	maxCached = 1024
-	// CacheTTL is how long a server caches a client's rights and secrets.
+	// CacheTTL is how long a server caches a client's rights and secrets. A session's rights are computed from
+	// cached records, so a change can take twice as long to reach a session.
 	CacheTTL = time.Second
 )
 
-// Find returns the owner of an access key, or fails with Denied if the key is invalid. Find does
+// Find returns the owner of a permanent access key, or fails with Denied if the key is invalid. Find does
 // not authenticate: the caller must verify the request's signature with the returned secrets.
 func (b *Directory) Find(ctx context.Context, access string, now time.Time) (*Client, error) {
-	c, err := b.cache.Find(ctx, access, now, func(ctx context.Context) (*Client, error) { return b.lookup(ctx, access, now) })
-	if err == nil && c == nil {
-		err = noKey(access)
+	c, err := b.find(ctx, access, now)
+	if err == nil {
+		err = c.checkExpiry(now)
 	}
-	return c, err
-}
-
-// lookup looks up a client after a cache miss.
-func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*Client, error) {
-	access = strings.Clone(access) // A substring would keep all of the request's headers alive.
-	name, r, err := parse(access)
 	if err != nil {
 		return nil, err
-	}
-	c, err := b.find(ctx, name, now)
-	switch {
-	case err != nil:
-		return nil, err
-	case c == nil:
-		c = &Client{Name: name, Rights: r, Secrets: b.derived(access, now)}
-	case c.Secrets == nil || access != name:
-		c = nil
 	}
 	return c, nil
 }
 
-// derived returns the secrets of a derived key pair, one for each valid cluster key.
-func (b *Directory) derived(access string, now time.Time) *sigv4.Secrets {
-	var secrets []string
-	for _, derived := range b.keys.Derive(label+access, now) {
-		secrets = append(secrets, secret(derived))
+// find is like Find, but also returns a client that has expired.
+func (b *Directory) find(ctx context.Context, access string, now time.Time) (*Client, error) {
+	if len(access) > maxAccess {
+		return nil, noKey(access)
 	}
-	return sigv4.NewSecrets(secrets...)
+	found, err := b.cache.Find(ctx, access, now, func(ctx context.Context) (outcome, error) {
+		return outcomeOf(b.lookup(ctx, strings.Clone(access), now)) // A substring would keep all of the request's headers alive.
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found.client, found.denial
+}
+
+// lookup looks up a client after a cache miss.
+func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*Client, error) {
+	if IsNamedKey(access) {
+		return b.lookupKey(ctx, access, now)
+	}
+	name, r, err := parse(access)
+	if err != nil {
+		return nil, err
+	}
+	user, _, err := b.users.read(ctx, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case user == nil:
+		c := &Client{Name: name, Rights: r, Identity: Identity{User: name, Derived: access}}
+		c.setSecrets(b.derived(access, now))
+		c.Identity.Secret = c.proofs[0].fingerprint
+		return c, nil
+	case len(user.Secrets) == 0 || access != name:
+		return nil, noKey(access)
+	}
+	return b.userClient(ctx, user, now)
+}
+
+// plainSecret is a decrypted or derived secret.
+type plainSecret struct{ text, fingerprint string }
+
+// proof recognizes a secret without holding it.
+type proof struct {
+	sum         [sha256.Size]byte
+	fingerprint string
+}
+
+func (c *Client) setSecrets(secrets []plainSecret) {
+	var texts []string
+	for _, s := range secrets {
+		texts, c.proofs = append(texts, s.text), append(c.proofs, proof{sha256.Sum256([]byte(s.text)), s.fingerprint})
+	}
+	c.Secrets = sigv4.NewSecrets(texts...)
+}
+
+// derived returns the secrets of a derived key pair, one for each valid cluster key.
+func (b *Directory) derived(access string, now time.Time) (secrets []plainSecret) {
+	for _, derived := range b.keys.Derive(label+access, now) {
+		text := secret(derived)
+		secrets = append(secrets, plainSecret{text, fingerprint(text)})
+	}
+	return secrets
+}
+
+// Authenticate returns the owner of a permanent key pair, for a login. It fails with [ErrWrongSecret], which does not
+// reveal whether the access key exists, or with [ErrExpired]. The caller must check the deny list.
+func (b *Directory) Authenticate(ctx context.Context, access, secret string, now time.Time) (*Client, error) {
+	wrong := foci.Errorf(foci.Denied, "%w", ErrWrongSecret)
+	c, err := b.find(ctx, access, now)
+	switch {
+	case err != nil && foci.KindOf(err) == foci.Denied:
+		return nil, wrong
+	case err != nil:
+		return nil, err
+	}
+	sum := sha256.Sum256([]byte(secret))
+	for _, p := range c.proofs {
+		if subtle.ConstantTimeCompare(p.sum[:], sum[:]) != 1 {
+			continue
+		}
+		if err := c.checkExpiry(now); err != nil {
+			return nil, err
+		}
+		b.NoteUse(c, now)
+		login := *c
+		if login.Identity.KeyID == "" {
+			login.Identity.Secret = p.fingerprint
+		}
+		return &login, nil
+	}
+	return nil, wrong
 }

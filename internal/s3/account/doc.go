@@ -1,14 +1,23 @@
-// Package account manages the key pairs of S3 clients. There are two kinds of key pair.
+// Package account manages the identities of S3 clients and of the console's users. There are four kinds of key pair.
 //
 // A user has a record in the reserved bucket with its rights and secrets. The secrets are sealed
-// (encrypted) by package sealing.
+// (encrypted) by package sealing. The access key is the user's name.
 //
 // A derived pair has no record. Its secret is derived from the cluster key and the access key. The
 // access key is the client's name followed by its encoded rights, as in "reader~cGhvdG9zPXI". The
 // rights are omitted if the client may read and write all buckets. The rights cannot be forged,
-// because the secret depends on the whole access key.
+// because the secret depends on the whole access key. A user's record overrides derived pairs with the
+// same name, even after the user is removed.
 //
-// A user's record overrides derived pairs with the same name, even after the user is removed.
+// A named key, such as "key~~alice~~backup", belongs to a user or to a person from an OpenID provider. One
+// record holds all keys of an owner.
 //
-// Directory.mu is never held with another lock or during I/O.
+// A session, such as "tmp~~AB12", has no record. Its token holds an encrypted [Identity].
+//
+// An Identity names the records on which a client's access depends, each with a value that changes if the
+// record is removed and created again. The rights always come from the present records, so the removal of a
+// record ends the keys, sessions and console logins that depend on it.
+//
+// A Directory runs one goroutine while it has uses of keys to record. Its mutexes are never held with another
+// lock or during I/O.
 package account

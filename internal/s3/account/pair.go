@@ -19,9 +19,17 @@ type Pair struct {
 // separator separates the name from the rights in an access key. Neither may contain it.
 const separator = "~"
 
+// CheckName fails with Invalid unless name can be given to a user or to a credential.
+func CheckName(name string) error {
+	if isPerson(name) {
+		return foci.Errorf(foci.Invalid, "client name %q: names of this form are reserved for people from an OpenID provider", name)
+	}
+	return auth.CheckName(name)
+}
+
 // NewPair derives the key pair of a client. It fails with Invalid if name is not a valid client name.
 func NewPair(key auth.Key, name string, r rights.Rights) (Pair, error) {
-	if err := auth.CheckName(name); err != nil {
+	if err := CheckName(name); err != nil {
 		return Pair{}, err
 	}
 	access := name
@@ -50,7 +58,7 @@ const maxAccess = 256 // length limit of an access key in bytes, enough for righ
 // parse splits an access key into the client's name and, for a derived pair, its rights.
 func parse(access string) (name string, r rights.Rights, err error) {
 	name, encoded, given := strings.Cut(access, separator)
-	if len(access) > maxAccess || auth.CheckName(name) != nil {
+	if len(access) > maxAccess || CheckName(name) != nil {
 		return "", r, noKey(access)
 	}
 	if !given {

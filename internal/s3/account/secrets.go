@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
-	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -21,45 +20,47 @@ var ErrKeyLost error = &foci.Error{
 // purpose binds a secret to its user, so a secret that is copied into another user's record is useless.
 func purpose(name string) string { return "foci s3 secret " + name }
 
-// find returns the user with the given name, or nil if that user has never existed. A removed user has
-// no secrets.
-func (b *Directory) find(ctx context.Context, name string, now time.Time) (*Client, error) {
-	user, _, err := b.users.read(ctx, name)
-	if err != nil || user == nil {
+// userClient returns the client of an existing user, with its secrets.
+func (b *Directory) userClient(ctx context.Context, user *User, now time.Time) (*Client, error) {
+	r, err := rights.Parse(user.Rights)
+	if err != nil {
 		return nil, err
 	}
-	c := &Client{Name: user.Name, stored: true}
-	if len(user.Secrets) == 0 {
-		return c, nil
-	}
-	if c.Rights, err = rights.Parse(user.Rights); err != nil {
+	secrets, err := b.decrypt(ctx, "user "+user.Name, purpose(user.Name), user.Secrets, now)
+	if err != nil {
 		return nil, err
 	}
+	c := &Client{Name: user.Name, Rights: r, Identity: Identity{User: user.Name, Secret: secrets[0].fingerprint}, stored: true}
+	c.setSecrets(secrets)
+	return c, nil
+}
+
+// decrypt returns those of the sealed secrets that the server can open, and fails if it can open none.
+func (b *Directory) decrypt(ctx context.Context, owner, purpose string, sealed []Secret, now time.Time) (_ []plainSecret, err error) {
 	b.mu.Lock()
 	pairs := b.pairs
 	b.mu.Unlock()
-	secrets, complete := openSecrets(pairs, name, user), true
-	if len(secrets) < len(user.Secrets) { // The gateway keys are not loaded yet, or have changed.
+	secrets, complete := openSecrets(pairs, purpose, sealed), true
+	if len(secrets) < len(sealed) { // The gateway keys are not loaded yet, or have changed.
 		if pairs, complete, err = b.loadGatewayKeys(ctx, now); err != nil {
 			return nil, err
 		}
-		secrets = openSecrets(pairs, name, user)
+		secrets = openSecrets(pairs, purpose, sealed)
 	}
 	switch {
 	case len(secrets) > 0:
-		c.Secrets = sigv4.NewSecrets(secrets...)
-		return c, nil
+		return secrets, nil
 	case complete:
-		return nil, foci.Errorf(foci.Corrupt, "the secret of user %s cannot be decrypted", name)
+		return nil, foci.Errorf(foci.Corrupt, "the secret of %s cannot be decrypted", owner)
 	}
 	return nil, ErrKeyLost
 }
 
-// openSecrets returns the secrets of a user that the gateway keys can decrypt.
-func openSecrets(pairs []hpke.PrivateKey, name string, user *User) (secrets []string) {
-	for _, s := range user.Secrets {
-		if text, ok := auth.UnsealAny(pairs, purpose(name), s.Sealed); ok {
-			secrets = append(secrets, string(text))
+// openSecrets returns the secrets that the gateway keys can decrypt.
+func openSecrets(pairs []hpke.PrivateKey, purpose string, sealed []Secret) (secrets []plainSecret) {
+	for _, s := range sealed {
+		if text, ok := auth.UnsealAny(pairs, purpose, s.Sealed); ok {
+			secrets = append(secrets, plainSecret{string(text), fingerprint(s.Sealed)})
 		}
 	}
 	return secrets

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -68,7 +69,7 @@ func CheckSecret(text string) error {
 
 // Add creates a user. It fails with PreconditionFailed if the user exists.
 func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret string) error {
-	if err := auth.CheckName(name); err != nil {
+	if err := CheckName(name); err != nil {
 		return err
 	}
 	old, version, err := u.read(ctx, name)
@@ -78,32 +79,41 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 	if old != nil && len(old.Secrets) > 0 {
 		return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "the user already exists", Fix: "run foci user key " + name + " to give the user a new secret key"}
 	}
-	return u.renew(ctx, &User{Name: name, Rights: r.String()}, secret, version)
+	sealed, err := u.seal(ctx, purpose(name), secret)
+	if err != nil {
+		return err
+	}
+	return u.write(ctx, &User{Name: name, Rights: r.String(), Secrets: []Secret{sealed}}, version)
 }
 
-// Renew gives a user a new secret. The previous secret stays valid unless revokePrevious is true.
+// Renew gives a user a new secret. The previous secret stays valid unless revokePrevious is true. The sessions
+// of a secret end with that secret, and the user's named keys stay valid.
 func (u Users) Renew(ctx context.Context, name, secret string, revokePrevious bool) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
 		return err
 	}
-	if revokePrevious {
-		user.Secrets = nil
-	}
-	return u.renew(ctx, user, secret, version)
-}
-
-func (u Users) renew(ctx context.Context, user *User, secret string, version foci.Version) error {
-	if err := CheckSecret(secret); err != nil {
-		return err
-	}
-	sealed, err := sealing.Seal(ctx, u.Session, purpose(user.Name), []byte(secret))
+	sealed, err := u.seal(ctx, purpose(name), secret)
 	if err != nil {
 		return err
+	}
+	if err := u.anchorKeys(ctx, user, sealed); err != nil {
+		return err
+	}
+	if revokePrevious {
+		user.Secrets = nil
 	}
 	user.Secrets = append([]Secret{sealed}, user.Secrets...)
 	user.Secrets = user.Secrets[:min(len(user.Secrets), maxSecrets)]
 	return u.write(ctx, user, version)
+}
+
+// seal validates and encrypts a secret.
+func (u Users) seal(ctx context.Context, purpose, secret string) (Secret, error) {
+	if err := CheckSecret(secret); err != nil {
+		return Secret{}, err
+	}
+	return sealing.Seal(ctx, u.Session, purpose, []byte(secret))
 }
 
 // SetRights replaces a user's rights, and keeps the user's secrets.
@@ -122,29 +132,49 @@ func (u Users) Find(ctx context.Context, name string) (*User, error) {
 	return user, err
 }
 
-// PresentRights returns the rights of a client that has made an earlier request with the given rights. Those rights
-// still apply only if the client has a derived pair, which has no record. PresentRights fails with Denied if the user was removed.
-func (u Users) PresentRights(ctx context.Context, name, earlier string) (rights.Rights, error) {
-	switch user, _, err := u.read(ctx, name); {
+// Present returns the client that has made an earlier request, with its present rights and without secrets. The
+// earlier rights apply only to a derived pair, which has no record. keyID is the ID of the request's named key, or "".
+// Present fails with Denied if the user or the key was removed, or if the key has expired.
+func (u Users) Present(ctx context.Context, name, earlier, keyID string, now time.Time) (*Client, error) {
+	user, _, err := u.read(ctx, name)
+	switch {
 	case err != nil:
-		return rights.Rights{}, err
-	case user == nil:
-		return rights.Parse(earlier)
-	case len(user.Secrets) == 0:
-		return rights.Rights{}, foci.Errorf(foci.Denied, "the user was removed")
-	default:
-		return rights.Parse(user.Rights)
+		return nil, err
+	case user != nil && len(user.Secrets) == 0, user == nil && keyID != "":
+		return nil, refuse(ErrRevoked, "the user was removed")
+	case user != nil:
+		earlier = user.Rights
 	}
+	c := &Client{Name: name, Identity: Identity{User: name, KeyID: keyID}}
+	if c.Rights, err = rights.Parse(earlier); err != nil || keyID == "" {
+		return c, err
+	}
+	ring, err := u.readKeyring(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.narrowToKey(ring, user); err != nil {
+		return nil, err
+	}
+	return c, c.checkExpiry(now)
 }
 
-// Remove removes a user. The record stays, so that a derived pair with the same name does not become
-// valid.
+// Remove removes a user, and thereby ends its named keys and its sessions. The record stays, so that a derived
+// pair with the same name does not become valid.
 func (u Users) Remove(ctx context.Context, name string) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
 		return err
 	}
-	return u.write(ctx, &User{Name: user.Name}, version)
+	ring, unreadable := u.readKeyring(ctx, name)
+	if err := u.write(ctx, &User{Name: user.Name}, version); err != nil {
+		return err
+	}
+	if unreadable == nil && !ring.version.IsZero() {
+		ring.Keys = nil
+		_ = u.writeKeyring(ctx, name, ring) // The keys are invalid without the user's secrets, so this only frees space.
+	}
+	return nil
 }
 
 // All yields the users in the order of their names.

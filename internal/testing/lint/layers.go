@@ -126,6 +126,7 @@ var sideways = map[string]string{
 	"internal/core/link -> internal/core/*":                      "a link dials the parsed addresses that package path picks",
 	"internal/node -> internal/node/*":                           "a node wires its background services",
 	"internal/remote/destination -> internal/remote/sealing":     "a destination's secret is sealed like a user's",
+	"internal/remote/openid -> internal/remote/sealing":          "a provider's secrets are sealed like a user's",
 	"internal/remote/job -> internal/remote/*":                   "a job names its destination",
 	"internal/remote/s3store -> internal/remote/destination":     "a destination has the store's address and secret",
 	"internal/jobs/mirror -> internal/jobs/*":                    "a mirror is a job, and copies versions as an import does",

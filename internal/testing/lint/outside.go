@@ -70,6 +70,7 @@ var openers = []opener{
 			"internal/s3",                // accepts S3 clients' connections and never dials
 			"internal/console/server.go", // accepts browsers' connections and never dials
 			"internal/remote/s3store",    // calls other S3 stores
+			"internal/remote/openid",     // calls OpenID providers
 			"internal/jobs/notify",       // calls webhooks
 			"internal/testing/s3fault",   // a proxy that injects faults in tests
 			"client/otlp",                // sends traces to a collector

@@ -1,0 +1,157 @@
+package openid
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// Rule gives a role to the tokens that meet all of its conditions.
+type Rule struct {
+	Role   string  `json:"role"`
+	Claims []Match `json:"claims"`
+	// ID is set by the store. A rule that is removed and added again gets another ID.
+	ID string `json:"id,omitempty"`
+}
+
+// Equal reports whether two rules have the same role and the same conditions, in any order.
+func (r Rule) Equal(o Rule) bool {
+	lacks := func(a, b []Match) bool {
+		return slices.ContainsFunc(b, func(m Match) bool { return !slices.Contains(a, m) })
+	}
+	return r.Role == o.Role && !lacks(r.Claims, o.Claims) && !lacks(o.Claims, r.Claims)
+}
+
+// Match is a condition on one claim.
+type Match struct {
+	// Claim is the name of a claim. Dots also lead into nested objects, as in realm_access.roles.
+	Claim string `json:"claim"`
+	// Value must equal the claim, or an element of a list. A final * matches any rest.
+	Value string `json:"value"`
+}
+
+// ParseMatch parses the form CLAIM=VALUE. It fails with Invalid.
+func ParseMatch(text string) (Match, error) {
+	var m Match
+	m.Claim, m.Value, _ = strings.Cut(text, "=")
+	return m, m.check()
+}
+
+// String returns the form CLAIM=VALUE.
+func (m Match) String() string { return m.Claim + "=" + m.Value }
+
+func (m Match) check() error {
+	switch {
+	case !isText(m.Claim) || !isText(m.Value):
+		return foci.Errorf(foci.Invalid, "the condition %q is malformed: want CLAIM=VALUE, each with 1 to %d bytes", foci.Clip(m.String()), MaxText)
+	case strings.Contains(m.Claim+strings.TrimSuffix(m.Value, "*"), "*"):
+		return foci.Errorf(foci.Invalid, "the condition %q is not supported: a * may stand only at the end of the value", foci.Clip(m.String()))
+	}
+	return nil
+}
+
+func (p *Provider) checkRules() error {
+	if len(p.Rules) > MaxRules {
+		return p.fail(foci.Invalid, fmt.Sprintf("there are more than %d rules", MaxRules), "map groups instead of single people")
+	}
+	for _, r := range p.Rules {
+		if err := auth.CheckName(r.Role); err != nil {
+			return err
+		}
+		if len(r.Claims) == 0 || len(r.Claims) > MaxList {
+			return p.fail(foci.Invalid, fmt.Sprintf("a rule needs 1 to %d conditions", MaxList), "use sub=* to match every token")
+		}
+		for _, m := range r.Claims {
+			if err := m.check(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// claims holds the claims of a verified token. Numbers have the type json.Number.
+type claims map[string]any
+
+// values returns the values of a claim as text. A claim's name can contain dots, as kubernetes.io does, so each
+// dot may or may not lead into an object.
+func (c claims) values(name string) (all []string) {
+	if verified, known := c["email_verified"]; name == "email" && known && !slices.Equal(scalars(verified), []string{"true"}) {
+		return nil // Many providers let people enter any address.
+	}
+	all = scalars(c[name])
+	for i := range len(name) {
+		if name[i] != '.' {
+			continue
+		}
+		if inner, ok := c[name[:i]].(map[string]any); ok {
+			all = append(all, claims(inner).values(name[i+1:])...)
+		}
+	}
+	return all
+}
+
+// scalars returns a string, a number or a Boolean as text, or all such elements of a list.
+func scalars(value any) (all []string) {
+	list, ok := value.([]any)
+	if !ok {
+		list = []any{value}
+	}
+	for _, element := range list {
+		switch v := element.(type) {
+		case string:
+			all = append(all, v)
+		case json.Number:
+			all = append(all, v.String())
+		case bool:
+			all = append(all, strconv.FormatBool(v))
+		}
+	}
+	return all
+}
+
+func (c claims) meet(m Match) bool {
+	prefix, wild := strings.CutSuffix(m.Value, "*")
+	return slices.ContainsFunc(c.values(m.Claim), func(v string) bool { return v == m.Value || wild && strings.HasPrefix(v, prefix) })
+}
+
+// Person is the holder of a verified token. It can also be a program, such as a Kubernetes service account.
+type Person struct {
+	Provider string // Provider is the provider's name.
+	Issuer   string
+	Audience string
+	Subject  string
+	// Name is for display only, because it is neither unique nor stable. It has only printable characters.
+	Name string
+	// Rules lists the rules that the token meets. It is empty if the subject is blocked.
+	Rules []Rule
+}
+
+// person applies the provider's rules to the claims of a verified token.
+func (p *Provider) person(subject, audience string, c claims) *Person {
+	person := &Person{Provider: p.Name, Issuer: p.Issuer, Audience: audience, Subject: subject, Name: subject}
+	candidates := []string{"email", "preferred_username"}
+	if p.NameClaim != "" {
+		candidates = []string{p.NameClaim}
+	}
+	for _, claim := range candidates {
+		if names := c.values(claim); len(names) > 0 && isText(names[0]) {
+			person.Name = names[0]
+			break
+		}
+	}
+	if slices.Contains(p.Blocked, subject) {
+		return person
+	}
+	for _, r := range p.Rules {
+		if len(r.Claims) > 0 && !slices.ContainsFunc(r.Claims, func(m Match) bool { return !c.meet(m) }) {
+			person.Rules = append(person.Rules, r)
+		}
+	}
+	return person
+}

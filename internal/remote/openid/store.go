@@ -1,0 +1,220 @@
+package openid
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// Store reads and changes the providers of a cluster. It caches nothing, and is safe for concurrent use.
+type Store struct {
+	// Session must belong to a node or to an administrator.
+	Session *client.Session
+}
+
+// Secrets changes the secrets of a provider. A nil field keeps the stored secret, and an empty string removes it.
+type Secrets struct {
+	ClientSecret *string // ClientSecret authenticates the console's logins.
+	BearerToken  *string // BearerToken authenticates the requests for the discovery document and the keys.
+}
+
+// The kinds of secret. The values are part of the purpose for which a secret is sealed.
+const (
+	clientSecret = "client secret"
+	bearerToken  = "bearer token"
+)
+
+// record is the stored form of a provider.
+type record struct {
+	Provider
+	Secrets sealedSecrets `json:"secrets,omitzero"`
+}
+
+func recordName(name string) foci.Name { return reserved.Name(reserved.Providers, name) }
+
+// Get returns a provider. It fails with NotFound if the provider does not exist.
+func (s Store) Get(ctx context.Context, name string) (*Provider, error) {
+	if err := CheckName(name); err != nil {
+		return nil, err
+	}
+	var r record
+	version, err := sealing.Load(ctx, s.Session, recordName(name), &r)
+	p := &r.Provider
+	p.Name, p.Version, p.sealed = name, version, r.Secrets
+	switch {
+	case err != nil:
+		return nil, err
+	case version.IsZero():
+		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers with foci provider ls")
+	}
+	return p, nil
+}
+
+// All returns the providers in the order of their names.
+func (s Store) All(ctx context.Context) (all []*Provider, err error) {
+	for item, err := range s.Session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Providers}) {
+		if err != nil {
+			return nil, err
+		}
+		switch p, err := s.Get(ctx, strings.TrimPrefix(item.Key, reserved.Providers)); {
+		case err == nil:
+			all = append(all, p)
+		case foci.KindOf(err) != foci.NotFound:
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Add registers a provider without contacting it. It fails with PreconditionFailed if the name is taken.
+func (s Store) Add(ctx context.Context, p Provider, secrets Secrets) error {
+	p.Created, p.Version, p.sealed, p.Rules = time.Now().UTC(), foci.Version{}, sealedSecrets{}, slices.Clone(p.Rules)
+	for i := range p.Rules {
+		p.Rules[i].ID = ""
+	}
+	err := s.write(ctx, p, secrets)
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return p.fail(foci.PreconditionFailed, "the provider already exists", "change it with foci provider set "+p.Name)
+	}
+	return err
+}
+
+// Update changes a provider. It calls change with the current definition, and again whenever another request has
+// changed the record first. The name and the issuer cannot change.
+func (s Store) Update(ctx context.Context, name string, secrets Secrets, change func(*Provider) error) error {
+	for {
+		old, err := s.Get(ctx, name)
+		if err != nil {
+			return err
+		}
+		p := *old
+		if err := change(&p); err != nil {
+			return err
+		}
+		if p.Name != old.Name || p.Issuer != old.Issuer {
+			return old.fail(foci.Invalid, "the name and the issuer of a provider cannot change", "add another provider")
+		}
+		p.Created, p.Version, p.sealed = old.Created, old.Version, old.sealed
+		if err := s.write(ctx, p, secrets); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// write stores p if the record still has p's version.
+func (s Store) write(ctx context.Context, p Provider, secrets Secrets) (err error) {
+	if err := p.Validate(); err != nil {
+		return err
+	}
+	if err := s.checkOthers(ctx, &p); err != nil {
+		return err
+	}
+	if !peer.Of(s.Session.Client()).Layout().Allows(feature.Recovery) {
+		return feature.Recovery.Refuse("an OpenID provider")
+	}
+	for i := range p.Rules {
+		if p.Rules[i].ID == "" {
+			p.Rules[i].ID = rand.Text()
+		}
+	}
+	r := record{Provider: p}
+	if r.Secrets.ClientSecret, err = s.seal(ctx, &p, clientSecret, secrets.ClientSecret, p.sealed.ClientSecret); err != nil {
+		return err
+	}
+	if r.Secrets.BearerToken, err = s.seal(ctx, &p, bearerToken, secrets.BearerToken, p.sealed.BearerToken); err != nil {
+		return err
+	}
+	if p.ClientID == "" && r.Secrets.ClientSecret != nil {
+		return p.fail(foci.Invalid, "a client secret has no effect without a client ID", `set --client-id, or remove the secret with --client-secret ""`)
+	}
+	return sealing.Save(ctx, s.Session, recordName(p.Name), r, p.Version)
+}
+
+// checkOthers fails if p exceeds the number of providers, or if a token could belong to p and to another provider.
+func (s Store) checkOthers(ctx context.Context, p *Provider) error {
+	others, err := s.All(ctx)
+	if err != nil {
+		return err
+	}
+	others = slices.DeleteFunc(others, func(o *Provider) bool { return o.Name == p.Name })
+	if p.Version.IsZero() && len(others) >= MaxProviders {
+		return p.fail(foci.TooLarge, fmt.Sprintf("the cluster has %d providers, which is the limit", MaxProviders), "remove a provider")
+	}
+	for _, o := range others {
+		if o.Issuer == p.Issuer && o.audienceIn(p.audiences()) != "" {
+			return p.fail(foci.Invalid, "the provider "+o.Name+" has the same issuer and audience", "add rules to that provider, or use another audience")
+		}
+	}
+	return nil
+}
+
+// purpose binds a secret to its provider, so a secret that is copied into another record is useless.
+func (p *Provider) purpose(kind string) string {
+	return fmt.Sprintf("foci openid %s %q %q", kind, p.Name, p.Issuer)
+}
+
+// seal returns the secret to store; see [Secrets].
+func (s Store) seal(ctx context.Context, p *Provider, kind string, text *string, stored *sealing.Secret) (*sealing.Secret, error) {
+	switch {
+	case text == nil:
+		return stored, nil
+	case *text == "":
+		return nil, nil
+	case len(*text) > MaxSecret || !isWord(strings.ReplaceAll(*text, " ", "")):
+		return nil, p.fail(foci.Invalid, "the "+kind+" is malformed", fmt.Sprintf("use one line of at most %d KiB of printable ASCII characters", MaxSecret>>10))
+	}
+	sealed, err := sealing.Seal(ctx, s.Session, p.purpose(kind), []byte(*text))
+	return &sealed, err
+}
+
+// open decrypts a secret with the cluster keys. It returns "" for a nil secret.
+func (s Store) open(ctx context.Context, keys *auth.Keys, p *Provider, kind string, secret *sealing.Secret) (string, error) {
+	if secret == nil {
+		return "", nil
+	}
+	pairs, _, err := sealing.PrivateKeys(ctx, s.Session, keys, time.Now())
+	if err != nil {
+		return "", err
+	}
+	text, ok := auth.UnsealAny(pairs, p.purpose(kind), secret.Sealed)
+	if !ok {
+		return "", p.fail(foci.NotReady, "the "+kind+" is encrypted with a cluster key that the server does not have", "ask an administrator to run foci doctor")
+	}
+	return string(text), nil
+}
+
+// Remove deletes a provider and its secrets. It fails with NotFound if the provider does not exist.
+func (s Store) Remove(ctx context.Context, name string) error {
+	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
+		return err
+	}
+	_, err := s.Session.Remove(ctx, recordName(name))
+	return err
+}
+
+// LockedOut returns the providers with a secret that needs a cluster key that no responding node is known to have.
+func (s Store) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
+	lost, err := sealing.LostKeys(ctx, s.Session, nodes)
+	if err != nil || len(lost) == 0 {
+		return nil, err
+	}
+	isLost := func(secret *sealing.Secret) bool { return secret != nil && lost.Seals(*secret) }
+	all, err := s.All(ctx)
+	for _, p := range all {
+		if isLost(p.sealed.ClientSecret) || isLost(p.sealed.BearerToken) {
+			names = append(names, p.Name)
+		}
+	}
+	return names, err
+}

@@ -1,0 +1,175 @@
+package account
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// The causes of refused credentials. The errors that wrap them have the kind Denied, and may be shown to the client.
+var (
+	ErrExpired     = errors.New("the credentials have expired")
+	ErrRevoked     = errors.New("the credentials have been revoked")
+	ErrBadToken    = errors.New("the session token is not valid")
+	ErrWrongSecret = errors.New("the access key or the secret key is wrong")
+)
+
+func refuse(cause error, format string, args ...any) error {
+	return foci.Errorf(foci.Denied, "%w: %s", cause, fmt.Sprintf(format, args...))
+}
+
+// Client is the owner of an access key, or a person who has logged in. A Client is shared, and must not be modified.
+type Client struct {
+	// Name is the name that bucket policies and ACLs see. It is a user's name, "role/NAME" for a client with one
+	// role, or "oidc/PROVIDER/SUBJECT" for a client with several roles.
+	Name   string
+	Rights rights.Rights
+	// Limit holds the rights that were given to a named key, or is nil. It also limits the grants of policies and ACLs.
+	Limit   *rights.Rights
+	Secrets *sigv4.Secrets // Secrets holds all currently valid secrets. It is nil for a login.
+	// Link refers to the certificate of the owner of a share link. It is nil for other access keys.
+	Link *auth.Reference
+
+	Identity Identity  // Identity is zero for a link and for an anonymous client.
+	Expires  time.Time // Expires is the end of the client's access, or zero.
+	Session  *Session  // Session is nil unless the credentials are temporary.
+
+	stored      bool          // stored reports whether the client has a record.
+	restricted  bool          // restricted reports whether a named key has a limit or an expiry.
+	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
+	proofs      []proof       // proofs has an element for each of Secrets.
+}
+
+// Identity says how a client has authenticated itself. It holds no secret. Store it only where users cannot change it.
+type Identity struct {
+	User string `json:"user,omitempty"` // User is the name of a user or of a derived pair.
+	// Derived is the access key of a derived pair.
+	Derived string `json:"derived,omitempty"`
+	// Secret is the fingerprint of a secret of the user or of the derived pair. The access ends with that secret.
+	Secret string `json:"secret,omitempty"`
+
+	Key   string `json:"key,omitempty"` // Key is the name of a named key.
+	KeyID string `json:"key_id,omitempty"`
+
+	Provider string `json:"provider,omitempty"` // Provider is the name of an OpenID provider.
+	Subject  string `json:"subject,omitempty"`
+	Person   string `json:"person,omitempty"` // Person is the name to display, which is neither unique nor stable.
+	// SubjectHash is a hash of the issuer and the subject.
+	SubjectHash string `json:"hash,omitempty"`
+
+	Roles []RoleGrant `json:"roles,omitempty"`
+	// Since is the Unix time at which the roles were granted. A role ends after its maximum duration.
+	Since int64 `json:"since,omitempty"`
+	// Temporary reports whether the identity belongs to a session, whose further limits only the token has.
+	Temporary bool `json:"temporary,omitempty"`
+}
+
+// RoleGrant is a role that a client has obtained.
+type RoleGrant struct {
+	Name string `json:"name"`
+	// Proof is a fingerprint of the role's ID, and of the ID of the rule that gave the role to a person.
+	Proof string `json:"proof"`
+}
+
+// Owner returns the name of the user, or the name "oidc.PROVIDER.HASH" of an OpenID person. No user can have a
+// name of that form.
+func (id Identity) Owner() string {
+	if id.Provider == "" {
+		return id.User
+	}
+	return personPrefix + id.Provider + "." + id.SubjectHash
+}
+
+// fingerprint returns a short hash of a random value.
+func fingerprint[T string | []byte](value T) string {
+	sum := sha256.Sum256([]byte(value))
+	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}
+
+// Principal returns the client's identity in the form that deny lists and certificates use. It names the user or
+// the person, also if the client acts in a role.
+func (c *Client) Principal() rights.Principal {
+	if c.Link != nil {
+		return c.Link.Principal
+	}
+	return rights.Client(cmp.Or(c.Identity.Owner(), c.Name))
+}
+
+// Claimed returns the principal for the log of a request whose signature is not verified. Any name can
+// be the access key of a derived pair, so the name could be a secret that was entered in the wrong
+// field. Claimed abbreviates such a name.
+func (c *Client) Claimed() string {
+	if c.stored || c.Link != nil || c.Session != nil || len(c.Name) < minSecret {
+		return string(c.Principal())
+	}
+	return string(rights.Client(c.Name[:3])) + "…"
+}
+
+// UserName returns the client's name if the client acts as a user, and otherwise "".
+func (c *Client) UserName() string {
+	if strings.Contains(c.Name, "/") {
+		return ""
+	}
+	return c.Name
+}
+
+// Principals returns every name to which a Deny applies: the user or person, and "role/NAME" for each role.
+func (c *Client) Principals() (names []string) {
+	if owner := cmp.Or(c.Identity.Owner(), c.Name); owner != "" {
+		names = append(names, owner)
+	}
+	for _, r := range c.Identity.Roles {
+		names = append(names, rolePrefix+r.Name)
+	}
+	return names
+}
+
+// Role returns the name of the client's role if there is exactly one, and otherwise "".
+func (c *Client) Role() string {
+	if len(c.Identity.Roles) != 1 {
+		return ""
+	}
+	return c.Identity.Roles[0].Name
+}
+
+// Within reports whether an access is inside the limit of the client's named key.
+func (c *Client) Within(op rights.Op, bucket string) bool {
+	return c.Limit == nil || c.Limit.Allows(op, bucket)
+}
+
+// Restricted reports whether the client uses a named key with a limit or an expiry, or a session of such a key.
+func (c *Client) Restricted() bool { return c.restricted }
+
+// MayManageKeys reports whether the client may add and remove the named keys of its owner. Named keys and sessions may
+// not, because a new key would outlive them.
+func (c *Client) MayManageKeys() bool {
+	return c.stored && c.Identity.KeyID == "" && !c.Identity.Temporary
+}
+
+// endBy lowers the client's expiry to t, unless t is zero.
+func (c *Client) endBy(t time.Time) {
+	if !t.IsZero() && (c.Expires.IsZero() || t.Before(c.Expires)) {
+		c.Expires = t
+	}
+}
+
+// checkExpiry fails with ErrExpired if the client's access has ended.
+func (c *Client) checkExpiry(now time.Time) error {
+	if c.Expires.IsZero() || now.Before(c.Expires) {
+		return nil
+	}
+	return expiredAt(c.Expires)
+}
+
+func expiredAt(t time.Time) error {
+	return refuse(ErrExpired, "they were valid until %s", t.UTC().Format(time.RFC3339))
+}

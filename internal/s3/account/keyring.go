@@ -1,0 +1,144 @@
+package account
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
+)
+
+// keyring is the record of an owner's named keys.
+//
+// A user's keys must end when the user is removed, even if the name is used again. An ID in the user's record
+// cannot ensure that, because release 0.4.0 drops unknown fields when it rewrites the record. That release does keep
+// the sealed secrets, and no two users ever share one. A keyring therefore belongs to the user who has one of the
+// secrets in Anchors, and [Users.Renew] adds each new secret before it changes the user.
+type keyring struct {
+	Anchors []string    `json:"anchors,omitempty"` // Anchors holds the fingerprints of the user's secrets.
+	Keys    []storedKey `json:"keys"`
+
+	version foci.Version // version is zero if the record does not exist.
+}
+
+// storedKey is one named key.
+type storedKey struct {
+	Name    string    `json:"name"`
+	ID      string    `json:"id"`
+	Rights  *string   `json:"rights,omitempty"` // Rights is the key's limit, or nil.
+	Created time.Time `json:"created"`
+	Expires time.Time `json:"expires,omitzero"`
+	Secret  Secret    `json:"secret"`
+	Login   *Identity `json:"login,omitempty"` // Login is the login with which a person has created the key.
+}
+
+// purpose binds the secret to its key.
+func (k *storedKey) purpose(owner string) string {
+	return fmt.Sprintf("foci s3 named key %q %q", owner, k.ID)
+}
+
+func (k *storedKey) limit() (*rights.Rights, error) {
+	if k.Rights == nil {
+		return nil, nil
+	}
+	r, err := rights.Parse(*k.Rights)
+	return &r, err
+}
+
+// fingerprints identifies the user's secrets.
+func (user *User) fingerprints() (all []string) {
+	for _, s := range user.Secrets {
+		all = append(all, fingerprint(s.Sealed))
+	}
+	return all
+}
+
+// belongsTo reports whether the keys were made for this user, and not for a removed user of the same name.
+func (r *keyring) belongsTo(user *User) bool {
+	return slices.ContainsFunc(user.fingerprints(), func(f string) bool { return slices.Contains(r.Anchors, f) })
+}
+
+// maxSpareAnchors limits the anchors that are not secrets of the user. Such an anchor can belong to a rotation that
+// has not finished.
+const maxSpareAnchors = 8
+
+// anchor ties the keyring to the user's secrets and to the given fingerprints.
+func (r *keyring) anchor(user *User, more ...string) {
+	own := user.fingerprints()
+	spare := slices.DeleteFunc(slices.Concat(more, r.Anchors), func(f string) bool { return slices.Contains(own, f) })
+	r.Anchors = append(spare[:min(len(spare), maxSpareAnchors)], own...)
+}
+
+// anchorKeys keeps a user's keys valid after the user gets a new secret.
+func (u Users) anchorKeys(ctx context.Context, user *User, next Secret) error {
+	for {
+		ring, err := u.readKeyring(ctx, user.Name)
+		switch {
+		case err != nil && foci.KindOf(err) != foci.Corrupt: // A damaged keyring must not prevent a rotation.
+			return err
+		case err != nil || !ring.belongsTo(user):
+			return nil
+		}
+		ring.anchor(user, fingerprint(next.Sealed))
+		if err := u.writeKeyring(ctx, user.Name, ring); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// readKeyring returns an empty keyring if the record does not exist.
+func (u Users) readKeyring(ctx context.Context, owner string) (ring *keyring, err error) {
+	ring = new(keyring)
+	ring.version, err = sealing.Load(ctx, u.Session, reserved.Name(reserved.AccessKeys, owner), ring)
+	return ring, err
+}
+
+// writeKeyring stores a keyring if the record has not changed since it was read. It deletes an empty keyring.
+func (u Users) writeKeyring(ctx context.Context, owner string, ring *keyring) error {
+	name := reserved.Name(reserved.AccessKeys, owner)
+	if len(ring.Keys) > 0 {
+		return sealing.Save(ctx, u.Session, name, ring, ring.version)
+	}
+	if _, err := u.RemoveIf(ctx, name, client.Condition{IfVersion: ring.version}); err != nil {
+		return err
+	}
+	_, _ = u.Session.Remove(ctx, reserved.Name(reserved.KeyUse, owner)) // A leftover only takes space.
+	return nil
+}
+
+// requireLevel fails unless the cluster's feature level allows the records and tokens of this package.
+func requireLevel(s *client.Session, action string) error {
+	switch l := peer.Of(s.Client()).Layout(); {
+	case l == nil:
+		return foci.Errorf(foci.NotReady, "the cluster has no layout yet")
+	case !l.Allows(feature.Recovery):
+		return feature.Recovery.Refuse(action)
+	}
+	return nil
+}
+
+// narrowToKey applies the limits of the key c.Identity.KeyID to the rights of its owner. The user is nil for a person.
+func (c *Client) narrowToKey(ring *keyring, user *User) (err error) {
+	i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.ID == c.Identity.KeyID })
+	if i < 0 || user != nil && !ring.belongsTo(user) {
+		return refuse(ErrRevoked, "the access key was removed")
+	}
+	k := &ring.Keys[i]
+	if c.Limit, err = k.limit(); err != nil {
+		return err
+	}
+	// An administrator can create users, so no limit or expiry would hold for a key with that right.
+	if c.Rights = c.Rights.Intersect(rights.Data()); c.Limit != nil {
+		c.Rights = c.Rights.Intersect(*c.Limit)
+	}
+	c.endBy(k.Expires)
+	c.Identity.Key, c.restricted = k.Name, c.Limit != nil || !k.Expires.IsZero()
+	return nil
+}

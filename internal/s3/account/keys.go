@@ -1,0 +1,284 @@
+package account
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// Limits of named keys.
+const (
+	MaxKeys    = 64 // MaxKeys limits the keys of one owner.
+	MaxKeyName = 32 // MaxKeyName keeps an access key within the 128 bytes that AWS allows.
+)
+
+// keyPrefix starts the access key of a named key. Like [linkPrefix], it makes older gateways reject the key.
+const keyPrefix = "key" + separator + separator
+
+// IsNamedKey reports whether an access key has the form of a named key.
+func IsNamedKey(access string) bool { return strings.HasPrefix(access, keyPrefix) }
+
+func namedAccessKey(owner, name string) string {
+	return keyPrefix + owner + separator + separator + name
+}
+
+// parseNamedKey is the inverse of namedAccessKey.
+func parseNamedKey(access string) (owner, name string, ok bool) {
+	owner, name, _ = strings.Cut(strings.TrimPrefix(access, keyPrefix), separator+separator)
+	return owner, name, IsNamedKey(access) && auth.CheckName(owner) == nil && CheckKeyName(name) == nil
+}
+
+// CheckKeyName fails with Invalid unless name can be the name of a named key.
+func CheckKeyName(name string) error { return checkShortName("key", name, MaxKeyName) }
+
+func checkShortName(kind, name string, limit int) error {
+	if auth.CheckName(name) != nil || len(name) > limit || strings.ContainsAny(name[:1], "-._") {
+		return foci.Errorf(foci.Invalid, "%s name %q: want 1 to %d letters, digits, '-', '.' or '_', starting with a letter or a digit", kind, foci.Clip(name), limit)
+	}
+	return nil
+}
+
+// KeySpec describes a new named key.
+type KeySpec struct {
+	Name    string
+	Limit   *rights.Rights // Limit narrows the owner's rights, unless it is nil.
+	Expires time.Time      // Expires is zero for a key that does not expire.
+}
+
+// Key describes a named key, without its secret.
+type Key struct {
+	User      string // User is the key's owner; see [Identity.Owner].
+	Person    string // Person is the display name of an owner from an OpenID provider.
+	Name      string
+	AccessKey string
+	Limit     *rights.Rights
+	Created   time.Time
+	Expires   time.Time
+	LastUsed  time.Time // LastUsed can be [UseInterval] too early. It is zero if no use was recorded.
+
+	secret Secret
+}
+
+func (k *KeySpec) check(now time.Time) error {
+	switch {
+	case k.Limit != nil && k.Limit.Allows(rights.Admin, ""):
+		return &foci.Error{Kind: foci.Invalid, Msg: "a named key cannot have the admin right, because it could then create wider keys", Fix: "use a user or a role for administration"}
+	case !k.Expires.IsZero() && !k.Expires.After(now):
+		return foci.Errorf(foci.Invalid, "the expiry %s is in the past", k.Expires.UTC().Format(time.RFC3339))
+	case k.Expires.UTC().Year() > 9999:
+		return foci.Errorf(foci.Invalid, "the expiry is after the year 9999")
+	}
+	return CheckKeyName(k.Name)
+}
+
+// AddKey gives a user a named key. It fails with PreconditionFailed if the user has a key of that name.
+func (u Users) AddKey(ctx context.Context, user string, k KeySpec, secret string) (Pair, error) {
+	if err := CheckName(user); err != nil {
+		return Pair{}, err
+	}
+	return u.addKey(ctx, Identity{User: user}, k, secret)
+}
+
+// AddOwnKey is like [Users.AddKey] for a request of the key's owner. It fails with Denied unless the client may
+// manage keys. The key of an OpenID person expires with the person's roles at the latest, because Foci does not learn
+// when the person leaves the provider.
+func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret string) (Pair, error) {
+	switch {
+	case !c.MayManageKeys():
+		return Pair{}, &foci.Error{Kind: foci.Denied, Msg: "these credentials may not create access keys", Fix: "log in with a user's own secret key, or with an OpenID provider"}
+	case k.Expires.IsZero():
+		k.Expires = c.Expires
+	case !c.Expires.IsZero() && k.Expires.After(c.Expires):
+		return Pair{}, &foci.Error{
+			Kind: foci.Invalid, Msg: "the key cannot outlive your roles, which end at " + c.Expires.UTC().Format(time.RFC3339),
+			Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration",
+		}
+	}
+	return u.addKey(ctx, c.Identity, k, secret)
+}
+
+func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secret string) (Pair, error) {
+	now, owner := time.Now().UTC(), creator.Owner()
+	if err := spec.check(now); err != nil {
+		return Pair{}, err
+	}
+	k := storedKey{Name: spec.Name, ID: rand.Text(), Created: now, Expires: spec.Expires.UTC()}
+	if spec.Limit != nil {
+		k.Rights = new(spec.Limit.String())
+	}
+	if creator.Provider != "" {
+		k.Login = &creator
+	}
+	err := u.changeKeys(ctx, owner, func(ring *keyring, user *User) (err error) {
+		if user == nil { // A person's keys all expire, and would otherwise accumulate.
+			ring.Keys = slices.DeleteFunc(ring.Keys, func(old storedKey) bool { return old.Expires.Before(now) })
+		}
+		i, taken := slices.BinarySearchFunc(ring.Keys, k.Name, func(old storedKey, name string) int { return strings.Compare(old.Name, name) })
+		switch {
+		case user != nil && creator.Secret != "" && !slices.Contains(user.fingerprints(), creator.Secret):
+			return refuse(ErrRevoked, "the user's secret key was replaced")
+		case taken:
+			return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + owner, Msg: "the key " + k.Name + " already exists", Fix: "choose another name, or remove that key first"}
+		case len(ring.Keys) >= MaxKeys:
+			return &foci.Error{Kind: foci.TooLarge, Where: "user " + owner, Msg: fmt.Sprintf("there are %d named keys, which is the limit", MaxKeys), Fix: "remove an unused or expired key"}
+		}
+		if err := requireLevel(u.Session, "a named access key"); err != nil {
+			return err
+		}
+		k.Secret, err = u.seal(ctx, k.purpose(owner), secret)
+		ring.Keys = slices.Insert(ring.Keys, i, k)
+		return err
+	})
+	if err != nil {
+		return Pair{}, err
+	}
+	return Pair{namedAccessKey(owner, k.Name), secret}, nil
+}
+
+// RemoveKey removes a named key, and thereby ends its sessions. It fails with NotFound if there is no such key.
+func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
+	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
+		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
+		if i < 0 {
+			return &foci.Error{Kind: foci.NotFound, Where: "user " + owner, Msg: fmt.Sprintf("there is no key named %q", foci.Clip(name)), Fix: "list the keys with foci access-key ls"}
+		}
+		ring.Keys = slices.Delete(ring.Keys, i, i+1)
+		return nil
+	})
+}
+
+// changeKeys atomically changes an owner's keys. It may call change several times. The user is nil for a person.
+func (u Users) changeKeys(ctx context.Context, owner string, change func(*keyring, *User) error) error {
+	for {
+		ring, user, err := u.ownedKeyring(ctx, owner)
+		if err != nil {
+			return err
+		}
+		if err := change(ring, user); err != nil {
+			return err
+		}
+		if user != nil {
+			ring.anchor(user)
+		}
+		if err := u.writeKeyring(ctx, owner, ring); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// ownedKeyring returns the keys of an owner, without the keys of a removed user of the same name. The user is nil
+// for a person.
+func (u Users) ownedKeyring(ctx context.Context, owner string) (ring *keyring, user *User, err error) {
+	if err := auth.CheckName(owner); err != nil {
+		return nil, nil, err
+	}
+	// The keyring is read first. If a rotation changes the anchors afterwards, the write of this keyring fails.
+	if ring, err = u.readKeyring(ctx, owner); err != nil || isPerson(owner) {
+		return ring, nil, err
+	}
+	if user, _, err = u.existing(ctx, owner); err != nil {
+		return nil, nil, err
+	}
+	if !ring.belongsTo(user) {
+		ring = &keyring{version: ring.version}
+	}
+	return ring, user, nil
+}
+
+// Keys returns the named keys of a user or a person in the order of their names, including expired keys.
+func (u Users) Keys(ctx context.Context, owner string) (keys []Key, err error) {
+	ring, _, err := u.ownedKeyring(ctx, owner)
+	if err != nil || len(ring.Keys) == 0 {
+		return nil, err
+	}
+	used, _, err := u.readUses(ctx, owner)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range ring.Keys {
+		key := Key{User: owner, Name: k.Name, AccessKey: namedAccessKey(owner, k.Name), Created: k.Created, Expires: k.Expires, LastUsed: used[k.ID], secret: k.Secret}
+		if key.Limit, err = k.limit(); err != nil {
+			return nil, err
+		}
+		if k.Login != nil {
+			key.Person = k.Login.Person
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// AllKeys returns the named keys of all users and people.
+func (u Users) AllKeys(ctx context.Context) (all []Key, err error) {
+	for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.AccessKeys}) {
+		if err != nil {
+			return nil, err
+		}
+		keys, err := u.Keys(ctx, strings.TrimPrefix(item.Key, reserved.AccessKeys))
+		if err != nil && foci.KindOf(err) != foci.NotFound {
+			return nil, err
+		}
+		all = append(all, keys...)
+	}
+	return all, nil
+}
+
+// LockedOutKeys is like [Users.LockedOut] for named keys that have not expired. It returns their access keys.
+func (u Users) LockedOutKeys(ctx context.Context, nodes []client.NodeStatus) (access []string, err error) {
+	lost, err := sealing.LostKeys(ctx, u.Session, nodes)
+	if err != nil || len(lost) == 0 {
+		return nil, err
+	}
+	all, err := u.AllKeys(ctx)
+	for _, k := range all {
+		if lost.Seals(k.secret) && (k.Expires.IsZero() || k.Expires.After(time.Now())) {
+			access = append(access, k.AccessKey)
+		}
+	}
+	return access, err
+}
+
+// lookupKey returns the client of a named key, which may have expired.
+func (b *Directory) lookupKey(ctx context.Context, access string, now time.Time) (*Client, error) {
+	owner, name, ok := parseNamedKey(access)
+	if !ok {
+		return nil, noKey(access)
+	}
+	ring, err := b.users.readKeyring(ctx, owner)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
+	if i < 0 {
+		return nil, noKey(access)
+	}
+	k, id := &ring.Keys[i], Identity{User: owner}
+	if k.Login != nil {
+		id = *k.Login
+	}
+	id.KeyID = k.ID
+	c, err := resolver{Directory: b, now: now, fresh: true, ring: ring}.resolve(ctx, id)
+	if errors.Is(err, ErrRevoked) {
+		return nil, noKey(access)
+	}
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := b.decrypt(ctx, "the access key "+access, k.purpose(owner), []Secret{k.Secret}, now)
+	if err != nil {
+		return nil, err
+	}
+	c.setSecrets(secrets)
+	return c, nil
+}

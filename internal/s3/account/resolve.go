@@ -1,0 +1,194 @@
+package account
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/ttlcache"
+)
+
+// recordCaches holds the records that many sessions share. A nil value stands for a record that does not exist.
+type recordCaches struct {
+	users     *ttlcache.Map[*User]
+	keyrings  *ttlcache.Map[*keyring]
+	roles     *ttlcache.Map[*Role]
+	providers *ttlcache.Map[*openid.Provider]
+	listing   *ttlcache.Map[[]*openid.Provider] // listing holds all providers under the empty key.
+}
+
+func newRecordCaches() recordCaches {
+	return recordCaches{
+		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
+		ttlcache.New[*openid.Provider](openid.MaxProviders, CacheTTL), ttlcache.New[[]*openid.Provider](1, CacheTTL),
+	}
+}
+
+// Resolve returns the client of an earlier login with its present rights, and without secrets. It does not contact
+// an OpenID provider. It fails with [ErrRevoked] or [ErrExpired] if the access has ended. The caller must check the deny list.
+func (b *Directory) Resolve(ctx context.Context, id Identity, now time.Time) (*Client, error) {
+	if id.Temporary {
+		return nil, refuse(ErrBadToken, "a session needs its token")
+	}
+	c, err := b.resolve(ctx, id, now)
+	if err == nil {
+		err = c.checkExpiry(now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// resolve computes a client from cached records. It confirms a denial with the stored records, because another server
+// may have granted the access after this server has cached a record.
+func (b *Directory) resolve(ctx context.Context, id Identity, now time.Time) (*Client, error) {
+	c, err := resolver{Directory: b, now: now}.resolve(ctx, id)
+	if errors.Is(err, ErrRevoked) {
+		return resolver{Directory: b, now: now, fresh: true}.resolve(ctx, id)
+	}
+	return c, err
+}
+
+// resolver computes a client's present rights from its identity.
+type resolver struct {
+	*Directory
+	now   time.Time
+	fresh bool     // fresh reports whether to bypass the caches.
+	ring  *keyring // ring is the owner's keyring if the caller has read it.
+}
+
+// load returns a record, or the zero value if the record does not exist.
+func load[V any](ctx context.Context, r resolver, cache *ttlcache.Map[V], name string, get func(context.Context, string) (V, error)) (V, error) {
+	read := func(ctx context.Context) (V, error) {
+		v, err := get(ctx, name)
+		if foci.KindOf(err) == foci.NotFound {
+			err = nil
+		}
+		return v, err
+	}
+	if !r.fresh {
+		return cache.Find(ctx, name, r.now, read)
+	}
+	v, err := read(ctx)
+	if err == nil {
+		cache.Set(name, v, r.now)
+	}
+	return v, err
+}
+
+func (r resolver) role(ctx context.Context, name string) (*Role, error) {
+	if CheckRoleName(name) != nil {
+		return nil, nil
+	}
+	return load(ctx, r, r.records.roles, name, Roles{r.users.Session}.Get)
+}
+
+// resolve returns a client that may have expired.
+func (r resolver) resolve(ctx context.Context, id Identity) (c *Client, err error) {
+	c = &Client{Name: id.User, Identity: id, stored: id.Derived == ""}
+	var user *User
+	if id.Provider != "" {
+		err = r.resolvePerson(ctx, c)
+	} else {
+		user, err = r.resolveUser(ctx, c)
+	}
+	if err != nil || id.KeyID == "" {
+		return c, err
+	}
+	if r.ring == nil {
+		if r.ring, err = load(ctx, r, r.records.keyrings, id.Owner(), r.users.readKeyring); err != nil {
+			return nil, err
+		}
+	}
+	return c, c.narrowToKey(r.ring, user)
+}
+
+// resolveUser sets the rights of a user or of a derived pair. It returns the user's record, if there is one.
+func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
+	id := &c.Identity
+	user, err := load(ctx, r, r.records.users, id.User, func(ctx context.Context, name string) (*User, error) {
+		user, _, err := r.users.read(ctx, name)
+		return user, err
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case id.Derived != "":
+		if user != nil || !slices.ContainsFunc(r.derived(id.Derived, r.now), func(s plainSecret) bool { return s.fingerprint == id.Secret }) {
+			return nil, refuse(ErrRevoked, "the derived key pair is not valid any more")
+		}
+		_, c.Rights, err = parse(id.Derived)
+		return nil, err
+	case user == nil || len(user.Secrets) == 0:
+		return nil, refuse(ErrRevoked, "the user was removed")
+	case id.KeyID == "" && !slices.Contains(user.fingerprints(), id.Secret):
+		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
+	case len(id.Roles) > 0:
+		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
+			return g == grantOf(role, "") && slices.Contains(role.Users, id.User)
+		})
+	}
+	c.Rights, err = rights.Parse(user.Rights)
+	return user, err
+}
+
+// resolvePerson sets the rights of a person from an OpenID provider.
+func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
+	p, err := load(ctx, r, r.records.providers, c.Identity.Provider, openid.Store{Session: r.users.Session}.Get)
+	switch {
+	case err != nil:
+		return err
+	case p == nil:
+		return refuse(ErrRevoked, "the OpenID provider was removed")
+	case slices.Contains(p.Blocked, c.Identity.Subject):
+		return refuse(ErrRevoked, "the subject is blocked")
+	}
+	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
+		return slices.ContainsFunc(p.Rules, func(rule openid.Rule) bool { return rule.Role == role.Name && g == grantOf(role, rule.ID) })
+	})
+}
+
+// grantOf returns the grant of a role by a provider's rule. The rule's ID is empty for a user.
+func grantOf(role *Role, ruleID string) RoleGrant {
+	return RoleGrant{role.Name, fingerprint(role.ID + " " + ruleID)}
+}
+
+// applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended.
+func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGrant, *Role) bool) error {
+	id, since := &c.Identity, time.Unix(c.Identity.Since, 0).UTC()
+	var current []RoleGrant
+	for _, g := range id.Roles {
+		role, err := r.role(ctx, g.Name)
+		if err != nil {
+			return err
+		}
+		if role == nil || !granted(g, role) {
+			continue
+		}
+		if c.maxDuration = max(c.maxDuration, role.MaxDuration); !r.now.Before(since.Add(role.MaxDuration)) {
+			continue
+		}
+		more, err := rights.Parse(role.Rights)
+		if err != nil {
+			return err
+		}
+		current, c.Rights = append(current, g), c.Rights.Union(more)
+	}
+	switch {
+	case c.maxDuration == 0:
+		return refuse(ErrRevoked, "the role was removed, or is not granted any more")
+	case len(current) == 0:
+		return expiredAt(since.Add(c.maxDuration))
+	case len(current) == 1:
+		c.Name = rolePrefix + current[0].Name
+	default:
+		c.Name = "oidc/" + id.Provider + "/" + id.Subject
+	}
+	id.Roles, c.Expires = current, since.Add(c.maxDuration)
+	return nil
+}

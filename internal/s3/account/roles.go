@@ -1,0 +1,176 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// SelfRole stands for the caller itself in a request for a session. No role can have this name.
+const SelfRole = "self"
+
+// rolePrefix starts the name under which bucket policies see a role.
+const rolePrefix = "role/"
+
+// Limits of roles.
+const (
+	DefaultRoleDuration = 12 * time.Hour
+	MaxRoleDuration     = 90 * 24 * time.Hour
+	MaxRoleUsers        = 256
+)
+
+// Role is a set of rights that users and OpenID people can obtain for a limited time.
+type Role struct {
+	Name   string `json:"name"`
+	Rights string `json:"rights"`
+	// MaxDuration limits sessions, and also the console logins and named keys of OpenID people. Zero stands for
+	// [DefaultRoleDuration].
+	MaxDuration time.Duration `json:"-"`
+	Users       []string      `json:"users,omitempty"` // Users may assume the role with their own secret keys.
+
+	// The store sets the remaining fields.
+
+	ID      string    `json:"id"` // ID changes if the role is removed and created again.
+	Created time.Time `json:"created"`
+	version foci.Version
+}
+
+// roleRecord is the stored form of a role.
+type roleRecord struct {
+	Role
+	MaxSeconds int64 `json:"max_seconds"`
+}
+
+// CheckRoleName fails with Invalid unless name can be the name of a role.
+func CheckRoleName(name string) error {
+	if strings.EqualFold(name, SelfRole) {
+		return foci.Errorf(foci.Invalid, "role name %q: this name is reserved for a session of the caller itself", name)
+	}
+	return checkShortName("role", name, auth.MaxName)
+}
+
+func (r *Role) fail(kind foci.Kind, msg, fix string) error {
+	return &foci.Error{Kind: kind, Where: "role " + r.Name, Msg: msg, Fix: fix}
+}
+
+// Roles reads and changes the roles of a cluster. It caches nothing, and is safe for concurrent use.
+type Roles struct {
+	// Session must belong to a node or to an administrator.
+	Session *client.Session
+}
+
+// Get returns a role. It fails with NotFound if the role does not exist.
+func (s Roles) Get(ctx context.Context, name string) (*Role, error) {
+	if err := CheckRoleName(name); err != nil {
+		return nil, err
+	}
+	var record roleRecord
+	version, err := sealing.Load(ctx, s.Session, reserved.Name(reserved.Roles, name), &record)
+	r := &record.Role
+	r.Name, r.MaxDuration, r.version = name, time.Duration(record.MaxSeconds)*time.Second, version
+	switch {
+	case err != nil:
+		return nil, err
+	case version.IsZero():
+		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
+	}
+	return r, nil
+}
+
+// All returns the roles in the order of their names.
+func (s Roles) All(ctx context.Context) (all []*Role, err error) {
+	for item, err := range s.Session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Roles}) {
+		if err != nil {
+			return nil, err
+		}
+		switch r, err := s.Get(ctx, strings.TrimPrefix(item.Key, reserved.Roles)); {
+		case err == nil:
+			all = append(all, r)
+		case foci.KindOf(err) != foci.NotFound:
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
+// users does not exist.
+func (s Roles) Add(ctx context.Context, r Role) error {
+	if err := CheckRoleName(r.Name); err != nil {
+		return err
+	}
+	err := s.write(ctx, r, &Role{Name: r.Name, ID: rand.Text(), Created: time.Now().UTC()})
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return r.fail(foci.PreconditionFailed, "the role already exists", "change it with foci role set "+r.Name)
+	}
+	return err
+}
+
+// Update changes a role. It calls change with the current role, and again whenever another request has changed the
+// record first.
+func (s Roles) Update(ctx context.Context, name string, change func(*Role) error) error {
+	for {
+		old, err := s.Get(ctx, name)
+		if err != nil {
+			return err
+		}
+		r := *old
+		r.Users = slices.Clone(old.Users)
+		if err := change(&r); err != nil {
+			return err
+		}
+		if err := s.write(ctx, r, old); foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
+	}
+}
+
+// write validates r, and stores it if the record is still in the state old.
+func (s Roles) write(ctx context.Context, r Role, old *Role) error {
+	parsed, err := rights.Parse(r.Rights)
+	if err != nil {
+		return err
+	}
+	r.Rights, r.MaxDuration = parsed.String(), cmp.Or(r.MaxDuration, DefaultRoleDuration)
+	r.ID, r.Created, r.Users = old.ID, old.Created, slices.Compact(slices.Sorted(slices.Values(r.Users)))
+	switch {
+	case r.Name != old.Name:
+		return old.fail(foci.Invalid, "the name of a role cannot change", "add another role")
+	case r.MaxDuration < MinDuration || r.MaxDuration > MaxRoleDuration:
+		return r.fail(foci.Invalid, fmt.Sprintf("the maximum duration %v is out of range", r.MaxDuration), "choose a duration from 15 minutes to 90 days")
+	case len(r.Users) > MaxRoleUsers:
+		return r.fail(foci.Invalid, fmt.Sprintf("a role can name at most %d users", MaxRoleUsers), "add a second role with the same rights")
+	}
+	for _, name := range r.Users {
+		if slices.Contains(old.Users, name) {
+			continue
+		}
+		if _, err := (Users{Session: s.Session}).Find(ctx, name); err != nil {
+			return err
+		}
+	}
+	if err := requireLevel(s.Session, "a role"); err != nil {
+		return err
+	}
+	return sealing.Save(ctx, s.Session, reserved.Name(reserved.Roles, r.Name), roleRecord{r, int64(r.MaxDuration / time.Second)}, old.version)
+}
+
+// Remove deletes a role, and thereby ends its sessions. It fails with NotFound if the role does not exist.
+func (s Roles) Remove(ctx context.Context, name string) error {
+	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
+		return err
+	}
+	_, err := s.Session.Remove(ctx, reserved.Name(reserved.Roles, name))
+	return err
+}
