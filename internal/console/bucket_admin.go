@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -19,7 +20,11 @@ import (
 const detailTimeout = 3 * time.Second
 
 func (s *Server) routeBucketAdmin() {
-	s.page("/buckets/new", s.newBucketPage)
+	if s.restricted() {
+		s.page("/buckets/new", s.adminOnly("Creating a bucket", nil))
+	} else {
+		s.page("/buckets/new", s.newBucketPage)
+	}
 	s.action("/buckets/new", s.bucketAction(s.createBucket))
 	s.page("/buckets/settings", s.bucketSettingsPage)
 	s.action("/buckets/settings", s.bucketAction(s.saveBucket))
@@ -43,7 +48,7 @@ func (s *Server) bucketAction(h handler) handler {
 // change of a quota does not make the client's layout stale.
 func (s *Server) currentBucket(r *http.Request) (*client.Bucket, error) {
 	ctx, name := r.Context(), r.FormValue("bucket")
-	if err := foci.ValidateBucket(name); err != nil {
+	if err := cmp.Or(foci.ValidateBucket(name), s.checkVisible(name)); err != nil {
 		return nil, err
 	}
 	p := peer.Of(s.client)
@@ -149,6 +154,7 @@ func (s *Server) saveBucket(w http.ResponseWriter, r *http.Request) error {
 	ctx, page := r.Context(), link("/buckets/settings", "bucket", b.Name)
 	f := mergeBucketForm(r.PostForm, b)
 	change := f.change(b)
+	f.refuse("", s.authorizeSettings(ctx, b.Name, &change))
 	if change.Encryption != nil {
 		f.refuse("encryption", s.client.CheckEncryption(ctx, *change.Encryption))
 	}
@@ -156,7 +162,7 @@ func (s *Server) saveBucket(w http.ResponseWriter, r *http.Request) error {
 		return s.renderBucketSettings(w, r, b, f)
 	}
 	if change == (client.BucketSettings{}) {
-		return s.redirect(w, r, page, "The bucket already has these settings.")
+		return s.redirectUnchanged(w, r, page, "The bucket already has these settings.")
 	}
 	c := confirmation{Title: "Change the settings of " + b.Name + "?", Button: "Save settings", Cancel: cancelLink("/buckets/settings", r.Form)}
 	if ok, err := s.confirmBucketChange(w, r, b, &change, c); !ok {
@@ -196,6 +202,9 @@ func (s *Server) confirmBucketChange(w http.ResponseWriter, r *http.Request, b *
 func (s *Server) removeBucket(w http.ResponseWriter, r *http.Request) error {
 	b, err := s.currentBucket(r)
 	if err != nil {
+		return err
+	}
+	if err := s.authorizeBucket(r.Context(), "DeleteBucket", b.Name); err != nil {
 		return err
 	}
 	c := confirmation{

@@ -83,6 +83,9 @@ type rulePreview struct {
 
 func (s *Server) previewRules(ctx context.Context, bucket string, rules []s3xml.LifecycleRule, at time.Time) *rulePreview {
 	p := new(rulePreview)
+	if p.Err = s.authorizeListing(ctx, "ListObjectVersions", bucket, ""); p.Err != nil {
+		return p
+	}
 	if p.Err = bucketadmin.RequireMigrated(ctx, s.session, bucket); p.Err != nil {
 		return p
 	}
@@ -132,6 +135,13 @@ func (s *Server) currentRules(r *http.Request) (*client.Bucket, *bucketadmin.Lif
 		return nil, nil, invalidf("bucket %s holds a file system, so it cannot have lifecycle rules", b.Name)
 	case !s.rights.Allows(rights.Admin, ""):
 		return b, new(bucketadmin.Lifecycle), nil // The page explains that the rules cannot be read.
+	}
+	call := "PutBucketLifecycleConfiguration"
+	if isSafe(r) {
+		call = "GetBucketLifecycleConfiguration"
+	}
+	if err := s.authorizeBucket(r.Context(), call, b.Name); err != nil {
+		return nil, nil, err
 	}
 	l, err := bucketadmin.ReadLifecycle(r.Context(), s.session, b.Name)
 	return b, l, err

@@ -11,6 +11,12 @@
 // Handlers and templates use paths that start at the root, such as /mesh. The browser sees these paths
 // below a random prefix; guard.go explains why.
 //
+// # People
+//
+// Package portal lets people log in at a node. It gives each session a [View]: the same console, with a client
+// that has the person's rights. A view differs in three ways. It checks bucket policies (policy.go), it shows the
+// cluster only to administrators, and it keeps nothing that another node would need for the next request.
+//
 // # Live updates
 //
 // The monitor polls the cluster, and keeps the latest reading of each source. Live fragments read

@@ -33,15 +33,27 @@ func (c *fileSystemCard) GroupList() string { return layout.GroupList(c.Groups) 
 
 func (s *Server) routeFileSystems() {
 	all := newSource(s.monitor, fileSystemInterval, s.pollFileSystems)
-	s.fragment("filesystem-list", func(ctx context.Context, _ url.Values) (any, error) { return all.get(ctx), nil })
+	s.fragment("filesystem-list", func(ctx context.Context, _ url.Values) (any, error) { return s.allowedCards(ctx, all.get(ctx)), nil })
 	s.page("/filesystems", func(w http.ResponseWriter, r *http.Request) error {
-		return s.render(w, r, view{Title: "File systems", Nav: "filesystems", Template: "filesystems", Data: all.get(r.Context())})
+		return s.render(w, r, view{Title: "File systems", Nav: "filesystems", Template: "filesystems", Data: s.allowedCards(r.Context(), all.get(r.Context()))})
 	})
+}
+
+// allowedCards replaces the description of each file system whose bucket has a policy that denies listings.
+func (s *Server) allowedCards(ctx context.Context, all reading[[]*fileSystemCard]) reading[[]*fileSystemCard] {
+	all.Value = slices.Clone(all.Value)
+	for i, c := range all.Value {
+		if err := s.authorizeListing(ctx, "ListObjects", c.Name, ""); err != nil {
+			all.Value[i] = &fileSystemCard{Summary: fsadmin.Summary{Name: c.Name}, Err: err}
+		}
+	}
+	return all
 }
 
 // pollFileSystems describes the file systems that the credential may read. The layout lists every file
 // system, so the buckets need not be listed. A file system that cannot be read does not hide the others.
 func (s *Server) pollFileSystems(ctx context.Context) ([]*fileSystemCard, error) {
+	s.monitor.nodes.demand() // Polling the nodes keeps the layout up to date.
 	var cards []*fileSystemCard
 	var eg errgroup.Group
 	eg.SetLimit(fileSystemsAtOnce)

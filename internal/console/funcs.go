@@ -34,9 +34,11 @@ func (s *Server) funcs() template.FuncMap {
 		"tolerance":          topology.ToleranceText,
 		"redundancyProblems": topology.RedundancyProblems,
 
-		"canAdmin": func() bool { return s.rights.Allows(rights.Admin, "") },
-		"canRead":  func(bucket string) bool { return s.rights.Allows(rights.Read, bucket) },
-		"canWrite": func(bucket string) bool { return s.rights.Allows(rights.Write, bucket) },
+		"personal":   func() bool { return s.personal },
+		"restricted": s.restricted,
+		"canAdmin":   func() bool { return s.rights.Allows(rights.Admin, "") },
+		"canRead":    func(bucket string) bool { return s.rights.Allows(rights.Read, bucket) },
+		"canWrite":   func(bucket string) bool { return s.rights.Allows(rights.Write, bucket) },
 
 		"csrf":    func() (template.HTML, error) { return s.component("csrf", s.guard.csrf) },
 		"name":    func(v any) (template.HTML, error) { return s.component("name", v) },
@@ -44,7 +46,7 @@ func (s *Server) funcs() template.FuncMap {
 		"badge":   func(kind string, text any) (template.HTML, error) { return s.component("badge", []any{kind, text}) },
 		"empty":   func(title, text string) (template.HTML, error) { return s.component("empty", []string{title, text}) },
 		"loading": func(text string) (template.HTML, error) { return s.component("loading", text) },
-		"problem": func(err error) (template.HTML, error) { return s.component("problem", describe(err)) },
+		"problem": func(err error) (template.HTML, error) { return s.component("problem", s.describe(err)) },
 	}
 }
 

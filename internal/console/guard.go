@@ -21,6 +21,8 @@ import (
 // on the same host, including a server of another user of the machine. The cookie is therefore limited
 // to the random path prefix, which other servers do not know. The prefix alone grants nothing. It also
 // keeps the cookies of two consoles apart.
+//
+// The guard of a [View] has only csrf, because package portal checks the view's requests.
 type guard struct {
 	token   string
 	session string
@@ -49,20 +51,26 @@ func setSecurityHeaders(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 }
 
-// serve checks every request before a page sees it.
-func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+// Secure sets the security headers of a response and the deadlines of its connection. It reports false if the
+// connection is closed.
+func Secure(w http.ResponseWriter) bool {
 	setSecurityHeaders(w.Header())
 	control, deadline := http.NewResponseController(w), time.Now().Add(actionTimeout+writeTimeout)
-	if errors.Join(control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)) != nil {
-		return // The connection is closed.
+	return errors.Join(control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)) == nil
+}
+
+// serve checks every request before a page sees it.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	if !Secure(w) {
+		return
 	}
 	switch path := r.URL.Path; {
 	case !s.allowsHost(r.Host):
 		http.Error(w, "The console does not serve this host name. Use the link that foci console printed.", http.StatusMisdirectedRequest)
-	case !s.allowsOrigin(r):
+	case !AllowsOrigin(r, s.scheme()+"://"+r.Host):
 		http.Error(w, "The console refuses requests from other sites.", http.StatusForbidden)
-	case isSafe(r) && (strings.HasPrefix(path, "/static/") || path == "/favicon.ico"):
-		serveAsset(w, r)
+	case IsAsset(r):
+		ServeAsset(w, r)
 	case isSafe(r) && path == "/" && equal(r.URL.Query().Get("token"), s.guard.token):
 		http.SetCookie(w, s.cookie(sessionCookie, s.guard.session))
 		http.Redirect(w, r, s.guard.prefix+"/", http.StatusSeeOther)
@@ -100,17 +108,23 @@ func (g *guard) hasCSRFToken(r *http.Request, field string) bool {
 // allowsHost defends against DNS rebinding. It accepts loopback names and the names in the
 // certificate. It ignores the port, so that the console works through a forwarded port.
 func (s *Server) allowsHost(hostPort string) bool {
-	host, _, err := net.SplitHostPort(hostPort)
-	if err != nil {
-		host = strings.TrimSuffix(strings.TrimPrefix(hostPort, "["), "]")
-	}
-	return isLoopback(host) || certifies(s.cfg.Certificate, host)
+	host := HostName(hostPort)
+	return IsLoopback(host) || Certifies(s.cfg.Certificate, host)
 }
 
-// allowsOrigin refuses requests that other sites start, except for following a link. A server on
+// HostName returns the name or address in a Host header.
+func HostName(hostPort string) string {
+	host, _, err := net.SplitHostPort(hostPort)
+	if err != nil {
+		return strings.TrimSuffix(strings.TrimPrefix(hostPort, "["), "]")
+	}
+	return host
+}
+
+// AllowsOrigin refuses requests that sites other than own start, except for following a link. A server on
 // another port of the same host counts as another site.
-func (s *Server) allowsOrigin(r *http.Request) bool {
-	if origin := r.Header.Get("Origin"); origin != "" && origin != s.scheme()+"://"+r.Host {
+func AllowsOrigin(r *http.Request, own string) bool {
+	if origin := r.Header.Get("Origin"); origin != "" && origin != own {
 		return false
 	}
 	switch r.Header.Get("Sec-Fetch-Site") {
@@ -124,19 +138,21 @@ func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Metho
 
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-func isLoopback(host string) bool {
+// IsLoopback reports whether a host is localhost or a loopback address.
+func IsLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
 }
 
-func certifies(cert *tls.Certificate, host string) bool {
+// Certifies reports whether a certificate, which may be nil, is valid for a host.
+func Certifies(cert *tls.Certificate, host string) bool {
 	return cert != nil && cert.Leaf != nil && cert.Leaf.VerifyHostname(host) == nil
 }
 
 // certifiedHost returns the host for the printed link: the host of the listen address if the
 // certificate is valid for it, or else a name in the certificate, or else the bound address.
 func certifiedHost(cert *tls.Certificate, given, bound string) string {
-	if certifies(cert, given) {
+	if Certifies(cert, given) {
 		return given
 	}
 	if cert.Leaf == nil {

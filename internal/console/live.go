@@ -21,6 +21,15 @@ const (
 	maxStreams = 3
 )
 
+// LivePath is the path of the stream of live updates.
+const LivePath = "/live"
+
+// EndLive responds to a request for live updates whose session has ended. The page then loads the login page.
+func EndLive(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "text/event-stream")
+	_, _ = io.WriteString(w, "event: ended\ndata: {}\n\n") // A write fails only if the browser has left.
+}
+
 // fragmentFunc returns the data of a live fragment. It gets the query of the page that shows the
 // fragment. It must read only the monitor's sources, because it runs every second for every tab.
 type fragmentFunc func(ctx context.Context, query url.Values) (any, error)
@@ -30,7 +39,10 @@ type fragmentFunc func(ctx context.Context, query url.Values) (any, error)
 func (s *Server) fragment(name string, data fragmentFunc) { s.fragments[name] = data }
 
 func (s *Server) routeLive() {
-	s.stream("GET /live", s.serveLive)
+	s.stream("GET "+LivePath, s.serveLive)
+	if s.restricted() {
+		return
+	}
 	for _, name := range []string{"health-badge", "health-banner"} {
 		s.fragment(name, func(ctx context.Context, _ url.Values) (any, error) {
 			s.monitor.nodes.get(ctx)
@@ -48,6 +60,10 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) error {
 		return invalidf("want a valid query and at most %d fragments", maxFragments)
 	}
 	for _, name := range names {
+		if s.fragments[name] == nil && s.personal { // The person has lost the right to see the page.
+			EndLive(w)
+			return nil
+		}
 		if s.fragments[name] == nil {
 			return invalidf("the console has no fragment named %.80q", name)
 		}
@@ -56,6 +72,7 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	defer context.AfterFunc(s.monitor.ctx, cancel)()
 	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx would hold back the events.
 	defer s.streams.Add(-1)
 	crowded := s.streams.Add(1) > maxStreams
 	sent := map[string]string{}
@@ -97,7 +114,7 @@ func (s *Server) renderFragment(ctx context.Context, name string, query url.Valu
 		html, err = s.execute(name, data)
 	}
 	if err != nil {
-		html, _ = s.execute("component-problem", describe(err)) // This template accepts every problem.
+		html, _ = s.execute("component-problem", s.describe(err)) // This template accepts every problem.
 	}
 	return html
 }

@@ -57,13 +57,14 @@ func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
+		if b.Name <= page.After || s.hides(b.Name) {
+			continue
+		}
 		if len(page.Buckets) == bucketPageSize {
 			page.Next = page.Buckets[bucketPageSize-1].Name
 			break
 		}
-		if b.Name > page.After {
-			page.Buckets = append(page.Buckets, listedBucket{Bucket: b})
-		}
+		page.Buckets = append(page.Buckets, listedBucket{Bucket: b})
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
 	defer cancel()

@@ -96,12 +96,16 @@ func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	obj, err := s.sealedSession().Open(r.Context(), ref.Name, client.OpenOptions{})
+	obj, err := s.open(r.Context(), s.sealedSession(), ref)
 	if err != nil {
 		return err
 	}
 	defer obj.Close()
-	if q, info := r.URL.Query(), obj.Info(); q.Has("content") && q.Get("content") != contentTag(info.Written, info.Size) {
+	info := obj.Info()
+	if err := s.authorizeOn(r.Context(), "DeleteObject", ref, &info); err != nil {
+		return err
+	}
+	if q := r.URL.Query(); q.Has("content") && q.Get("content") != contentTag(info.Written, info.Size) {
 		return &foci.Error{
 			Kind: foci.PreconditionFailed, Msg: ref.label() + " has changed since the page was loaded, so it was not deleted",
 			Fix: "reload the page and check the new content",
@@ -126,7 +130,7 @@ func (s *Server) deleteObjectVersion(w http.ResponseWriter, r *http.Request) err
 	if err != nil {
 		return err
 	}
-	v, err := s.session.StatVersion(r.Context(), ref.Name, ref.Version)
+	v, err := s.statVersion(r.Context(), ref, "DeleteObject")
 	if err != nil {
 		return err
 	}
@@ -156,7 +160,10 @@ func (s *Server) restoreVersion(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	v, err := s.session.StatVersion(r.Context(), ref.Name, ref.Version)
+	v, err := s.statVersion(r.Context(), ref)
+	if err == nil {
+		err = s.authorizeRestore(r.Context(), ref.Name, &v)
+	}
 	if err != nil {
 		return err
 	}
@@ -202,6 +209,9 @@ func (s *Server) undeleteObject(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := s.authorizeUndelete(r.Context(), ref); err != nil {
+		return err
+	}
 	v, err := s.session.Undelete(r.Context(), ref.Name)
 	if err != nil {
 		return err
@@ -224,7 +234,11 @@ func (s *Server) shareObject(w http.ResponseWriter, r *http.Request) error {
 	if page.Ref.Version != "" {
 		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
 	}
-	shared, err := s.session.Share(r.Context(), page.Ref.Name, o)
+	share := s.session.Share
+	if visit := visitOf(r.Context()); visit != nil {
+		share = visit.Share // A link of the view's certificate would outlive the person's access.
+	}
+	shared, err := share(r.Context(), page.Ref.Name, o)
 	if o.VersionID == client.NullVersion && page.Settings.Versioning != client.VersioningEnabled {
 		shared.Warnings = append(shared.Warnings, "Versioning is not enabled, so the next write replaces the version null. The link then downloads the new content.")
 	}

@@ -98,7 +98,7 @@ func (s *Server) openContent(r *http.Request) (*client.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.session.Open(r.Context(), ref.Name, client.OpenOptions{VersionID: ref.Version})
+	return s.open(r.Context(), s.session, ref)
 }
 
 func (s *Server) downloadObject(w http.ResponseWriter, r *http.Request) error {

@@ -112,27 +112,34 @@ func (s *Server) loadObjectPage(r *http.Request) (*objectPage, error) {
 	}
 	folder, name := splitKey(ref.Key)
 	p := &objectPage{Ref: ref, Title: cmp.Or(name, ref.Key), Crumbs: folderCrumbs(ref.Bucket, folder), Expires: "1h"}
-	if p.Shown, err = s.session.StatVersion(ctx, ref.Name, ref.Version); err != nil {
+	if p.Shown, err = s.statVersion(ctx, ref); err != nil {
 		return nil, err
 	}
 	p.Settings, p.Writable = s.client.Bucket(ref.Bucket), s.mayChangeObjects(ref.Bucket)
 	if p.Settings.Versioning != client.VersioningOff {
-		p.VersionsErr = p.loadVersions(ctx, s.session, client.VersionID(r.URL.Query().Get("after")))
+		if p.VersionsErr = s.authorizeListing(ctx, "ListObjectVersions", ref.Bucket, ref.Key); p.VersionsErr == nil {
+			p.VersionsErr = p.loadVersions(ctx, s.session, client.VersionID(r.URL.Query().Get("after")))
+		}
 	}
 	if p.Shown.DeleteMarker {
 		return p, nil
 	}
-	if p.Settings.ObjectLock != nil {
-		p.Lock, p.LockErr = s.session.ObjectLock(ctx, ref.Name, ref.Version)
-	}
 	p.Info = objmeta.VersionInfo(ref.Bucket, &p.Shown)
-	if obj, err := s.sealedSession().Open(ctx, ref.Name, client.OpenOptions{VersionID: ref.Version}); err != nil {
+	if p.Settings.ObjectLock != nil {
+		if p.LockErr = cmp.Or(s.authorizeOn(ctx, "GetObjectRetention", ref, &p.Info), s.authorizeOn(ctx, "GetObjectLegalHold", ref, &p.Info)); p.LockErr == nil {
+			p.Lock, p.LockErr = s.session.ObjectLock(ctx, ref.Name, ref.Version)
+		}
+	}
+	if obj, err := s.open(ctx, s.sealedSession(), ref); err != nil {
 		p.Preview.Err = err
 	} else {
 		defer obj.Close()
 		p.Info, p.Preview = obj.Info(), previewObject(obj)
 	}
 	p.Attributes = objmeta.Of(&p.Info)
+	if p.Attributes.Tags != "" && s.authorizeOn(ctx, "GetObjectTagging", ref, &p.Info) != nil {
+		p.Attributes.Tags = ""
+	}
 	p.Modified = p.Attributes.Modified(&p.Info)
 	p.DeleteURL = link("/buckets/delete", "bucket", ref.Bucket, "key", ref.Key, "content", contentTag(p.Info.Written, p.Info.Size))
 	return p, nil

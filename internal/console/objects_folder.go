@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -85,9 +86,12 @@ func (s *Server) showFolder(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkVisible(q.Bucket); err != nil {
+		return err
+	}
 	page := folderPage{folderQuery: q, Crumbs: folderCrumbs(q.Bucket, q.Prefix)}
 	var next string
-	switch page.Entries, next, err = q.list(r.Context(), s.session); {
+	switch page.Entries, next, err = s.listFolder(r.Context(), q); {
 	case foci.KindOf(err) == foci.Denied:
 		page.Denied = err
 	case err != nil:
@@ -105,6 +109,18 @@ func (s *Server) showFolder(w http.ResponseWriter, r *http.Request) error {
 		page.Entries = foldersFirst(page.Entries)
 	}
 	return s.render(w, r, view{Title: q.Bucket + "/" + q.Prefix, Nav: "buckets", Template: "objects-folder", Data: &page})
+}
+
+// listFolder is like [folderQuery.list], but checks the bucket's policy.
+func (s *Server) listFolder(ctx context.Context, q folderQuery) (entries []folderEntry, next string, err error) {
+	call := "ListObjects"
+	if q.Deleted {
+		call = "ListObjectVersions"
+	}
+	if err := s.authorizeListing(ctx, call, q.Bucket, q.Prefix+q.Filter); err != nil {
+		return nil, "", err
+	}
+	return q.list(ctx, s.session)
 }
 
 // foldersFirst moves the folders before the objects. It suits only a listing that has one page, because

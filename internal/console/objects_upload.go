@@ -72,11 +72,14 @@ func (s *Server) previewUpload(r *http.Request) (uploadReply, error) {
 	if err != nil {
 		return ready, err
 	}
-	if err := cmp.Or(s.checkWriteRight(n.Bucket), s.session.CheckWritable(r.Context(), n.Bucket)); err != nil || replace {
+	if err := cmp.Or(s.authorize(r.Context(), Access{Call: "PutObject", Name: n}), s.checkWriteRight(n.Bucket)); err != nil {
+		return ready, err
+	}
+	if err := s.session.CheckWritable(r.Context(), n.Bucket); err != nil || replace {
 		return ready, err
 	}
 	effect, err := s.overwriteOf(r.Context(), n)
-	if foci.KindOf(err) == foci.Denied {
+	if err = cmp.Or(s.checkReadable(r.Context(), objectRef{Name: n}), err); foci.KindOf(err) == foci.Denied {
 		return uploadReply{uploadExists, "Your credential cannot check whether an object of this name exists. The upload would replace such an object."}, nil
 	} else if err != nil {
 		return ready, err
@@ -115,6 +118,9 @@ func (s *Server) putUpload(r *http.Request) (client.Result, error) {
 	}
 	if r.ContentLength < 0 {
 		return client.Result{}, invalidf("the request has no Content-Length")
+	}
+	if err := s.authorize(r.Context(), Access{Call: "PutObject", Name: n}); err != nil {
+		return client.Result{}, err
 	}
 	o := client.PutOptions{IfAbsent: !replace}
 	if t := mediatype.ForName(n.Key); t != "" {

@@ -29,8 +29,13 @@ var assets embed.FS
 // is wrong for JavaScript on some machines.
 var assetTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 
-// serveAsset serves a static file. These files contain no data, so they need no session.
-func serveAsset(w http.ResponseWriter, r *http.Request) {
+// IsAsset reports whether a request is for a static file.
+func IsAsset(r *http.Request) bool {
+	return isSafe(r) && (strings.HasPrefix(r.URL.Path, "/static/") || r.URL.Path == "/favicon.ico")
+}
+
+// ServeAsset serves a static file. These files contain no data, so they need no session.
+func ServeAsset(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/")
 	if name == "favicon.ico" {
 		name = "static/icon.svg"
@@ -65,6 +70,17 @@ var sections = []section{
 	{"filesystems", "File systems", "/filesystems"},
 	{"jobs", "Jobs", "/jobs"},
 	{"users", "Users", "/users"},
+	{"keys", "Access keys", "/keys"},
+}
+
+// sections returns the entries of this console's navigation.
+func (s *Server) sections() []section {
+	return slices.DeleteFunc(slices.Clone(sections), func(e section) bool {
+		if e.Name == "keys" {
+			return !s.personal
+		}
+		return s.restricted() && e.Name != "buckets" && e.Name != "filesystems"
+	})
 }
 
 // frame is the data of the template that surrounds every page.
@@ -86,9 +102,9 @@ func (s *Server) render(w http.ResponseWriter, r *http.Request, v view) error {
 		return err
 	}
 	page, err := s.execute("frame", &frame{
-		view: v, Content: template.HTML(content.String()), Sections: sections,
+		view: v, Content: template.HTML(content.String()), Sections: s.sections(),
 		Style: hasAsset(v.Nav + ".css"), Script: hasAsset(v.Nav + ".js"), Prefix: s.guard.prefix, CSRF: s.guard.csrf,
-		Context: s.cfg.Context, Principal: s.cfg.Principal, Rights: s.rights.String(), Notice: s.takeNotice(r), Health: s.monitor.health(),
+		Context: s.cfg.Context, Principal: s.cfg.Principal, Rights: s.rights.String(), Notice: s.takeNotice(w, r), Health: s.monitor.health(),
 	})
 	if err != nil {
 		return err
@@ -172,6 +188,20 @@ type problem struct {
 	Title, Text, Hint string
 }
 
+// describe is like the function of the same name, with hints that suit this console.
+func (s *Server) describe(err error) problem {
+	p := describe(err)
+	if s.personal && foci.KindOf(err) == foci.Denied && p.Hint != "" {
+		p.Title, p.Hint = "Your rights do not allow this", "Ask an administrator if you need access."
+	}
+	if s.restricted() && p.Hint == hintOverview {
+		p.Hint = "Try again later."
+	}
+	return p
+}
+
+const hintOverview = "The overview shows which nodes are down."
+
 func describe(err error) problem {
 	p := problem{Status: http.StatusInternalServerError, Icon: "bad", Title: "The request failed", Text: err.Error()}
 	switch kind := foci.KindOf(err); {
@@ -196,7 +226,7 @@ func describe(err error) problem {
 	case errors.Is(err, context.DeadlineExceeded),
 		slices.Contains([]foci.Kind{foci.NoQuorum, foci.NoRoute, foci.Unreachable, foci.Stalled, foci.NotReady, foci.Busy, foci.Canceled}, kind):
 		p.Status, p.Title = http.StatusServiceUnavailable, "The cluster did not respond"
-		p.Hint = "The overview shows which nodes are down."
+		p.Hint = hintOverview
 	}
 	return p
 }
@@ -204,7 +234,7 @@ func describe(err error) problem {
 // renderError sends the page for a failed request. If the credential may not see the page, the console
 // has not failed, so the status is 200 and the browser logs no error.
 func (s *Server) renderError(w http.ResponseWriter, r *http.Request, err error) {
-	p := describe(err)
+	p := s.describe(err)
 	if isSafe(r) && p.Status == http.StatusForbidden {
 		p.Status = http.StatusOK
 	}
@@ -222,13 +252,25 @@ func sectionOf(r *http.Request) string {
 	return ""
 }
 
-// redirect ends an action by sending the browser to a path of the console. The next page shows notice,
-// unless notice is empty.
+// redirect ends an action by sending the browser to a path of the console. Unless notice is empty, the next page
+// shows notice, and the audit log records it as the action's result.
 func (s *Server) redirect(w http.ResponseWriter, r *http.Request, to, notice string) error {
+	if notice != "" {
+		recordChange(r, notice)
+	}
+	return s.redirectUnchanged(w, r, to, notice)
+}
+
+// redirectUnchanged is like [Server.redirect] for an action that has changed nothing.
+func (s *Server) redirectUnchanged(w http.ResponseWriter, r *http.Request, to, notice string) error {
 	if !strings.HasPrefix(to, "/") {
 		return invalidf("%.80q is not a path of the console", to)
 	}
-	if notice != "" {
+	switch visit := visitOf(r.Context()); {
+	case notice == "":
+	case visit != nil:
+		visit.SetNotice(w, notice)
+	default:
 		http.SetCookie(w, s.cookie(noticeCookie, s.notices.add(notice)))
 	}
 	http.Redirect(w, r, s.guard.prefix+to, http.StatusSeeOther)
@@ -255,7 +297,10 @@ func (n *notices) add(text string) (id string) {
 }
 
 // takeNotice returns the request's message once.
-func (s *Server) takeNotice(r *http.Request) (text string) {
+func (s *Server) takeNotice(w http.ResponseWriter, r *http.Request) (text string) {
+	if visit := visitOf(r.Context()); visit != nil {
+		return visit.TakeNotice(w)
+	}
 	c, err := r.Cookie(noticeCookie)
 	if err != nil {
 		return ""

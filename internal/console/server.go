@@ -56,6 +56,8 @@ type Server struct {
 	rights  rights.Rights
 	monitor *monitor
 	jobs    *source[[]*jobCard]
+	// personal reports whether the console is the [View] of a person. Each of its requests then has a [Visit].
+	personal bool
 
 	guard     guard
 	mux       *http.ServeMux
@@ -77,26 +79,43 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{
-		cfg: cfg, client: cfg.Client, session: cfg.Client.Session(client.SessionOptions{}), rights: cfg.Rights,
-		mux: http.NewServeMux(), fragments: map[string]fragmentFunc{}, listener: l, done: make(chan struct{}),
-		guard: guard{token: rand.Text(), session: rand.Text(), csrf: rand.Text(), prefix: "/" + strings.ToLower(rand.Text()[:16])},
-	}
-	s.mounter = newMounter(s.guard.prefix)
-	if s.templates, err = template.New("").Funcs(s.funcs()).ParseFS(assets, "templates/*.html"); err != nil {
+	s, err := newServer(cfg, guard{token: rand.Text(), session: rand.Text(), csrf: rand.Text(), prefix: "/" + strings.ToLower(rand.Text()[:16])}, false)
+	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	s.monitor = newMonitor(cfg.Client)
-	s.route()
-	s.http = &http.Server{
-		Handler: http.HandlerFunc(s.serve), MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		ErrorLog: slog.NewLogLogger(slog.Default().Handler(), slog.LevelDebug),
-	}
+	s.listener, s.done, s.http = l, make(chan struct{}), NewHTTPServer(http.HandlerFunc(s.serve), slog.Default())
 	go func() {
 		defer close(s.done)
 		s.err = s.http.Serve(l)
 	}()
 	return s, nil
+}
+
+// NewHTTPServer returns an HTTP server that has the console's limits on headers and idle connections.
+func NewHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
+	return &http.Server{
+		Handler: h, MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	}
+}
+
+// newServer returns a console that polls the cluster but does not listen.
+func newServer(cfg Config, g guard, personal bool) (*Server, error) {
+	s := &Server{
+		cfg: cfg, client: cfg.Client, session: cfg.Client.Session(client.SessionOptions{}), rights: cfg.Rights, personal: personal,
+		mux: http.NewServeMux(), fragments: map[string]fragmentFunc{}, guard: g, mounter: newMounter(g.prefix),
+	}
+	if err := s.parseTemplates(); err != nil {
+		return nil, err
+	}
+	s.monitor = newMonitor(cfg.Client)
+	s.route()
+	return s, nil
+}
+
+func (s *Server) parseTemplates() (err error) {
+	s.templates, err = template.New("").Funcs(s.funcs()).ParseFS(assets, "templates/*.html")
+	return err
 }
 
 // CheckListen reports whether the console may listen at addr, with or without TLS.
@@ -108,7 +127,7 @@ func CheckListen(addr string, withTLS bool) error {
 	if err != nil {
 		return invalidf("listen address %.80q: want host:port, such as 127.0.0.1:9001", addr)
 	}
-	if !withTLS && !isLoopback(host) {
+	if !withTLS && !IsLoopback(host) {
 		return &foci.Error{
 			Kind: foci.Invalid, Msg: "the console needs TLS to listen at " + addr + ", which is not a loopback address",
 			Fix: "add --tls-cert and --tls-key, or listen at 127.0.0.1 and forward the port with ssh -L",
@@ -168,15 +187,22 @@ func (s *Server) Close() error {
 }
 
 func (s *Server) route() {
-	s.routeOverview()
-	s.routeMesh()
-	s.routeTransactions()
-	s.routeNodes()
+	if s.restricted() {
+		s.routeRestricted()
+	} else {
+		s.routeOverview()
+		s.routeMesh()
+		s.routeTransactions()
+		s.routeNodes()
+		s.routeJobs()
+		s.routeUsers()
+	}
+	if s.personal {
+		s.routeKeys()
+	}
 	s.routeBuckets()
 	s.routeBucketAdmin()
 	s.routeFileSystems()
-	s.routeJobs()
-	s.routeUsers()
 	s.routeLive()
 	s.page("/", func(http.ResponseWriter, *http.Request) error {
 		return foci.Errorf(foci.NotFound, "the console has no page at this address")

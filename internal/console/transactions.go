@@ -126,6 +126,9 @@ func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
 	if err := name.Validate(); err != nil {
 		return invalidf("want an object as BUCKET/KEY: %v", err)
 	}
+	if err := s.checkReadable(r.Context(), objectRef{Name: name}); foci.KindOf(err) == foci.Denied {
+		return err
+	}
 	id := foci.TraceID(rand.Uint64()).Note()
 	ctx, cancel := context.WithTimeout(client.WithTrace(r.Context(), id), tracedReadTimeout)
 	defer cancel()
@@ -141,5 +144,5 @@ func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return s.renderTrace(w, r, id, object, err)
 	}
-	return s.redirect(w, r, link("/transactions/trace", "id", id, "object", object), notice)
+	return s.redirectUnchanged(w, r, link("/transactions/trace", "id", id, "object", object), notice)
 }

@@ -30,6 +30,7 @@ func (s *Server) routeUsers() {
 	s.action("/users/rights", s.adminOnly("Changing rights", p.setRights))
 	s.action("/users/rotate", s.adminOnly("Rotating a key", p.rotate))
 	s.action("/users/remove", s.adminOnly("Removing a user", p.remove))
+	s.action("/users/remove-key", s.adminOnly("Removing a key", p.removeKey))
 }
 
 // adminOnly explains the missing right instead of calling h, if the credential is not an
@@ -91,7 +92,8 @@ func (p *userPages) list(w http.ResponseWriter, r *http.Request) error {
 // userForm is the data of the pages that add and edit a user.
 type userForm struct {
 	userRow
-	Err error // Err is the reason why the submitted form was refused, or nil.
+	Named keyTable // Named lists the user's named keys.
+	Err   error    // Err is the reason why the submitted form was refused, or nil.
 }
 
 func (p *userPages) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) error {
@@ -122,7 +124,24 @@ func (p *userPages) add(w http.ResponseWriter, r *http.Request) error {
 	if f.Err = err; err != nil {
 		return p.renderForm(w, r, "Add a user", "user-new", f)
 	}
-	return p.redirect(w, r, link("/users/key", "name", f.Name, "once", p.keys.put(key)), "")
+	return p.revealKey(w, r, key, "Added the user "+f.Name+".")
+}
+
+// revealKey ends an action that has created a key. A person sees the key in the action's response, because another
+// node may serve the next request, and because a new key of their own can end their session.
+func (p *userPages) revealKey(w http.ResponseWriter, r *http.Request, key newKey, change string) error {
+	if !p.personal {
+		return p.redirect(w, r, link("/users/key", "name", key.AccessKey, "once", p.keys.put(key)), "")
+	}
+	recordChange(r, change)
+	return p.renderKey(w, r, key)
+}
+
+func (p *userPages) renderKey(w http.ResponseWriter, r *http.Request, key newKey) error {
+	return p.render(w, r, view{Title: "Secret key", Nav: "users", Template: "user-key", Data: struct {
+		newKey
+		Done string
+	}{key, "/users"}})
 }
 
 // find reads the user that the request names.
@@ -153,7 +172,16 @@ func (p *userPages) showUser(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return p.renderForm(w, r, "User "+row.Name, "user", userForm{userRow: row})
+	return p.renderUser(w, r, row, nil)
+}
+
+// renderUser sends the page of a user. The error of a refused form may be nil.
+func (p *userPages) renderUser(w http.ResponseWriter, r *http.Request, row userRow, refused error) error {
+	keys, err := p.users().Keys(r.Context(), row.Name)
+	if err != nil {
+		return err
+	}
+	return p.renderForm(w, r, "User "+row.Name, "user", userForm{row, newKeyTable(keys, link("/users/remove-key", "name", row.Name)), refused})
 }
 
 func (p *userPages) setRights(w http.ResponseWriter, r *http.Request) error {
@@ -164,7 +192,7 @@ func (p *userPages) setRights(w http.ResponseWriter, r *http.Request) error {
 	row.Rights = readRightsForm(r.PostForm)
 	allowed, err := row.Rights.parse()
 	if err != nil {
-		return p.renderForm(w, r, "User "+row.Name, "user", userForm{row, err})
+		return p.renderUser(w, r, row, err)
 	}
 	if err := users.SetRights(r.Context(), row.Name, allowed); err != nil {
 		return err
@@ -194,7 +222,7 @@ func (p *userPages) rotate(w http.ResponseWriter, r *http.Request) error {
 	if err := users.Renew(r.Context(), row.Name, key.SecretKey, key.Revoked); err != nil {
 		return err
 	}
-	return p.redirect(w, r, link("/users/key", "name", row.Name, "once", p.keys.put(key)), "")
+	return p.revealKey(w, r, key, "Rotated the key of "+row.Name+".")
 }
 
 func (p *userPages) remove(w http.ResponseWriter, r *http.Request) error {
@@ -223,7 +251,7 @@ func (p *userPages) showKey(w http.ResponseWriter, r *http.Request) error {
 	if key.SecretKey == "" {
 		key.AccessKey = r.URL.Query().Get("name")
 	}
-	return p.render(w, r, view{Title: "Secret key", Nav: "users", Template: "user-key", Data: key})
+	return p.renderKey(w, r, key)
 }
 
 // newKey is a key pair that was just created.

@@ -26,7 +26,7 @@ type bucketAccess struct {
 type rightsForm struct {
 	All     access
 	Buckets []bucketAccess
-	Admin   bool // Admin has no effect on S3 requests. The form keeps it if the user has it.
+	Admin   bool // Admin makes the user an administrator of the consoles that nodes serve.
 }
 
 func rightsFormOf(r rights.Rights) (f rightsForm) {

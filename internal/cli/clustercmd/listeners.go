@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/console/portal"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
@@ -23,22 +24,30 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// listeners holds a node's endpoints outside the mesh: metrics, the S3 gateway and trace export.
+// listeners holds a node's endpoints outside the mesh: metrics, the S3 gateway, the console and trace export.
 type listeners struct {
 	metrics *metrics.Server // nil if metrics are not served
 	s3      *s3.Server      // nil if S3 is not served
+	console *portal.Server  // nil if the console is not served
 
 	traces *otlp.Exporter // nil if traces are not exported
 
 	stopTasks func() // stopTasks ends the tasks of startTasks, and waits for them.
 
-	certificate *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
+	certificate        *atomic.Pointer[tls.Certificate] // certificate is the gateway's TLS certificate, or nil without HTTPS.
+	consoleCertificate *consoleCertificate              // consoleCertificate is nil without HTTPS.
 }
 
-// reload rereads the S3 gateway's TLS certificate.
+// reload rereads the TLS certificates of the S3 gateway and the console.
 func (f *listeners) reload(c *settings.Node) error {
+	if f.consoleCertificate != nil && c.Console.Cert != "" {
+		if err := f.consoleCertificate.use(c.Console.Cert, c.Console.Key); err != nil {
+			return err
+		}
+	}
 	if f.certificate == nil || c.S3.Cert == "" {
 		return nil
 	}
@@ -67,7 +76,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
 // fallbackS3Addr, and continues without S3 if that address is in use.
-func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
@@ -81,24 +90,33 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, t
 	if f.stopTasks, err = startTasks(c, served, log); err != nil {
 		return f, errors.Join(err, f.Close())
 	}
+	if err = f.openS3(c, fallbackS3Addr, n, log); err == nil {
+		err = f.serveConsole(c, served, creds, log)
+	}
+	if err != nil {
+		err = errors.Join(err, f.Close())
+	}
+	return f, err
+}
+
+// openS3 starts the S3 gateway at the configured address, or else at fallbackAddr if that address is free.
+func (f *listeners) openS3(c *settings.Node, fallbackAddr string, n *instrumentedNode, log *slog.Logger) (err error) {
 	at := *c
 	if at.S3.Listen == "" {
-		at.S3.Listen = fallbackS3Addr
+		at.S3.Listen = fallbackAddr
 	}
 	if at.S3.Listen == "" {
-		return f, nil
+		return nil
 	}
 	f.s3, err = f.serveS3(&at, n, log)
 	switch {
 	case err == nil:
-		served.SignLinksWith(f.s3)
+		n.SignLinksWith(f.s3)
 	case c.S3.Listen == "" && foci.KindOf(err) == foci.Busy:
 		log.Info("S3 is not served", "err", err)
-		err = nil
-	default:
-		err = errors.Join(err, f.Close())
+		return nil
 	}
-	return f, err
+	return err
 }
 
 // startTasks migrates the S3 versions of earlier releases, reseals secrets, and runs the snapshot schedules and the
@@ -170,6 +188,9 @@ func (f *listeners) s3Addr() string {
 // Close closes the listeners.
 func (f *listeners) Close() error {
 	var errs []error
+	if f.console != nil {
+		f.console.Close()
+	}
 	if f.stopTasks != nil {
 		f.stopTasks()
 	}

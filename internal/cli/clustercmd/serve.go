@@ -150,11 +150,11 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	}
 	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
 	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
-	f, err := openListeners(&c, s.s3IfFree, n, token, log)
+	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log)
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
-	if err := printServing(a, n.Status(), f.s3Addr()); err != nil {
+	if err := printServing(a, n.Status(), f.s3Addr(), f.consoleAddr()); err != nil {
 		return errors.Join(err, f.Close(), n.Close())
 	}
 	if s.stopAtEOF {
@@ -177,13 +177,14 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 }
 
 // printServing announces that the node is ready.
-func printServing(a *command.App, st report.NodeReport, s3 string) error {
+func printServing(a *command.App, st report.NodeReport, s3, console string) error {
 	ready := struct {
-		Event string `json:"event"`
-		PID   int    `json:"pid"`
-		S3    string `json:"s3,omitempty"`
+		Event   string `json:"event"`
+		PID     int    `json:"pid"`
+		S3      string `json:"s3,omitempty"`
+		Console string `json:"console,omitempty"`
 		report.NodeReport
-	}{"ready", os.Getpid(), s3, st}
+	}{"ready", os.Getpid(), s3, console, st}
 	if st.Epoch == 0 {
 		a.Message("no layout yet: this node stores no objects until it has a layout (copy the layout.json from foci init into the node's directory, or give the address of a member with --seed)")
 	}

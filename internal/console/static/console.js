@@ -130,6 +130,12 @@ function connect(retrying) {
   // Leaving the page also breaks the stream, so only a failed retry shows the banner.
   stream.onerror = () => retry(retrying);
   stream.addEventListener("yield", () => retry(false));
+  stream.addEventListener("ended", () => {
+    disconnect();
+    // A person who has just replaced their own secret key must be able to copy the new one.
+    if (document.getElementById("new-key")) return;
+    location.assign(`/login?${new URLSearchParams({ next: location.pathname + location.search })}`);
+  });
   stream.onmessage = (event) => {
     retrying = false;
     clearTimeout(timer);

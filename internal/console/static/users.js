@@ -16,6 +16,17 @@ rows?.addEventListener("click", (event) => {
   addButton?.focus();
 });
 
+// The rights of a named key are hidden, and not sent, unless the key is limited to them.
+const keyRights = document.querySelector("fieldset#key-rights");
+if (keyRights instanceof HTMLFieldSetElement) {
+  const update = () => {
+    keyRights.disabled = !document.querySelector("[name=scope][value=some]:checked");
+    keyRights.hidden = keyRights.disabled;
+  };
+  keyRights.form?.addEventListener("change", update);
+  update();
+}
+
 /** @param {Element} source */
 async function copy(source) {
   let status = `Copied the ${source.id.replace("-", " ")}.`;

@@ -27,7 +27,7 @@ var folderOrder = [][]string{
 }
 
 // consoleStarter is the only package of internal/cli that may import the console. It may not import the
-// console's subpackages.
+// console's subpackages, except for portal, which starts the console of a node.
 const consoleStarter = "internal/cli/clustercmd"
 
 // FolderOrder checks that imports between top-level folders run only downward. [Layers] orders single
@@ -45,7 +45,7 @@ func FolderOrder(m *Module) []Finding {
 				continue
 			}
 			to, toRow := folderOf(m.rel(imp))
-			if from == "internal/cli" && to == "internal/console" && (p.Rel != consoleStarter || m.rel(imp) != to) {
+			if from == "internal/cli" && to == "internal/console" && (p.Rel != consoleStarter || m.rel(imp) != to && m.rel(imp) != to+"/portal") {
 				out = append(out, Finding{File: p.Rel, Msg: fmt.Sprintf("imports %s, but commands may only start the console; move the shared code to internal/operate", m.rel(imp))})
 			}
 			if to != from && toRow >= fromRow {

@@ -94,6 +94,7 @@ var layers = []layer{
 	{"internal/operate", 17},
 	{"internal/console/meshview", 18},
 	{"internal/console/txnview", 18},
+	{"internal/console/portal", 20},
 	{"internal/console", 19},
 
 	{"internal/cli/credential", 14},

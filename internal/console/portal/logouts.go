@@ -1,0 +1,133 @@
+package portal
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/ttlcache"
+)
+
+const (
+	maxCachedSessions = 4096
+	maxDelayed        = 10_000 // maxDelayed limits the logouts that wait in memory.
+	retryInterval     = 2 * time.Second
+	tidyInterval      = time.Hour
+	// logoutMargin is how long a record outlasts its session. It covers the difference between the nodes' clocks.
+	logoutMargin = 24 * time.Hour
+)
+
+// logouts holds the sessions that were ended before their expiry. Each has an empty record in the reserved bucket.
+type logouts struct {
+	store *client.Session
+	cache *ttlcache.Map[bool]
+
+	mu      sync.Mutex
+	delayed map[string]bool // delayed has the keys of the records that are not stored yet; guarded by mu.
+}
+
+func newLogouts(store *client.Session) *logouts {
+	return &logouts{store: store, cache: ttlcache.New[bool](maxCachedSessions, reserved.CacheTime), delayed: map[string]bool{}}
+}
+
+// logoutPrefix returns the start of the keys of sessions that expire at the given time. Keys sort by that time.
+func logoutPrefix(expires time.Time) string {
+	return reserved.Logouts + expires.UTC().Format("20060102T150405Z")
+}
+
+func logoutKey(s *session) string { return logoutPrefix(s.Expires) + "-" + s.ID }
+
+func logoutRecord(key string) foci.Name { return foci.Name{Bucket: reserved.Bucket, Key: key} }
+
+// has reports whether a session was ended.
+func (l *logouts) has(ctx context.Context, s *session, now time.Time) (bool, error) {
+	key := logoutKey(s)
+	l.mu.Lock()
+	delayed := l.delayed[key]
+	l.mu.Unlock()
+	if delayed {
+		return true, nil
+	}
+	return l.cache.Find(ctx, key, now, func(ctx context.Context) (bool, error) {
+		_, err := l.store.Stat(ctx, logoutRecord(key))
+		if foci.KindOf(err) == foci.NotFound {
+			return false, nil
+		}
+		return err == nil, err
+	})
+}
+
+// add ends a session. If add fails, the session has ended only on this node, which keeps trying to store the record.
+func (l *logouts) add(ctx context.Context, s *session) error {
+	key := logoutKey(s)
+	l.mu.Lock()
+	if len(l.delayed) < maxDelayed {
+		l.delayed[key] = true
+	}
+	l.mu.Unlock()
+	return l.put(ctx, key)
+}
+
+func (l *logouts) put(ctx context.Context, key string) error {
+	if _, err := l.store.Put(ctx, logoutRecord(key), strings.NewReader(""), 0, client.PutOptions{}); err != nil {
+		return err
+	}
+	l.cache.Forget(key)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.delayed, key)
+	return nil
+}
+
+// run stores the delayed records and removes the expired records, until ctx ends.
+func (l *logouts) run(ctx context.Context, now func() time.Time, log *slog.Logger) {
+	tick := time.NewTicker(retryInterval)
+	defer tick.Stop()
+	for tidied := now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		l.retry(ctx)
+		if now().Sub(tidied) < tidyInterval {
+			continue
+		}
+		tidied = now()
+		if err := l.tidy(ctx, tidied); err != nil && ctx.Err() == nil {
+			log.Warn("cannot remove the records of expired console sessions; will retry", "err", err)
+		}
+	}
+}
+
+// retry stores delayed records until one fails.
+func (l *logouts) retry(ctx context.Context) {
+	l.mu.Lock()
+	keys := slices.Collect(maps.Keys(l.delayed))
+	l.mu.Unlock()
+	for _, key := range keys {
+		if l.put(ctx, key) != nil {
+			return
+		}
+	}
+}
+
+func (l *logouts) tidy(ctx context.Context, now time.Time) error {
+	needed := logoutPrefix(now.Add(-logoutMargin))
+	for item, err := range l.store.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Logouts}) {
+		if err != nil || item.Key >= needed {
+			return err
+		}
+		if _, err := l.store.Remove(ctx, logoutRecord(item.Key)); err != nil && foci.KindOf(err) != foci.NotFound {
+			return err
+		}
+	}
+	return nil
+}

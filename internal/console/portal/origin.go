@@ -1,0 +1,65 @@
+package portal
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/s3/request"
+)
+
+// admit checks how a request has reached the portal. It responds and returns nil if the request is refused.
+//
+// Secrets must not cross a network in plain text. A browser that opens a loopback name has connected to its own
+// machine, so the rest of the way is a tunnel of its user's choice, such as ssh or kubectl port-forward. Every other
+// host needs HTTPS. A client that forges the Host header exposes only its own secrets. The same rule defeats DNS
+// rebinding, because the attacker's name then needs a certificate.
+func (s *Server) admit(w http.ResponseWriter, r *http.Request) *visit {
+	sent := r.WithContext(r.Context())
+	sent.TLS = tlsState(r)
+	v := &visit{Server: s, r: r, from: request.Request{HTTP: sent, Sent: sent, Now: s.cfg.Now}}
+	if err := v.from.FindOrigin(s.cfg.TrustedProxies); err != nil {
+		v.refuse(w, http.StatusBadRequest, err.Error())
+		return nil
+	}
+	v.origin = v.from.BaseURL()
+	switch host := console.HostName(r.Host); {
+	case !v.from.Secure() && !console.IsLoopback(host):
+		v.requireHTTPS(w)
+	case !s.allowsHost(host):
+		v.refuse(w, http.StatusMisdirectedRequest, "The console does not serve this host name. Open "+s.cfg.PublicURL.String()+
+			". A reverse proxy must pass on the browser's Host header.")
+	case !console.AllowsOrigin(r, v.origin):
+		v.refuse(w, http.StatusForbidden, "The console refuses requests from other sites. A reverse proxy must pass on the browser's Host header, "+
+			"and must be listed in trusted_proxies under [console].")
+	default:
+		return v
+	}
+	return nil
+}
+
+func (s *Server) allowsHost(host string) bool {
+	public := s.cfg.PublicURL
+	return public == nil || strings.EqualFold(host, public.Hostname()) || console.IsLoopback(host) ||
+		s.cfg.Certificate != nil && console.Certifies(s.cfg.Certificate(), host)
+}
+
+// requireHTTPS redirects a plain request to the same port with TLS, or explains the refusal. A request that has passed
+// a proxy is not redirected, because a proxy that terminates TLS would send it again.
+func (v *visit) requireHTTPS(w http.ResponseWriter) {
+	proxied := v.r.Header.Get("X-Forwarded-For") != "" || v.r.Header.Get("X-Forwarded-Proto") != ""
+	if v.cfg.Certificate != nil && isSafe(v.r) && !proxied && v.allowsHost(console.HostName(v.r.Host)) {
+		http.Redirect(w, v.r, "https://"+v.r.Host+v.r.URL.RequestURI(), http.StatusTemporaryRedirect)
+		return
+	}
+	v.refuse(w, http.StatusForbidden, "The console accepts plain HTTP only at localhost. Use HTTPS, or forward the port to your machine. "+
+		"To enable HTTPS, set cert and key, self_signed or trusted_proxies under [console].")
+}
+
+// refuse responds with plain text, and records the refusal.
+func (v *visit) refuse(w http.ResponseWriter, status int, why string) {
+	e := v.entry("console.request")
+	e.Reason = why
+	v.cfg.Audit.Denied(e)
+	http.Error(w, why, status)
+}

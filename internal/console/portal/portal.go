@@ -1,0 +1,165 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"sync"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+const (
+	maxConnections = 2048
+	checkTimeout   = 10 * time.Second // checkTimeout limits each request to the cluster that the portal sends itself.
+	closeGrace     = time.Second      // closeGrace is how long running requests get when the portal or their view closes.
+)
+
+// Config configures a portal.
+type Config struct {
+	// Listen is the IP:port to listen at. Port 0 selects a free port.
+	Listen string
+	// Certificate returns the current certificate for HTTPS. If it is nil, the portal speaks only plain HTTP.
+	Certificate func() *tls.Certificate
+	// PublicURL is the origin that people open. If it is nil, every host name is accepted over HTTPS.
+	PublicURL *url.URL
+	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
+	TrustedProxies []netip.Prefix
+	// Lifetime is the time from a login to the end of its session.
+	Lifetime time.Duration
+	// S3 is the default address in share links, or nil. A wildcard host stands for the host that the browser uses.
+	S3 *url.URL
+
+	// Peer is the node's own peer, which has all rights.
+	Peer *peer.Peer
+	// Auth holds the cluster keys and the issuing key of the node.
+	Auth *auth.Credentials
+	// Denied fails for a principal in the node's deny list.
+	Denied func(rights.Principal) error
+
+	Audit *audit.Log       // Audit may be nil.
+	Log   *slog.Logger     // Log may be nil.
+	Now   func() time.Time // Now is the clock. The default is [time.Now].
+}
+
+// Server is a running portal.
+type Server struct {
+	cfg       Config
+	issuer    *auth.Certificates
+	cookies   cookies
+	users     account.Users
+	directory *account.Directory
+	catalog   *catalog.Catalog
+	logouts   *logouts
+	views     views
+	failures  *limiter // failures limits the failed logins of a source.
+	logins    *limiter // logins limits the sessions that a person starts.
+
+	running context.Context // running ends when the portal closes.
+	stop    context.CancelFunc
+	tasks   sync.WaitGroup
+	addr    net.Addr
+	http    *http.Server
+}
+
+// Start listens at cfg.Listen and serves the portal until Close is called.
+func Start(cfg Config) (*Server, error) {
+	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	own, err := cfg.Auth.For("", foci.NodeID{}, foci.RoleTransport)
+	if err != nil {
+		return nil, err
+	}
+	if own.Keys() == nil || !own.Certificates().Issues() {
+		return nil, foci.Errorf(foci.Invalid, "the console cannot authenticate people: it needs the cluster key, and with [tls] also the issuing key")
+	}
+	l, err := net.Listen("tcp", cfg.Listen)
+	if err != nil {
+		return nil, &foci.Error{Kind: foci.Busy, Op: "console", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
+	}
+	session := client.Hosted(cfg.Peer).Session(client.SessionOptions{Timeout: checkTimeout})
+	s := &Server{
+		cfg: cfg, issuer: own.Certificates(), cookies: cookies{own.Keys()}, addr: l.Addr(),
+		users: account.Users{Session: session}, catalog: catalog.New(session, cfg.Now), logouts: newLogouts(session),
+		failures: newLimiter(failureBurst, failureInterval), logins: newLimiter(loginBurst, loginInterval),
+	}
+	s.directory = account.NewDirectory(own.Keys(), s.users)
+	s.running, s.stop = context.WithCancel(context.Background())
+	s.http = console.NewHTTPServer(http.HandlerFunc(s.serve), cfg.Log)
+	s.http.ConnContext = withConn
+	s.tasks.Go(func() { s.logouts.run(s.running, cfg.Now, cfg.Log) })
+	s.tasks.Go(func() {
+		if err := s.http.Serve(acceptTLS(netutil.LimitListener(l, maxConnections), cfg.Certificate)); !errors.Is(err, http.ErrServerClosed) {
+			cfg.Log.Error("the console has stopped", "addr", cfg.Listen, "err", err)
+		}
+	})
+	return s, nil
+}
+
+// Addr returns the address that the portal listens on.
+func (s *Server) Addr() net.Addr { return s.addr }
+
+// Close stops the portal. Live updates end at once, and other requests get a short time to finish.
+func (s *Server) Close() {
+	s.stop()
+	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
+	if s.http.Shutdown(ctx) != nil {
+		_ = s.http.Close() // Closing the connections cancels the remaining requests.
+	}
+	s.views.wait()
+	s.tasks.Wait()
+}
+
+// serve checks every request before a handler sees it.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	if !console.Secure(w) {
+		return
+	}
+	if r.URL.Path == "/healthz" && isSafe(r) {
+		_, _ = io.WriteString(w, "ok\n") // A write fails only if the client has left.
+		return
+	}
+	v := s.admit(w, r)
+	if v == nil {
+		return
+	}
+	switch route := r.Method + " " + r.URL.Path; {
+	case console.IsAsset(r):
+		console.ServeAsset(w, r)
+	case route == "GET /login", route == "HEAD /login":
+		v.showLogin(w)
+	case route == "POST /login":
+		v.logInWithKey(w)
+	case route == "GET /login/start":
+		v.beginLogin(w)
+	case route == "GET "+callbackPath:
+		v.finishLogin(w)
+	case route == "POST /logout":
+		v.logOut(w)
+	default:
+		v.serveView(w)
+	}
+}
+
+func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }

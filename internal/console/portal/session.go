@@ -1,0 +1,164 @@
+package portal
+
+import (
+	"context"
+	"crypto/subtle"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// session is the content of a session cookie.
+type session struct {
+	ID       string           `json:"id"` // ID appears in records and in the audit log. It grants nothing.
+	CSRF     string           `json:"csrf"`
+	Expires  time.Time        `json:"expires"`
+	Identity account.Identity `json:"identity"`
+	// NamedKey is the access key of the login if that is a named key, and otherwise empty.
+	NamedKey string `json:"named_key,omitempty"`
+}
+
+var (
+	errNoSession = foci.Errorf(foci.Denied, "the session has expired, or its cookie is not valid")
+	errLoggedOut = foci.Errorf(foci.Denied, "the session was ended by a logout")
+	errNoLayout  = foci.Errorf(foci.NotReady, "this node has no layout yet")
+)
+
+// resolve returns the present rights of a session. It fails with Denied if the session has ended. Any other error means
+// that the session could not be checked.
+func (s *Server) resolve(ctx context.Context, sess *session) (*account.Client, error) {
+	now := s.cfg.Now()
+	switch {
+	case !now.Before(sess.Expires):
+		return nil, errNoSession
+	case s.cfg.Peer.Layout() == nil:
+		return nil, errNoLayout
+	}
+	switch ended, err := s.logouts.has(ctx, sess, now); {
+	case err != nil:
+		return nil, err
+	case ended:
+		return nil, errLoggedOut
+	}
+	c, err := s.directory.Resolve(ctx, sess.Identity, now)
+	if err != nil {
+		return nil, err
+	}
+	return c, s.cfg.Denied(c.Principal())
+}
+
+// authenticate sets the visit's session and client. It fails as [Server.resolve] does.
+func (v *visit) authenticate() (err error) {
+	sess := new(session)
+	if !v.readCookie(sessionCookie, sess) {
+		return errNoSession
+	}
+	v.session = sess
+	v.client, err = v.resolve(v.r.Context(), sess)
+	return err
+}
+
+// serveView passes a request to the view of its session.
+func (v *visit) serveView(w http.ResponseWriter) {
+	err := v.authenticate()
+	if foci.KindOf(err) == foci.Denied {
+		v.requireLogin(w, err)
+		return
+	}
+	if err != nil {
+		v.cfg.Log.Debug("cannot check a console session", "err", err)
+		v.unavailable(w, "The console cannot check your session, because too few nodes respond. An administrator can examine the cluster with foci doctor or foci console.")
+		return
+	}
+	if err := v.useView(w); err != nil {
+		v.unavailable(w, "The console cannot serve the request: "+err.Error())
+	}
+}
+
+func (v *visit) unavailable(w http.ResponseWriter, why string) {
+	w.Header().Set("Retry-After", "2")
+	(&console.LoginPage{Problem: why, Retry: true, Next: v.returnPath()}).Render(w, http.StatusServiceUnavailable)
+}
+
+// returnPath returns the path at which the browser can repeat the request, or else the first page.
+func (v *visit) returnPath() string {
+	if path := v.r.URL.RequestURI(); isSafe(v.r) && isLocalPath(path) {
+		return path
+	}
+	return "/"
+}
+
+// requireLogin responds to a request without a valid session.
+func (v *visit) requireLogin(w http.ResponseWriter, why error) {
+	switch {
+	case v.r.URL.Path == console.LivePath:
+		console.EndLive(w) // The page then opens the login page, which clears the cookie and explains.
+	case !isSafe(v.r):
+		v.recordEnd(w, why)
+		v.renderLogin(w, http.StatusUnauthorized, console.LoginPage{Next: "/", Problem: "Nothing was changed, because you are not logged in."})
+	default:
+		http.Redirect(w, v.r, "/login?"+url.Values{"next": {v.returnPath()}}.Encode(), http.StatusSeeOther)
+	}
+}
+
+// recordEnd removes the cookie of a session that has ended, and records the refusal. It reports whether the
+// browser had such a cookie.
+func (v *visit) recordEnd(w http.ResponseWriter, why error) bool {
+	if v.cookieText(sessionCookie) == "" {
+		return false
+	}
+	v.clearCookie(w, sessionCookie)
+	e := v.entry("console.request")
+	e.Reason = why.Error()
+	v.cfg.Audit.Denied(e)
+	return true
+}
+
+const loggedOut = "You are logged out."
+
+// logOut ends the session on all nodes. It does not check the person's rights, so it also works while they are unknown.
+func (v *visit) logOut(w http.ResponseWriter) {
+	sess := new(session)
+	if !v.readCookie(sessionCookie, sess) {
+		v.clearCookie(w, sessionCookie)
+		http.Redirect(w, v.r, "/login", http.StatusSeeOther)
+		return
+	}
+	v.session = sess
+	if v.readForm(w) != nil || subtle.ConstantTimeCompare([]byte(v.r.PostForm.Get("csrf")), []byte(sess.CSRF)) != 1 {
+		v.refuse(w, http.StatusForbidden, "The request lacks the session's CSRF token. Reload the page and try again.")
+		return
+	}
+	v.clearCookie(w, sessionCookie)
+	if err := v.endSession(); err != nil {
+		v.cfg.Log.Warn("cannot store a logout, so other nodes still accept the session; will retry", "session", sess.ID, "err", err)
+		(&console.LoginPage{Next: "/", Retry: true, Problem: "This browser is logged out, but the cluster cannot store the logout at the moment. " +
+			"Until it can, other nodes would accept a stolen copy of your session."}).Render(w, http.StatusServiceUnavailable)
+		return
+	}
+	v.SetNotice(w, loggedOut)
+	http.Redirect(w, v.r, "/login", http.StatusSeeOther)
+}
+
+// endSession stores the logout, even if the browser does not wait for the response.
+func (v *visit) endSession() error {
+	if v.cfg.Peer.Layout() == nil {
+		return errNoLayout
+	}
+	defer v.views.drop(v.session.ID)
+	ctx := context.WithoutCancel(v.r.Context())
+	if ended, _ := v.logouts.has(ctx, v.session, v.cfg.Now()); ended { // If the lookup fails, the record is stored again.
+		return nil
+	}
+	e := v.entry("console.logout")
+	err := v.logouts.add(ctx, v.session)
+	if err != nil {
+		e.Reason = "the record is delayed: " + err.Error()
+	}
+	v.cfg.Audit.Session(e)
+	return err
+}

@@ -1,0 +1,90 @@
+package console
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// Person describes the person whom a [View] serves.
+type Person struct {
+	Name   string        // Name is the person's name, for display.
+	Rights rights.Rights // Rights are the rights of the view's client.
+	CSRF   string        // CSRF is the CSRF token of the person's session.
+}
+
+// Visit is one request of a person who has logged in. It does the work that a [View] cannot do with the
+// person's own rights. Package portal implements it.
+type Visit interface {
+	// Authorize fails with Denied if the bucket's policy denies the access to the person.
+	Authorize(ctx context.Context, a *Access) error
+	// Share returns a link that stops working when the person loses access.
+	Share(ctx context.Context, n foci.Name, o client.ShareOptions) (client.ShareLink, error)
+	// Changed records a completed change in the audit log.
+	Changed(description string)
+
+	// SetNotice keeps a message for the browser's next page, which another node may serve.
+	SetNotice(w http.ResponseWriter, text string)
+	// TakeNotice returns the kept message once, or "".
+	TakeNotice(w http.ResponseWriter) string
+
+	// Client returns the person's identity and present rights.
+	Client() *account.Client
+	// Keys, AddKey and RemoveKey manage the person's own named keys. They fail with Denied unless
+	// [account.Client.MayManageKeys] is true.
+	Keys(ctx context.Context) ([]account.Key, error)
+	AddKey(ctx context.Context, k account.KeySpec) (account.Pair, error)
+	RemoveKey(ctx context.Context, name string) error
+}
+
+type visitKey struct{}
+
+// visitOf returns the visit that a request's context belongs to. It returns nil in a console without logins.
+func visitOf(ctx context.Context) Visit {
+	v, _ := ctx.Value(visitKey{}).(Visit)
+	return v
+}
+
+// View is the console of one session. It has its own client and its own monitor, so it shares no data with
+// other views.
+type View struct{ server *Server }
+
+// NewView returns a console for a client that has the person's rights. The caller closes the client after
+// closing the view.
+func NewView(c *client.Client, p Person) (*View, error) {
+	s, err := newServer(Config{Client: c, Principal: p.Name, Rights: p.Rights}, guard{csrf: p.CSRF}, true)
+	return &View{s}, err
+}
+
+// Serve serves a request. The caller has called [Secure], and has checked the request's origin and session.
+func (v *View) Serve(w http.ResponseWriter, r *http.Request, visit Visit) {
+	v.server.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), visitKey{}, visit)))
+}
+
+// Close ends the view's live updates and its polling.
+func (v *View) Close() { v.server.monitor.close() }
+
+// restricted reports whether the console serves a person who is not an administrator. Such a person sees no
+// page about the cluster. The layout, the nodes' status, events and pending requests all name buckets and keys,
+// and the nodes send some of them to every client.
+func (s *Server) restricted() bool { return s.personal && !s.rights.Allows(rights.Admin, "") }
+
+// routeRestricted explains the pages that a restricted console lacks.
+func (s *Server) routeRestricted() {
+	s.page("/{$}", func(w http.ResponseWriter, r *http.Request) error { return s.redirect(w, r, "/buckets", "") })
+	for _, path := range []string{"/mesh", "/transactions", "/transactions/", "/nodes", "/nodes/", "/jobs", "/users", "/users/"} {
+		s.page(path, s.adminOnly("This page", nil))
+	}
+}
+
+// recordChange records a completed change of a person. The nodes know only the address of the console, so
+// their own audit lines do not say from where the person connected.
+func recordChange(r *http.Request, description string) {
+	if v := visitOf(r.Context()); v != nil {
+		v.Changed(description)
+	}
+}
