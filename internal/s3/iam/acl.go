@@ -83,15 +83,13 @@ var (
 	writeActions = []string{"s3:PutObject", "s3:DeleteObject"}
 )
 
-// appliesTo reports whether the grantee includes a user. The name of an anonymous client is empty.
-func (g Grant) appliesTo(user string) bool {
-	return g.Grantee == AllUsers || user != "" && g.Grantee == user
-}
+// appliesTo reports whether the grantee includes the principal of a request.
+func (g Grant) appliesTo(r *Request) bool { return g.Grantee == AllUsers || r.isFrom(g.Grantee) }
 
 // Allows reports whether a bucket's ACL grants a request.
 func (a ACL) Allows(r *Request) bool {
 	return slices.ContainsFunc(a, func(g Grant) bool {
-		if !g.appliesTo(r.Principal) {
+		if !g.appliesTo(r) {
 			return false
 		}
 		return (g.Permission == Read || g.Permission == FullControl) && slices.Contains(readActions, r.Action) ||

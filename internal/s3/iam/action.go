@@ -74,15 +74,15 @@ const invalidAction = "Policy has invalid action"
 var actionName = regexp.MustCompile(`^s3:[a-z]+$`)
 
 // checkAction fails unless an action, which may have wildcards, matches a known action and
-// applies to at least one of the resources.
-func checkAction(text string, resources []string) error {
+// applies to at least one of the resources. As in AWS, the actions of a session policy need not fit its resources.
+func (p *parser) checkAction(text string, resources []string) error {
 	name := strings.ToLower(text)
 	if name == "*" || name == "s3:*" {
 		return nil
 	}
-	known, object, p := false, false, glob(name)
+	known, object, named := false, false, glob(name)
 	for action, ofObject := range isObjectAction {
-		if strings.HasPrefix(name, "s3:") && p.match(action) {
+		if strings.HasPrefix(name, "s3:") && named.match(action) {
 			known, object = true, object || ofObject
 		}
 	}
@@ -90,6 +90,10 @@ func checkAction(text string, resources []string) error {
 		return strings.HasSuffix(r, "*") && !strings.Contains(r, "/") || strings.Contains(r, "/") == object
 	}
 	switch {
+	case p.session && (known || strings.HasPrefix(name, "s3:") && named.match("s3:listallmybuckets")):
+		return nil
+	case p.session:
+		return malformed("The action %.100q is not supported in a session policy: remove it or correct its name", text)
 	case !known && actionName.MatchString(name):
 		return malformed("The action %.100s is not supported in a bucket policy: remove it or correct its name", text)
 	case !known:

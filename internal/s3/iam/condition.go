@@ -88,7 +88,7 @@ func parseBlock(block member) (operator, object, error) {
 
 func (p *parser) condition(op operator, m member, actions []string) (condition, error) {
 	c := condition{operator: op, key: strings.ToLower(m.name)}
-	if p.basic && !isBasicKey(c.key) {
+	if p.basic && (!isVariable(c.key) || c.key == UserID) {
 		return c, malformed("The condition %s on %.100s was not supported when the policy was stored", op.name, m.name)
 	}
 	c.restricts = true

@@ -35,9 +35,12 @@ func (k keyInfo) definedFor(action string) bool {
 
 const sourceIP = "aws:sourceip"
 
+// UserID is the condition key for the name of a user, or for the person who has assumed a role.
+const UserID = "aws:userid"
+
 var listActions = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 
-// keys are the condition keys of the basic dialect, in lower case. Each has at most one value in a
+// keys are the condition keys of the basic dialect and [UserID], in lower case. Each has at most one value in a
 // request and can also be used as a policy variable.
 var keys = map[string]keyInfo{
 	sourceIP:              {types: addressType},
@@ -47,6 +50,7 @@ var keys = map[string]keyInfo{
 	"aws:useragent":       {},
 	"aws:referer":         {},
 	"aws:username":        {},
+	UserID:                {},
 	"s3:prefix":           {actions: listActions},
 	"s3:delimiter":        {actions: listActions},
 	"s3:max-keys":         {actions: listActions, types: numberType},
@@ -108,7 +112,7 @@ var extendedKeys = map[string]keyInfo{
 	"s3:object-lock-legal-hold":        {actions: []string{"s3:PutObject", "s3:PutObjectLegalHold"}},
 }
 
-func isBasicKey(key string) bool {
+func isVariable(key string) bool {
 	_, ok := keys[key]
 	return ok
 }
@@ -129,7 +133,7 @@ func describeKey(key string) (keyInfo, bool) {
 // unsupportedKeys are prefixes of the other condition keys that AWS defines.
 var unsupportedKeys = strings.Fields(`
 	aws:assumedroot aws:called aws:chatbot aws:ec2 aws:federated aws:multifactor aws:principal aws:request aws:resource
-	aws:source aws:tagkeys aws:token aws:userid aws:via aws:vpc
+	aws:source aws:tagkeys aws:token aws:via aws:vpc
 	s3:access s3:authtype s3:buckettag s3:dataaccesspoint s3:existing s3:if- s3:inventory s3:job s3:location s3:object
 	s3:request s3:resource s3:signature s3:tls s3:x-amz-`)
 

@@ -19,7 +19,7 @@ func UsesObjectACL(action string) bool { return objectPermissions[action] != "" 
 func (a ACL) AllowsOnObject(r *Request) bool {
 	needed := objectPermissions[r.Action]
 	return needed != "" && slices.ContainsFunc(a, func(g Grant) bool {
-		return g.appliesTo(r.Principal) && (g.Permission == needed || g.Permission == FullControl)
+		return g.appliesTo(r) && (g.Permission == needed || g.Permission == FullControl)
 	})
 }
 

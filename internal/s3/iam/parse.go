@@ -43,7 +43,7 @@ func LoadPolicy(bucket string, text []byte, dialect string) *Policy {
 }
 
 // Dialect names the policy language that [ParsePolicy] accepts. Store it with each policy. It adds
-// NotPrincipal, NotAction, NotResource, the set operators and extendedKeys to the basic dialect,
+// NotPrincipal, NotAction, NotResource, the set operators, roles, [UserID] and extendedKeys to the basic dialect,
 // whose name is empty.
 const Dialect = "2"
 
@@ -67,6 +67,7 @@ func invalid(message, value string) error {
 type parser struct {
 	bucket    string
 	basic     bool // basic reports whether the policy was stored without [Dialect].
+	session   bool // session reports whether the text is a session policy, which has no principal and no bucket.
 	variables variableMode
 	err       error
 }
@@ -129,6 +130,9 @@ func (p *parser) version(values []json.RawMessage) variableMode {
 	case "2008-10-17":
 		return variablesOff
 	case "2012-10-17":
+		if p.basic {
+			return variablesBasic
+		}
 		return variablesOn
 	}
 	p.failed(invalid("The policy must contain a valid version string", version))
@@ -164,13 +168,12 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 		p.failed(malformed("Each Statement must be a JSON object"))
 		return denyAll, true
 	}
-	names := []string{"Sid", "Effect", "Principal", "Action", "Resource", "Condition"}
-	if !p.basic {
-		names = append(names, "NotPrincipal", "NotAction", "NotResource")
-	}
-	ok = p.checkMembers(o, names...)
+	ok = p.checkMembers(o, p.elementNames()...)
 	p.checkLabel(o, "Sid")
 	s := statement{deny: p.denies(o.get("Effect"))}
+	if p.session && !s.deny && onlyKMS(o) {
+		return s, false
+	}
 	element := func(name string) (values []json.RawMessage, not bool) {
 		values, negated := o.get(name), o.get("Not"+name)
 		switch {
@@ -196,13 +199,24 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	if s.notAction || s.notResource {
 		covered = []string{"*"} // The listed actions need not fit the listed resources.
 	}
-	if s.notAction {
-		named = nil // The condition keys need not fit the excluded actions.
+	if s.notAction || p.session {
+		named = nil // The condition keys need not fit the excluded actions, or the actions of a session policy.
 	}
 	var complete bool
 	s.conditions, complete = p.conditions(o.get("Condition"), named)
 	s.actions = p.actions(stringsOf(actions), covered, s.deny != s.notAction)
 	return s, s.deny || ok && complete
+}
+
+// elementNames returns the elements that a statement may have.
+func (p *parser) elementNames() []string {
+	switch {
+	case p.session:
+		return []string{"Sid", "Effect", "Action", "Resource", "Condition", "NotAction", "NotResource"}
+	case p.basic:
+		return []string{"Sid", "Effect", "Principal", "Action", "Resource", "Condition"}
+	}
+	return []string{"Sid", "Effect", "Principal", "Action", "Resource", "Condition", "NotPrincipal", "NotAction", "NotResource"}
 }
 
 // denies reports whether a statement must be treated as a Deny. Every statement that is not clearly
@@ -256,7 +270,12 @@ func (p *parser) resources(all []string, deny bool) []pattern {
 
 func (p *parser) resource(text string) (pattern, error) {
 	r, ok := strings.CutPrefix(text, resourcePrefix)
-	if !ok || r != p.bucket && !strings.HasPrefix(r, p.bucket+"/") && r != p.bucket+"*" {
+	if p.session {
+		ok = ok && r != "" || text == "*"
+	} else {
+		ok = ok && (r == p.bucket || strings.HasPrefix(r, p.bucket+"/") || r == p.bucket+"*")
+	}
+	if !ok {
 		return nil, invalid("Policy has invalid resource", text)
 	}
 	return compile(r, true, p.variables)
@@ -282,7 +301,7 @@ func (p *parser) actions(all, resources []string, deny bool) []pattern {
 	var out []pattern
 	for _, action := range all {
 		action = cmp.Or(actionAliases[strings.ToLower(action)], action)
-		if !p.failed(checkAction(action, resources)) || deny {
+		if !p.failed(p.checkAction(action, resources)) || deny {
 			out = append(out, glob(strings.ToLower(action)))
 		}
 	}

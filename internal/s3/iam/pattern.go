@@ -38,6 +38,7 @@ type variableMode uint8
 const (
 	variablesOff     variableMode = iota // 2008-10-17 or no Version: "${" is literal text
 	variablesOn                          // 2012-10-17
+	variablesBasic                       // 2012-10-17 in a policy of the basic dialect, which lacks UserID
 	variablesUnknown                     // the Version is invalid or ambiguous: "${" is an error
 )
 
@@ -90,7 +91,7 @@ func parseVariable(text string, mode variableMode) (token, int, error) {
 		return t, 0, malformed("The policy variable %.100s needs exactly one Version, 2012-10-17", m[0])
 	case !t.hasDefault && (t.key == "*" || t.key == "?" || t.key == "$"):
 		t = token{text: t.key}
-	case !known:
+	case !known, mode == variablesBasic && t.key == UserID:
 		return t, 0, malformed("The policy variable %.100s is not supported: use a supported condition key, such as ${aws:username}", m[0])
 	case strings.ContainsAny(t.text, "*?") || strings.Contains(t.text, "${"):
 		return t, 0, malformed("The policy variable %.100s is not supported: its default must not contain a wildcard or a variable", m[0])

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Policy is a parsed bucket policy.
+// Policy is a parsed bucket policy or session policy.
 type Policy struct {
 	statements []statement
 	degraded   bool
@@ -13,7 +13,7 @@ type Policy struct {
 
 type statement struct {
 	deny       bool
-	principals []string  // user names, or everybody
+	principals []string  // user names, role names after RolePrefix, or everybody
 	actions    []pattern // in lower case
 	resources  []pattern // resources are patterns for BUCKET or BUCKET/KEY.
 	conditions []condition
@@ -27,9 +27,14 @@ const everybody = "*"
 
 // Request is the input of an access decision.
 type Request struct {
-	// Principal is the user's name. It is empty if the request is not signed.
+	// Principal is the user's name, or [RolePrefix] and the role's name. It is empty if the request is not signed.
 	Principal string
-	Action    string
+	// Aliases lists further names of the principal: a person's own name, and each of the person's roles.
+	Aliases []string
+	// AsUser is the same request from the user who has assumed the principal's role, or nil. Only the Deny
+	// statements that name this user apply to it.
+	AsUser *Request
+	Action string
 	// Resource is BUCKET or BUCKET/KEY.
 	Resource string
 	// Value returns the value of a condition key, which is given in lower case, and reports
@@ -43,9 +48,14 @@ type Request struct {
 	RestrictPublic bool
 }
 
+// isFrom reports whether a name refers to the request's principal.
+func (r *Request) isFrom(name string) bool {
+	return name != "" && (name == r.Principal || slices.Contains(r.Aliases, name))
+}
+
 // values is like lookup for a key of either dialect.
 func (r *Request) values(key string) (values []string, pending bool) {
-	if isBasicKey(key) {
+	if isVariable(key) {
 		if value, ok := r.lookup(key); ok {
 			return []string{value}, false
 		}
@@ -85,6 +95,9 @@ func (p *Policy) Decide(r *Request) Decision {
 	action := strings.ToLower(r.Action)
 	for i := range p.statements {
 		s := &p.statements[i]
+		if r.AsUser != nil && s.deniesByName(r.AsUser.Principal) && s.covers(r.AsUser, action) {
+			return Denied
+		}
 		if r.RestrictPublic && s.public() || !s.covers(r, action) {
 			continue
 		}
@@ -96,6 +109,13 @@ func (p *Policy) Decide(r *Request) Decision {
 	return d
 }
 
+// deniesByName reports whether the statement is a Deny that selects a user, as a principal or by a condition on
+// aws:username. A Deny for everybody except some principals does not count, because it may exempt the user's role.
+func (s *statement) deniesByName(user string) bool {
+	return s.deny && !s.notPrincipal && (slices.Contains(s.principals, user) ||
+		slices.ContainsFunc(s.conditions, func(c condition) bool { return c.key == "aws:username" && !c.not && !c.null }))
+}
+
 // covers reports whether the statement matches a request. action is r.Action in lower case.
 func (s *statement) covers(r *Request, action string) bool {
 	resource := func(p pattern) bool {
@@ -105,7 +125,7 @@ func (s *statement) covers(r *Request, action string) bool {
 		}
 		return p.match(r.Resource)
 	}
-	return (slices.Contains(s.principals, everybody) || slices.Contains(s.principals, r.Principal)) != s.notPrincipal &&
+	return (slices.Contains(s.principals, everybody) || slices.ContainsFunc(s.principals, r.isFrom)) != s.notPrincipal &&
 		slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) != s.notAction &&
 		slices.ContainsFunc(s.resources, resource) != s.notResource &&
 		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(r, s.deny) })

@@ -9,6 +9,9 @@ import (
 
 const invalidPrincipal = "Invalid principal in policy"
 
+// RolePrefix precedes the name of a role where users are named too. No user's name has a slash.
+const RolePrefix = "role/"
+
 var (
 	userName  = regexp.MustCompile(`^[\w.-]+$`)
 	accountID = regexp.MustCompile(`^(\d{12}|\d{4}-\d{4}-\d{4})$`)
@@ -17,9 +20,12 @@ var (
 	iamName = regexp.MustCompile(`^arn:aws:iam::(?:\*|[^:*?$]*):(user|role)/(?:[^*?$]*/)?([\w+=,.@-]+)$`)
 )
 
-// principals parses the values of Principal: "*", a user, a list of users, or any of these
+// principals parses the values of Principal: "*", a user, a role, a list of users and roles, or any of these
 // inside {"AWS": …}.
 func (p *parser) principals(values []json.RawMessage, deny bool) []string {
+	if p.session {
+		return []string{everybody}
+	}
 	var names []string
 	if values == nil {
 		values = []json.RawMessage{json.RawMessage("[]")}
@@ -64,7 +70,14 @@ func (p *parser) users(list json.RawMessage, deny bool) []string {
 	}
 	var names []string
 	for _, text := range all {
-		if name, err := parseUser(text); !p.failed(err) || deny {
+		name, err := parseUser(text)
+		if role, ok := strings.CutPrefix(name, RolePrefix); ok && p.basic {
+			err = malformed("The principal %.200s was not supported when the policy was stored", text)
+			if deny {
+				names = append(names, role) // In the basic dialect, such a Deny also applies to the user of that name.
+			}
+		}
+		if !p.failed(err) || deny {
 			names = append(names, name)
 		} else if name, ok := stringOf(text); ok && userName.MatchString(name) {
 			names = append(names, name) // a stored Allow keeps a user whose name looks like an account ID
@@ -83,18 +96,26 @@ func (p *parser) users(list json.RawMessage, deny bool) []string {
 // which a stored Deny applies.
 func parseUser(text json.RawMessage) (string, error) {
 	name, ok := stringOf(text)
-	arn := iamName.FindStringSubmatch(name)
+	principal, isARN := principalOfARN(name)
 	switch {
 	case !ok || name == "":
 		return everybody, invalid(invalidPrincipal, string(text))
 	case name == everybody, userName.MatchString(name) && !accountID.MatchString(name):
 		return name, nil
-	case arn != nil && arn[1] == "user":
-		return arn[2], nil
+	case isARN:
+		return principal, nil
 	}
-	err := malformed(`The principal %.200q is not supported: use "*", a user name, or arn:aws:iam::ACCOUNT:user/NAME`, name)
-	if arn != nil {
-		return arn[2], err
+	return everybody, malformed(`The principal %.200q is not supported: use "*", a user name, arn:aws:iam::ACCOUNT:user/NAME or arn:aws:iam::ACCOUNT:role/NAME`, name)
+}
+
+// principalOfARN returns the principal that the ARN of a user or a role names, in the form of [Request.Principal].
+func principalOfARN(text string) (string, bool) {
+	switch arn := iamName.FindStringSubmatch(text); {
+	case arn == nil:
+		return "", false
+	case arn[1] == "role":
+		return RolePrefix + arn[2], true
+	default:
+		return arn[2], true
 	}
-	return everybody, err
 }

@@ -39,6 +39,8 @@ func (c *condition) isRestriction(want string) bool {
 	switch c.key {
 	case "aws:username":
 		return userName.MatchString(want)
+	case UserID:
+		return !strings.ContainsAny(want, "*?$")
 	case sourceIP:
 		network, err := parseNetwork(want)
 		return err == nil && (network.Bits() >= minBitsIPv6 || !strings.Contains(want, ":") && network.Bits() >= minBitsIPv4)

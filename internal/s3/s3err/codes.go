@@ -12,6 +12,7 @@ var (
 	InvalidAccessKey      = of("InvalidAccessKeyId", http.StatusForbidden, "The AWS Access Key Id you provided does not exist in our records.")
 	SignatureDoesNotMatch = of("SignatureDoesNotMatch", http.StatusForbidden, "The request signature we calculated does not match the signature you provided. Check your key and signing method.")
 	InvalidToken          = of("InvalidToken", http.StatusBadRequest, "The provided token is malformed or otherwise invalid.")
+	ExpiredToken          = of("ExpiredToken", http.StatusBadRequest, "The provided token has expired.")
 	UnsupportedSignature  = of("InvalidRequest", http.StatusBadRequest, "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.")
 	SkewedTime            = of("RequestTimeTooSkewed", http.StatusForbidden, "The difference between the request time and the current time is too large.")
 	ContentHashMismatch   = of("XAmzContentSHA256Mismatch", http.StatusBadRequest, "The provided 'x-amz-content-sha256' header does not match what was computed.")

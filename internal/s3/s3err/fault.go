@@ -65,7 +65,7 @@ func (f *Fault) About(name string, value any) *Fault {
 
 // Argument returns an InvalidArgument error that names the argument and its value.
 func Argument(name, value, format string, args ...any) *Fault {
-	if NamesCustomerKey(name) {
+	if NamesCustomerKey(name) || NamesToken(name) {
 		value = Redacted
 	}
 	return InvalidArgument.With(format, args...).About("ArgumentName", name).About("ArgumentValue", value)

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Redacted replaces a customer key in an error response. Clients and proxies log such responses.
+// Redacted replaces a customer key or a token in an error response. Clients and proxies log such responses.
 const Redacted = "[redacted]"
 
 // NamesCustomerKey reports whether a text contains the name of a header, parameter or form field that
@@ -14,7 +14,14 @@ func NamesCustomerKey(text string) bool {
 	return strings.Contains(strings.ToLower(text), "server-side-encryption-customer-key")
 }
 
-var customerKeys = regexp.MustCompile(`(?i)(server-side-encryption-customer-key(?:-md5)?[:=])[^\n&]*`)
+// NamesToken reports whether a text contains the name of a header, parameter or form field that carries a
+// session token or a web identity token.
+func NamesToken(text string) bool {
+	text = strings.ToLower(text)
+	return strings.Contains(text, "security-token") || strings.Contains(text, "identitytoken")
+}
 
-// Redact removes the SSE-C keys and their MD5s from a canonical request or a string to sign.
-func Redact(text string) string { return customerKeys.ReplaceAllString(text, "${1}"+Redacted) }
+var secrets = regexp.MustCompile(`(?i)((?:server-side-encryption-customer-key(?:-md5)?|security-token|identitytoken)(?:[:=]|%(?:25)*3d))[^\n&]*`)
+
+// Redact removes SSE-C keys, their MD5s and tokens from a canonical request, a string to sign or a URL.
+func Redact(text string) string { return secrets.ReplaceAllString(text, "${1}"+Redacted) }

@@ -1,0 +1,94 @@
+package iam
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// The size limits of session policies, in bytes. White space between JSON elements does not count.
+const (
+	MaxSessionPolicy   = 2048 // MaxSessionPolicy limits one policy, as in AWS.
+	MaxSessionPolicies = 4096 // MaxSessionPolicies limits the encoded policies of one session.
+)
+
+// SessionPolicies holds the policies of a session: its own, and those of the sessions from which it was
+// obtained. A request needs the consent of each policy, in addition to the access that it would need without them.
+type SessionPolicies []*Policy
+
+// AddSessionPolicy validates a session policy and appends it to the encoded policies of a session, which may be
+// empty. The encoding has one line of JSON for each policy. AddSessionPolicy does not modify encoded.
+func AddSessionPolicy(encoded, text []byte) ([]byte, error) {
+	var line bytes.Buffer
+	if json.Compact(&line, TrimPolicy(text)) != nil {
+		return nil, s3err.MalformedSessionPolicy.With("The session policy is not valid JSON.")
+	}
+	if line.Len() > MaxSessionPolicy {
+		return nil, s3err.SessionPolicyTooLarge.With("The session policy has %d bytes without white space, and the limit is %d. Shorten it, for example with wildcards.", line.Len(), MaxSessionPolicy)
+	}
+	if _, err := parseSessionPolicy(line.Bytes()); err != nil {
+		return nil, err
+	}
+	all := line.Bytes()
+	if len(encoded) > 0 {
+		all = slices.Concat(encoded, []byte("\n"), all)
+	}
+	if len(all) > MaxSessionPolicies {
+		return nil, s3err.SessionPolicyTooLarge.With("Together with the policies of the calling session, the session policy has %d bytes, and the limit is %d. "+
+			"Shorten it, or call AssumeRole with the original credentials.", len(all), MaxSessionPolicies)
+	}
+	return all, nil
+}
+
+// ParseSessionPolicies parses the result of [AddSessionPolicy]. It fails if a policy has an element that this
+// release cannot enforce.
+func ParseSessionPolicies(encoded []byte) (all SessionPolicies, err error) {
+	for line := range bytes.Lines(encoded) {
+		p, err := parseSessionPolicy(line)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+func parseSessionPolicy(text []byte) (*Policy, error) {
+	p := parser{session: true}
+	policy := p.policy(text)
+	if p.err == nil {
+		return policy, nil
+	}
+	f := s3err.Of(p.err)
+	why := f.Msg
+	for _, d := range f.Details { // An STS error has no element for details.
+		why += `: "` + d.Value + `"`
+	}
+	return nil, s3err.MalformedSessionPolicy.With("The session policy is not valid. %s", why)
+}
+
+// Decide returns Denied if any policy denies the request, and Allowed if every policy allows it.
+func (all SessionPolicies) Decide(r *Request) Decision {
+	d := Allowed
+	for _, p := range all {
+		switch p.Decide(r) {
+		case Denied:
+			return Denied
+		case NoMatch:
+			d = NoMatch
+		case Allowed:
+		}
+	}
+	return d
+}
+
+// onlyKMS reports whether all actions of a statement belong to AWS KMS. Iceberg catalogs allow such actions. Using a
+// master key needs no permission in Foci, so such an Allow has nothing to grant.
+func onlyKMS(statement object) bool {
+	actions := stringsOf(statement.get("Action"))
+	return len(actions) > 0 && statement.get("NotAction") == nil &&
+		!slices.ContainsFunc(actions, func(a string) bool { return !strings.HasPrefix(strings.ToLower(a), "kms:") })
+}
