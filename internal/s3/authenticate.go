@@ -36,7 +36,7 @@ func (c *call) authenticate() (err error) {
 	if account.IsLink(c.req.Claim.AccessKey) {
 		err = c.findLink()
 	} else {
-		err = c.find(c.req.Claim.AccessKey)
+		err = c.find(c.req.Claim)
 	}
 	if err != nil {
 		return err
@@ -44,9 +44,8 @@ func (c *call) authenticate() (err error) {
 	if err := c.req.Claim.Verify(c.req.Sent, c.req.Client.Secrets); err != nil {
 		return err
 	}
-	c.req.Verified = true
 	c.req.HTTP.Header = c.req.Claim.JoinSignedHeaders(c.req.HTTP.Header)
-	if err := c.checkRevoked(); err != nil {
+	if err := c.admit(); err != nil {
 		return err
 	}
 	if owner := c.req.HTTP.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != iam.OwnerID {
@@ -58,13 +57,50 @@ func (c *call) authenticate() (err error) {
 	return nil
 }
 
-// find looks up the client that owns an access key.
-func (c *call) find(accessKey string) (err error) {
-	c.req.Client, err = c.server.cfg.Clients.Find(c.req.Context(), accessKey, c.req.Now())
-	if foci.KindOf(err) == foci.Denied {
-		return s3err.InvalidAccessKey.Because(err)
+// authenticateSTS is like [call.authenticate] for an STS call with the given body.
+func (c *call) authenticateSTS(body []byte) (err error) {
+	if c.req.Claim, err = sigv4.ParseSTS(c.req.Sent, c.req.Query, body, c.req.Now()); err != nil {
+		return err
 	}
-	if errors.Is(err, account.ErrKeyLost) {
+	if c.req.Claim == nil {
+		return s3err.MissingSignature
+	}
+	if err := c.find(c.req.Claim); err != nil {
+		return err
+	}
+	if err := c.req.Claim.Verify(c.req.Sent, c.req.Client.Secrets); err != nil {
+		return err
+	}
+	return c.admit()
+}
+
+var errNeedlessToken = s3err.InvalidToken.With("The request has a session token, but its access key is not temporary. Unset AWS_SESSION_TOKEN, or use the access key that came with the token.")
+
+// find looks up the client that owns the access key of a claim.
+func (c *call) find(claim *sigv4.Claim) (err error) {
+	clients, temporary := c.server.cfg.Clients, account.IsSession(claim.AccessKey)
+	c.req.AccessKey = claim.AccessKey
+	switch {
+	case temporary && claim.Token == "":
+		return s3err.InvalidAccessKey.With("The access key is temporary, but the request has no session token. Set AWS_SESSION_TOKEN.")
+	case temporary:
+		c.req.Client, err = clients.FindSession(c.req.Context(), claim.AccessKey, claim.Token, c.req.Now())
+	case claim.Token != "":
+		return errNeedlessToken
+	default:
+		c.req.Client, err = clients.Find(c.req.Context(), claim.AccessKey, c.req.Now())
+	}
+	switch {
+	case err == nil:
+	case errors.Is(err, account.ErrExpired) && temporary:
+		return s3err.ExpiredToken.Because(err)
+	case errors.Is(err, account.ErrBadToken):
+		return s3err.InvalidToken.Because(err)
+	case errors.Is(err, account.ErrExpired), errors.Is(err, account.ErrRevoked):
+		return s3err.InvalidAccessKey.With("%s", err.Error())
+	case foci.KindOf(err) == foci.Denied:
+		return s3err.InvalidAccessKey.Because(err)
+	case errors.Is(err, account.ErrKeyLost):
 		return s3err.ServiceUnavailable.With("%s", err.Error())
 	}
 	return err
@@ -84,6 +120,9 @@ func (c *call) anonymous() (err error) {
 
 // findLink sets the client for a request with the access key of a share link.
 func (c *call) findLink() (err error) {
+	if c.req.Claim.Token != "" {
+		return errNeedlessToken
+	}
 	if !c.req.Claim.Presigned || c.req.Claim.Version2 || c.req.Op.Name != "GetObject" {
 		return s3err.AccessDenied.With("A share link allows only a GET request for its object.")
 	}
@@ -93,13 +132,15 @@ func (c *call) findLink() (err error) {
 	return nil
 }
 
-// checkRevoked fails if the client, or the owner of a link, has lost access. Call it after the signature
-// has been verified.
-func (c *call) checkRevoked() error {
+// admit records that the client has proven its identity. It fails if the client, or the owner of a link, has
+// lost access.
+func (c *call) admit() error {
+	c.req.Verified = true
 	if c.req.Client.Link == nil {
 		if err := c.server.cfg.Denied(c.req.Client.Principal()); err != nil {
 			return s3err.AccessDenied.Because(err)
 		}
+		c.server.cfg.Clients.NoteUse(c.req.Client, c.req.Now())
 		return nil
 	}
 	if c.server.cfg.Revoked == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
+	"github.com/foci-store/foci/internal/s3/sts"
 )
 
 // ServeHTTP implements http.Handler.
@@ -31,7 +32,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Server", "Foci")
 	err := c.serve()
 	c.req.Audit(err)
-	if err != nil {
+	if err != nil && c.isSTS {
+		sts.Fail(&c.req, err)
+	} else if err != nil {
 		c.req.Fail(err)
 	}
 	if s.cfg.Answered != nil {
@@ -51,6 +54,11 @@ func (c *call) serve() error {
 	}
 	c.req.Query = query
 	level := c.locate()
+	if c.isSTS = level == s3op.Service && sts.IsCall(c.req.HTTP, query); c.isSTS {
+		err := c.serveSTS()
+		c.req.Refused = err != nil
+		return err
+	}
 	if c.req.HTTP.Method == http.MethodOptions {
 		return bucketCORS(c).Preflight()
 	}
@@ -61,7 +69,7 @@ func (c *call) serve() error {
 		return err
 	}
 	if !c.server.cfg.Ready() {
-		return s3err.ServiceUnavailable.With("this node has no layout yet")
+		return errNoLayout
 	}
 	if c.req.Op.Name == "PostObject" {
 		// The signature is in the body, so the form is admitted only after its fields are read.
@@ -96,6 +104,25 @@ func (c *call) serve() error {
 		defer release()
 	}
 	return h.run(c)
+}
+
+var errNoLayout = s3err.ServiceUnavailable.With("this node has no layout yet")
+
+// serveSTS parses and authenticates an STS call, and then runs its handler.
+func (c *call) serveSTS() error {
+	q, err := sts.Read(&c.req)
+	if err != nil {
+		return err
+	}
+	if !c.server.cfg.Ready() {
+		return errNoLayout
+	}
+	if q.NeedsSignature() {
+		if err := c.authenticateSTS(q.Body); err != nil {
+			return sts.SignatureError(err)
+		}
+	}
+	return stsHandlers(c).Serve(q)
 }
 
 // mayReadDocument reports whether the operation may decode its body as XML or JSON.

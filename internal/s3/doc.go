@@ -9,6 +9,8 @@
 //  4. This package refuses the headers and parameters that the operation would ignore.
 //  5. A handler in package objects, multipart, buckets or objlock runs a few operations of package client.
 //
+// The STS calls share the port. Package sts parses and handles them, and this package verifies their signatures.
+//
 // A handler cannot reach the Server or its configuration. Each handler is a method of a struct whose fields
 // are its dependencies, and wiring.go supplies them.
 //

@@ -37,15 +37,18 @@ func (c *call) postObject() error {
 		c.req.Client = new(account.Client)
 		return c.acceptForm(file, &sigv4.Policy{Max: -1}, fields)
 	}
-	if err := c.find(p.Claim.AccessKey); err != nil {
+	if !account.IsSession(p.Claim.AccessKey) {
+		p.Claim.Token = "" // A form of a permanent key may have any field that its policy allows.
+	}
+	if err := c.find(p.Claim); err != nil {
+		c.req.Refused = true
 		return err
 	}
 	if err := p.Verify(c.req.Client.Secrets); err != nil {
 		return err
 	}
-	c.req.Verified = true
-	if err := c.server.cfg.Denied(c.req.Client.Principal()); err != nil {
-		return s3err.AccessDenied.Because(err)
+	if err := c.admit(); err != nil {
+		return err
 	}
 	return c.acceptForm(file, p, fields)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objwrite"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/sse"
+	"github.com/foci-store/foci/internal/s3/sts"
 )
 
 // call holds the parts that serve one request, in one allocation. Only the steps before the handler use a
@@ -24,6 +25,7 @@ type call struct {
 	locks   objlock.Locks
 	writer  objwrite.Writer
 	sources objwrite.Sources
+	isSTS   bool // isSTS reports whether the request is an STS call, whose errors have another format.
 }
 
 func (s *Server) newCall(r request.Request) *call {
@@ -89,7 +91,7 @@ func multipartUploads(c *call) multipart.Handlers {
 }
 
 func bucketHandlers(c *call) buckets.Handlers {
-	return buckets.Handlers{Req: &c.req, Session: c.server.s, Catalog: c.server.catalog, Cleaner: c.server.cleaner}
+	return buckets.Handlers{Req: &c.req, Session: c.server.s, Catalog: c.server.catalog, Cleaner: c.server.cleaner, Access: &c.access}
 }
 
 func bucketSettings(c *call) buckets.Settings {
@@ -98,6 +100,10 @@ func bucketSettings(c *call) buckets.Settings {
 
 func bucketNotifications(c *call) buckets.Notifications {
 	return buckets.Notifications{Settings: bucketSettings(c), Access: &c.access, Store: notification.Store{Session: c.server.s}}
+}
+
+func stsHandlers(c *call) sts.Handlers {
+	return sts.Handlers{Req: &c.req, Clients: c.server.cfg.Clients, Admit: c.admit}
 }
 
 func bucketCORS(c *call) buckets.CORS {

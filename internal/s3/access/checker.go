@@ -1,5 +1,5 @@
 // Package access authorizes an authenticated S3 request. It combines the access key's rights, the bucket policy,
-// the ACLs and the limits of a share link. Package iam evaluates the policies and ACLs.
+// the ACLs, and the restrictions of a share link, a named key or a session. Package iam evaluates the policies and ACLs.
 //
 // Some facts are unknown when a request arrives, so authorization has up to four steps:
 //

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"maps"
@@ -42,7 +43,11 @@ func (c *Checker) value(q *access, key string) (string, bool) {
 	case "aws:epochtime":
 		return strconv.FormatInt(c.req.Now().Unix(), 10), true
 	case "aws:username":
-		return c.req.Client.Name, c.req.Client.Name != ""
+		name := c.req.Client.UserName()
+		return name, name != ""
+	case iam.UserID:
+		id := cmp.Or(c.req.Client.Identity.Owner(), c.req.Client.Name)
+		return id, id != ""
 	case "aws:useragent":
 		return one(c.req.HTTP.Header["User-Agent"])
 	case "aws:referer":

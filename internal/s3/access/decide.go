@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -17,7 +18,7 @@ func (c *Checker) Authorize(right rights.Op) error {
 	case c.req.Bucket == "" && c.req.Client.Name == "":
 		return s3err.AccessDenied
 	case c.req.Bucket == "":
-		return nil // ListBuckets lists only the buckets that the client may read or write.
+		return c.RequireInScope(c.req.Op.Name) // ListBuckets lists only the buckets that the client may read or write.
 	case c.req.Op.Name == "DeleteObjects" && c.req.Client.Name != "" && foci.ValidateBucket(c.req.Bucket) == nil && !rights.IsReserved(c.req.Bucket):
 		return nil // Each key is authorized separately.
 	}
@@ -31,8 +32,8 @@ func (c *Checker) Authorize(right rights.Op) error {
 	return nil
 }
 
-// May authorizes an operation. It fails if the bucket's policy denies the operation, or if none of
-// the access key's rights, the policy and the ACL allows it. version is the version ID that the
+// May authorizes an operation. It fails if the operation is outside the scope of the credentials, if the bucket's
+// policy denies it, or if none of the access key's rights, the policy and the ACL allows it. version is the version ID that the
 // operation accesses, or "".
 func (c *Checker) May(right rights.Op, call, version, bucket, key string) error {
 	return c.checkAccess(&access{right: right, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
@@ -48,7 +49,7 @@ func (c *Checker) Permitted(right rights.Op, call, version, key string) (bool, e
 	return err == nil, err
 }
 
-// notDenied fails if the bucket's policy denies an action that the request performs as a side
+// notDenied fails if the bucket's policy or a session policy denies an action that the request performs as a side
 // effect. Unlike [Checker.May], it does not require an Allow.
 func (c *Checker) notDenied(call, version, bucket, key string) error {
 	return c.checkAccess(&access{implied: true, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
@@ -73,6 +74,9 @@ func (c *Checker) decide(q *access) error {
 		return signedOnly[call]
 	case c.req.Client.Link != nil && !c.linkAllows(q):
 		return s3err.AccessDenied // Neither a policy nor an ACL extends a share link.
+	}
+	if err := c.checkScope(q); err != nil {
+		return err
 	}
 	owns := q.implied || c.linkAllows(q) || c.req.Client.Rights.Allows(q.right, bucket)
 	if owns && strings.HasSuffix(call, "BucketPolicy") {
@@ -113,7 +117,29 @@ func (c *Checker) accessRequest(q *access) *iam.Request {
 	}
 	r.Value = func(key string) (string, bool) { return c.value(q, key) }
 	r.Values = func(key string) ([]string, bool) { return c.extendedValues(q, key) }
+	if len(c.req.Client.Identity.Roles) > 0 {
+		addRoles(r, &c.req.Client.Identity)
+	}
 	return r
+}
+
+// addRoles completes the request of a client that acts in one or more roles.
+func addRoles(r *iam.Request, id *account.Identity) {
+	if id.User == "" {
+		r.Aliases = []string{id.Owner()}
+	} else {
+		user := *r
+		user.Principal, user.Value = id.User, func(key string) (string, bool) {
+			if key == "aws:username" {
+				return id.User, true
+			}
+			return r.Value(key)
+		}
+		r.AsUser = &user
+	}
+	for _, role := range id.Roles {
+		r.Aliases = append(r.Aliases, iam.RolePrefix+role.Name)
+	}
 }
 
 func (c *Checker) explicitDeny(policy *iam.Policy, r *iam.Request) error {

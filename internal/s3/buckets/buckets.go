@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -26,6 +27,7 @@ type Handlers struct {
 	Session *client.Session
 	Catalog *catalog.Catalog
 	Cleaner *upload.Cleaner
+	Access  *access.Checker
 }
 
 // Head handles HeadBucket.

@@ -40,6 +40,9 @@ func (h Handlers) Create() error {
 	if err := catalog.CheckBucketTags(tags); err != nil {
 		return err
 	}
+	if err := h.authorizeSettings(tags, acl); err != nil {
+		return err
+	}
 	// If several clients create the bucket concurrently, only the winner stores its settings.
 	marker, err := h.Session.RegisterBucket(h.Req.Context(), h.Req.Bucket)
 	if foci.KindOf(err) == foci.PreconditionFailed {
@@ -57,6 +60,30 @@ func (h Handlers) Create() error {
 		return err
 	}
 	return h.answerCreated()
+}
+
+// authorizeSettings fails if the new bucket would get a setting that the credentials could not give it afterwards.
+func (h Handlers) authorizeSettings(tags url.Values, acl iam.ACL) error {
+	header := h.Req.HTTP.Header
+	owns, locked := header.Get("X-Amz-Object-Ownership"), strings.EqualFold(header.Get(objlock.BucketHeader), "true")
+	for _, setting := range [...]struct {
+		call      string
+		requested bool
+	}{
+		{"PutBucketAcl", len(iam.WithoutOwner(acl)) > 0},
+		{"PutBucketOwnershipControls", owns != "" && owns != s3xml.Enforced},
+		{"PutBucketTagging", len(tags) > 0},
+		{"PutObjectLockConfiguration", locked},
+		{"PutBucketVersioning", locked},
+	} {
+		if !setting.requested {
+			continue
+		}
+		if err := h.Access.RequireInScope(setting.call); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // createAgain responds to CreateBucket for an existing bucket, and changes nothing. It succeeds, as in

@@ -3,6 +3,7 @@ package buckets
 import (
 	"bytes"
 	"net/http"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -60,11 +61,13 @@ func (h Notifications) Put() error {
 			return err
 		}
 	}
-	var user job.Owner
-	if !req.Client.Rights.Allows(rights.Admin, "") { // Anonymous requests never get here.
-		user = job.Owner{Name: req.Client.Name, Rights: req.Client.Rights.String(), Conditions: h.Access.Conditions()}
-	}
-	err = h.Store.Edit(req.Context(), req.Bucket, user, func([]notification.Rule) ([]notification.Rule, error) { return rules, nil })
+	user, mayOwn := h.owner()
+	err = h.Store.Edit(req.Context(), req.Bucket, user, func(old []notification.Rule) ([]notification.Rule, error) {
+		if !mayOwn && hasNewRule(old, rules) {
+			return nil, errTemporaryOwner
+		}
+		return rules, nil
+	})
 	switch kind := foci.KindOf(err); {
 	case err == nil:
 		req.W.WriteHeader(http.StatusOK)
@@ -76,4 +79,29 @@ func (h Notifications) Put() error {
 		return s3err.InvalidRequest.With("%s", err.Error())
 	}
 	return err
+}
+
+var errTemporaryOwner = s3err.AccessDenied.With("A notification rule would outlast these temporary credentials, so they can only keep or remove rules. " +
+	"Add or change rules with a user's permanent key, or with foci notify add.")
+
+// owner returns the owner of the request's new rules, which is zero for an administrator. A rule keeps running with
+// its owner's rights, so temporary credentials may not own one. Their name then matches the owner of no existing rule.
+func (h Notifications) owner() (user job.Owner, mayOwn bool) {
+	c := h.Settings.Req.Client // Anonymous requests never get here.
+	switch {
+	case c.Rights.Allows(rights.Admin, "") && (c.Session == nil || len(c.Session.Policy) == 0):
+		return job.Owner{}, true
+	case c.Session != nil || c.UserName() == "":
+		return job.Owner{Name: "session/" + c.Name}, false
+	}
+	return job.Owner{Name: c.Name, Rights: c.Rights.String(), Key: c.Identity.KeyID, Conditions: h.Access.Conditions()}, true
+}
+
+func hasNewRule(old, rules []notification.Rule) bool {
+	return slices.ContainsFunc(rules, func(r notification.Rule) bool {
+		if r.ID == "" {
+			r.ID = r.DefaultID()
+		}
+		return !slices.ContainsFunc(old, r.Equal)
+	})
 }

@@ -4,9 +4,17 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
+
+// Proven is an identity that a request has proven, although the identity has no rights and thus no client.
+type Proven struct {
+	Principal rights.Principal
+	Person    string
+}
 
 // Audit records the request in the audit log if it was denied or is an administrative change. err is
 // the request's result.
@@ -63,6 +71,7 @@ func (r *Request) isAdministrative() bool {
 // headers and the error's message, all of which can contain a signature or a key.
 func (r *Request) AuditEntry(key string, f *s3err.Fault) audit.Entry {
 	e := audit.Entry{Interface: audit.S3, Action: r.Operation(), Bucket: r.Bucket, Key: key, Request: r.ID, Detail: r.AuditDetail}
+	e.Principal, e.Person = string(r.Proven.Principal), r.Proven.Person
 	if addr := r.ClientAddr(); addr.IsValid() {
 		e.Address = addr.String()
 	}
@@ -70,9 +79,14 @@ func (r *Request) AuditEntry(key string, f *s3err.Fault) audit.Entry {
 		e.Reason = f.Code
 	}
 	switch {
+	case !r.Verified && account.IsSession(r.AccessKey):
+		e.Claimed = r.AccessKey // The line that records the session's issue has the same access key.
 	case r.Client == nil || r.Client.Name == "":
 	case r.Verified:
-		e.Principal = string(r.Client.Principal())
+		e.Principal, e.Person = string(r.Client.Principal()), r.Client.Identity.Person
+		if account.IsSession(r.AccessKey) || account.IsNamedKey(r.AccessKey) {
+			e.AccessKey = r.AccessKey
+		}
 	default:
 		e.Claimed = r.Client.Claimed()
 	}

@@ -42,9 +42,12 @@ type Request struct {
 	Op          *s3op.Operation
 	Claim       *sigv4.Claim
 	Client      *account.Client
+	AccessKey   string // AccessKey is the access key that the request claims, in a header, the query or a form.
 
 	// AuditDetail holds the parameters that the request's line in the audit log shows, or nil.
 	AuditDetail any
+	// Proven names the requester in the audit log if Client is nil.
+	Proven Proven
 	// Verified reports whether the request has a valid signature. Refused reports whether authentication or
 	// authorization has failed. The audit log uses both.
 	Verified, Refused bool

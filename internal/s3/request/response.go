@@ -39,21 +39,30 @@ func (r *Request) SendXML(status int, v any) error {
 
 // Fail logs err and sends it as an S3 error response.
 func (r *Request) Fail(err error) {
-	f := s3err.Of(err)
-	err = loggable(err, f)
-	r.Log.Debug("s3", "id", r.ID, "client", r.ClientAddr(), "method", r.HTTP.Method, "path", r.HTTP.URL.Path, "err", err)
-	if f.Status == http.StatusServiceUnavailable {
-		r.W.Header().Set("Retry-After", "1")
-	}
-	// A refusal by admission control is routine, and a warning for each would flood the log.
-	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != s3err.SlowDown {
-		r.Log.Warn("an S3 request failed", "id", r.ID, "client", r.ClientAddr(), "method", r.HTTP.Method, "path", foci.Clip(r.HTTP.URL.Path), "err", err)
-	}
+	f := r.NoteFailure(err)
 	if f.Status == http.StatusNotModified {
 		r.W.WriteHeader(f.Status)
 		return
 	}
 	_ = r.SendXML(f.Status, &s3xml.Error{Code: f.Code, Message: f.Msg, Details: r.details(f), Resource: r.HTTP.URL.Path, RequestID: r.ID})
+}
+
+// NoteFailure logs err and sets the headers of an error response. It returns the error that the client gets.
+func (r *Request) NoteFailure(err error) *s3err.Fault {
+	f, path := s3err.Of(err), r.HTTP.URL.Path
+	err = loggable(err, f)
+	if s3err.NamesToken(path) { // A client that escapes a presigned URL twice sends the query as a part of the path.
+		path, err = s3err.Redact(path), errors.New(f.Code)
+	}
+	r.Log.Debug("s3", "id", r.ID, "client", r.ClientAddr(), "method", r.HTTP.Method, "path", path, "err", err)
+	if f.Status == http.StatusServiceUnavailable {
+		r.W.Header().Set("Retry-After", "1")
+	}
+	// A refusal by admission control is routine, and a warning for each would flood the log.
+	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != s3err.SlowDown {
+		r.Log.Warn("an S3 request failed", "id", r.ID, "client", r.ClientAddr(), "method", r.HTTP.Method, "path", foci.Clip(path), "err", err)
+	}
+	return f
 }
 
 // details returns the extra elements of an error response. Like S3, it names the missing or

@@ -33,9 +33,12 @@ const (
 // Claim is the signature information of a request. It must not be trusted until Verify succeeds.
 type Claim struct {
 	AccessKey string
+	// Token is the session token, or "". It is a secret, so keep it out of errors and logs.
+	Token     string
 	Presigned bool // Presigned reports whether the signature is in the URL.
 	Version2  bool // Version2 reports whether the signature is of version 2.
 
+	sts       bool   // sts reports whether the signature must be for the service "sts" instead of "s3".
 	date      string // yyyymmdd
 	region    string // any region is accepted
 	time      string // the request's time, in the format of the constant timestamp
@@ -54,23 +57,16 @@ func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 	var c *Claim
 	var err error
 	expires := time.Duration(0)
-	header := r.Header.Get("Authorization")
 	switch {
-	case header != "":
-		if c, err = parseHeader(header); err != nil {
+	case r.Header.Get("Authorization") != "":
+		if c, err = parseHeader(r.Header, false); err != nil {
 			return nil, err
-		}
-		c.time = r.Header.Get("X-Amz-Date")
-		if c.time == "" {
-			if at, err := http.ParseTime(r.Header.Get("Date")); err == nil {
-				c.time = at.UTC().Format(timestamp)
-			}
 		}
 		if c.payload = r.Header.Get("X-Amz-Content-Sha256"); c.payload == "" {
 			return nil, s3err.InvalidRequest.With("Missing required header for this request: x-amz-content-sha256")
 		}
 	case query.Has("X-Amz-Algorithm"):
-		if c, expires, err = parseQuery(query); err != nil {
+		if c, expires, err = parseQuery(query, false); err != nil {
 			return nil, err
 		}
 		if c.payload = r.Header.Get("X-Amz-Content-Sha256"); c.payload == "" {
@@ -81,13 +77,18 @@ func Parse(r *http.Request, query url.Values, now time.Time) (*Claim, error) {
 	default:
 		return nil, nil
 	}
-	if query.Has("X-Amz-Security-Token") || r.Header.Get("X-Amz-Security-Token") != "" {
-		return nil, s3err.InvalidToken // Foci has no temporary credentials.
-	}
+	c.Token = tokenOf(r.Header, query)
 	if err := c.checkPayload(); err != nil {
 		return nil, err
 	}
 	return c, c.checkTime(now, expires)
+}
+
+// TokenHeader is the header, the query parameter and the form field that carries a session token.
+const TokenHeader = "X-Amz-Security-Token"
+
+func tokenOf(h http.Header, query url.Values) string {
+	return cmp.Or(joined(h, TokenHeader), query.Get(TokenHeader))
 }
 
 // Anonymous returns the claim for an unsigned request.

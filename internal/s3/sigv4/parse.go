@@ -2,6 +2,7 @@ package sigv4
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
@@ -18,8 +19,9 @@ func queryError(format string, args ...any) error {
 	return s3err.AuthorizationQuery.With(format, args...)
 }
 
-// parseHeader reads "AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…".
-func parseHeader(text string) (*Claim, error) {
+// parseHeader reads "AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…" and the request's time.
+func parseHeader(h http.Header, sts bool) (*Claim, error) {
+	text := h.Get("Authorization")
 	kind, rest, ok := strings.Cut(text, " ")
 	switch {
 	case !ok:
@@ -49,18 +51,23 @@ func parseHeader(text string) (*Claim, error) {
 			return nil, headerError("missing %s.", name)
 		}
 	}
-	c := &Claim{signature: given["Signature"], headers: strings.SplitN(given["SignedHeaders"], ";", maxSigned+1)}
+	c := &Claim{sts: sts, time: h.Get("X-Amz-Date"), signature: given["Signature"], headers: strings.SplitN(given["SignedHeaders"], ";", maxSigned+1)}
 	if problem := c.scope(given["Credential"]); problem != "" {
 		return nil, headerError("%s", problem)
 	}
 	if len(c.headers) > maxSigned {
 		return nil, headerError("the request has more than %d signed headers.", maxSigned)
 	}
+	if c.time == "" {
+		if at, err := http.ParseTime(h.Get("Date")); err == nil {
+			c.time = at.UTC().Format(timestamp)
+		}
+	}
 	return c, nil
 }
 
 // parseQuery parses the parameters of a presigned URL, and also returns how long the URL is valid.
-func parseQuery(q url.Values) (*Claim, time.Duration, error) {
+func parseQuery(q url.Values, sts bool) (*Claim, time.Duration, error) {
 	switch a := q.Get("X-Amz-Algorithm"); {
 	case a == algorithm:
 	case a == "AWS4-ECDSA-P256-SHA256":
@@ -73,7 +80,7 @@ func parseQuery(q url.Values) (*Claim, time.Duration, error) {
 			return nil, 0, queryError("Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.")
 		}
 	}
-	c := &Claim{Presigned: true, time: q.Get("X-Amz-Date"), signature: q.Get("X-Amz-Signature"), headers: strings.SplitN(q.Get("X-Amz-SignedHeaders"), ";", maxSigned+1)}
+	c := &Claim{sts: sts, Presigned: true, time: q.Get("X-Amz-Date"), signature: q.Get("X-Amz-Signature"), headers: strings.SplitN(q.Get("X-Amz-SignedHeaders"), ";", maxSigned+1)}
 	if problem := c.scope(q.Get("X-Amz-Credential")); problem != "" {
 		return nil, 0, queryError("Error parsing the X-Amz-Credential parameter; %s", problem)
 	}
@@ -94,7 +101,7 @@ func parseQuery(q url.Values) (*Claim, time.Duration, error) {
 // maxRegion limits the length of a region name, because Secrets caches the name.
 const maxRegion = 64
 
-// scope parses the credential KEY/DATE/REGION/s3/aws4_request, and accepts any region. It returns a
+// scope parses the credential KEY/DATE/REGION/SERVICE/aws4_request, and accepts any region. It returns a
 // description of the problem, or "" if the credential is valid.
 func (c *Claim) scope(text string) (problem string) {
 	parts := strings.Split(text, "/")
@@ -106,8 +113,8 @@ func (c *Claim) scope(text string) (problem string) {
 	switch _, err := time.Parse("20060102", c.date); {
 	case parts[n-1] != terminal:
 		return fmt.Sprintf("incorrect terminal %.50q. This endpoint uses %q.", parts[n-1], terminal)
-	case parts[n-2] != "s3":
-		return fmt.Sprintf("incorrect service %.50q. This endpoint belongs to %q.", parts[n-2], "s3")
+	case parts[n-2] != c.service():
+		return fmt.Sprintf("incorrect service %.50q. This endpoint belongs to %q.", parts[n-2], c.service())
 	case len(c.region) > maxRegion:
 		return "the region is too long."
 	case err != nil:

@@ -50,6 +50,7 @@ func ParsePolicy(fields map[string]string, bucket string, now time.Time) (*Polic
 	if err := p.claim(); err != nil {
 		return nil, err
 	}
+	p.Claim.Token = fields[strings.ToLower(TokenHeader)]
 	conditions, err := p.read(now)
 	if err != nil {
 		return nil, err
@@ -136,7 +137,7 @@ func (p *Policy) Verify(secrets *Secrets) error {
 		return nil
 	}
 	for name := range p.fields {
-		if s3err.NamesCustomerKey(name) { // The string to sign is the policy, which may quote the key.
+		if s3err.NamesCustomerKey(name) || s3err.NamesToken(name) { // The string to sign is the policy, which may quote the secret.
 			return p.Claim.mismatch(s3err.Redacted)
 		}
 	}
@@ -250,6 +251,8 @@ func (p *Policy) compare(kind, name, want, bucket, condition string) error {
 func failed(condition string) error {
 	if s3err.NamesCustomerKey(condition) {
 		condition = "a condition on the customer key or its MD5"
+	} else if s3err.NamesToken(condition) {
+		condition = "a condition on the session token"
 	}
 	return s3err.AccessDenied.With("Invalid according to Policy: Policy Condition failed: %.200s", condition)
 }

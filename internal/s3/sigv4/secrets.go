@@ -18,14 +18,20 @@ func NewSecrets(list ...string) *Secrets { return &Secrets{list: list} }
 
 // keysFor returns the signing keys for a claim, one for each secret.
 func (s *Secrets) keysFor(c *Claim) [][]byte {
+	if c.sts {
+		return s.derive(c) // The cache holds only the keys for S3.
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.keys == nil || s.date != c.date || s.region != c.region {
-		s.keys = nil
-		for _, secret := range s.list {
-			s.keys = append(s.keys, c.signingKey(secret))
-		}
-		s.date, s.region = c.date, c.region
+		s.keys, s.date, s.region = s.derive(c), c.date, c.region
 	}
 	return s.keys
+}
+
+func (s *Secrets) derive(c *Claim) (keys [][]byte) {
+	for _, secret := range s.list {
+		keys = append(keys, c.signingKey(secret))
+	}
+	return keys
 }

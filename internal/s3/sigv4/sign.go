@@ -15,13 +15,23 @@ func Sign(r *http.Request, access, secret, payload string, now time.Time) {
 	if payload == "" {
 		payload = unsigned
 	}
+	r.Header.Set("X-Amz-Content-Sha256", payload)
+	(&Claim{AccessKey: access, payload: payload}).authorize(r, secret, now)
+}
+
+// SignSTS is like [Sign] for an STS request with the given body.
+func SignSTS(r *http.Request, access, secret string, body []byte, now time.Time) {
+	(&Claim{AccessKey: access, sts: true, payload: hashOf(body)}).authorize(r, secret, now)
+}
+
+// authorize completes the claim, and writes it into the request's headers.
+func (c *Claim) authorize(r *http.Request, secret string, now time.Time) {
 	at := now.UTC().Format(timestamp)
 	r.Header.Set("X-Amz-Date", at)
-	r.Header.Set("X-Amz-Content-Sha256", payload)
 	if r.Host == "" {
 		r.Host = r.URL.Host
 	}
-	c := &Claim{AccessKey: access, date: at[:8], region: "us-east-1", time: at, payload: payload, headers: []string{"host"}}
+	c.date, c.region, c.time, c.headers = at[:8], "us-east-1", at, []string{"host"}
 	for name := range r.Header {
 		if name = strings.ToLower(name); strings.HasPrefix(name, "x-amz-") {
 			c.headers = append(c.headers, name)
@@ -31,7 +41,7 @@ func Sign(r *http.Request, access, secret, payload string, now time.Time) {
 	text, _ := c.canonical(r) // fails for a malformed query, which the server refuses
 	sum := sha256.Sum256([]byte(text))
 	own := sign(c.signingKey(secret), algorithm+"\n"+c.time+"\n"+c.scopeText()+"\n"+hex.EncodeToString(sum[:]))
-	r.Header.Set("Authorization", algorithm+" Credential="+access+"/"+c.scopeText()+",SignedHeaders="+strings.Join(c.headers, ";")+",Signature="+hex.EncodeToString(own))
+	r.Header.Set("Authorization", algorithm+" Credential="+c.AccessKey+"/"+c.scopeText()+",SignedHeaders="+strings.Join(c.headers, ";")+",Signature="+hex.EncodeToString(own))
 }
 
 // SignPolicy signs a base64-encoded POST policy and returns the form fields that carry the signature.

@@ -66,9 +66,7 @@ func ParseV2(r *http.Request, query url.Values, hostBucket string, now time.Time
 	if err != nil {
 		return nil, err
 	}
-	if r.Header.Get("X-Amz-Security-Token") != "" {
-		return nil, s3err.InvalidToken // Foci has no temporary credentials.
-	}
+	c.Token = joined(r.Header, TokenHeader)
 	if err := c.parsePayloadV2(r.Header); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func (c *Claim) Verify(r *http.Request, secrets *Secrets) error {
 		return err
 	}
 	err := c.verifyCanonical(r, secrets)
-	if err != nil && c.Presigned && c.payload != unsigned && r.Header.Get("X-Amz-Content-Sha256") == "" {
+	if err != nil && c.Presigned && !c.sts && c.payload != unsigned && r.Header.Get("X-Amz-Content-Sha256") == "" {
 		// The payload hash is in the signed query. Some signers also end the canonical request
 		// with that hash, and others with UNSIGNED-PAYLOAD. The body is verified in both cases.
 		other := *c
@@ -82,11 +82,22 @@ func (c *Claim) checkSigned(r *http.Request) error {
 	return s3err.AccessDenied.With("There were headers present in the request which were not signed").About("HeadersNotSigned", strings.Join(free, ", "))
 }
 
-func (c *Claim) scopeText() string { return c.date + "/" + c.region + "/s3/" + terminal }
+// service returns the name of the service in the signature's scope. The signing key depends on that name, so a
+// signature for one service is not valid for the other.
+func (c *Claim) service() string {
+	if c.sts {
+		return "sts"
+	}
+	return "s3"
+}
+
+func (c *Claim) scopeText() string {
+	return c.date + "/" + c.region + "/" + c.service() + "/" + terminal
+}
 
 func (c *Claim) signingKey(secret string) []byte {
 	key := []byte("AWS4" + secret)
-	for _, text := range [...]string{c.date, c.region, "s3", terminal} {
+	for _, text := range [...]string{c.date, c.region, c.service(), terminal} {
 		key = sign(key, text)
 	}
 	return key

@@ -170,7 +170,7 @@ var gatewayLayers = [][]string{
 	{"lookup"},
 	{"objlock"},
 	{"objwrite"},
-	{"objects", "multipart", "buckets"},
+	{"objects", "multipart", "buckets", "sts"},
 }
 
 // gatewayLayer returns the row of a package in gatewayLayers, or -1.

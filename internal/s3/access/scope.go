@@ -1,0 +1,74 @@
+package access
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// checkScope fails if an access is outside the scope of the credentials. The scope consists of a named key's own
+// rights and of a session's policies. It grants nothing, and no bucket policy or ACL extends it.
+//
+// [Checker.decide] calls checkScope before it considers any grant. Restricted credentials therefore never have
+// access that their parent lacks.
+func (c *Checker) checkScope(q *access) error {
+	if err := c.checkKeyScope(q); err != nil {
+		return err
+	}
+	session := c.req.Client.Session
+	if session == nil || len(session.Policy) == 0 {
+		return nil
+	}
+	policies, ok := session.Compiled(compilePolicies).(iam.SessionPolicies)
+	if !ok {
+		return s3err.AccessDenied.With("The session policy has an element that this gateway does not support. Upgrade the gateway, or get new credentials from it.")
+	}
+	r, why := c.accessRequest(q), "because no session policy allows the action"
+	switch d := policies.Decide(r); {
+	case q.err != nil:
+		return q.err
+	case d == iam.Denied:
+		why = "with an explicit deny in a session policy"
+	case d == iam.Allowed, q.implied:
+		return nil
+	}
+	return s3err.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q %s", c.req.Client.Name, r.Action, "arn:aws:s3:::"+r.Resource, why)
+}
+
+// compilePolicies returns the [iam.SessionPolicies] of a session, or an error.
+func compilePolicies(encoded []byte) any {
+	policies, err := iam.ParseSessionPolicies(encoded)
+	if err != nil {
+		return err
+	}
+	return policies
+}
+
+// controlsAccess lists the operations that decide who may use a bucket. With them, a restricted key could grant its
+// holder access that is wider than the key, or that outlasts the key.
+var controlsAccess = map[string]bool{
+	"PutBucketPolicy": true, "DeleteBucketPolicy": true, "PutBucketAcl": true, "PutPublicAccessBlock": true, "DeletePublicAccessBlock": true,
+	"PutBucketOwnershipControls": true, "DeleteBucketOwnershipControls": true,
+}
+
+// checkKeyScope applies the restrictions of a named key, which also bind the key's sessions.
+func (c *Checker) checkKeyScope(q *access) error {
+	client, bucket := c.req.Client, q.name.Bucket
+	switch {
+	case !client.Restricted() || q.implied || bucket == "":
+	case !client.Within(q.right, bucket):
+		return s3err.AccessDenied.With("The rights of this access key do not allow %s in bucket %s. Use a key with the right %s=%s.", q.call, bucket, bucket, q.right)
+	case controlsAccess[q.call]:
+		return s3err.AccessDenied.With("An access key with its own rights or an expiry cannot call %s. Use the credentials of the key's owner.", q.call)
+	case q.call == "PutObjectAcl" && !client.Within(rights.Read, bucket):
+		return s3err.AccessDenied.With("An access key that may not read bucket %s cannot grant access to its objects. Use a key with the right %s=rw.", bucket, bucket)
+	}
+	return nil
+}
+
+// RequireInScope fails if an operation on the request's bucket is outside the scope of a named key or a session. It
+// consults neither the bucket's policy nor its ACL, so it suits requests that have no bucket yet.
+func (c *Checker) RequireInScope(call string) error {
+	return c.checkScope(&access{right: rights.Write, call: call, name: foci.Name{Bucket: c.req.Bucket}})
+}
