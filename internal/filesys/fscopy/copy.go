@@ -21,6 +21,8 @@ type Options struct {
 	// Patience is how long to wait for the mounts or the cluster, in addition to the time that it takes to
 	// detect a dead mount. Zero means 2 minutes.
 	Patience time.Duration
+	// Snapshot is the name of a snapshot to copy instead of the current files. The mounts are then not paused.
+	Snapshot string
 	// Everything also copies the trash, the held lists and the pages of named snapshots. In format 1, the trash is
 	// always copied.
 	Everything bool
@@ -41,7 +43,7 @@ type Copy struct {
 	// Damaged holds the error of each object that could not be read, and of each malformed session.
 	Damaged map[string]error
 	// Generation identifies the temporary snapshot that the copy shows, and Catalog is the first catalog with that
-	// snapshot. Both are zero in format 1.
+	// snapshot. Both are zero in format 1. With Options.Snapshot, they describe the named snapshot instead.
 	Generation fsformat.Generation
 	Catalog    fsformat.Catalog
 
@@ -69,9 +71,14 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Cop
 	}
 	s := newCopy(c, f)
 	s.options = o
-	began := time.Now()
-	err = s.copyFrozen(ctx, c, o)
-	if s.Paused = time.Since(began); err == nil && s.Generation != 0 {
+	if o.Snapshot != "" {
+		err = s.selectSnapshot(ctx, o.Snapshot)
+	} else {
+		began := time.Now()
+		err = s.copyFrozen(ctx, c, o)
+		s.Paused = time.Since(began)
+	}
+	if err == nil && s.Generation != 0 {
 		err = s.copySnapshot(ctx, o)
 	}
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package fscopy copies the metadata of a file system as of one moment, for a check, a backup or a mirror.
+// Package fscopy copies the metadata of a file system as of one moment, for a check, a backup, a mirror or a clone.
 //
 // [Take] opens a session of its own and freezes the file system. Every mount checkpoints and blocks its
 // changes, and dead mounts are recovered. The stored pages then hold the complete tree. Take copies the

@@ -2,8 +2,10 @@ package fscopy
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mount"
@@ -24,6 +26,26 @@ func (s *Copy) takeSnapshot(ctx context.Context) error {
 		return err
 	}
 	return s.endFreeze(ctx)
+}
+
+// selectSnapshot makes the copy show a named snapshot. Like copyFrozen, it reads the sessions before any page.
+func (s *Copy) selectSnapshot(ctx context.Context, name string) (err error) {
+	if s.Catalog, err = s.CurrentCatalog(ctx); err != nil {
+		return err
+	}
+	named := s.Catalog.Named(name)
+	if named == nil {
+		return s.noSnapshot()
+	}
+	s.Generation, s.Time = named.Generation, time.Unix(0, named.Time)
+	return s.fetch(ctx, fsformat.SessionPrefix, s.addSession)
+}
+
+func (s *Copy) noSnapshot() error {
+	return &foci.Error{
+		Kind: foci.NotFound, Where: "file system " + s.bucket, Msg: fmt.Sprintf("has no snapshot %.80q", s.options.Snapshot),
+		Fix: "list the snapshots with foci fs snapshot ls " + s.bucket,
+	}
 }
 
 // CurrentCatalog reads the catalog again.
@@ -106,7 +128,12 @@ func (s *Copy) releaseSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if catalog.Find(s.Generation) == nil {
+	switch exists := catalog.Find(s.Generation) != nil; {
+	case s.options.Snapshot != "" && exists:
+		return nil // A named snapshot outlasts the copy.
+	case s.options.Snapshot != "":
+		return s.noSnapshot()
+	case !exists:
 		return &foci.Error{
 			Kind: foci.Busy, Msg: "the temporary snapshot expired, because this process could not renew its lease for " + s.Super.TTL.String(),
 			Fix: "run the command again",

@@ -142,6 +142,7 @@ var sideways = map[string]string{
 	"internal/s3/lifecycle -> internal/s3/*":                     "rules expire objects, versions and uploads",
 	"internal/filesys/fscheck -> internal/filesys/fscopy":        "a check reads a copy of the metadata",
 	"internal/filesys/fsadmin -> internal/filesys/fscopy":        "the status is read with the same parallel reads",
+	"internal/filesys/fsclone -> internal/filesys/fscopy":        "a clone stores a copy of the metadata",
 	"internal/filesys/fsreplica -> internal/filesys/*":           "a mirrored file system is a series of copied snapshots",
 	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",

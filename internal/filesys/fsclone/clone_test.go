@@ -1,0 +1,144 @@
+package fsclone
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/filesys/fscheck"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// start returns a client, and a mount of the encrypted file system home.
+func start(t *testing.T) (*client.Client, *focifs.FS) {
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
+	must(t, err)
+	t.Cleanup(func() { must(t, nodes.Close()) })
+	c, err := client.Dial(t.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Close()) })
+	must(t, focifs.Create(t.Context(), c, "home", focifs.CreateOptions{Encryption: client.Encryption{Key: client.DefaultKey}}))
+	home, err := focifs.Open(t.Context(), c, "home", focifs.Options{})
+	must(t, err)
+	t.Cleanup(func() { must(t, home.Close()) })
+	return c, home
+}
+
+// contents returns the content of each file by its path.
+func contents(t *testing.T, fsys fs.FS) map[string]string {
+	t.Helper()
+	all := map[string]string{}
+	must(t, fs.WalkDir(fsys, ".", func(path string, d fs.DirEntry, err error) error {
+		var data []byte
+		if err == nil && !d.IsDir() {
+			data, err = fs.ReadFile(fsys, path)
+		}
+		all[path] = string(data)
+		return err
+	}))
+	return all
+}
+
+// verify checks that a clone has the wanted files, accepts changes, and has neither damage nor leaks.
+func verify(t *testing.T, c *client.Client, bucket string, want map[string]string) {
+	t.Helper()
+	clone, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})
+	must(t, err)
+	if got := contents(t, clone); !maps.Equal(got, want) {
+		t.Errorf("%s differs from its source: it has %q, want %q", bucket, slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)))
+	}
+	must(t, clone.WriteFile("added", make([]byte, 9000), 0o644))
+	must(t, clone.Close())
+	r, err := fscheck.Check(t.Context(), c, bucket, fscheck.Options{})
+	must(t, err)
+	if r.Damage+r.LeakedBlocks+r.LeakedPages+r.LeakedInodes != 0 || r.Snapshots != 0 {
+		t.Errorf("the check of %s reports %+v", bucket, r)
+	}
+}
+
+func TestCloneOfEachSnapshot(t *testing.T) {
+	c, home := start(t)
+	want := map[string]map[string]string{}
+	for round, name := range []string{"first", "second", ""} {
+		dir := fmt.Sprint("dir", round)
+		must(t, home.Mkdir(dir, 0o755))
+		for i := range 8 {
+			must(t, home.WriteFile(fmt.Sprint(dir, "/", i), bytes.Repeat([]byte{byte(round), byte(i)}, 700*i), 0o644))
+		}
+		must(t, home.WriteFile("overwritten", bytes.Repeat([]byte(dir), 5000), 0o644))
+		if round > 0 {
+			previous := fmt.Sprint("dir", round-1)
+			must(t, home.Rename(previous+"/7", dir+"/moved"))
+			must(t, home.RemoveAll(previous))
+		}
+		if want[name] = contents(t, home); name != "" {
+			_, err := home.CreateSnapshot(name)
+			must(t, err)
+		}
+	}
+	for name, files := range want {
+		bucket := "clone" + name
+		must(t, Clone(t.Context(), c, Source{"home", name}, bucket, volume.CreateOptions{}))
+		page, err := c.Session(client.SessionOptions{}).ListPage(t.Context(), bucket, client.ListOptions{Prefix: fsformat.BlockPrefix})
+		must(t, err)
+		block, err := c.Session(client.SessionOptions{}).Stat(t.Context(), foci.Name{Bucket: bucket, Key: page.Items[0].Key})
+		if must(t, err); block.Encryption.Key != client.DefaultKey {
+			t.Errorf("a block of %s has the encryption %v", bucket, block.Encryption)
+		}
+		verify(t, c, bucket, files)
+	}
+	if snapshots, err := home.Snapshots(); err != nil || len(snapshots) != 2 {
+		t.Errorf("the source has the snapshots %v (%v), want both", snapshots, err)
+	}
+	if err := Clone(t.Context(), c, Source{"home", "third"}, "missing", volume.CreateOptions{}); foci.KindOf(err) != foci.NotFound || c.HasBucket("missing") {
+		t.Errorf("cloning a missing snapshot: %v", err)
+	}
+	if err := Clone(t.Context(), c, Source{"home", "first"}, "clonesecond", volume.CreateOptions{}); !errors.Is(err, volume.ErrExists) {
+		t.Errorf("cloning into a complete file system: %v", err)
+	}
+}
+
+func TestUnfinishedCloneCannotBeMountedAndIsResumed(t *testing.T) {
+	c, home := start(t)
+	ctx, s := t.Context(), c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
+	must(t, home.Mkdir("old", 0o755))
+	must(t, home.WriteFile("old/file", make([]byte, 9000), 0o644))
+	must(t, home.Sync())
+	must(t, home.WriteFile("kept", bytes.Repeat([]byte("k"), 9000), 0o644))
+	tiny := volume.CreateOptions{Quota: &client.Quota{Bytes: 1}}
+	must(t, Clone(ctx, c, Source{Bucket: "home"}, "clone", tiny))
+	_, err := s.Remove(ctx, foci.Name{Bucket: "clone", Key: fsformat.SuperKey}) // The clone now lacks only its last step.
+	must(t, err)
+	must(t, home.RemoveAll("old"))
+	must(t, Clone(ctx, c, Source{Bucket: "home"}, "clone", volume.CreateOptions{}))
+	verify(t, c, "clone", contents(t, home))
+
+	for item, err := range s.List(ctx, "home", client.ListOptions{Prefix: fsformat.BlockPrefix}) {
+		must(t, err)
+		_, err = s.Remove(ctx, foci.Name{Bucket: "home", Key: item.Key})
+		must(t, err)
+	}
+	if err := Clone(ctx, c, Source{Bucket: "home"}, "partial", tiny); foci.KindOf(err) != foci.Corrupt || !strings.Contains(err.Error(), "is missing") {
+		t.Errorf("cloning a file system that lacks a block: %v", err)
+	}
+	if _, err := focifs.Open(ctx, c, "partial", focifs.Options{}); !errors.Is(err, volume.ErrNotFormatted) {
+		t.Errorf("opening the unfinished clone: %v", err)
+	}
+}
