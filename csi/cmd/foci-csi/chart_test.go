@@ -1,0 +1,108 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/foci-store/foci/csi/internal/driver"
+	"github.com/foci-store/foci/csi/internal/provision"
+	"github.com/foci-store/foci/internal/base/release"
+)
+
+const chartDir = "../../../deploy/helm/foci-csi"
+
+// manifest has the fields of the chart's objects that the test checks.
+type manifest struct {
+	Kind       string
+	Metadata   struct{ Name string }
+	Parameters map[string]string
+	Spec       struct {
+		UpdateStrategy struct{ Type string } `yaml:"updateStrategy"`
+		Template       struct {
+			Spec struct {
+				Containers []struct {
+					Name, Image string
+					Args        []string
+					Mounts      []struct{ Name string } `yaml:"volumeMounts"`
+				}
+				Volumes []struct {
+					Name   string
+					Secret any
+				}
+			}
+		}
+	}
+}
+
+func render(t *testing.T, flags ...string) (all []manifest) {
+	t.Helper()
+	text, err := exec.Command("helm", append([]string{"template", "csi", chartDir, "--api-versions", "snapshot.storage.k8s.io/v1"}, flags...)...).Output()
+	must(t, err)
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var m manifest
+		if err := d.Decode(&m); errors.Is(err, io.EOF) {
+			return all
+		} else {
+			must(t, err)
+		}
+		all = append(all, m)
+	}
+}
+
+func TestChart(t *testing.T) {
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Skip("the test needs helm in PATH")
+	}
+	description, err := exec.Command("helm", "show", "all", chartDir).Output()
+	for _, want := range []string{"\nversion: " + release.Version + "\n", "\ndriverName: " + driver.DefaultName + "\n"} {
+		if !bytes.Contains(description, []byte(want)) {
+			t.Errorf("the chart lacks %q (%v)", want, err)
+		}
+	}
+	for _, flags := range [][]string{nil, {"--values", filepath.Join(chartDir, "ci", "external.yaml")}} {
+		var commands []string
+		for _, m := range render(t, flags...) {
+			must(t, errorOf(provision.ParseParameters(m.Parameters)))
+			commands = append(commands, checkPod(t, &m)...)
+		}
+		if got := strings.Join(commands, " "); got != "mounter node controller" {
+			t.Errorf("with %q, the pods run %q", flags, got)
+		}
+	}
+}
+
+// checkPod checks the flags of the driver's containers, and returns their subcommands.
+func checkPod(t *testing.T, m *manifest) (commands []string) {
+	pod := &m.Spec.Template.Spec
+	secrets := map[string]bool{}
+	for _, v := range pod.Volumes {
+		secrets[v.Name] = v.Secret != nil
+	}
+	for _, c := range pod.Containers {
+		for _, mount := range c.Mounts {
+			if secrets[mount.Name] && c.Args[0] != "controller" {
+				t.Errorf("the container %s of %s has a secret", c.Name, m.Metadata.Name)
+			}
+		}
+		if !strings.HasPrefix(c.Image, "foci-csi:") {
+			continue
+		}
+		command, flags, err := newRoot().Find(c.Args)
+		must(t, err)
+		must(t, errors.Join(command.ParseFlags(flags), command.ValidateFlagGroups()))
+		commands = append(commands, command.Name())
+		if command.Name() == "mounter" && (m.Spec.UpdateStrategy.Type != "OnDelete" || len(pod.Containers) != 1) {
+			t.Error("an upgrade of the chart would restart the mount service")
+		}
+	}
+	return commands
+}
