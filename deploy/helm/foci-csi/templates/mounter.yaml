@@ -1,0 +1,32 @@
+# The mount service runs all mount processes of a node, which end with its pod. It therefore has no probes, and an
+# upgrade replaces a pod only when an administrator deletes it.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ .Release.Name }}-mounter
+  labels: {{ include "foci-csi.labels" (list . "mounter") }}
+spec:
+  updateStrategy: {type: OnDelete}
+  selector:
+    matchLabels: {{ include "foci-csi.labels" (list . "mounter") }}
+  template:
+    metadata:
+      labels: {{ include "foci-csi.labels" (list . "mounter") }}
+    spec:
+      automountServiceAccountToken: false
+      # A mount reads the signals and the system calls of the pods' processes from /proc.
+      hostPID: true
+      terminationGracePeriodSeconds: {{ .Values.mounter.terminationGracePeriodSeconds | int }}
+      {{- include "foci-csi.placement" (list . .Values.node) | nindent 6 }}
+      containers:
+        - name: mounter
+          image: {{ .Values.image | quote }}
+          args: [mounter]
+          resources: {{ toJson .Values.mounter.resources }}
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/foci-csi}
+            - {name: kubelet, mountPath: {{ .Values.kubeletDir | quote }}, mountPropagation: Bidirectional}
+      volumes:
+        - {name: state, hostPath: {path: {{ include "foci-csi.stateDir" . | quote }}, type: DirectoryOrCreate}}
+        - {name: kubelet, hostPath: {path: {{ .Values.kubeletDir | quote }}, type: Directory}}

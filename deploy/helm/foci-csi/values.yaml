@@ -1,0 +1,62 @@
+# The image that deploy/csi/Containerfile builds, in your registry.
+image: foci-csi:latest
+imagePullSecrets: []
+
+# Name of the driver in storage classes. Give each installation its own name, and never change it.
+driverName: csi.foci-store.github.io
+
+foci:
+  # Name of the Helm release of the chart foci in the same namespace. It supplies the defaults below.
+  release: foci
+  # DNS domain of the Kubernetes cluster.
+  domain: cluster.local
+  # Foci nodes to contact, as host:port or srv:name. The default is the release's service.
+  remotes: []
+  # Expected name of the Foci cluster. Empty accepts any name.
+  cluster: ""
+  # Name of the secret with cluster.key. The default is RELEASE-keys. Only the controller mounts it.
+  secret: ""
+  # Set this for a cluster from "foci init --tls". The secret then needs ca.pem and ca.key instead of cluster.key.
+  separateAuthority: false
+
+# Existing file systems that a PersistentVolume may name in volumeHandle. The driver never deletes them.
+staticFileSystems: []
+
+# Each class has a name, and optionally default, reclaimPolicy, parameters and mountOptions.
+storageClasses:
+  - name: foci
+
+# Name of the VolumeSnapshotClass, or "" for none. The chart creates the class if the cluster has the snapshot CRDs.
+snapshotClass: foci
+
+# The kubelet's directory on the Kubernetes nodes.
+kubeletDir: /var/lib/kubelet
+
+controller:
+  # Run the controller on trusted nodes, because it has the cluster key.
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: system-cluster-critical
+  resources: {}
+
+# The placement applies to the node service and to the mount service. Narrowing it ends the mounts on the excluded nodes.
+node:
+  nodeSelector: {}
+  tolerations:
+    - operator: Exists
+  priorityClassName: system-node-critical
+  resources: {}
+
+mounter:
+  # Avoid a memory limit, because exceeding it ends all mounts of the node.
+  resources: {}
+  # Seconds that the mounts get to store their changes when the pod is deleted.
+  terminationGracePeriodSeconds: 120
+
+sidecars:
+  provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
+  attacher: registry.k8s.io/sig-storage/csi-attacher:v4.9.0
+  resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+  snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.3.0
+  registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
+  resources: {}
