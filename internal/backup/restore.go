@@ -75,7 +75,9 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	if err := r.finish(ctx); err != nil {
 		return Report{}, err
 	}
-	return r.failures.report(sum)
+	sum, err := r.failures.report(sum)
+	sum.Warnings = append(sum.Warnings, r.accessWarnings(ctx)...)
+	return sum, err
 }
 
 // finish ends a restore whose files are all loaded.

@@ -90,6 +90,9 @@ func (f *credentialFlags) run(a *command.App, name string) error {
 	if f.node != "" {
 		return f.forNode(a, name)
 	}
+	if err := account.CheckName(name); err != nil {
+		return command.Usage(err)
+	}
 	text, err := f.client(name)
 	if err != nil {
 		return err

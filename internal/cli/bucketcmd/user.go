@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func userCommand(a *command.App) *cobra.Command {
@@ -45,7 +44,7 @@ func userArg(c *cobra.Command, args []string) error {
 	if err := command.UsageArgs(cobra.ExactArgs(1))(c, args); err != nil {
 		return err
 	}
-	return command.Usage(auth.CheckName(args[0]))
+	return command.Usage(account.CheckName(args[0]))
 }
 
 // secretFlag is the --secret flag, with which the caller supplies a secret key.
@@ -90,8 +89,8 @@ func userAdd(a *command.App) *cobra.Command {
 --rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
 OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow.
 
-Policies and ACLs identify users by name. A user with the name of a removed user inherits the access
-that buckets still grant to that name, and the command prints a warning.
+Policies, ACLs and roles identify users by name. A user with the name of a removed user inherits the
+access that they still grant to that name, and the command prints a warning.
 
   # Add a user who can read and write all buckets
   foci user add alice
@@ -139,8 +138,9 @@ func userKey(a *command.App) *cobra.Command {
 		Use:   "key NAME",
 		Short: "Rotate a user's secret key",
 		Long: `Give a user a new secret key, and print the key pair. The previous key stays valid until the next
-rotation, so you can update your programs one at a time. With --only, the previous key stops working
-within a second.
+rotation, so you can update your programs one at a time. With --only, the previous key and the user's
+temporary credentials and console logins stop working within two seconds. The user's named keys stay
+valid; see foci access-key.
 
   # Rotate the key, and keep the previous key valid
   foci user key alice
@@ -155,8 +155,12 @@ within a second.
 			return err
 		}
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			if err := (account.Users{Session: s}).Renew(c.Context(), pair.AccessKey, pair.SecretKey, only); err != nil {
+			users := account.Users{Session: s}
+			if err := users.Renew(c.Context(), pair.AccessKey, pair.SecretKey, only); err != nil {
 				return err
+			}
+			if named, _ := users.Keys(c.Context(), pair.AccessKey); only && len(named) > 0 { // An error must not hide the new secret.
+				a.Message("the user still has %s; if the secret was stolen, check foci access-key ls %s", command.Plural(len(named), "named key"), pair.AccessKey)
 			}
 			return printPair(a, pair)
 		})
@@ -224,8 +228,8 @@ func userRemove(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rm NAME",
 		Short: "Remove an S3 user",
-		Long: `Remove an S3 user. The user's requests are rejected within a second. Objects that the user stored
-are kept.
+		Long: `Remove an S3 user. The user's secret keys, named keys, temporary credentials and console logins are
+rejected within two seconds. Objects that the user stored are kept.
 
   # Remove the user alice
   foci user rm alice`,

@@ -116,6 +116,7 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
 	found = append(found, doctor.Groups(snapshot, nodes)...)
 	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
+	found = append(found, doctor.LockedOutAccess(bucketcmd.LockedOutAccess(ctx, a, cl, nodes))...)
 	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
 	found = append(found, checkJobs(ctx, a, cl, nodes)...)
 	for i := range found {

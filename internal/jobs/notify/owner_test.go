@@ -79,6 +79,23 @@ func testOwner(r *rig) {
 	r.retry("the running rule to stop", func() error { return lacking(r.worker.NotifyGap(ctx, time.Now(), time.Now()), refusal) })
 }
 
+func testOwnersKey(r *rig) {
+	t, ctx, users := r.t, r.t.Context(), account.Users{Session: r.s}
+	check(t, destination.NewStore(r.s).Update(ctx, r.bucket, nil, func(d *destination.Destination) error {
+		d.Users = []string{"dave"}
+		return nil
+	}))
+	check(t, users.Add(ctx, "dave", rights.Data(), account.NewSecret()))
+	pair := must(users.AddKey(ctx, "dave", account.KeySpec{Name: "app"}, account.NewSecret()))(t)
+	key := must(account.NewDirectory(nil, users).Find(ctx, pair.AccessKey, time.Now()))(t)
+	r.owner = job.Owner{Name: "dave", Key: key.Identity.KeyID}
+	r.start(notification.Rule{})
+
+	check(t, users.RemoveKey(ctx, "dave", "app"))
+	must(users.AddKey(ctx, "dave", account.KeySpec{Name: "app"}, account.NewSecret()))(t)
+	r.wantRefusal("the access key with which dave added the rule")
+}
+
 func testRedefined(r *rig) {
 	t, ctx, all, jobs := r.t, r.t.Context(), destination.NewStore(r.s), job.Store{Session: r.s}
 	r.owner = job.Owner{}

@@ -33,3 +33,15 @@ func LockedOutDestinations(names []string) (found []Finding) {
 	}
 	return found
 }
+
+// LockedOutAccess returns the findings for named keys and OpenID providers whose secrets the nodes cannot decrypt.
+func LockedOutAccess(accessKeys, providers []string) (found []Finding) {
+	const why, remedy = "a secret is encrypted with a cluster key that the nodes do not have", "add the old key as the second line of cluster.key; if that key is lost, "
+	for _, access := range accessKeys {
+		found = append(found, Finding{ClusterKey, "access key " + access, why, remedy + "replace the key with foci access-key rm and foci access-key add"})
+	}
+	for _, name := range providers {
+		found = append(found, Finding{ClusterKey, "provider " + name, why, remedy + "store the secrets again with foci provider set " + name + " and --client-secret or --bearer-token"})
+	}
+	return found
+}

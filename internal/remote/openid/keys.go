@@ -182,13 +182,13 @@ func (c *cache) refresh(ctx context.Context, now time.Time, oldUsable bool, down
 	return c.get()
 }
 
-// Check downloads the documents of a provider, and returns the number of signing keys. It fails with Invalid
-// if the provider has a bearer token, because only the nodes can decrypt that token.
-func (p *Provider) Check(ctx context.Context) (keys int, err error) {
-	if p.sealed.BearerToken != nil {
-		return 0, p.fail(foci.Invalid, "only the nodes can decrypt the bearer token, so this command cannot contact the provider", "request temporary credentials to test the provider")
+// Check downloads the documents of a provider, and returns the number of signing keys. The caller must supply the
+// bearer token if the provider has one, because only the nodes can decrypt the stored token.
+func (p *Provider) Check(ctx context.Context, bearer *string) (keys int, err error) {
+	if bearer == nil && p.sealed.BearerToken != nil {
+		return 0, p.fail(foci.Invalid, "only the nodes can decrypt the stored bearer token", "pass the token with --bearer-token FILE")
 	}
-	d := p.download(ctx, "", published{}, time.Now())
+	d := p.download(ctx, *cmp.Or(bearer, new("")), published{}, time.Now())
 	if d.err == nil && len(d.keys) == 0 {
 		d.err = errors.New("the provider publishes no public signing key")
 	}

@@ -60,6 +60,7 @@ type KeySpec struct {
 type Key struct {
 	User      string // User is the key's owner; see [Identity.Owner].
 	Person    string // Person is the display name of an owner from an OpenID provider.
+	Subject   string // Subject identifies that owner at the provider.
 	Name      string
 	AccessKey string
 	Limit     *rights.Rights
@@ -70,7 +71,8 @@ type Key struct {
 	secret Secret
 }
 
-func (k *KeySpec) check(now time.Time) error {
+// Check fails with Invalid unless the key can be created at the given time.
+func (k *KeySpec) Check(now time.Time) error {
 	switch {
 	case k.Limit != nil && k.Limit.Allows(rights.Admin, ""):
 		return &foci.Error{Kind: foci.Invalid, Msg: "a named key cannot have the admin right, because it could then create wider keys", Fix: "use a user or a role for administration"}
@@ -110,7 +112,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 
 func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secret string) (Pair, error) {
 	now, owner := time.Now().UTC(), creator.Owner()
-	if err := spec.check(now); err != nil {
+	if err := spec.Check(now); err != nil {
 		return Pair{}, err
 	}
 	k := storedKey{Name: spec.Name, ID: rand.Text(), Created: now, Expires: spec.Expires.UTC()}
@@ -156,6 +158,19 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 		ring.Keys = slices.Delete(ring.Keys, i, i+1)
 		return nil
 	})
+}
+
+// RemoveKeysOfProvider deletes the keys of all people from a provider that was removed.
+func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error {
+	for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.AccessKeys + personPrefix + provider + "."}) {
+		if owner := strings.TrimPrefix(item.Key, reserved.AccessKeys); err == nil && isPerson(owner) {
+			err = u.writeKeyring(ctx, owner, &keyring{version: item.Version})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // changeKeys atomically changes an owner's keys. It may call change several times. The user is nil for a person.
@@ -212,7 +227,7 @@ func (u Users) Keys(ctx context.Context, owner string) (keys []Key, err error) {
 			return nil, err
 		}
 		if k.Login != nil {
-			key.Person = k.Login.Person
+			key.Person, key.Subject = k.Login.Person, k.Login.Subject
 		}
 		keys = append(keys, key)
 	}

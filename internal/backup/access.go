@@ -1,0 +1,38 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// accessWarnings returns the warnings about restored named keys, roles and OpenID providers. It ignores errors,
+// because the restore is complete.
+func (r *restoring) accessWarnings(ctx context.Context) (warnings []string) {
+	s, restored := r.done.s, false
+	for _, prefix := range []string{reserved.AccessKeys, reserved.Roles, reserved.Providers} {
+		for _, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix}) {
+			restored = restored || err == nil
+			break
+		}
+	}
+	if !restored {
+		return nil
+	}
+	warnings = []string{fmt.Sprintf("users, access keys, roles and OpenID providers are restored as they were at %s, so access that was revoked later works again; "+
+		"check foci user ls, foci access-key ls, foci role ls and foci provider ls", r.m.Began.UTC().Format(time.RFC3339))}
+	nodes, _ := r.client.Nodes(ctx)
+	keys, _ := account.Users{Session: s}.LockedOutKeys(ctx, nodes)
+	providers, _ := openid.Store{Session: s}.LockedOut(ctx, nodes)
+	if len(keys)+len(providers) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the secrets of %s and %s need the cluster key of the old cluster: unless cluster.key has that key, "+
+			"add it as the second line; foci doctor lists them", display.Plural(len(keys), "named key"), display.Plural(len(providers), "OpenID provider")))
+	}
+	return warnings
+}

@@ -1,0 +1,231 @@
+package bucketcmd
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/timearg"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+func accessKeyCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "access-key",
+		Short: "Manage the named S3 keys of applications",
+		Long: `A user can have several named keys, one for each application. A key can have narrower rights than its
+user and an expiry, and you can remove it without affecting the user's other keys.
+
+These commands need an administrator credential. Users can manage their own keys in the console.
+
+  # Give the user alice a key that can only read one bucket
+  foci access-key add alice gallery --rights photos=r
+  # See when each key was last used
+  foci access-key ls`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(accessKeyAdd(a), accessKeyList(a), accessKeyRemove(a))
+	return c
+}
+
+// checkedArgs checks the number of arguments with count, and the first arguments with the given functions.
+func checkedArgs(count cobra.PositionalArgs, checks ...func(string) error) cobra.PositionalArgs {
+	return func(c *cobra.Command, args []string) error {
+		err := command.UsageArgs(count)(c, args)
+		for i, check := range checks[:min(len(checks), len(args))] {
+			err = cmp.Or(err, command.Usage(check(args[i])))
+		}
+		return err
+	}
+}
+
+// keyFlags holds the flags of foci access-key add.
+type keyFlags struct{ rights, expires string }
+
+// spec returns the key that the flags describe. It refuses empty values, which an unset shell variable produces.
+func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account.KeySpec, err error) {
+	k.Name = name
+	if c.Flags().Changed("rights") {
+		if f.rights == "" {
+			return k, command.Usagef("--rights is empty: give it a value, or leave it out for the rights of the user")
+		}
+		limit, err := rights.Parse(f.rights)
+		if err != nil {
+			return k, command.Usage(err)
+		}
+		k.Limit = &limit
+	}
+	if c.Flags().Changed("expires") {
+		if d, err := display.ParseDuration(f.expires); err == nil {
+			k.Expires = now.Add(d).Truncate(time.Second)
+		} else if k.Expires, err = timearg.Parse(f.expires, now); err != nil {
+			return k, command.Usagef("--expires needs a duration such as 30d, or a time: %v", err)
+		}
+	}
+	return k, command.Usage(k.Check(now))
+}
+
+func accessKeyAdd(a *command.App) *cobra.Command {
+	var r command.Remote
+	var secret secretFlag
+	var flags keyFlags
+	c := &cobra.Command{
+		Use:   "add USER NAME",
+		Short: "Add a named key and print its key pair",
+		Long: `Give a user a named key, and print its key pair. The secret key is not shown again.
+
+The key never has more rights than the user has at the time of a request, and never has the admin
+right. --rights narrows the key further, and also limits what bucket policies and ACLs grant to it.
+
+  # Add a key with the rights of the user
+  foci access-key add alice laptop
+  # Add a key that can use one bucket for 90 days
+  foci access-key add alice backup --rights backups=rw --expires 90d`,
+		Args: checkedArgs(cobra.ExactArgs(2), account.CheckName, account.CheckKeyName),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		k, err := flags.spec(c, args[1], time.Now())
+		if err != nil {
+			return err
+		}
+		text, err := secret.read(a)
+		if err != nil {
+			return err
+		}
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			users := account.Users{Session: s}
+			user, err := users.Find(c.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			pair, err := users.AddKey(c.Context(), user.Name, k, text)
+			if err != nil {
+				return err
+			}
+			if has, err := rights.Parse(user.Rights); err == nil && k.Limit != nil && !has.Covers(*k.Limit) {
+				a.Message("user %s has only the rights %q, so the key gets the others only if a bucket policy or an ACL grants them", user.Name, user.Rights)
+			}
+			return printPair(a, pair)
+		})
+	}
+	c.Flags().StringVar(&flags.rights, "rights", "", "most rights that the key may have (default: the rights of the user)")
+	c.Flags().StringVar(&flags.expires, "expires", "", "duration such as 30d, or time, after which the key stops working (default: never)")
+	secret.add(c)
+	r.Add(a, c)
+	return c
+}
+
+// keyLine is the output of foci access-key ls --json for one key.
+type keyLine struct {
+	User      string    `json:"user"`
+	Person    string    `json:"person,omitempty"` // Person and Subject describe an owner from an OpenID provider.
+	Subject   string    `json:"subject,omitempty"`
+	Name      string    `json:"name"`
+	AccessKey string    `json:"access_key"`
+	Rights    *string   `json:"rights,omitempty"` // Rights is absent if the key has the rights of its owner.
+	Created   time.Time `json:"created"`
+	Expires   time.Time `json:"expires,omitzero"`
+	Expired   bool      `json:"expired"`
+	LastUsed  time.Time `json:"last_used,omitzero"`
+}
+
+func newKeyLine(k *account.Key, now time.Time) keyLine {
+	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.LastUsed}
+	if k.Limit != nil {
+		l.Rights = new(k.Limit.String())
+	}
+	return l
+}
+
+func (l *keyLine) row() []string {
+	user, limit, expires, used := l.User, "all of the user's", "never", "never"
+	if l.Person != "" {
+		user += " (" + l.Person + ")"
+	}
+	if l.Rights != nil {
+		limit = cmp.Or(*l.Rights, "-")
+	}
+	if l.Expired {
+		expires = "expired"
+	} else if !l.Expires.IsZero() {
+		expires = command.FormatTime(l.Expires)
+	}
+	if !l.LastUsed.IsZero() {
+		used = command.FormatTime(l.LastUsed)
+	}
+	return []string{user, l.Name, limit, expires, used, l.AccessKey}
+}
+
+func accessKeyList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls [USER]",
+		Short: "List named keys and their last use",
+		Long: `List the named keys of one user, or of all users and OpenID people. The time of the last use can be up
+to five minutes too early.
+
+  # List all keys
+  foci access-key ls
+  # Print one JSON object for each key of a user
+  foci access-key ls alice --json`,
+		Args: checkedArgs(cobra.MaximumNArgs(1), auth.CheckName),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) (err error) {
+			var keys []account.Key
+			if users := (account.Users{Session: s}); len(args) == 0 {
+				keys, err = users.AllKeys(c.Context())
+			} else {
+				keys, err = users.Keys(c.Context(), args[0])
+			}
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for i := range keys {
+				l := newKeyLine(&keys[i], time.Now())
+				if err := a.Print(l, func() error { rows = append(rows, l.row()); return nil }); err != nil {
+					return err
+				}
+			}
+			return tableUnlessJSON(a, "USER NAME RIGHTS EXPIRES LAST-USED ~ACCESS-KEY", rows)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+// tableUnlessJSON ends a listing whose items were passed to [command.App.Print].
+func tableUnlessJSON(a *command.App, header string, rows [][]string) error {
+	if a.JSON {
+		return nil
+	}
+	return a.Table(header, rows)
+}
+
+func accessKeyRemove(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "rm USER NAME",
+		Short: "Remove a named key",
+		Long: `Remove a named key. The key and its temporary credentials are rejected within two seconds.
+
+  # Remove the key backup of the user alice
+  foci access-key rm alice backup`,
+		Args: checkedArgs(cobra.ExactArgs(2), auth.CheckName, account.CheckKeyName),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			return account.Users{Session: s}.RemoveKey(c.Context(), args[0], args[1])
+		})
+	}
+	r.Add(a, c)
+	return c
+}

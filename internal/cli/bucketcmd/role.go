@@ -1,0 +1,225 @@
+package bucketcmd
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+func roleCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "role",
+		Short: "Manage the roles of single sign-on and temporary credentials",
+		Long: `A role is a set of rights that can be obtained for a limited time. People and programs get a role
+through the rules of an OpenID provider, and listed S3 users can assume it with the STS call AssumeRole.
+The role's ARN is arn:aws:iam::000000000000:role/NAME.
+
+These commands need an administrator credential.
+
+  # Add a role that can read one bucket
+  foci role add analysts --rights sales=r
+  # Give the role to a group of the provider corp
+  foci provider map corp analysts groups=analytics`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(roleAdd(a), roleSet(a), roleList(a), roleRemove(a))
+	return c
+}
+
+var roleArg = checkedArgs(cobra.ExactArgs(1), account.CheckRoleName)
+
+// roleFlags holds the flags that foci role add and set share.
+type roleFlags struct{ given account.Role }
+
+func (f *roleFlags) add(c *cobra.Command, maxDuration time.Duration) {
+	c.Flags().StringVar(&f.given.Rights, "rights", "", "rights of the role, as for foci user add")
+	command.DurationVar(c.Flags(), &f.given.MaxDuration, "max-duration", maxDuration, "longest time for which the role can be obtained, from 15m to 90d")
+	c.Flags().StringSliceVar(&f.given.Users, "allow-user", nil, "S3 users who may assume the role, separated by commas")
+}
+
+func (f *roleFlags) check(c *cobra.Command) error {
+	if d := f.given.MaxDuration; c.Flags().Changed("max-duration") && (d < account.MinDuration || d > account.MaxRoleDuration) {
+		return command.Usagef("--max-duration %v is out of range: want 15m to 90d", d)
+	}
+	_, err := rights.Parse(f.given.Rights)
+	return command.Usage(err)
+}
+
+func roleAdd(a *command.App) *cobra.Command {
+	var r command.Remote
+	var flags roleFlags
+	c := &cobra.Command{
+		Use:   "add NAME --rights RIGHTS",
+		Short: "Add a role",
+		Long: `Add a role. --max-duration limits its temporary credentials. For people from an OpenID provider, it
+also limits console logins and named keys, so it is the longest time for which a person keeps access
+after leaving the provider.
+
+  # Add a role for administrators, who must log in again every four hours
+  foci role add admins --rights 'admin,*=rw' --max-duration 4h
+  # Add a role that the user catalog may assume
+  foci role add warehouse --rights lake=rw --allow-user catalog`,
+		Args: roleArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !c.Flags().Changed("rights") {
+			return command.Usagef(`a role needs --rights; with --rights "", it can do only what bucket policies allow`)
+		}
+		if err := flags.check(c); err != nil {
+			return err
+		}
+		flags.given.Name = args[0]
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			mapped, err := providersWithRole(c, s, args[0])
+			if err != nil {
+				return err
+			}
+			if err := (account.Roles{Session: s}).Add(c.Context(), flags.given); err != nil {
+				return err
+			}
+			for _, name := range mapped {
+				a.Message("provider %s still has rules for an earlier role %s, which apply to the new role; check them with foci provider show %[1]s", name, args[0])
+			}
+			return nil
+		})
+	}
+	flags.add(c, account.DefaultRoleDuration)
+	r.Add(a, c)
+	return c
+}
+
+// providersWithRole returns the providers that have a rule for a role.
+func providersWithRole(c *cobra.Command, s *client.Session, role string) (names []string, err error) {
+	all, err := openid.Store{Session: s}.All(c.Context())
+	for _, p := range all {
+		if slices.ContainsFunc(p.Rules, func(r openid.Rule) bool { return r.Role == role }) {
+			names = append(names, p.Name)
+		}
+	}
+	return names, err
+}
+
+func roleSet(a *command.App) *cobra.Command {
+	var r command.Remote
+	var flags roleFlags
+	c := &cobra.Command{
+		Use:   "set NAME",
+		Short: "Change a role",
+		Long: `Change the settings that the flags name, and keep the others. --allow-user replaces the list. Existing
+temporary credentials lose removed rights within two seconds, and do not gain new rights.
+
+  # Change the rights
+  foci role set analysts --rights sales=r,reports=rw
+  # Let no S3 user assume the role
+  foci role set warehouse --allow-user ""`,
+		Args: roleArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		changed := c.Flags().Changed
+		if !changed("rights") && !changed("max-duration") && !changed("allow-user") {
+			return command.Usagef("no setting was given; foci role set --help lists the flags")
+		}
+		if err := flags.check(c); err != nil {
+			return err
+		}
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			return account.Roles{Session: s}.Update(c.Context(), args[0], func(role *account.Role) error {
+				if changed("rights") {
+					role.Rights = flags.given.Rights
+				}
+				if changed("max-duration") {
+					role.MaxDuration = flags.given.MaxDuration
+				}
+				if changed("allow-user") {
+					role.Users = flags.given.Users
+				}
+				return nil
+			})
+		})
+	}
+	flags.add(c, 0)
+	r.Add(a, c)
+	return c
+}
+
+// roleLine is the output of foci role ls --json for one role.
+type roleLine struct {
+	Name        string        `json:"name"`
+	Rights      string        `json:"rights"`
+	MaxDuration time.Duration `json:"max_duration_ns"`
+	Users       []string      `json:"users,omitempty"`
+	Created     time.Time     `json:"created"`
+}
+
+func roleList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the roles",
+		Long: `List the roles with their rights, their maximum duration and the users who may assume them.
+
+  # Print a table
+  foci role ls
+  # Print one JSON object per role
+  foci role ls --json`,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			all, err := account.Roles{Session: s}.All(c.Context())
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, role := range all {
+				rows = append(rows, []string{role.Name, cmp.Or(role.Rights, "-"), command.FormatAge(role.MaxDuration), listOrDash(role.Users)})
+				if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created}, func() error { return nil }); err != nil {
+					return err
+				}
+			}
+			return tableUnlessJSON(a, "NAME RIGHTS MAX-DURATION USERS", rows)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+func listOrDash(list []string) string { return cmp.Or(strings.Join(list, ","), "-") }
+
+func roleRemove(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "rm NAME",
+		Short: "Remove a role and end its sessions",
+		Long: `Remove a role. Temporary credentials, console logins and the keys of OpenID people lose the role within
+two seconds. A new role of the same name does not bring them back.
+
+  # Remove the role analysts
+  foci role rm analysts`,
+		Args: roleArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			if err := (account.Roles{Session: s}).Remove(c.Context(), args[0]); err != nil {
+				return err
+			}
+			mapped, _ := providersWithRole(c, s, args[0]) // The role is gone, and foci role add repeats the check.
+			for _, name := range mapped {
+				a.Message("provider %s still has rules for this role; remove them with foci provider unmap %[1]s %s", name, args[0])
+			}
+			return nil
+		})
+	}
+	r.Add(a, c)
+	return c
+}
