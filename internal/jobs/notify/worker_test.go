@@ -30,6 +30,7 @@ func TestEvents(t *testing.T) {
 		"deleted-versions": testDeletedVersions, "null-versions": testNullVersions, "failed-writes": testFailedWrites,
 		"gap": testGap, "permission": testPermission, "protected": testProtected, "compacted": testCompacted,
 		"compacted-in-a-pause": testCompactedInAPause, "takeover": testTakeover, "owner": testOwner, "redefined": testRedefined,
+		"owners-key": testOwnersKey,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

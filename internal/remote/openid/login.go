@@ -125,6 +125,9 @@ func (v *Verifier) FinishLogin(ctx context.Context, p *Provider, l Login, query 
 	if err != nil {
 		return nil, err
 	}
+	if t.Issuer != p.Issuer {
+		return nil, invalid("it has the other issuer %q", foci.Clip(t.Issuer))
+	}
 	verified, c, err := v.verify(ctx, p, t, p.ClientID, now)
 	switch {
 	case err != nil:

@@ -1,0 +1,141 @@
+package bucketcmd_test
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testprovider"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// runLine runs a command line without quoted arguments; see [clitest.WantOutput].
+func runLine(t *testing.T, succeeds bool, line, pattern string) {
+	t.Helper()
+	clitest.WantOutput(t, succeeds, pattern, strings.Fields(line)...)
+}
+
+func directoryOf(c *testcluster.Cluster, keys *auth.Keys) *account.Directory {
+	return account.NewDirectory(keys, account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})})
+}
+
+// TestAccessCommands runs steps that build on each other in one cluster.
+func TestAccessCommands(t *testing.T) {
+	t.Chdir(t.TempDir())
+	log := audit.New(audit.Config{Dir: "audit"})
+	t.Cleanup(log.Close)
+	cluster, p := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Audit = log }), testprovider.Start(t)
+	key := addKeys(t)
+	addRoles(t)
+	addProvider(t, p)
+	if c, _, err := directoryOf(cluster, nil).WebIdentity(t.Context(), p.Token(testprovider.Claims{"groups": "analytics"}), time.Now()); err != nil || c.Rights.String() != "sales=rw" {
+		t.Errorf("the provider's token gives %+v, %v", c, err)
+	}
+	clitest.MustRun(t, "backup", "saved")
+
+	runLine(t, true, "provider unmap corp analysts groups=analytics", "^$")
+	runLine(t, false, "provider unmap corp analysts groups=analytics", "no such rule")
+	runLine(t, true, "role rm analysts", "provider corp still has rules")
+	runLine(t, true, "role add analysts --rights sales=r", "apply to the new role")
+	runLine(t, true, "provider rm corp", "^$")
+	runLine(t, false, "provider show corp", "no such provider")
+	runLine(t, true, "access-key rm alice gallery", "^$")
+	runLine(t, false, "access-key rm alice gallery", "no key named")
+	checkAudit(t, key.SecretKey)
+	checkRestore(t, key)
+}
+
+func addKeys(t *testing.T) (key account.Pair) {
+	clitest.MustRun(t, "user", "add", "alice", "--rights", "photos=rw")
+	out, _ := clitest.MustRun(t, "access-key", "add", "alice", "gallery", "--rights", "photos=r", "--expires", "30d", "--json")
+	if err := json.Unmarshal([]byte(out), &key); err != nil || key.AccessKey != "key~~alice~~gallery" {
+		t.Fatalf("the output is %q: %v", out, err)
+	}
+	runLine(t, true, "access-key add alice wide --rights music=r --expires 2200-01-01", "has only the rights")
+	runLine(t, false, "access-key add bob app", "no such user")
+	runLine(t, true, "user key alice --only", "still has 2 named keys")
+	runLine(t, true, "access-key ls", `alice +gallery +photos=r +\d{4}-\S+ \S+ +never +key~~alice~~gallery\n`)
+	runLine(t, true, "access-key ls alice --json", `"name":"gallery","access_key":"key~~alice~~gallery","rights":"photos=r",.*"expired":false}\n`)
+	for _, flag := range []string{"--rights=", "--rights=admin", "--expires=", "--expires=0", "--expires=-1d", "--expires=30", "--expires=yesterday"} {
+		if status, _, errs := clitest.Run(t, "access-key", "add", "alice", "bad", flag); status != command.StatusUsage {
+			t.Errorf("%s: status %d: %s", flag, status, errs)
+		}
+	}
+	return key
+}
+
+func addRoles(t *testing.T) {
+	runLine(t, false, "role add analysts", "needs --rights")
+	runLine(t, false, "role add analysts --rights sales=r --max-duration 0s", "out of range")
+	runLine(t, false, "role add analysts --rights sales=r --allow-user bob", "no such user")
+	runLine(t, true, "role add analysts --rights sales=r --allow-user alice --max-duration 2d", "^$")
+	runLine(t, true, "role set analysts --rights sales=rw", "^$")
+	runLine(t, true, "role ls --json", `"rights":"sales=rw","max_duration_ns":172800000000000,"users":\["alice"\]`)
+	runLine(t, true, "role set analysts --allow-user=", "^$")
+	runLine(t, true, "role ls", `analysts +sales=rw +.* -\n`)
+}
+
+func addProvider(t *testing.T, p *testprovider.Provider) {
+	clitest.WriteFile(t, "secret", []byte("\ufeff"+testprovider.ClientSecret+"\r\n\r\n"))
+	add := "provider add corp " + p.Issuer()
+	runLine(t, false, add, "no audience")
+	runLine(t, false, add+" --audience s3 --client-secret secret", "without a client ID")
+	runLine(t, true, add+" --client-id foci --client-secret secret", "^$")
+	runLine(t, true, "provider check corp", "(?s)publishes 1 signing key.*has no rules")
+	runLine(t, false, "provider map corp analyst groups=analytics", "no such role")
+	runLine(t, false, "provider map corp analysts analytics", "CLAIM=VALUE")
+	runLine(t, true, "provider map corp analysts groups=analytics", "^$")
+	runLine(t, true, "provider map corp analysts groups=analytics", "^$")
+	runLine(t, true, "provider map corp analysts sub=job:* team=data", "^$")
+	runLine(t, true, "provider set corp --audience s3 --block ann --block bob", "^$")
+	runLine(t, true, "provider set corp --unblock ann", "^$")
+	runLine(t, false, "provider set corp --unblock ann", "not blocked")
+	runLine(t, true, "provider show corp", `client secret +stored\naudiences +s3\nrule +analysts if groups=analytics\nrule +analysts if sub=job:\* and team=data\nblocked +bob\n$`)
+	runLine(t, true, "provider ls", `corp +http://\S+ +foci +s3 +2\n`)
+	if out, _ := clitest.MustRun(t, "provider", "ls", "--json"); !strings.Contains(out, `"has_client_secret":true`) || strings.Contains(out, "sealed") {
+		t.Errorf("the output is %s", out)
+	}
+}
+
+func checkAudit(t *testing.T, secret string) {
+	var text string
+	testwait.True(t, 2*time.Minute, "the last change to be logged", func() bool {
+		content, _ := os.ReadFile("audit/changes.log") // The file may not exist yet.
+		text = string(content)
+		return strings.Contains(text, `"keys":[{"name":"wide"`)
+	})
+	for _, want := range []string{"access-keys.set", `"name":"gallery","rights":"photos=r"`, "role.set", "role.remove", "provider.set", `"value":"analytics"`, "provider.remove"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the audit log lacks %s", want)
+		}
+	}
+	for _, forbidden := range []string{secret, testprovider.ClientSecret, "sealed"} {
+		if strings.Contains(text, forbidden) {
+			t.Errorf("the audit log contains %s", forbidden)
+		}
+	}
+}
+
+// checkRestore restores the backup into a cluster with another cluster key.
+func checkRestore(t *testing.T, key account.Pair) {
+	clusterKey := auth.Key{1}
+	cluster := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(clusterKey) })
+	t.Setenv("FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, clusterKey), "admin", "admin,*=rw"))
+	runLine(t, true, "restore saved", "(?s)revoked later works again.*2 named keys and 1 OpenID provider need the cluster key")
+	runLine(t, false, "doctor", "(?s)access key key~~alice~~gallery: .*provider corp: ")
+	runLine(t, true, "role ls", "analysts +sales=rw")
+	if _, err := directoryOf(cluster, auth.FixedKeys(clusterKey, account.Open)).Authenticate(t.Context(), key.AccessKey, key.SecretKey, time.Now()); err != nil {
+		t.Errorf("the restored key does not work with the old cluster key: %v", err)
+	}
+}
