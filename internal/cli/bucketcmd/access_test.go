@@ -62,7 +62,7 @@ func addKeys(t *testing.T) (key account.Pair) {
 	if err := json.Unmarshal([]byte(out), &key); err != nil || key.AccessKey != "key~~alice~~gallery" {
 		t.Fatalf("the output is %q: %v", out, err)
 	}
-	runLine(t, true, "access-key add alice wide --rights music=r --expires 2200-01-01", "has only the rights")
+	runLine(t, true, "access-key add alice wide --rights music=r --expires 2100-01-01", "has only the rights")
 	runLine(t, false, "access-key add bob app", "no such user")
 	runLine(t, true, "user key alice --only", "still has 2 named keys")
 	runLine(t, true, "access-key ls", `alice +gallery +photos=r +\d{4}-\S+ \S+ +never +key~~alice~~gallery\n`)

@@ -87,7 +87,8 @@ func userAdd(a *command.App) *cobra.Command {
 		Long: `Add an S3 user and print its key pair. The secret key is not shown again.
 
 --rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
-OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow.
+OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow. The
+right admin makes the user an administrator in the console of a node.
 
 Policies, ACLs and roles identify users by name. A user with the name of a removed user inherits the
 access that they still grant to that name, and the command prints a warning.

@@ -198,17 +198,23 @@ func (u Users) ownedKeyring(ctx context.Context, owner string) (ring *keyring, u
 	if err := auth.CheckName(owner); err != nil {
 		return nil, nil, err
 	}
-	// The keyring is read first. If a rotation changes the anchors afterwards, the write of this keyring fails.
 	if ring, err = u.readKeyring(ctx, owner); err != nil || isPerson(owner) {
 		return ring, nil, err
 	}
 	if user, _, err = u.existing(ctx, owner); err != nil {
 		return nil, nil, err
 	}
-	if !ring.belongsTo(user) {
-		ring = &keyring{version: ring.version}
+	if ring.version.IsZero() || ring.belongsTo(user) {
+		return ring, user, nil
 	}
-	return ring, user, nil
+	// A rotation between the two reads looks like a new user, but has also changed the keyring.
+	switch again, err := u.readKeyring(ctx, owner); {
+	case err != nil:
+		return nil, nil, err
+	case again.version != ring.version:
+		return u.ownedKeyring(ctx, owner)
+	}
+	return &keyring{version: ring.version}, user, nil
 }
 
 // Keys returns the named keys of a user or a person in the order of their names, including expired keys.
@@ -284,6 +290,9 @@ func (b *Directory) lookupKey(ctx context.Context, access string, now time.Time)
 	}
 	id.KeyID = k.ID
 	c, err := resolver{Directory: b, now: now, fresh: true, ring: ring}.resolve(ctx, id)
+	if errors.Is(err, ErrRevoked) { // The user may have got a new secret after the keyring was read.
+		c, err = resolver{Directory: b, now: now, fresh: true}.resolve(ctx, id)
+	}
 	if errors.Is(err, ErrRevoked) {
 		return nil, noKey(access)
 	}
