@@ -1,0 +1,95 @@
+package clustercmd_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testports"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// servePortal runs foci serve in the working directory, with further lines in the table [console]. It returns the
+// console's address.
+func servePortal(t *testing.T, lines string) (addr string, stop func()) {
+	t.Helper()
+	clitest.WriteFile(t, "foci.toml", []byte("name = 'a'\nkey = 'cluster.key'\n[console]\nlisten = '127.0.0.1:0'\n"+lines))
+	ctx, cancel := context.WithCancel(t.Context())
+	output, stdout := io.Pipe()
+	var running sync.WaitGroup
+	running.Go(func() {
+		defer stdout.Close()
+		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, []string{"serve", "--json"})
+	})
+	stop = func() { cancel(); running.Wait() }
+	t.Cleanup(stop)
+	var ready struct{ Console string }
+	if err := json.NewDecoder(output).Decode(&ready); err != nil {
+		t.Fatal("the node did not start:", err)
+	}
+	running.Go(func() { _, _ = io.Copy(io.Discard, output) })
+	return ready.Console, stop
+}
+
+func presentedCertificate(t *testing.T, addr string) []byte {
+	t.Helper()
+	conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0].Raw
+}
+
+func TestServeConsole(t *testing.T) {
+	t.Chdir(t.TempDir())
+	clitest.WithoutContexts(t)
+	node := testports.Addr(t)
+	clitest.WriteFile(t, "nodes.toml", fmt.Appendf(nil, "cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", node))
+	clitest.WriteFile(t, "secret", []byte("the-secret"))
+	clitest.MustRun(t, "init", "--nodes", "nodes.toml", "--out", "layout.json")
+	addr, stop := servePortal(t, "self_signed = true")
+	clitest.MustRun(t, "user", "add", "root", "--rights", "*=rw,admin", "--secret", "secret", "-R", node, "--credential", "admin.credential")
+	for _, scheme := range []string{"http", "https"} {
+		jar, _ := cookiejar.New(nil)
+		browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+		resp, err := browser.PostForm(scheme+"://"+addr+"/login", url.Values{"access_key": {"root"}, "secret_key": {"the-secret"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		page, err := io.ReadAll(resp.Body)
+		if _ = resp.Body.Close(); err != nil || !strings.Contains(string(page), "<h1>Overview</h1>") {
+			t.Fatalf("%s: %v:\n%s", scheme, err, page)
+		}
+	}
+	selfSigned := presentedCertificate(t, addr)
+	stop()
+
+	if addr, stop = servePortal(t, "self_signed = true"); !bytes.Equal(presentedCertificate(t, addr), selfSigned) {
+		t.Error("a restart has replaced the self-signed certificate")
+	}
+	stop()
+
+	clitest.WriteLoopbackKeyPair(t, "console.pem", "console.key")
+	addr, _ = servePortal(t, "cert = 'console.pem'\nkey = 'console.key'")
+	if bytes.Equal(presentedCertificate(t, addr), selfSigned) {
+		t.Fatal("the configured certificate is not used")
+	}
+	for _, path := range []string{"console.pem", "console.key"} {
+		clitest.WriteFile(t, path, clitest.ReadFile(t, "console-self-signed.pem"))
+	}
+	testwait.True(t, 2*time.Minute, "the replaced certificate", func() bool { return bytes.Equal(presentedCertificate(t, addr), selfSigned) })
+}

@@ -1,0 +1,392 @@
+package portal
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"html"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// patience limits every wait for a condition.
+const patience = 2 * time.Minute
+
+var clusterKey = auth.Key{1}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// site is a cluster whose first and last node each have a portal. The nodes and the portals share one audit log.
+type site struct {
+	*testcluster.Cluster
+	portals  [2]*Server
+	admin    *client.Session
+	users    account.Users
+	log      *audit.Log
+	auditDir string
+	ahead    atomic.Int64 // ahead is how far the clock of the portals is ahead.
+	denied   sync.Map     // denied holds the principals in the deny list of the portals.
+	browsers atomic.Int32
+}
+
+func newSite(t *testing.T, nodes int, change func(*node.Config)) *site {
+	t.Helper()
+	s := &site{auditDir: t.TempDir()}
+	s.log = audit.New(audit.Config{Dir: s.auditDir})
+	t.Cleanup(s.log.Close)
+	s.Cluster = must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, c *node.Config) {
+		if c.Auth, c.Audit = auth.WithKey(clusterKey), s.log; change != nil {
+			change(c)
+		}
+	}}))
+	t.Cleanup(func() { _ = s.Close() })
+	s.admin = client.Hosted(s.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: patience})
+	s.users = account.Users{Session: s.admin}
+	testwait.Until(t, patience, "a quorum", func() error {
+		_, err := s.admin.Put(t.Context(), foci.Name{Bucket: "first", Key: "a"}, strings.NewReader(""), 0, client.PutOptions{})
+		return err
+	})
+	s.portals = [2]*Server{s.start(t, 0, nil), s.start(t, nodes-1, nil)}
+	return s
+}
+
+// start starts a portal on a node. The portal trusts the tests as its reverse proxy.
+func (s *site) start(t *testing.T, node int, change func(*Config)) *Server {
+	t.Helper()
+	cfg := Config{
+		Listen: "127.0.0.1:0", Lifetime: time.Hour, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+		Peer: s.Nodes[node].Peer(), Auth: auth.WithKey(clusterKey), Audit: s.log, Now: s.now,
+		Denied: func(p rights.Principal) error {
+			if _, denied := s.denied.Load(p); denied {
+				return foci.Errorf(foci.Denied, "%s is denied by this node", p)
+			}
+			return nil
+		},
+	}
+	if change != nil {
+		change(&cfg)
+	}
+	p := must(Start(cfg))
+	t.Cleanup(p.Close)
+	return p
+}
+
+func (s *site) now() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) }
+
+// expireCaches lets two seconds pass for the portals, after which every change of the cluster must be in effect.
+func (s *site) expireCaches() { s.ahead.Add(int64(2 * time.Second)) }
+
+func secretOf(user string) string { return "the-secret-of-" + user }
+
+func (s *site) addUser(t *testing.T, name, allowed string) {
+	t.Helper()
+	check(t, s.users.Add(t.Context(), name, must(rights.Parse(allowed)), secretOf(name)))
+}
+
+func (s *site) put(t *testing.T, bucket, key, content string) {
+	t.Helper()
+	must(s.admin.Put(t.Context(), foci.Name{Bucket: bucket, Key: key}, strings.NewReader(content), int64(len(content)), client.PutOptions{}))
+}
+
+// audited returns the text of all audit files.
+func (s *site) audited() string {
+	var all []byte
+	for _, path := range must(filepath.Glob(filepath.Join(s.auditDir, "*.log"))) {
+		all = append(all, must(os.ReadFile(path))...)
+	}
+	return string(all)
+}
+
+// awaitAudit waits for a line of the audit log that contains all texts.
+func (s *site) awaitAudit(t *testing.T, texts ...string) {
+	t.Helper()
+	testwait.Until(t, patience, "an audit line", func() error {
+		for line := range strings.Lines(s.audited()) {
+			if (response{Body: line}).contains(texts) == nil {
+				return nil
+			}
+		}
+		return fmt.Errorf("no line has %q", texts)
+	})
+}
+
+// browser is a browser with its own address, behind a load balancer that terminates TLS.
+type browser struct {
+	t      *testing.T
+	http   *http.Client
+	origin string
+	header http.Header
+	portal *Server // portal gets the next request.
+	csrf   string
+}
+
+const publicOrigin = "https://console.example"
+
+func (s *site) browser(t *testing.T) *browser {
+	n := s.browsers.Add(1)
+	b := &browser{t: t, origin: publicOrigin, portal: s.portals[0], header: http.Header{
+		"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {fmt.Sprintf("192.0.%d.%d", 2+n/256, n%256)},
+	}}
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		return net.Dial("tcp", b.portal.Addr().String())
+	}
+	b.http = &http.Client{
+		Jar: must(cookiejar.New(nil)), Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial, DialTLSContext: dial},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return b
+}
+
+// direct makes the browser connect without a proxy. It accepts every certificate.
+func (b *browser) direct(p *Server, origin string) *browser {
+	transport := b.http.Transport.(*http.Transport)
+	transport.DialTLSContext, transport.TLSClientConfig = nil, &tls.Config{InsecureSkipVerify: true}
+	b.portal, b.origin, b.header = p, origin, http.Header{}
+	return b
+}
+
+func (b *browser) at(p *Server) *browser {
+	b.portal = p
+	return b
+}
+
+func (b *browser) cookies() []*http.Cookie { return b.http.Jar.Cookies(must(url.Parse(b.origin))) }
+
+// steal copies the cookies of another browser.
+func (b *browser) steal(from *browser) *browser {
+	b.http.Jar.SetCookies(must(url.Parse(b.origin)), from.cookies())
+	b.csrf = from.csrf
+	return b
+}
+
+type response struct {
+	t      *testing.T
+	Status int
+	Header http.Header
+	Body   string
+}
+
+func (b *browser) begin(method, path string, body io.Reader, header ...string) *http.Response {
+	b.t.Helper()
+	req := must(http.NewRequestWithContext(b.t.Context(), method, b.origin+path, body))
+	req.Header = b.header.Clone()
+	for i := 0; i < len(header); i += 2 {
+		req.Header.Set(header[i], header[i+1])
+	}
+	resp, err := b.http.Do(req)
+	check(b.t, err)
+	return resp
+}
+
+var csrfMeta = regexp.MustCompile(`name="csrf-token" content="(\w+)"`)
+
+func (b *browser) do(method, path string, body io.Reader, header ...string) response {
+	b.t.Helper()
+	resp := b.begin(method, path, body, header...)
+	defer resp.Body.Close()
+	r := response{b.t, resp.StatusCode, resp.Header, html.UnescapeString(string(must(io.ReadAll(resp.Body))))}
+	if m := csrfMeta.FindStringSubmatch(r.Body); m != nil {
+		b.csrf = m[1]
+	}
+	return r
+}
+
+func (b *browser) get(path string, header ...string) response {
+	b.t.Helper()
+	return b.do("GET", path, nil, header...)
+}
+
+// post sends a form with the given pairs of name and value, and with the CSRF token of the last page.
+func (b *browser) post(path string, pairs ...string) response {
+	b.t.Helper()
+	form := url.Values{"csrf": {b.csrf}}
+	for i := 0; i < len(pairs); i += 2 {
+		form.Set(pairs[i], pairs[i+1])
+	}
+	return b.do("POST", path, strings.NewReader(form.Encode()), "Content-Type", "application/x-www-form-urlencoded")
+}
+
+func (b *browser) tryLogin(key, secret string) response {
+	b.t.Helper()
+	return b.post("/login", "access_key", key, "secret_key", secret)
+}
+
+func (b *browser) loginWith(key, secret string) *browser {
+	b.t.Helper()
+	b.tryLogin(key, secret).want(http.StatusSeeOther)
+	b.wantSession()
+	return b
+}
+
+func (b *browser) login(user string) *browser {
+	b.t.Helper()
+	return b.loginWith(user, secretOf(user))
+}
+
+func (b *browser) wantSession() {
+	b.t.Helper()
+	b.get("/keys").want(http.StatusOK, "Logged in as")
+}
+
+func (b *browser) wantNoSession() {
+	b.t.Helper()
+	b.get("/keys").wantRedirect("/login?next=%2Fkeys")
+}
+
+// stream is an open stream of live updates.
+type stream struct {
+	t     *testing.T
+	lines *bufio.Reader
+}
+
+func (b *browser) live(fragment string) stream {
+	b.t.Helper()
+	resp := b.begin("GET", "/live?fragment="+fragment, nil)
+	b.t.Cleanup(func() { _ = resp.Body.Close() })
+	return stream{b.t, bufio.NewReader(resp.Body)}
+}
+
+// until returns all fragments up to the first one that contains text.
+func (s stream) until(text string) (r response) {
+	s.t.Helper()
+	err := testwait.Return(s.t, patience, "a live update with "+text, func() error {
+		for !strings.Contains(r.Body, text) {
+			line, err := s.lines.ReadString('\n')
+			if err != nil {
+				return err
+			}
+			var fragments map[string]string
+			if data, ok := strings.CutPrefix(line, "data: "); ok && json.Unmarshal([]byte(data), &fragments) == nil {
+				r.Body += fmt.Sprint(fragments)
+			}
+		}
+		return nil
+	})
+	check(s.t, err)
+	r.t = s.t
+	return r
+}
+
+func (s stream) awaitEnd() {
+	s.t.Helper()
+	_ = testwait.Return(s.t, patience, "the end of the live updates", func() error {
+		_, err := io.Copy(io.Discard, s.lines)
+		return err
+	})
+}
+
+func (r response) contains(texts []string) error {
+	for _, text := range texts {
+		if !strings.Contains(r.Body, text) {
+			return fmt.Errorf("the response lacks %q:\n%s", text, r.Body)
+		}
+	}
+	return nil
+}
+
+func (r response) want(status int, texts ...string) response {
+	r.t.Helper()
+	if r.Status != status {
+		r.t.Fatalf("status %d, want %d:\n%s", r.Status, status, r.Body)
+	}
+	check(r.t, r.contains(texts))
+	return r
+}
+
+func (r response) wantRedirect(to string) {
+	r.t.Helper()
+	if got := r.Header.Get("Location"); got != to {
+		r.t.Fatalf("status %d with the location %q, want %q:\n%s", r.Status, got, to, r.Body)
+	}
+}
+
+func (r response) wantNot(texts ...string) response {
+	r.t.Helper()
+	for _, text := range texts {
+		if strings.Contains(r.Body, text) {
+			r.t.Fatalf("the response contains %q:\n%s", text, r.Body)
+		}
+	}
+	return r
+}
+
+// find returns the first group of a pattern's match.
+func (r response) find(pattern string) string {
+	r.t.Helper()
+	m := regexp.MustCompile(pattern).FindStringSubmatch(r.Body)
+	if m == nil {
+		r.t.Fatalf("the response does not match %s:\n%s", pattern, r.Body)
+	}
+	return m[1]
+}
+
+// TestPortal runs the tests that can share a cluster. They run one after another, because they share a clock.
+func TestPortal(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 3, nil)
+	for _, test := range []struct {
+		name string
+		run  func(*testing.T, *site)
+	}{
+		{"Logout", testLogout},
+		{"Revocation", testRevocation},
+		{"Cookies", testCookies},
+		{"WrongSecrets", testWrongSecrets},
+		{"ReturnAddress", testReturnAddress},
+		{"CrossSite", testCrossSite},
+		{"Transport", testTransport},
+		{"Provider", testProvider},
+		{"BadTokens", testBadTokens},
+		{"Isolation", testIsolation},
+		{"BucketPolicy", testBucketPolicy},
+		{"OwnKeys", testOwnKeys},
+		{"Administrator", testAdministrator},
+		{"ShareLink", testShareLink},
+		{"ViewLimits", testViewLimits},
+		{"Expiry", testExpiry},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s.expireCaches()
+			test.run(t, s)
+		})
+	}
+	if text := s.audited(); strings.Contains(text, "the-secret-of-") {
+		t.Errorf("the audit log has a secret:\n%s", text)
+	}
+}
