@@ -214,7 +214,10 @@ type handler func(http.ResponseWriter, *http.Request) error
 
 // page registers a handler for GET requests. The handler must not change anything.
 func (s *Server) page(path string, h handler) {
-	s.mux.HandleFunc("GET "+path, s.limited(pageTimeout, h))
+	s.mux.HandleFunc("GET "+path, s.limited(pageTimeout, func(w http.ResponseWriter, r *http.Request) error {
+		r.Body = http.NoBody // Otherwise FormValue would store a multipart body of any size in temporary files.
+		return h(w, r)
+	}))
 }
 
 // action registers a handler for a form that is sent with POST. The handler runs only if the form

@@ -2,7 +2,7 @@
 
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -80,6 +80,17 @@ export class Cluster {
     return { link, child };
   }
 
+  /** Starts a member that stores nothing and serves the console to people who log in. Returns the console's port. */
+  async serveConsole() {
+    const layout = JSON.parse(await readFile(join(this.nodes[0]?.dir ?? "", "layout.json"), "utf8"));
+    const child = this.#spawn(
+      ["serve", "--json", "--role", "client", "--dir", "portal", "--key", "data/cluster.key"],
+      ["--cluster", layout.cluster, "--addr", `127.0.0.1:${await freePorts(1)}`, "--seed", layout.nodes[0].addrs[0]],
+      ["--console", "127.0.0.1:0", "--stop-at-eof"],
+    );
+    return new URL(`http://${JSON.parse(await firstLine(child, /"event":"ready"/)).console}`).port;
+  }
+
   /**
    * Starts a node that was killed.
    *
@@ -130,7 +141,7 @@ function firstLine(child, pattern) {
  *
  * @param {ChildProcess} child
  */
-async function end(child) {
+export async function end(child) {
   child.kill("SIGCONT"); // A test may have suspended the process.
   if (child.kill()) await once(child, "exit");
 }
@@ -140,7 +151,7 @@ async function end(child) {
  *
  * @param {number} n
  */
-async function freePorts(n) {
+export async function freePorts(n) {
   let free = 0;
   for (let port = firstPort; port < firstPort + 100; port++) {
     free = (await isFree(port)) ? free + 1 : 0;

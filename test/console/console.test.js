@@ -8,3 +8,4 @@ import "./tests/jobs.js";
 import "./tests/pages.js";
 import "./tests/mesh.js";
 import "./tests/live.js";
+import "./tests/team.js";

@@ -66,9 +66,10 @@ export class Visit {
  * @param {string} name
  * @param {(open: (link?: string) => Promise<Visit>) => Promise<void>} body Its argument opens a
  *   console in a new browser profile. The default link is the link that "foci up" printed.
+ * @param {string | false} [skip] The reason to skip the test.
  */
-export function browserTest(name, body) {
-  test(name, { skip: !chromiumPath && chromiumMissing }, async (t) => {
+export function browserTest(name, body, skip = false) {
+  test(name, { skip: chromiumPath ? skip : chromiumMissing }, async (t) => {
     started ??= cluster.start().then(launch);
     const browser = await started;
     /** @type {string[][]} */

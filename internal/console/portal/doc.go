@@ -23,7 +23,7 @@
 //
 // # Goroutines and locks
 //
-// Each view has one goroutine, which connects, repeats the checks and closes the view. One more goroutine stores
-// delayed logouts and removes expired ones. The HTTP server runs one goroutine for each connection. All locks are
-// leaves, and none is held during I/O.
+// Each view has a goroutine that connects and closes the view, and another while a repeated check runs. One more
+// goroutine stores delayed logouts and removes expired ones. The HTTP server runs one goroutine for each connection.
+// All locks are leaves, and none is held during I/O.
 package portal

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
 
@@ -183,6 +184,11 @@ func testProvider(t *testing.T, s *site) {
 	s.awaitAudit(t, `"console.change"`, `"person":"ann@example.org"`, "laptop")
 	both.get("/keys").wantNot("laptop")
 
+	const policy = `{"Statement":{"Effect":"Deny","Principal":{"AWS":"arn:aws:iam::000000000000:role/sales"},"Action":"s3:*","Resource":"arn:aws:s3:::design-files/*"}}`
+	check(t, catalog.New(s.admin, time.Now).Store(t.Context(), "design-files", catalog.Policy, []byte(policy)))
+	ann.get("/buckets/download?bucket=design-files&key=a").want(http.StatusOK)
+	both.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "the policy of bucket")
+
 	p.SetDown(true)
 	s.expireCaches()
 	ann.wantSession()
@@ -215,7 +221,7 @@ func testBadTokens(t *testing.T, s *site) {
 		b := s.browser(t)
 		refused(b, p.AuthorizeWith(t, b.beginLogin("strict"), func(nonce string) string {
 			return p.BadTokens(testprovider.Claims{"groups": member["groups"], "nonce": nonce})[i].Token
-		}), bad.Reason)
+		}), strings.Replace(bad.Reason, "issuer", "issue", 1)) // A login knows its provider, so the library reports "issued by".
 	}
 	b := s.browser(t)
 	refused(b, p.AuthorizeWith(t, b.beginLogin("strict"), func(string) string { return p.Token(member) }), "nonce")

@@ -29,7 +29,7 @@ import (
 
 const (
 	maxConnections = 2048
-	checkTimeout   = 10 * time.Second // checkTimeout limits each request to the cluster that the portal sends itself.
+	checkTimeout   = 20 * time.Second // checkTimeout limits each request to the cluster that the portal sends itself.
 	closeGrace     = time.Second      // closeGrace is how long running requests get when the portal or their view closes.
 )
 

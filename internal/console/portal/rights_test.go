@@ -80,6 +80,8 @@ func testIsolation(t *testing.T, s *site) {
 	if missing := probe("no-such-bucket"); probe("hidden-bucket") != missing || probe("hidden-files") != missing {
 		t.Errorf("a hidden bucket differs from a missing bucket:\n%s", probe("hidden-bucket"))
 	}
+	const multipart = "--x\r\nContent-Disposition: form-data; name=bucket\r\n\r\nida-bucket\r\n--x--\r\n"
+	b.do("GET", "/buckets/settings", strings.NewReader(multipart), "Content-Type", "multipart/form-data; boundary=x").want(http.StatusBadRequest)
 	b.get("/buckets/download?bucket=foci.s3&key=user/ida").want(http.StatusBadRequest)
 
 	// The console does not check this upload's right itself, so the refusal comes from the nodes.

@@ -118,7 +118,10 @@ func (v *visit) recordEnd(w http.ResponseWriter, why error) bool {
 	return true
 }
 
-const loggedOut = "You are logged out."
+const (
+	loggedOut     = "You are logged out."
+	logoutDelayed = "This browser is logged out, but the cluster cannot store the logout at the moment. Until it can, other nodes would accept a stolen copy of your session."
+)
 
 // logOut ends the session on all nodes. It does not check the person's rights, so it also works while they are unknown.
 func (v *visit) logOut(w http.ResponseWriter) {
@@ -136,8 +139,7 @@ func (v *visit) logOut(w http.ResponseWriter) {
 	v.clearCookie(w, sessionCookie)
 	if err := v.endSession(); err != nil {
 		v.cfg.Log.Warn("cannot store a logout, so other nodes still accept the session; will retry", "session", sess.ID, "err", err)
-		(&console.LoginPage{Next: "/", Retry: true, Problem: "This browser is logged out, but the cluster cannot store the logout at the moment. " +
-			"Until it can, other nodes would accept a stolen copy of your session."}).Render(w, http.StatusServiceUnavailable)
+		v.renderLogin(w, http.StatusServiceUnavailable, console.LoginPage{Next: "/", Problem: logoutDelayed})
 		return
 	}
 	v.SetNotice(w, loggedOut)

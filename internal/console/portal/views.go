@@ -233,12 +233,33 @@ func (s *Server) watch(v *view) {
 			checked = time.Now() // The next request checks the session before it uses the view.
 			continue
 		}
-		switch c, err := s.resolve(v.dropped, v.session); {
-		case err == nil && v.fits(c):
+		switch err := s.recheck(v, checked.Add(uncheckedTime)); {
+		case err == nil:
 			checked = time.Now()
-		case err == nil, foci.KindOf(err) == foci.Denied, time.Since(checked) > uncheckedTime:
+		case foci.KindOf(err) == foci.Denied, time.Since(checked) >= uncheckedTime:
 			return
 		}
+	}
+}
+
+// recheck fails with Denied unless a view's session still has the view's rights. It returns by the deadline, or when the
+// view is dropped. The lookup continues in that case, because other requests may share it.
+func (s *Server) recheck(v *view, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(v.dropped, deadline)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() {
+		c, err := s.resolve(ctx, v.session)
+		if err == nil && !v.fits(c) {
+			err = foci.Errorf(foci.Denied, "the rights have changed")
+		}
+		result <- err
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

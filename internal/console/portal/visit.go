@@ -62,7 +62,8 @@ func (v *visit) Client() *account.Client { return v.client }
 // Changed implements [console.Visit].
 func (v *visit) Changed(description string) {
 	e := v.entry("console.change")
-	e.Bucket, e.Key = v.r.FormValue("bucket"), v.r.URL.Query().Get("key")
+	query := v.r.URL.Query()
+	e.Bucket, e.Key = query.Get("bucket"), query.Get("key")
 	e.Detail = map[string]string{"form": v.r.URL.Path, "result": description}
 	v.cfg.Audit.Change(e, nil)
 }

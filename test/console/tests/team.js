@@ -1,0 +1,143 @@
+// The console of a node, at which people log in through a real OpenID provider.
+
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after } from "node:test";
+import { overflow } from "../browser.js";
+import { browserTest, cluster, download, stored } from "../fixture.js";
+import { Glewlwyd, glewlwydMissing } from "../glewlwyd.js";
+
+/** @typedef {import("playwright-core").Page} Page */
+
+const provider = new Glewlwyd();
+after(() => provider.stop());
+
+/** The names of each team's bucket, file system, object and role start with the team's name. */
+const teams = { ann: "otters", bob: "herons" };
+
+/** Starts a console and the provider, and returns the console's origin. */
+async function setUp() {
+  // The provider is at 127.0.0.1, so the browser treats the two as different sites.
+  const origin = `http://localhost:${await cluster.serveConsole()}`;
+  await provider.start(join(cluster.dir, "glewlwyd"), `${origin}/login/callback`);
+  await writeFile(join(cluster.dir, "client-secret"), provider.clientSecret, { mode: 0o600 });
+  const client = ["--client-id", provider.clientID, "--client-secret", "client-secret", "--scope", "openid"];
+  await cluster.run(["provider", "add", "corp", provider.issuer, ...client]);
+  for (const [name, team] of Object.entries(teams)) {
+    await provider.addPerson(name, ["staff", team]);
+    await cluster.run(["role", "add", team, "--rights", `${team}-data=rw,${team}-home=r`]);
+    await cluster.run(["provider", "map", "corp", team, `groups=${team}`]);
+    // Versioning gives the bucket an entry in the layout, which the nodes send to every client.
+    await cluster.run(["bucket", "create", `${team}-data`]);
+    await cluster.run(["bucket", "set", `${team}-data`, "--versioning", "enabled"]);
+    await cluster.run(["put", `${team}-data/${team}-plan.txt`], `the plan of the ${team}`);
+  }
+  return origin;
+}
+
+/**
+ * Records every live update that the pages of a browser profile receive, whether or not a page shows the update.
+ *
+ * @param {Page} page
+ */
+async function recordUpdates(page) {
+  /** @type {string[]} */
+  const updates = [];
+  const session = await page.context().newCDPSession(page);
+  session.on("Network.eventSourceMessageReceived", (event) => updates.push(event.data));
+  await session.send("Network.enable");
+  return updates;
+}
+
+/**
+ * Opens the given pages and all pages that they link to, and returns their HTML.
+ *
+ * @param {Page} page
+ * @param {string[]} addresses
+ */
+async function crawl(page, addresses) {
+  const found = new Set(addresses);
+  let html = "";
+  for (const address of found) {
+    await page.goto(address);
+    html += await page.content();
+    assert.equal(await overflow(page), 0, `${address} is too wide`);
+    for (const link of await page.locator("a[href]").evaluateAll((all) => all.map((a) => a.getAttribute("href")))) {
+      if (link?.startsWith("/") && !link.includes("/download?")) found.add(new URL(link, address).href);
+    }
+  }
+  return html;
+}
+
+browserTest(
+  "two people log in through glewlwyd, and neither sees the other's buckets",
+  async (open) => {
+    const origin = await setUp();
+    const people = [];
+    for (const [name, team] of Object.entries(teams)) {
+      const visit = await open(`${origin}/filesystems`);
+      const { page } = visit;
+      const updates = await recordUpdates(page);
+      await page.getByRole("heading", { name: "Log in to Foci" }).waitFor();
+      while (!(await page.getByRole("link", { name: "Log in with corp" }).count())) await page.reload();
+      await page.getByRole("link", { name: "Log in with corp" }).click();
+      await provider.logIn(page, name);
+      await page.waitForURL(`${origin}/filesystems`);
+      await page.getByText(`${name}@example.org`).waitFor();
+      await page.getByText("No file systems").waitFor();
+      visit.excuse(new RegExp(provider.origin));
+      people.push({ team, other: Object.values(teams).find((t) => t !== team) ?? "", page, visit, updates });
+    }
+    const [ann, bob] = people;
+    assert.ok(ann && bob);
+
+    // Both watch the same page while the file systems appear. The second round shows that updates have
+    // continued past the creation of both.
+    for (const { team } of people) await cluster.run(["fs", "create", `${team}-home`]);
+    for (const { team } of people) await cluster.run(["bucket", "set", `${team}-home`, "--quota-bytes", "7GiB"]);
+    for (const { team, page } of people) await page.locator(`#fs-${team}-home`, { hasText: "7 GiB" }).waitFor();
+
+    const paths = ["", "mesh", "transactions", "nodes", "nodes/events", "nodes/repair", "jobs", "users", "buckets/new"];
+    for (const { team, other, page, updates } of people) {
+      await page.setViewportSize({ width: 360, height: 740 });
+      const html = await crawl(page, paths.map((path) => `${origin}/${path}`));
+      for (const own of [`${team}-data`, `${team}-home`, `the plan of the ${team}`]) assert.ok(html.includes(own), own);
+      assert.ok(!html.includes(other), `a page of the ${team} names the ${other}`);
+      assert.ok(updates.join().includes(`${team}-home`), "no live update was recorded");
+      assert.ok(!updates.join().includes(other), `a live update of the ${team} names the ${other}`);
+      for (const path of ["browse", "object", "settings", "download"]) {
+        await page.goto(`${origin}/buckets/${path}?bucket=${other}-data&key=${other}-plan.txt`);
+        await page.getByRole("heading", { name: "Your rights do not allow this" }).waitFor();
+        assert.ok(!(await page.content()).includes(other));
+      }
+    }
+
+    await provider.stop(); // Sessions do not depend on the provider.
+    await ann.page.goto(`${origin}/buckets/browse?bucket=otters-data`);
+    await ann.page.locator("#upload-files").setInputFiles({ name: "new.txt", mimeType: "", buffer: Buffer.from("hi") });
+    await ann.page.locator("#objects").getByRole("link", { name: "new.txt" }).click();
+    assert.equal(String((await download(ann.page.locator("#download"))).content), "hi");
+    assert.equal(await stored("otters-data/new.txt"), "hi");
+
+    await ann.page.getByRole("link", { name: "Access keys" }).click();
+    await ann.page.waitForURL(/\/keys$/);
+    await ann.page.getByLabel("Name", { exact: true }).fill("laptop");
+    await ann.page.getByLabel("Only these rights").check();
+    await ann.page.getByLabel("Bucket", { exact: true }).fill("otters-data");
+    await ann.page.getByRole("button", { name: "Create key" }).click();
+    const key = { access: await ann.page.locator("#access-key").innerText(), secret: await ann.page.locator("#secret-key").innerText() };
+    await ann.page.getByRole("button", { name: "Log out" }).click();
+    await ann.page.getByText("You are logged out").waitFor();
+    await ann.page.getByLabel("Access key").fill(key.access);
+    await ann.page.getByLabel("Secret key").fill(key.secret);
+    await ann.page.getByRole("button", { name: "Log in" }).click();
+    await ann.page.locator("#buckets", { hasText: "otters-data" }).waitFor();
+    assert.match((await ann.page.locator(".identity").textContent()) ?? "", /key laptop.*otters-data=r\s*$/s);
+
+    // An open page leaves by itself when the person's access ends.
+    await cluster.run(["role", "rm", "herons"]);
+    await bob.page.getByText("Your session has ended").waitFor();
+  },
+  glewlwydMissing,
+);
