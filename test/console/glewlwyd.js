@@ -140,7 +140,9 @@ export class Glewlwyd {
       hash_algorithm: "SHA512",
     };
     const types = { html: "text/html", css: "text/css", js: "text/javascript", json: "application/json" };
-    const typeList = Object.entries(types).map(([suffix, type]) => `{ extension = ".${suffix}"; mime_type = "${type}" }`);
+    const typeList = Object.entries(types).map(
+      ([suffix, type]) => `{ extension = ".${suffix}"; mime_type = "${type}" }`,
+    );
     const lines = [
       ...Object.entries(settings).map(([name, value]) => `${name} = ${JSON.stringify(value)}`),
       `database = { type = "sqlite3"; path = ${JSON.stringify(join(dir, "db"))} }`,

@@ -101,7 +101,10 @@ browserTest(
     const paths = ["", "mesh", "transactions", "nodes", "nodes/events", "nodes/repair", "jobs", "users", "buckets/new"];
     for (const { team, other, page, updates } of people) {
       await page.setViewportSize({ width: 360, height: 740 });
-      const html = await crawl(page, paths.map((path) => `${origin}/${path}`));
+      const html = await crawl(
+        page,
+        paths.map((path) => `${origin}/${path}`),
+      );
       for (const own of [`${team}-data`, `${team}-home`, `the plan of the ${team}`]) assert.ok(html.includes(own), own);
       assert.ok(!html.includes(other), `a page of the ${team} names the ${other}`);
       assert.ok(updates.join().includes(`${team}-home`), "no live update was recorded");
@@ -126,7 +129,10 @@ browserTest(
     await ann.page.getByLabel("Only these rights").check();
     await ann.page.getByLabel("Bucket", { exact: true }).fill("otters-data");
     await ann.page.getByRole("button", { name: "Create key" }).click();
-    const key = { access: await ann.page.locator("#access-key").innerText(), secret: await ann.page.locator("#secret-key").innerText() };
+    const key = {
+      access: await ann.page.locator("#access-key").innerText(),
+      secret: await ann.page.locator("#secret-key").innerText(),
+    };
     await ann.page.getByRole("button", { name: "Log out" }).click();
     await ann.page.getByText("You are logged out").waitFor();
     await ann.page.getByLabel("Access key").fill(key.access);
