@@ -1,0 +1,100 @@
+package provision
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+)
+
+// Bucket declares a bucket. It is also the record of the declaration that was last applied.
+type Bucket struct {
+	Name       string       `json:"name"`
+	Versioning bool         `json:"versioning,omitempty"`
+	ObjectLock bool         `json:"objectLock,omitempty"` // ObjectLock implies Versioning, and cannot be turned off.
+	Quota      display.Size `json:"quota,omitempty"`      // Quota limits the bucket's bytes. Zero means no limit.
+}
+
+const why = "a declared bucket" // why is the reason in the layout's history.
+
+func (b *Bucket) check() error {
+	if rights.IsReserved(b.Name) {
+		return foci.Errorf(foci.Invalid, "bucket %q: the name is reserved for the cluster's own use; choose another name", foci.Clip(b.Name))
+	}
+	return foci.ValidateBucket(b.Name)
+}
+
+// bucket creates a declared bucket, and applies the changes to its declaration.
+func (a applier) bucket(ctx context.Context, b Bucket) error {
+	b.Versioning = b.Versioning || b.ObjectLock
+	var last Bucket
+	name := recordName("bucket/" + b.Name)
+	version, err := sealing.Load(ctx, a.session, name, &last)
+	if err != nil || last == b {
+		return err
+	}
+	if version.IsZero() {
+		if err := a.createBucket(ctx, b.Name); err != nil {
+			return err
+		}
+		if err := sealing.Save(ctx, a.session, name, Bucket{Name: b.Name}, version); err != nil {
+			return err
+		}
+		return a.bucket(ctx, b)
+	}
+	exists, err := a.session.BucketExists(ctx, b.Name)
+	switch {
+	case err != nil:
+		return err
+	case !exists:
+		a.log.Warn("a declared bucket stays removed, because an administrator has removed it", "bucket", b.Name)
+	case last.ObjectLock && !b.ObjectLock:
+		return foci.Errorf(foci.Invalid, "object lock cannot be turned off: declare the bucket with object lock again")
+	default:
+		changes := b.changesSince(last)
+		if a.session.Client().Bucket(b.Name).ObjectLock != nil {
+			changes.ObjectLock = nil // The change would replace the bucket's default retention.
+		}
+		if err := a.session.Client().SetBucket(ctx, b.Name, changes); err != nil {
+			return err
+		}
+	}
+	return sealing.Save(ctx, a.session, name, b, version)
+}
+
+// createBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists.
+func (a applier) createBucket(ctx context.Context, name string) error {
+	switch _, err := a.session.RegisterBucket(ctx, name); {
+	case foci.KindOf(err) == foci.PreconditionFailed:
+		return nil
+	case err != nil:
+		return err
+	}
+	a.log.Info("created a declared bucket", "bucket", name)
+	if _, err := bucketadmin.ApplyDefaultErasure(ctx, a.session.Client(), name, why); err != nil {
+		a.log.Warn("the new bucket may lack the default erasure code; set the code with foci bucket set --erasure", "bucket", name, "err", err)
+	}
+	return nil
+}
+
+// changesSince returns the settings in which b differs from an earlier declaration.
+func (b *Bucket) changesSince(last Bucket) client.BucketSettings {
+	s := client.BucketSettings{Why: why}
+	if b.ObjectLock && !last.ObjectLock {
+		s.ObjectLock = &client.BucketLock{}
+	}
+	switch {
+	case b.Versioning && (!last.Versioning || s.ObjectLock != nil):
+		s.Versioning = client.VersioningEnabled
+	case !b.Versioning && last.Versioning:
+		s.Versioning = client.VersioningSuspended
+	}
+	if b.Quota != last.Quota {
+		s.Quota = &client.Quota{Bytes: int64(b.Quota), Objects: client.KeepLimit}
+	}
+	return s
+}

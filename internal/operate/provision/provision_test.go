@@ -1,0 +1,190 @@
+package provision_test
+
+import (
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// fixture is a cluster with one node and without a key.
+type fixture struct {
+	*testing.T
+	cl    *client.Client
+	users account.Users
+}
+
+func start(t *testing.T) fixture {
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	cl := client.Hosted(c.Nodes[0].Peer())
+	return fixture{t, cl, account.Users{Session: cl.Session(client.SessionOptions{Timeout: 2 * time.Minute})}}
+}
+
+func (f fixture) must(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f fixture) try(d provision.Declaration) error {
+	return provision.Apply(f.Context(), f.cl, auth.FixedKeys(account.Open), &d, slog.New(slog.DiscardHandler))
+}
+
+func (f fixture) apply(d provision.Declaration) {
+	f.Helper()
+	f.must(f.try(d))
+}
+
+// user returns a user's rights and the creation time of its only secret. The rights of a missing user are "missing".
+func (f fixture) user(name string) (may string, renewed time.Time) {
+	f.Helper()
+	u, err := f.users.Find(f.Context(), name)
+	if foci.KindOf(err) == foci.NotFound {
+		return "missing", renewed
+	}
+	if f.must(err); len(u.Secrets) != 1 {
+		f.Fatalf("user %s has %d secrets", name, len(u.Secrets))
+	}
+	return u.Rights, u.Secrets[0].Made
+}
+
+func (f fixture) wantRights(name, want string) {
+	f.Helper()
+	if got, _ := f.user(name); got != want {
+		f.Errorf("the rights of %s are %q, want %q", name, got, want)
+	}
+}
+
+func TestUsers(t *testing.T) {
+	f, ctx := start(t), t.Context()
+	declare := func(may, secret string) provision.Declaration {
+		return provision.Declaration{Users: []provision.User{{Name: "app", Rights: may, Secret: secret}}}
+	}
+	f.apply(declare("docs=r", "first-secret"))
+	f.wantRights("app", "docs=r")
+
+	f.must(f.users.SetRights(ctx, "app", rights.Data()))
+	f.must(f.users.Renew(ctx, "app", "own-secret", true))
+	_, own := f.user("app")
+	f.apply(declare("docs=r", "first-secret"))
+	if may, renewed := f.user("app"); may != "*=rw" || !renewed.Equal(own) {
+		t.Errorf("an unchanged declaration has undone the administrator's changes: %q, %v", may, renewed)
+	}
+	f.apply(declare("docs=rw", "first-secret"))
+	if may, renewed := f.user("app"); may != "docs=rw" || !renewed.Equal(own) {
+		t.Errorf("after a change of the declared rights, the user has %q and a secret of %v", may, renewed)
+	}
+	f.must(f.users.SetRights(ctx, "app", rights.Data()))
+	f.apply(declare("docs=rw", "second-secret"))
+	if may, renewed := f.user("app"); may != "*=rw" || renewed.Equal(own) {
+		t.Errorf("after a change of the declared secret, the user has %q and a secret of %v", may, renewed)
+	}
+	f.apply(provision.Declaration{})
+	f.wantRights("app", "*=rw")
+
+	f.must(f.users.Remove(ctx, "app"))
+	f.apply(declare("docs=r", "third-secret"))
+	f.wantRights("app", "missing")
+}
+
+func TestRoot(t *testing.T) {
+	f, ctx := start(t), t.Context()
+	root := func(name string) {
+		f.apply(provision.Declaration{Root: &provision.User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
+	}
+	root("first")
+	root("second")
+	f.wantRights("first", "missing")
+	root("first")
+	f.wantRights("first", "docs=r")
+	f.wantRights("second", "missing")
+
+	// The return of the first user must not let a later declaration revive it.
+	f.must(f.users.Remove(ctx, "first"))
+	root("first")
+	f.wantRights("first", "missing")
+	root("second")
+	root("first")
+	f.wantRights("first", "missing")
+	f.wantRights("second", "docs=r")
+
+	// A user of the administrator is neither changed nor removed.
+	f.must(f.users.Add(ctx, "alice", rights.Data(), "alice-secret"))
+	root("alice")
+	root("third")
+	f.wantRights("alice", "*=rw")
+}
+
+func TestBuckets(t *testing.T) {
+	f, ctx := start(t), t.Context()
+	declare := func(b ...provision.Bucket) provision.Declaration { return provision.Declaration{Buckets: b} }
+	f.apply(declare(provision.Bucket{Name: "docs", Versioning: true, Quota: 1000}, provision.Bucket{Name: "scratch"}, provision.Bucket{Name: "vault", ObjectLock: true}))
+	if docs, vault := f.cl.Bucket("docs"), f.cl.Bucket("vault"); docs.Versioning != client.VersioningEnabled || docs.Quota == nil || vault.ObjectLock == nil {
+		t.Fatalf("the buckets are %+v and %+v", docs, vault)
+	}
+	f.must(f.cl.SetBucket(ctx, "docs", client.BucketSettings{Versioning: client.VersioningSuspended}))
+	f.must(bucketadmin.Remove(ctx, f.cl, "scratch", client.BucketOptions{}))
+
+	err := f.try(declare(provision.Bucket{Name: "vault"}, provision.Bucket{Name: "docs", Versioning: true, Quota: 2000}, provision.Bucket{Name: "scratch", Versioning: true}))
+	if !provision.IsRefusal(err) {
+		t.Errorf("turning off object lock returns %v", err)
+	}
+	if docs := f.cl.Bucket("docs"); docs.Versioning != client.VersioningSuspended || docs.Quota.Bytes != 2000 {
+		t.Errorf("after a change of the declared quota, the bucket is %+v", docs)
+	}
+	if exists, err := f.users.BucketExists(ctx, "scratch"); exists || err != nil {
+		t.Errorf("the removed bucket exists: %v, %v", exists, err)
+	}
+}
+
+func TestNodesApplyAtOnce(t *testing.T) {
+	f := start(t)
+	d := provision.Declaration{Root: &provision.User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []provision.Bucket{{Name: "docs", Versioning: true}}}
+	var nodes sync.WaitGroup
+	for range 3 {
+		nodes.Go(func() {
+			if err := f.try(d); provision.IsRefusal(err) {
+				t.Errorf("a lost race counts as a refusal: %v", err)
+			}
+		})
+	}
+	nodes.Wait()
+	f.apply(d)
+	f.wantRights("root", "*=r")
+	d.Root = &provision.User{Name: "next", Rights: "*=r", Secret: "root-secret"}
+	f.apply(d)
+	f.wantRights("root", "missing") // No node has mistaken the user for one of the administrator.
+	if got := f.cl.Bucket("docs").Versioning; got != client.VersioningEnabled {
+		t.Errorf("the versioning state is %q", got)
+	}
+}
+
+func TestCheck(t *testing.T) {
+	valid := provision.User{Name: "a", Secret: "long-enough"}
+	for name, d := range map[string]provision.Declaration{
+		"short secret":    {Users: []provision.User{{Name: "a", Secret: "short"}}},
+		"bad rights":      {Users: []provision.User{{Name: "a", Rights: "all", Secret: "long-enough"}}},
+		"user twice":      {Root: &valid, Users: []provision.User{valid}},
+		"reserved bucket": {Buckets: []provision.Bucket{{Name: "foci.s3"}}},
+		"bucket twice":    {Buckets: []provision.Bucket{{Name: "docs"}, {Name: "docs"}}},
+		"too many":        {Buckets: make([]provision.Bucket, provision.MaxItems+1)},
+	} {
+		if err := d.Check(); foci.KindOf(err) != foci.Invalid {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package topology
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// The functions in this file place the nodes that add themselves to a cluster, such as the pods of the Helm chart.
+// Their argument want is the number of default groups to which the cluster grows.
+
+// growthGroups returns the default groups, filled up to want groups with the lowest other numbers, in ascending order.
+func growthGroups(l *layout.Layout, want int) []foci.Group {
+	groups := slices.Clone(l.DefaultGroups)
+	for g := foci.Group(1); len(groups) < want; g++ {
+		if !slices.Contains(groups, g) {
+			groups = append(groups, g)
+		}
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+// GroupByOrdinal assigns numbered nodes to the groups in turn. The nodes with the lowest numbers thus cover all
+// groups, and the others can leave without a loss of redundancy.
+func GroupByOrdinal(l *layout.Layout, want, ordinal int) foci.Group {
+	groups := growthGroups(l, want)
+	return groups[ordinal%len(groups)]
+}
+
+// LightestGroup returns the group whose backends have the lowest total weight. That is a new group while the cluster
+// has fewer than want groups.
+func LightestGroup(l *layout.Layout, want int) foci.Group {
+	weights := map[foci.Group]uint64{}
+	for i := range l.Backends {
+		weights[l.Backends[i].Group] += uint64(l.Backends[i].Weight)
+	}
+	return slices.MinFunc(growthGroups(l, want), func(a, b foci.Group) int { return cmp.Compare(weights[a], weights[b]) })
+}
+
+// AddsReplica reports whether a backend in group g would open a group that the default groups should then include.
+func AddsReplica(l *layout.Layout, want int, g foci.Group) bool {
+	return len(l.DefaultGroups) < want && !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g })
+}
+
+// WiderGroups returns the default groups together with the unused groups, up to want groups. It returns nil if that
+// adds no group.
+//
+// The result includes the groups that other nodes have opened. Of two nodes that join at once, the later node
+// therefore requests a superset of the earlier request, and the cluster refuses the earlier request if it arrives last.
+func WiderGroups(l *layout.Layout, want int) []foci.Group {
+	unused := l.UnusedGroups()
+	more := min(len(unused), want-len(l.DefaultGroups))
+	if more <= 0 {
+		return nil
+	}
+	return slices.Sorted(slices.Values(slices.Concat(l.DefaultGroups, unused[:more])))
+}
