@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -70,6 +71,9 @@ type serveFlags struct {
 	addrs, seeds []string
 	group        uint32
 	stopAtEOF    bool
+
+	// started, unless it is nil, runs when the node has started and before its listeners open.
+	started func(context.Context, *node.Node, *slog.Logger)
 }
 
 // settings returns the settings of the file, overridden by the flags.
@@ -150,6 +154,9 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	}
 	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
 	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
+	if s.started != nil {
+		s.started(ctx, n, log)
+	}
 	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log)
 	if err != nil {
 		return errors.Join(err, n.Close())

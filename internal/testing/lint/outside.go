@@ -29,6 +29,7 @@ var openers = []opener{
 			"internal/cli/credential",   // the user's own files: init, credential, up
 			"internal/cli/contexts",     // the user's own files: contexts
 			"internal/cli/localcluster", // creates the cluster directory for foci up
+			"internal/cli/container",    // prepares the volume of a container
 			"internal/cli/transfer",     // reads and writes the user's files for foci cp
 			"internal/cli/mounting",     // checks the mount point and /dev/fuse, and reads the mount table
 			"internal/filesys/fusefs",   // sets the read-ahead in /sys
@@ -74,6 +75,7 @@ var openers = []opener{
 			"internal/jobs/notify",       // calls webhooks
 			"internal/testing/s3fault",   // a proxy that injects faults in tests
 			"client/otlp",                // sends traces to a collector
+			"internal/cli/kubeapi",       // calls the Kubernetes API
 			"internal/cli/bench/s3.go",   // the benchmark's S3 client
 		},
 	},

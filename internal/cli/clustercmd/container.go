@@ -1,0 +1,121 @@
+package clustercmd
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/container"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/node"
+)
+
+// volumeDir is the volume of the container image.
+const volumeDir = "/var/lib/foci"
+
+const containerHelp = `Run one node with S3 on port 9000 and the console on port 9001. This is the default command of the
+container image. On an empty volume, the node creates a new cluster, or joins the cluster that
+FOCI_JOIN names. If the volume has a foci.toml, the command runs foci serve with that file instead.
+
+Environment variables configure the node. With the suffix _FILE, each names a file with the value.
+
+  FOCI_ACCESS_KEY    name of a user with all rights; a new cluster needs one
+  FOCI_SECRET_KEY    secret of that user, 8 to 128 characters
+  FOCI_BUCKETS       buckets to create, separated by commas
+  FOCI_SETTINGS      further lines for foci.toml; see foci help serve
+  FOCI_ADDRESS       host or host:port at which other nodes reach this node (default: the host name)
+  FOCI_NODE_NAME     name of a new node (default: the host name)
+  FOCI_JOIN          addresses of other nodes, separated by commas
+  FOCI_CLUSTER_KEY   content of cluster.key on the first node; needed to join
+  FOCI_GROUP         group of a new node (default: a new group, until there are three)
+
+A changed secret replaces the former secret, and a changed access key replaces the former user. A
+restart with unchanged variables leaves users and buckets as an administrator has set them.
+
+  # Run a single node
+  FOCI_ACCESS_KEY=admin FOCI_SECRET_KEY_FILE=secret foci container --dir data
+  # Add a node, which becomes a second replica
+  FOCI_JOIN=10.0.0.17 FOCI_ADDRESS=10.0.0.18 FOCI_CLUSTER_KEY_FILE=cluster.key foci container --dir data`
+
+func containerCommand(a *command.App) *cobra.Command {
+	var dir string
+	c := &cobra.Command{
+		Use:   "container",
+		Short: "Run one node that environment variables configure",
+		Long:  containerHelp,
+		Args:  command.UsageArgs(cobra.NoArgs),
+
+		PreRunE: requireServerPlatform,
+		RunE:    func(c *cobra.Command, _ []string) error { return runContainer(c.Context(), a, dir) },
+	}
+	c.Flags().StringVar(&dir, "dir", volumeDir, "directory that holds the node's keys, layout and data")
+	return c
+}
+
+func runContainer(ctx context.Context, a *command.App, dir string) error {
+	switch own, err := container.OwnConfig(dir, os.Getenv); {
+	case err != nil:
+		return err
+	case own != "":
+		return serve(ctx, a, &serveFlags{config: own})
+	}
+	hostname, _ := os.Hostname() // Without a host name, the node has a default name and address.
+	log, _, _ := new(settings.Node).Logger(a.Stderr)
+	n, err := container.PrepareSingle(ctx, dir, hostname, os.Getenv, log)
+	if err != nil {
+		return err
+	}
+	defer n.Stop()
+	return serve(ctx, a, &serveFlags{config: n.ConfigFile, started: n.Started})
+}
+
+func podCommand(a *command.App) *cobra.Command {
+	var dir string
+	c := &cobra.Command{
+		Use:   "pod",
+		Short: "Run the node of a pod of the Helm chart",
+		Long: `Run the node of a pod of the Helm chart, which describes the release in environment variables.
+
+The pods create the cluster's keys and layout at their first start, and keep the keys in a Secret. A
+pod that is added later adds its node to the layout. A pod that stops because replicas was lowered
+first moves its data to the remaining pods.
+
+  # Run the node, as the chart's StatefulSet does
+  foci pod --dir /var/lib/foci`,
+		Args: command.UsageArgs(cobra.NoArgs),
+
+		PreRunE: requireServerPlatform,
+		RunE:    func(c *cobra.Command, _ []string) error { return runPod(c.Context(), a, dir) },
+	}
+	c.Flags().StringVar(&dir, "dir", volumeDir, "directory that holds the node's keys, layout and data")
+	return c
+}
+
+// runPod runs a pod's node. A signal stops the node only after the pod has drained.
+func runPod(signaled context.Context, a *command.App, dir string) error {
+	log, _, _ := (&settings.Node{LogFormat: "json"}).Logger(a.Stderr)
+	p, err := container.PreparePod(signaled, dir, os.Getenv, log)
+	if err != nil {
+		return err
+	}
+	running, stop := context.WithCancel(context.WithoutCancel(signaled))
+	defer stop()
+	ended := make(chan error, 2)
+	started := func(_ context.Context, n *node.Node, log *slog.Logger) {
+		a.SetGrace(math.MaxInt64) // The kubelet limits the time for draining.
+		p.Started(signaled, n, log)
+		context.AfterFunc(signaled, func() {
+			p.Drain(running)
+			stop()
+			time.AfterFunc(command.ServeGrace, func() { ended <- foci.Errorf(foci.Canceled, "the node did not stop within %v", command.ServeGrace) })
+		})
+	}
+	go func() { ended <- serve(running, a, &serveFlags{config: p.ConfigFile, started: started}) }()
+	return <-ended
+}

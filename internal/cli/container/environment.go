@@ -1,0 +1,175 @@
+package container
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// The environment variables of foci container. With the suffix _FILE, each names a file that holds the value.
+const (
+	envAccessKey  = "FOCI_ACCESS_KEY"
+	envSecretKey  = "FOCI_SECRET_KEY"
+	envBuckets    = "FOCI_BUCKETS"
+	envSettings   = "FOCI_SETTINGS"
+	envAddress    = "FOCI_ADDRESS"
+	envNodeName   = "FOCI_NODE_NAME"
+	envJoin       = "FOCI_JOIN"
+	envClusterKey = "FOCI_CLUSTER_KEY"
+	envGroup      = "FOCI_GROUP"
+)
+
+var variables = []string{envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey, envGroup}
+
+// meshPort is the default port for other nodes and for the foci command.
+const meshPort = "1025"
+
+// environment holds the parsed variables. A zero field means that its variable is not set.
+type environment struct {
+	declared provision.Declaration
+	settings table
+	address  route.Address
+	name     string
+	join     []string
+	keys     []auth.Key
+	group    foci.Group
+}
+
+// readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
+func readVariable(getenv func(string) string, name string) (string, error) {
+	value, path := getenv(name), getenv(name+"_FILE")
+	switch {
+	case path == "":
+		return strings.TrimSpace(value), nil
+	case value != "":
+		return "", foci.Errorf(foci.Invalid, "both %s and %s_FILE are set: unset one of them", name, name)
+	}
+	text, err := files.ReadTextFile(files.OS(), path, maxFile)
+	if err != nil { // The path is left out, because it may be a secret in the wrong variable.
+		return "", foci.Errorf(foci.Invalid, "the file that %s_FILE names cannot be read: %v", name, vfs.Cause(err))
+	}
+	if value = strings.TrimSpace(string(text)); value == "" && name != envSettings && name != envBuckets {
+		return "", foci.Errorf(foci.Invalid, "the file that %s_FILE names is empty", name)
+	}
+	return value, nil
+}
+
+func readEnvironment(getenv func(string) string) (*environment, error) {
+	values := map[string]string{}
+	for _, name := range variables {
+		value, err := readVariable(getenv, name)
+		if err != nil {
+			return nil, err
+		}
+		values[name] = value
+	}
+	return parseEnvironment(values)
+}
+
+func parseEnvironment(values map[string]string) (*environment, error) {
+	e := &environment{settings: table{}}
+	for _, name := range variables {
+		if values[name] == "" {
+			continue
+		}
+		if err := e.parse(name, values[name]); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	switch access, secret := values[envAccessKey], values[envSecretKey]; {
+	case (access == "") != (secret == ""):
+		return nil, foci.Errorf(foci.Invalid, "only one of %s and %s is set: set both", envAccessKey, envSecretKey)
+	case access != "":
+		e.declared.Root = &provision.User{Name: access, Rights: rights.Full().String(), Secret: secret}
+		if auth.CheckName(access) != nil { // The value is left out, because it may be the secret.
+			return nil, foci.Errorf(foci.Invalid, "%s: want 1 to %d letters, digits, '-', '.' and '_'", envAccessKey, auth.MaxName)
+		}
+		if err := account.CheckName(access); err != nil {
+			return nil, fmt.Errorf("%s: %w", envAccessKey, err)
+		}
+		if err := account.CheckSecret(secret); err != nil {
+			return nil, fmt.Errorf("%s: %w", envSecretKey, err)
+		}
+	}
+	if err := e.declared.Check(); err != nil {
+		return nil, fmt.Errorf("%s: %w", envBuckets, err)
+	}
+	return e, e.checkSettings()
+}
+
+// parse parses the value of one variable.
+func (e *environment) parse(name, value string) (err error) {
+	list := strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r <= ' ' })
+	switch name {
+	case envBuckets:
+		for _, bucket := range list {
+			e.declared.Buckets = append(e.declared.Buckets, provision.Bucket{Name: bucket})
+		}
+	case envSettings:
+		e.settings, err = parseTable([]byte(value))
+	case envAddress:
+		e.address, err = parseAddress(value)
+	case envNodeName:
+		if e.name = value; auth.CheckName(value) != nil {
+			err = foci.Errorf(foci.Invalid, "want 1 to %d letters, digits, '-', '.' and '_'", auth.MaxName)
+		}
+	case envJoin:
+		for _, remote := range list {
+			_, bad := route.ParseRemote(remote)
+			err = cmp.Or(err, bad)
+		}
+		if e.join = list; len(list) == 0 {
+			err = foci.Errorf(foci.Invalid, "want the addresses of other nodes, separated by commas")
+		}
+	case envClusterKey:
+		e.keys, err = auth.ParseKeys([]byte(strings.ReplaceAll(value, ",foci-", "\nfoci-")))
+	case envGroup:
+		g, bad := strconv.ParseUint(value, 10, 31)
+		if e.group = foci.Group(g); bad != nil || g == 0 {
+			err = foci.Errorf(foci.Invalid, "want a group number from 1, such as 2")
+		}
+	}
+	return err
+}
+
+// parseAddress parses an address in which the port is optional.
+func parseAddress(text string) (route.Address, error) {
+	if a, err := route.ParseAddress(net.JoinHostPort(strings.Trim(text, "[]"), meshPort)); err == nil {
+		return a, nil
+	}
+	return route.ParseAddress(text)
+}
+
+// checkSettings refuses the settings that the container or another variable controls.
+func (e *environment) checkSettings() error {
+	for _, c := range []struct {
+		key, why string
+		taken    bool
+	}{
+		{"dir", "the volume is the node's directory", true},
+		{"role", "the container runs a storage node", true},
+		{"tls", "the container authenticates nodes with the cluster key", true},
+		{"name", "use " + envNodeName, true},
+		{"key", "use " + envClusterKey, true},
+		{"seeds", "use " + envJoin, true},
+		{"address", envAddress + " is also set", e.address != route.Address{}},
+	} {
+		for key := range e.settings {
+			if c.taken && strings.EqualFold(key, c.key) {
+				return foci.Errorf(foci.Invalid, "%s must not set %s: %s; for full control, put a foci.toml on the volume", envSettings, c.key, c.why)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package container
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// Drain returns when the pod may stop. That is at once, unless the pod stops because replicas was lowered.
+//
+// Such a pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
+// If the cluster refuses the removal, because a group would lose its last node, the pod keeps serving until replicas is
+// raised again or an administrator has freed the group. Drain works for every way of scaling, because it needs no Helm hook.
+//
+// If the kubelet kills the pod first, the pod's volumes still hold its data.
+//
+// Drain ends the background tasks, and must not run at the same time as [Node.Started].
+func (p *Pod) Drain(ctx context.Context) {
+	p.Stop()
+	if p.served == nil || p.served.Layout() == nil {
+		return
+	}
+	first, cancel := context.WithTimeout(ctx, apiWait)
+	defer cancel()
+	replicas := 0
+	err := retry(first, p.log, "the pod cannot tell why it is asked to stop", func() (err error) {
+		replicas, err = p.replicas(first)
+		return err
+	})
+	if err != nil || !p.isSurplus(replicas) {
+		return
+	}
+	p.log.Info("replicas was lowered, so the node leaves the layout before the pod stops", "replicas", replicas)
+	_ = retry(ctx, p.log, "the pod keeps running", func() error { // The only error is the end of ctx.
+		if now, err := p.replicas(ctx); err == nil {
+			replicas = now
+		}
+		return p.leave(ctx, replicas)
+	})
+}
+
+// replicas returns the desired number of pods. That number is 0 if the release has been uninstalled.
+func (p *Pod) replicas(ctx context.Context) (int, error) {
+	n, err := p.api.Replicas(ctx, p.spec.Release)
+	if kind := foci.KindOf(err); kind == foci.NotFound || kind == foci.Denied {
+		return 0, nil
+	}
+	return n, err
+}
+
+// isSurplus reports whether the pod has been scaled away. With no replicas, the whole cluster stops and keeps its layout.
+func (p *Pod) isSurplus(replicas int) bool { return replicas > 0 && p.ordinal >= replicas }
+
+// surplus returns the nodes of the pods that have been scaled away, except those that are already leaving.
+func (s *podSpec) surplus(l *layout.Layout, replicas int) (nodes []layout.Node) {
+	for _, n := range l.Nodes {
+		if s.ordinal(n.Name) >= replicas && !n.Leaving {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// leave takes the next step of the node's removal. It returns nil once the pod may stop.
+func (p *Pod) leave(ctx context.Context, replicas int) error {
+	l := p.served.Layout()
+	own := l.Node(p.served.ID())
+	if own == nil || own.Leaving {
+		if err := p.vol.update(func(s *volumeState) { s.Member, s.Disks, s.Widen = false, 0, false }); err != nil {
+			p.log.Warn("the node will not add itself again with this volume", "err", err)
+		}
+	}
+	switch {
+	case own == nil:
+		p.log.Info("the node has left the layout; its volume claims can be deleted")
+		return nil
+	case !p.isSurplus(replicas):
+		return nil
+	case own.Leaving:
+		return waiting("the node's data is moving to the remaining pods; foci layout show reports the progress")
+	}
+	// One change removes all surplus nodes, so that no data moves to a node that is about to leave.
+	change := &client.LayoutChange{IfEpoch: l.Epoch, Why: fmt.Sprintf("replicas was lowered to %d", replicas)}
+	for _, n := range p.spec.surplus(l.Layout, replicas) {
+		change.RemoveNodes = append(change.RemoveNodes, n.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	cl := client.Hosted(p.served.Peer())
+	// A refused plan, unlike a refused change, leaves no line in the audit log.
+	_, err := cl.PlanLayout(ctx, change)
+	if err == nil {
+		_, err = cl.ChangeLayout(ctx, change)
+	}
+	switch kind := foci.KindOf(err); {
+	case err == nil:
+		return foci.Errorf(foci.NotReady, "the node has not received the new layout")
+	case kind == foci.Invalid || kind == foci.Denied:
+		return waiting(fmt.Sprintf("the cluster refuses to shrink to %d pods, so raise replicas again, or follow this advice: %v", replicas, err))
+	}
+	return err
+}

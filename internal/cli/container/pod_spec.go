@@ -1,0 +1,134 @@
+package container
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// MaxDisks is the maximum number of disks of a pod.
+const MaxDisks = 32
+
+// podSpec is the JSON in which the Helm chart describes a release to its pods. It is part of the pod template, so it always
+// matches the pod's volumes. It lacks the number of replicas, so that scaling restarts no pod.
+type podSpec struct {
+	// Release is the name of the StatefulSet.
+	Release string `json:"release"`
+	// Config is the path of the template of foci.toml, in which POD stands for the pod's name.
+	Config string `json:"config"`
+	// ServiceAccount is the directory with the pod's credentials for the Kubernetes API.
+	ServiceAccount string `json:"serviceAccount"`
+	// Secret is the name of the Secret that the pods write.
+	Secret string `json:"secret"`
+	// Given describes the Secret in which the user can provide a layout and keys.
+	Given struct {
+		Name     string `json:"name"`
+		Dir      string `json:"dir"`      // Dir is the mount point. It is empty if there is no such Secret.
+		Required bool   `json:"required"` // Required reports that the user has chosen the name.
+	} `json:"given"`
+
+	Disks  int `json:"disks"`
+	Groups int `json:"groups"`
+	// Zones, unless it is empty, lists the zone of each group. ZoneLabel is the label of a Kubernetes node that names its zone.
+	Zones     []string `json:"zones"`
+	ZoneLabel string   `json:"zoneLabel"`
+
+	// Settings are defaults for foci.toml. AutoSettings are further defaults for a cluster that the pods have created, so
+	// that an upgrade opens no endpoint in any other cluster.
+	Settings     table `json:"settings"`
+	AutoSettings table `json:"autoSettings"`
+
+	// Root is the directory with the files accessKey and secretKey of the root user. Empty selects the generated user.
+	Root  string `json:"root"`
+	Users []struct {
+		Name   string `json:"name"`
+		Rights string `json:"rights"`
+		Secret string `json:"secret"` // Secret is the path of the file with the user's secret.
+	} `json:"users"`
+	Buckets []provision.Bucket `json:"buckets"`
+}
+
+func parsePodSpec(text string) (*podSpec, error) {
+	s := new(podSpec)
+	d := json.NewDecoder(strings.NewReader(text))
+	d.DisallowUnknownFields()
+	if err := d.Decode(s); err != nil {
+		return nil, &foci.Error{Kind: foci.Invalid, Where: envPod, Msg: "the chart's description of the pod is invalid", Err: err, Fix: "check the values, and use the chart and the image of the same release"}
+	}
+	if len(s.Zones) > 0 {
+		s.Groups = len(s.Zones)
+	}
+	switch {
+	case s.Release == "" || s.Secret == "" || s.Config == "":
+		return nil, foci.Errorf(foci.Invalid, "%s: release, secret or config is missing", envPod)
+	case s.Disks < 1 || s.Disks > MaxDisks:
+		return nil, foci.Errorf(foci.Invalid, "%d disks: want 1 to %d", s.Disks, MaxDisks)
+	case s.Groups < 1 || s.Groups > foci.MaxGroups:
+		return nil, foci.Errorf(foci.Invalid, "%d groups or zones: want 1 to %d", s.Groups, foci.MaxGroups)
+	}
+	return s, (&provision.Declaration{Buckets: s.Buckets}).Check()
+}
+
+// ordinal returns the number of the release's pod with the given name, or -1 for any other name.
+func (s *podSpec) ordinal(name string) int {
+	digits, ok := strings.CutPrefix(name, s.Release+"-")
+	if i, err := strconv.Atoi(digits); ok && err == nil && i >= 0 && strconv.Itoa(i) == digits {
+		return i
+	}
+	return -1
+}
+
+// isUnmounted reports whether a PersistentVolumeClaim belongs to the release, but to none of its present pods and disks.
+func (s *podSpec) isUnmounted(claim string, replicas int) bool {
+	volume, pod, _ := strings.Cut(claim, "-")
+	disk, err := strconv.Atoi(strings.TrimPrefix(volume, "disk"))
+	if volume != "data" && (err != nil || !strings.HasPrefix(volume, "disk")) {
+		return false
+	}
+	ordinal := s.ordinal(pod)
+	return ordinal >= replicas || ordinal >= 0 && disk > s.Disks
+}
+
+// declaration reads the secrets of the declared users. It leaves out a user whose secret is missing or invalid, because a
+// node must start even if such a Secret has been deleted.
+func (s *podSpec) declaration(generated volumeState) (*provision.Declaration, error) {
+	d := &provision.Declaration{Buckets: s.Buckets}
+	var errs []error
+	read := func(path string) string {
+		text, err := readOptional(path)
+		if err == nil && text == nil {
+			err = fmt.Errorf("%s does not exist: create the Secret that the values name, with that key", path)
+		}
+		errs = append(errs, err)
+		return strings.TrimSpace(string(text))
+	}
+	valid := func(u *provision.User) bool {
+		err := u.Check()
+		errs = append(errs, err)
+		return err == nil
+	}
+	root := provision.User{Name: generated.AccessKey, Rights: rights.Full().String(), Secret: generated.SecretKey}
+	if s.Root != "" {
+		root.Name, root.Secret = read(filepath.Join(s.Root, accessKeyField)), read(filepath.Join(s.Root, secretKeyField))
+	}
+	if root.Name != "" && valid(&root) {
+		d.Root = &root
+	}
+	for _, u := range s.Users {
+		user := provision.User{Name: u.Name, Rights: u.Rights, Secret: read(u.Secret)}
+		switch {
+		case user.Name == root.Name:
+			errs = append(errs, fmt.Errorf("user %s has the name of the root user: choose another name", user.Name))
+		case valid(&user):
+			d.Users = append(d.Users, user)
+		}
+	}
+	return d, errors.Join(errs...)
+}

@@ -1,0 +1,59 @@
+package container
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+const (
+	firstPause  = 50 * time.Millisecond
+	maxPause    = 2 * time.Second
+	remindEvery = time.Minute // remindEvery is the interval at which a lasting obstacle is logged again.
+	// quietFor is how long an error stays unlogged, because races between nodes resolve within that time.
+	quietFor = 3 * time.Second
+)
+
+// fatal marks an error that ends [retry].
+type fatal struct{ error }
+
+// waiting is the error of a step that waits for another process. It is logged at once.
+type waiting string
+
+func (w waiting) Error() string { return string(w) }
+
+// retry calls step until it returns nil or a fatal error, or ctx ends. It logs the other errors with the given message.
+func retry(ctx context.Context, log *slog.Logger, msg string, step func() error) error {
+	var logged waiting
+	remindAt := time.Now().Add(quietFor)
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		err := step()
+		if f, ok := errors.AsType[fatal](err); ok {
+			return f.error
+		}
+		if err == nil {
+			return nil
+		}
+		if w, ok := errors.AsType[waiting](err); ctx.Err() == nil && (ok && w != logged || time.Now().After(remindAt)) {
+			log.Warn(msg, "why", err)
+			logged, remindAt = w, time.Now().Add(remindEvery)
+		}
+		if !sleep(ctx, pause/2+rand.N(pause/2)) {
+			return foci.Errorf(foci.Canceled, "%s: %v; the wait was stopped: %w", msg, err, context.Cause(ctx))
+		}
+	}
+}
+
+// sleep waits, and reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,244 @@
+package container
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli/contexts"
+	"github.com/foci-store/foci/internal/cli/credential"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+const (
+	// singleConfig is the generated configuration file. It is not named foci.toml, because that file belongs to the user.
+	singleConfig = "container.toml"
+	// singleGroups is the number of replicas to which a cluster of containers grows.
+	singleGroups = 3
+	contextName  = "container"
+)
+
+// OwnConfig returns the path of the volume's foci.toml, or "" if the volume has none. A volume with that file is
+// configured only by the file, so OwnConfig fails if a variable of foci container is set.
+func OwnConfig(dir string, getenv func(string) string) (string, error) {
+	path := filepath.Join(dir, settings.File)
+	if _, err := os.Lstat(path); err != nil {
+		return "", nil // PrepareSingle reports a volume that cannot be read.
+	}
+	if i := slices.IndexFunc(variables, func(name string) bool { return getenv(name)+getenv(name+"_FILE") != "" }); i >= 0 {
+		return "", &foci.Error{
+			Kind: foci.Invalid, Msg: variables[i] + " has no effect, because " + path + " configures this node",
+			Fix: "unset the variable; add users with foci user add",
+		}
+	}
+	return path, nil
+}
+
+// PrepareSingle prepares the node of foci container. On an empty volume, it creates a new cluster, or waits for the layout
+// of the cluster that FOCI_JOIN names.
+func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string) string, log *slog.Logger) (*Node, error) {
+	e, err := readEnvironment(getenv)
+	if err != nil {
+		return nil, err
+	}
+	vol, lock, err := openVolume(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	n := &Node{
+		ConfigFile: vol.path(singleConfig), vol: vol, log: log, groups: singleGroups, disks: 1,
+		declared: func() (*provision.Declaration, error) { return &e.declared, nil },
+		pickGroup: func(_ context.Context, l *layout.Layout) (foci.Group, error) {
+			return cmp.Or(e.group, topology.LightestGroup(l, singleGroups)), nil
+		},
+	}
+	l, err := vol.layout()
+	if err != nil {
+		return nil, err
+	}
+	if err := e.matchIdentity(vol, l); err != nil {
+		return nil, err
+	}
+	var text []byte
+	if text, n.config, err = encodeConfig(e.config(hostname)); err != nil {
+		return nil, err
+	}
+	keys, err := e.pickKeys(vol, l)
+	if err == nil {
+		err = vol.saveKeys(keys)
+	}
+	if err == nil && l == nil {
+		err = n.firstLayout(ctx, e)
+	}
+	if err != nil {
+		return nil, err
+	}
+	n.saveContext()
+	return n, vol.write(singleConfig, text)
+}
+
+// matchIdentity gives a node that is in the layout its name from there, because a container's host name can change at
+// each start. It refuses a name or a group that contradicts the layout.
+func (e *environment) matchIdentity(vol *volume, l *layout.Layout) error {
+	id, found, err := identity.Load(vfs.OS(), vol.dir)
+	if err != nil || l == nil {
+		return err
+	}
+	i := slices.IndexFunc(l.Nodes, func(n layout.Node) bool {
+		return n.ID == id.Node || !found && e.join == nil && l.Epoch == 1 && len(l.Nodes) == 1 // The first start was interrupted.
+	})
+	if i < 0 {
+		return nil
+	}
+	own := l.Nodes[i]
+	if e.name != "" && e.name != own.Name {
+		return foci.Errorf(foci.Invalid, "%s is %s, but the volume belongs to node %s, and a node cannot be renamed: correct or unset the variable", envNodeName, e.name, own.Name)
+	}
+	e.name = own.Name
+	inOther := func(b layout.Backend) bool { return b.Node == own.ID && b.Group != e.group }
+	inSame := func(b layout.Backend) bool { return b.Node == own.ID && b.Group == e.group }
+	if j := slices.IndexFunc(l.Backends, inOther); e.group != 0 && j >= 0 && !slices.ContainsFunc(l.Backends, inSame) {
+		return foci.Errorf(foci.Invalid, "%s is %d, but the node is in group %d, and cannot change its group: correct or unset the variable", envGroup, e.group, l.Backends[j].Group)
+	}
+	return nil
+}
+
+// config returns the node's settings.
+func (e *environment) config(hostname string) table {
+	address, err := e.address, error(nil)
+	if address == (route.Address{}) {
+		if address, err = parseAddress(hostname); err != nil {
+			address, _ = parseAddress("127.0.0.1") // This address is valid.
+		}
+	}
+	if auth.CheckName(hostname) != nil {
+		hostname = "node"
+	}
+	everywhere := "0.0.0.0"
+	if address.Family == route.IPv6 {
+		everywhere = "::"
+	}
+	defaults := table{
+		"name": cmp.Or(e.name, hostname), "key": credential.KeyFile, "metrics": "127.0.0.1:9100",
+		"address": []table{{"addr": address.String(), "listen": net.JoinHostPort(everywhere, strconv.Itoa(int(address.Port)))}},
+		"s3":      table{"listen": ":9000"},
+		"console": table{"listen": ":9001", "self_signed": true},
+	}
+	if e.join != nil {
+		defaults["seeds"] = e.join
+	}
+	dropSelfSigned(e.settings, defaults)
+	addDefaults(e.settings, defaults)
+	return e.settings
+}
+
+// pickKeys returns the cluster keys. It generates a key only for a new cluster on a volume without data.
+func (e *environment) pickKeys(vol *volume, l *layout.Layout) ([]auth.Key, error) {
+	stored, err := readKeys(vol.dir)
+	if err != nil && e.keys == nil {
+		return nil, err
+	}
+	hasData, err := vol.holdsData()
+	refuse := func(msg, fix string) ([]auth.Key, error) {
+		return nil, &foci.Error{Kind: foci.Invalid, Where: vol.dir, Msg: msg, Fix: fix}
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case hasData && l == nil && e.join == nil:
+		return refuse("the volume holds data but no "+identity.LayoutFile, "restore that file from a backup, or set "+envJoin+" to fetch the layout from another node")
+	case hasData && e.keys != nil && stored != nil && !shareKey(e.keys, stored):
+		return refuse(envClusterKey+" differs from the key on the volume", "correct or unset the variable; to rotate the key, list both keys first")
+	case !hasData && e.join == nil && e.keys != nil:
+		return refuse("the volume is empty and "+envClusterKey+" is set, so a new cluster would share its key with another", "set "+envJoin+" to join that cluster, or unset "+envClusterKey)
+	case !hasData && e.join == nil && e.declared.Root == nil:
+		return refuse("the volume is empty, and a new cluster needs a first user", "set "+envAccessKey+" and "+envSecretKey+", or put a foci.toml on the volume")
+	case e.keys != nil:
+		return e.keys, nil
+	case stored != nil:
+		return stored, nil
+	case hasData || e.join != nil:
+		return refuse("the volume has no "+credential.KeyFile, "set "+envClusterKey+" to the content of that file on another node or in a backup")
+	}
+	key, err := auth.NewKey(rand.Reader)
+	return []auth.Key{key}, err
+}
+
+// firstLayout creates or fetches the layout for a volume that has none.
+func (n *Node) firstLayout(ctx context.Context, e *environment) (err error) {
+	var l *layout.Layout
+	if e.join == nil {
+		var own layout.PlanNode
+		if own, err = n.planNode(cmp.Or(e.group, 1)); err == nil {
+			l, err = layout.Init(&layout.Plan{Cluster: n.config.Cluster, Nodes: []layout.PlanNode{own}}, rand.Reader)
+		}
+	} else {
+		err = retry(ctx, n.log, "waiting for the layout of the cluster that "+envJoin+" names", func() (err error) {
+			l, err = n.fetchLayout(ctx)
+			return err
+		})
+	}
+	if err != nil {
+		return err
+	}
+	if e.join != nil && e.name == "" && slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }) {
+		return &foci.Error{
+			Kind: foci.Invalid, Msg: "the cluster already has a node with this container's host name, " + n.config.Name,
+			Fix: "set " + envNodeName + " to that name to replace the node's lost volume, or to another name to add a node",
+		}
+	}
+	return n.vol.saveLayout(l)
+}
+
+// planNode describes the node for the first layout of a cluster.
+func (n *Node) planNode(group foci.Group) (layout.PlanNode, error) {
+	own := layout.PlanNode{Name: n.config.Name}
+	for _, a := range n.config.Addresses {
+		address, err := route.ParseAddress(a.Addr)
+		if err != nil {
+			return own, err
+		}
+		own.Addrs = append(own.Addrs, address)
+	}
+	for disk := 1; disk <= n.disks; disk++ {
+		own.Backends = append(own.Backends, layout.PlanBackend{Group: group, Dir: backendDir(disk)})
+	}
+	return own, nil
+}
+
+// saveContext lets foci commands in the container reach the node without flags. It leaves the contexts of a user who has others alone.
+func (n *Node) saveContext() {
+	if len(n.config.Addresses) == 0 {
+		return
+	}
+	first := n.config.Addresses[0]
+	bind, err := route.ParseBind(first.Addr, first.Listen)
+	remote := bind.ListenOn()
+	if ip := bind.Listen.Addr(); ip.IsUnspecified() {
+		remote = net.JoinHostPort(map[bool]string{true: "127.0.0.1", false: "::1"}[ip.Is4()], strconv.Itoa(int(bind.Listen.Port())))
+	}
+	err = cmp.Or(err, contexts.Change(func(all *contexts.All) error {
+		if slices.ContainsFunc(all.Contexts, func(c contexts.Context) bool { return c.Name != contextName }) {
+			return nil
+		}
+		return all.Add(contexts.Context{Name: contextName, Cluster: n.config.Cluster, Remotes: []string{remote}, Credential: n.vol.path(credential.AdminFile)})
+	}))
+	if err != nil {
+		n.log.Info("commands in this container need --credential "+n.vol.path(credential.AdminFile)+", because no context can be saved", "err", err)
+	}
+}
