@@ -1,7 +1,7 @@
 #!/bin/sh
 # release.sh builds a release of this tree in dist/: an archive and a bill of materials for each
-# platform, the Debian packages, the Helm chart and their checksums. It also builds the image
-# foci:VERSION. It needs neither a git tag nor a remote.
+# platform, the Debian packages, the Helm charts and their checksums. It also builds the images
+# foci:VERSION and foci-csi:VERSION. It needs neither a git tag nor a remote.
 #
 #   --no-image  skips the image.
 #   --publish   uploads the files to a GitHub release, and skips the image. The release workflow uses
@@ -21,14 +21,15 @@ build_files() {
   for program in go goreleaser helm syft dpkg-deb; do
     command -v $program >/dev/null || fail "$program is not in PATH; see \"Making a release\" in CONTRIBUTING.md"
   done
-  # GoReleaser requires an empty dist/, so the chart and the Debian packages wait in another folder.
+  # GoReleaser requires an empty dist/, so the charts and the Debian packages wait in another folder.
   rm -rf .release
   trap 'rm -rf .release' EXIT
-  helm package deploy/helm/foci --destination .release >/dev/null
-  chart=.release/foci-$version.tgz
-  [ -f "$chart" ] || fail "the chart's version is not $version; update deploy/helm/foci/Chart.yaml"
+  for chart in deploy/helm/*; do
+    helm package "$chart" --destination .release >/dev/null
+    [ -f ".release/${chart##*/}-$version.tgz" ] || fail "the chart's version is not $version; update $chart/Chart.yaml"
+  done
   FOCI_VERSION=$version goreleaser release --clean --timeout 1h "$@"
-  mv "$chart" .release/*.deb dist/
+  mv .release/*.tgz .release/*.deb dist/
   echo "release.sh: the files of Foci $version are in dist/"
 }
 
@@ -37,6 +38,7 @@ build_image() {
   for engine in podman docker; do
     if $engine info >/dev/null 2>&1; then
       $engine build -f deploy/Containerfile --label "org.opencontainers.image.version=$version" -t "foci:$version" -t foci:latest .
+      $engine build -f deploy/csi/Containerfile --label "org.opencontainers.image.version=$version" -t "foci-csi:$version" -t foci-csi:latest .
       return
     fi
   done

@@ -81,18 +81,13 @@ func layout(t *testing.T, dir, name, addr string) {
 }
 
 // serves has a node start with a configuration, and end.
-func serves(t *testing.T, binary, config string, meanwhile ...func()) {
+func serves(t *testing.T, binary, config string) {
 	t.Helper()
 	s, err := process.Serve(binary, config, os.Stderr, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() {
-		if err := s.Stop(20 * time.Second); err != nil {
-			t.Error(err)
-		}
-	}()
-	for _, do := range meanwhile {
-		do()
+	if err := s.Stop(20 * time.Second); err != nil {
+		t.Error(err)
 	}
 }

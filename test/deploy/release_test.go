@@ -35,7 +35,7 @@ func TestReleaseFiles(t *testing.T) {
 	}
 	t.Chdir(dist)
 	const prefix = "foci_" + release.Version + "_"
-	files := []string{"foci-" + release.Version + ".tgz", prefix + "amd64.deb", prefix + "arm64.deb"}
+	files := []string{"foci-" + release.Version + ".tgz", "foci-csi-" + release.Version + ".tgz", prefix + "amd64.deb", prefix + "arm64.deb"}
 	for platform, archive := range map[string]string{
 		"linux_amd64": ".tar.gz", "linux_arm64": ".tar.gz", "darwin_arm64": ".tar.gz", "windows_amd64": ".zip",
 	} {

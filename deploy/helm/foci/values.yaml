@@ -1,25 +1,114 @@
-# The image that deploy/Containerfile builds, in your registry.
-image: foci:latest
+# docs/operations/kubernetes.md explains these values.
 
-# Number of nodes in the layout. The node names must match the pod names: foci-0, foci-1, …
+# The image that deploy/Containerfile builds, in your registry. It must be of the same release as the chart.
+image: foci:latest
+imagePullPolicy: ""
+imagePullSecrets: []
+
+# Number of pods. Each pod runs one node. New pods add themselves to the cluster, and surplus pods
+# move their data to the others before they stop.
 replicas: 3
+
+# Number of groups over which new pods are spread. Each group stores one replica of all data.
+groups: 3
+
+# Zones of the Kubernetes cluster, such as [eu-1a, eu-1b, eu-1c]. If the list is not empty, each zone is
+# a group, and the list replaces the value groups. Never reorder the list.
+zones: []
+zoneLabel: topology.kubernetes.io/zone
 
 # Name of the cluster in the layout.
 cluster: foci
 
-# Name of the secret with layout.json, cluster.key and metrics.token. NOTES.txt shows how to create it.
+# Name of a Secret with your own layout.json, cluster.key and metrics.token. The Secret "foci" is used only
+# if it exists; any other name must exist. Without such a Secret, the pods create a new cluster. In both
+# cases, the pods keep the keys in the Secret RELEASE-keys.
 secret: foci
 
 # Name of a secret with master.key, which enables encryption at rest. The pods mount the secret outside
 # their data volumes, and follow its changes. Empty means that the nodes have no master key.
 masterKeySecret: ""
 
-# Size and storage class of each node's volume.
+# Number of volumes of each pod, and the size and storage class of each volume.
+disks: 1
 storage: 100Gi
 storageClass: ""
 
 port: 1025
 metricsPort: 9100
+
+s3:
+  # true, false or auto. With auto, the pods serve S3 if they have created the cluster, or if you set
+  # tlsSecret, an Ingress or another type of Service.
+  enabled: auto
+  port: 9000
+  # Name of a kubernetes.io/tls Secret with which the pods serve HTTPS.
+  tlsSecret: ""
+  # Domain for virtual-hosted requests, such as s3.example.org for photos.s3.example.org.
+  domain: ""
+  # Address in share links. The default is that of the Ingress.
+  publicURL: ""
+  # Addresses or networks of the ingress controller.
+  trustedProxies: []
+  service:
+    type: ClusterIP
+    annotations: {}
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    annotations: {}
+    # Name of a kubernetes.io/tls Secret with which the Ingress serves HTTPS.
+    tlsSecret: ""
+
+# These values have the same meaning as those of s3. An Ingress needs trustedProxies or tlsSecret.
+console:
+  enabled: auto
+  port: 9001
+  tlsSecret: ""
+  publicURL: ""
+  trustedProxies: []
+  service:
+    type: ClusterIP
+    annotations: {}
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    annotations: {}
+    tlsSecret: ""
+
+# A Secret with the key pair of a user who has all rights. Without it, a new cluster gets the user admin,
+# whose key pair is in the Secret RELEASE-keys.
+rootUser:
+  secret: ""
+  accessKeyKey: accessKey
+  secretKeyKey: secretKey
+
+# Users to create. A user's name is the access key, and the secret key comes from a Secret:
+#   - {name: app, rights: "photos=rw", secret: app-s3, secretKeyKey: secretKey}
+users: []
+
+# Buckets to create:
+#   - {name: photos, versioning: true, objectLock: false, quota: 500GiB}
+buckets: []
+
+# A ServiceMonitor for the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# soft prefers a separate machine for each pod, hard requires one, and none has no rule.
+antiAffinity: soft
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+
+# Longest time for which a surplus pod keeps running to move its data, in seconds.
+drainSeconds: 86400
 
 # DNS domain of the Kubernetes cluster, used in the pods' host names.
 domain: cluster.local

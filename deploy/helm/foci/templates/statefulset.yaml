@@ -1,24 +1,49 @@
+{{- $v := include "foci.values" . | fromYaml }}
+{{- $moreDisks := untilStep 2 (int (add1 $v.disks)) 1 }}
+{{- $hasUsers := or $v.users $v.rootUser.secret }}
+# Kubernetes refuses to change serviceName, podManagementPolicy, selector and volumeClaimTemplates, so they
+# must stay as every released chart has rendered them.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
 spec:
   serviceName: {{ .Release.Name }}
-  replicas: {{ .Values.replicas }}
+  replicas: {{ int $v.replicas }}
   # Start all pods together, because a new cluster has no quorum until its nodes have contacted each
   # other. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {app: {{ .Release.Name }}}
   template:
     metadata:
-      labels: {app: {{ .Release.Name }}}
+      labels: {{ merge (dict "app" .Release.Name) (default dict $v.podLabels) | toJson }}
       annotations:
         checksum/config: {{ include (print $.Template.BasePath "/config.yaml") . | sha256sum }}
+        {{- with $v.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
     spec:
-      terminationGracePeriodSeconds: 20
-      securityContext: {runAsNonRoot: true, runAsUser: 1025, runAsGroup: 1025, fsGroup: 1025}
+      serviceAccountName: {{ .Release.Name }}-node
+      enableServiceLinks: false
+      # A pod stops within seconds, unless it drains because replicas was lowered.
+      terminationGracePeriodSeconds: {{ int $v.drainSeconds }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1025
+        runAsGroup: 1025
+        fsGroup: 1025
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- range $name := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- with get $v $name }}
+      {{ $name }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      {{- if or $v.zones (ne $v.antiAffinity "none") }}
       affinity:
+        {{- if eq $v.antiAffinity "soft" }}
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
@@ -26,67 +51,144 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app: {{ .Release.Name }}}
-      initContainers:
-        # The layout is copied only on the first start. After that, the node keeps its copy up to
-        # date.
-        - name: prepare
-          image: {{ .Values.image }}
-          command:
-            - sh
-            - -euc
-            - |
-              umask 077
-              cd /var/lib/foci
-              [ -e layout.json ] || cp /secret/layout.json .
-              cat /secret/cluster.key > cluster.key
-              cat /secret/metrics.token > metrics.token
-              sed "s/POD/$POD/" /config/foci.toml > foci.toml
-          env:
-            - name: POD
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/foci}
-            - {name: config, mountPath: /config}
-            - {name: secret, mountPath: /secret}
+        {{- else if eq $v.antiAffinity "hard" }}
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: {{ .Release.Name }}}
+        {{- end }}
+        {{- with $v.zones }}
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - {key: {{ quote $v.zoneLabel }}, operator: In, values: {{ toJson . }}}
+        {{- end }}
+      {{- end }}
+      {{- if $v.zones }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: {{ quote $v.zoneLabel }}
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {app: {{ .Release.Name }}}
+      {{- end }}
       containers:
         - name: foci
-          image: {{ .Values.image }}
-          args: [serve, --config, /var/lib/foci/foci.toml]
+          image: {{ quote $v.image }}
+          {{- with $v.imagePullPolicy }}
+          imagePullPolicy: {{ . }}
+          {{- end }}
+          args: [pod, --dir, /var/lib/foci]
+          env:
+            - name: FOCI_POD
+              value: |
+                {{- include "foci.pod" . | nindent 16 }}
+            - name: FOCI_POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: FOCI_POD_NODE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            # These two variables are for commands that run with kubectl exec.
+            - {name: FOCI_REMOTE, value: "127.0.0.1:{{ int $v.port }}"}
+            - {name: FOCI_CREDENTIAL, value: /var/lib/foci/admin.credential}
           ports:
-            - {name: foci, containerPort: {{ .Values.port }}}
-            - {name: metrics, containerPort: {{ .Values.metricsPort }}}
+            - {name: foci, containerPort: {{ int $v.port }}}
+            - {name: metrics, containerPort: {{ int $v.metricsPort }}}
+            {{- range $name := list "s3" "console" }}
+            {{- $e := get $v $name }}
+            {{- if ne $e.mode "off" }}
+            - {name: {{ $name }}, containerPort: {{ int $e.port }}}
+            {{- end }}
+            {{- end }}
           livenessProbe:
             httpGet: {path: /healthz, port: metrics}
             periodSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: 20
           startupProbe: # startup may have to read the entire log
             httpGet: {path: /healthz, port: metrics}
-            periodSeconds: 10
-            failureThreshold: 360
+            periodSeconds: 1
+            failureThreshold: 3600
+            terminationGracePeriodSeconds: 20
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
-          resources: {{- toYaml .Values.resources | nindent 12 }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          resources: {{ default dict $v.resources | toJson }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/foci}
-            {{- if .Values.masterKeySecret }}
+            {{- range $moreDisks }}
+            - {name: disk{{ . }}, mountPath: /var/lib/foci/disk{{ . }}}
+            {{- end }}
+            - {name: config, mountPath: /etc/foci/config, readOnly: true}
+            {{- if $v.secret }}
+            - {name: secret, mountPath: /etc/foci/given, readOnly: true}
+            {{- end }}
+            {{- if $v.masterKeySecret }}
             - {name: master-key, mountPath: /etc/foci/keys, readOnly: true}
             {{- end }}
+            {{- if $hasUsers }}
+            - {name: users, mountPath: /etc/foci/users, readOnly: true}
+            {{- end }}
+            {{- range $name := list "s3" "console" }}
+            {{- $e := get $v $name }}
+            {{- if and $e.tlsSecret (ne $e.mode "off") }}
+            - {name: {{ $name }}-tls, mountPath: /etc/foci/{{ $name }}-tls, readOnly: true}
+            {{- end }}
+            {{- end }}
+      # The mode 288 is 0440, for the pod's fsGroup.
       volumes:
-        {{- with .Values.masterKeySecret }}
-        - name: master-key
-          secret: {secretName: {{ . }}, defaultMode: 288} # mode 0440, for the pod's fsGroup
-        {{- end }}
         - name: config
           configMap: {name: {{ .Release.Name }}}
+        {{- with $v.secret }}
         - name: secret
-          secret: {secretName: {{ .Values.secret }}}
+          secret: {secretName: {{ quote . }}, defaultMode: 288, optional: {{ eq . "foci" }}}
+        {{- end }}
+        {{- with $v.masterKeySecret }}
+        - name: master-key
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+        {{- if $hasUsers }}
+        # These Secrets are optional, so that the deletion of a user's Secret cannot keep a node from starting.
+        - name: users
+          projected:
+            defaultMode: 288
+            sources:
+              {{- with $v.rootUser.secret }}
+              - secret:
+                  name: {{ quote . }}
+                  optional: true
+                  items:
+                    - {key: {{ quote $v.rootUser.accessKeyKey }}, path: root/accessKey}
+                    - {key: {{ quote $v.rootUser.secretKeyKey }}, path: root/secretKey}
+              {{- end }}
+              {{- range $i, $user := $v.users }}
+              - secret:
+                  name: {{ quote $user.secret }}
+                  optional: true
+                  items:
+                    - {key: {{ default "secretKey" $user.secretKeyKey | quote }}, path: "{{ $i }}"}
+              {{- end }}
+        {{- end }}
+        {{- range $name := list "s3" "console" }}
+        {{- $e := get $v $name }}
+        {{- if and $e.tlsSecret (ne $e.mode "off") }}
+        - name: {{ $name }}-tls
+          secret: {secretName: {{ quote $e.tlsSecret }}, defaultMode: 288}
+        {{- end }}
+        {{- end }}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    {{- range $disk := prepend $moreDisks 1 }}
+    - metadata: {name: {{ if eq $disk 1 }}data{{ else }}disk{{ $disk }}{{ end }}}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storageClass }}
+        {{- with $v.storageClass }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage }}}
+          requests: {storage: {{ $v.storage }}}
+    {{- end }}

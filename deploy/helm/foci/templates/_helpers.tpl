@@ -1,0 +1,93 @@
+{{/*
+foci.values returns the values as YAML, with defaults. "helm upgrade --reuse-values" replaces values.yaml with
+the values of the installed chart, which may lack the values below. Keep them equal to values.yaml.
+*/}}
+{{- define "foci.values" -}}
+{{- $endpoint := dict "enabled" "auto" "service" (dict "type" "ClusterIP") "ingress" (dict "enabled" false) -}}
+{{- $defaults := dict
+  "groups" 3 "disks" 1 "zoneLabel" "topology.kubernetes.io/zone" "antiAffinity" "soft" "drainSeconds" 86400
+  "s3" (set (deepCopy $endpoint) "port" 9000)
+  "console" (set (deepCopy $endpoint) "port" 9001)
+  "rootUser" (dict "accessKeyKey" "accessKey" "secretKeyKey" "secretKey")
+  "serviceMonitor" (dict "enabled" false "interval" "30s")
+-}}
+{{- $v := mergeOverwrite $defaults (deepCopy .Values) -}}
+{{- /* Each endpoint gets a mode: "on", "off", or "auto", which the pods resolve when they start. */ -}}
+{{- $taken := list (int $v.port) (int $v.metricsPort) -}}
+{{- range $name := list "s3" "console" -}}
+  {{- $e := get $v $name -}}
+  {{- $enabled := toString $e.enabled -}}
+  {{- $exposed := or $e.ingress.enabled $e.tlsSecret (ne $e.service.type "ClusterIP") -}}
+  {{- $mode := "auto" -}}
+  {{- if eq $enabled "false" -}}
+    {{- if $e.ingress.enabled }}{{ fail (printf "%s.ingress.enabled is true, but %s.enabled is false: change one of them" $name $name) }}{{ end -}}
+    {{- $mode = "off" -}}
+  {{- else if or (eq $enabled "true") $exposed -}}
+    {{- if has (int $e.port) $taken }}{{ fail (printf "%s.port %d is also the value of another port: choose a free port" $name (int $e.port)) }}{{ end -}}
+    {{- $mode = "on" -}}
+  {{- else if has (int $e.port) $taken -}}
+    {{- $mode = "off" -}}
+  {{- end -}}
+  {{- if and $e.ingress.enabled (not $e.ingress.host) }}{{ fail (printf "%s.ingress.host is missing: give the host name of the Ingress" $name) }}{{ end -}}
+  {{- if ne $mode "off" }}{{ $taken = append $taken (int $e.port) }}{{ end -}}
+  {{- $_ := set $e "mode" $mode -}}
+{{- end -}}
+{{- if and (or $v.console.ingress.enabled $v.console.publicURL) (not $v.console.trustedProxies) (not $v.console.tlsSecret) -}}
+  {{- fail "the console accepts logins at a public address only over HTTPS: set console.trustedProxies to the network of the proxy that ends TLS, or set console.tlsSecret" -}}
+{{- end -}}
+{{- toYaml $v -}}
+{{- end -}}
+
+{{/* foci.endpoint returns the table [s3] or [console] of foci.toml as JSON. Its argument is a list of the name and the endpoint's values. */}}
+{{- define "foci.endpoint" -}}
+{{- $name := first . }}{{ $e := last . -}}
+{{- $table := dict "listen" (printf ":%d" (int $e.port)) -}}
+{{- if $e.tlsSecret -}}
+  {{- $_ := set $table "cert" (printf "/etc/foci/%s-tls/tls.crt" $name) -}}
+  {{- $_ := set $table "key" (printf "/etc/foci/%s-tls/tls.key" $name) -}}
+{{- else if and (eq $name "console") (ne $e.service.type "ClusterIP") -}}
+  {{- $_ := set $table "self_signed" true -}}
+{{- end -}}
+{{- if $e.publicURL -}}
+  {{- $_ := set $table "public_url" $e.publicURL -}}
+{{- else if $e.ingress.enabled -}}
+  {{- $scheme := ternary "https" "http" (or (eq $name "console") (not (empty $e.ingress.tlsSecret))) -}}
+  {{- $_ := set $table "public_url" (printf "%s://%s" $scheme $e.ingress.host) -}}
+{{- end -}}
+{{- with $e.domain }}{{ $_ := set $table "domain" . }}{{ end -}}
+{{- with $e.trustedProxies }}{{ $_ := set $table "trusted_proxies" . }}{{ end -}}
+{{- toJson $table -}}
+{{- end -}}
+
+{{/* foci.pod describes the release to "foci pod", as the JSON of the type podSpec in internal/cli/container. */}}
+{{- define "foci.pod" -}}
+{{- $v := include "foci.values" . | fromYaml -}}
+{{- $pod := dict
+  "release" .Release.Name "secret" (printf "%s-keys" .Release.Name)
+  "config" "/etc/foci/config/foci.toml" "serviceAccount" "/var/run/secrets/kubernetes.io/serviceaccount"
+  "disks" (int $v.disks) "groups" (int $v.groups) "settings" dict "autoSettings" dict
+-}}
+{{- with $v.secret }}{{ $_ := set $pod "given" (dict "name" . "dir" "/etc/foci/given" "required" (ne . "foci")) }}{{ end -}}
+{{- with $v.zones }}{{ $_ := set $pod "zones" . }}{{ $_ := set $pod "zoneLabel" $v.zoneLabel }}{{ end -}}
+{{- range $name := list "s3" "console" -}}
+  {{- $e := get $v $name -}}
+  {{- if ne $e.mode "off" -}}
+    {{- $_ := set (ternary $pod.settings $pod.autoSettings (eq $e.mode "on")) $name (include "foci.endpoint" (list $name $e) | fromJson) -}}
+  {{- end -}}
+{{- end -}}
+{{- if $v.rootUser.secret }}{{ $_ := set $pod "root" "/etc/foci/users/root" }}{{ end -}}
+{{- $users := list }}{{ $seen := dict -}}
+{{- range $i, $user := $v.users -}}
+  {{- if hasKey $seen $user.name }}{{ fail (printf "users lists %s twice" $user.name) }}{{ end -}}
+  {{- $_ := set $seen $user.name true -}}
+  {{- $users = append $users (dict "name" $user.name "rights" $user.rights "secret" (printf "/etc/foci/users/%d" $i)) -}}
+{{- end -}}
+{{- with $users }}{{ $_ := set $pod "users" . }}{{ end -}}
+{{- $seen = dict -}}
+{{- range $v.buckets -}}
+  {{- if hasKey $seen .name }}{{ fail (printf "buckets lists %s twice" .name) }}{{ end -}}
+  {{- $_ := set $seen .name true -}}
+{{- end -}}
+{{- with $v.buckets }}{{ $_ := set $pod "buckets" . }}{{ end -}}
+{{- toPrettyJson $pod -}}
+{{- end -}}

@@ -1,0 +1,237 @@
+package deploy
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const lifecycleValues = `
+buckets: [{name: docs, versioning: true}, {name: scratch}]
+users:
+  - {name: app, rights: docs=r, secret: users, secretKeyKey: app}
+  - {name: temp, rights: "*=r", secret: users, secretKeyKey: temp}
+  - {name: late, rights: "*=r", secret: missing}
+`
+
+// testLifecycle takes a release with the default shape through install, upgrade, scaling and reinstall.
+func testLifecycle(t *testing.T, c *controlPlane) {
+	in := newInstallation(t, c, "lifecycle", "restricted")
+	in.putSecret("users", map[string]string{"app": "first-secret\n", "temp": "temp-secret"})
+	in.helm("install", chart, lifecycleValues)
+	keys := in.keys()
+	root := func(ordinal int) s3User {
+		return newS3User(t, in.s3Addr(ordinal), keys["accessKey"], keys["secretKey"], nil)
+	}
+	check(t, root(0).putBatch("installed"))
+	check(t, newS3User(t, in.s3Addr(2), "app", "first-secret", nil).hasBatches("installed"))
+	if got := status(http.DefaultClient, "http://"+in.consoleAddr(1)+"/healthz"); got != http.StatusOK {
+		t.Errorf("the console responds with %d", got)
+	}
+	in.checkMetrics(keys["metrics.token"])
+	in.checkRights()
+
+	t.Log("An upgrade applies the changed secret, and keeps the administrator's changes.")
+	in.exec(0, "user", "rm", "temp")
+	check(t, root(1).RemoveBucket(t.Context(), "scratch"))
+	in.putSecret("users", map[string]string{"app": "second-secret", "temp": "temp-secret"})
+	in.helm("upgrade", chart, lifecycleValues+`settings: 'repair.rate = "1GiB"'`)
+	in.awaitRollout()
+	check(t, newS3User(t, in.s3Addr(0), "app", "second-secret", nil).hasBatches("installed"))
+	check(t, newS3User(t, in.s3Addr(0), "app", "first-secret", nil).isRefused())
+	check(t, newS3User(t, in.s3Addr(0), "temp", "temp-secret", nil).isRefused())
+	if exists, err := root(0).BucketExists(t.Context(), "scratch"); exists || err != nil {
+		t.Errorf("the removed bucket exists: %v, %v", exists, err)
+	}
+
+	in.scaleUpAndDown(root)
+
+	t.Log("A reinstall restores the deleted Secret from the volumes, and refills the lost volume of the first pod.")
+	_, err := helm(t, c.dir, "uninstall", "foci", "-n", in.namespace)
+	check(t, err)
+	in.awaitNoPods()
+	in.remove("secrets/foci-keys", "persistentvolumeclaims/data-foci-0")
+	in.helm("install", chart, lifecycleValues+`settings: 'repair.rate = "1GiB"'`)
+	for _, field := range []string{"cluster.key", "metrics.token", "accessKey", "secretKey"} {
+		if got := in.keys()[field]; got != keys[field] || got == "" {
+			t.Errorf("%s has changed", field)
+		}
+	}
+	awaitLayout(t, in.pod(0).env, threePods)
+	check(t, root(0).hasBatches("installed", "grown"))
+	check(t, newS3User(t, in.s3Addr(0), "temp", "temp-secret", nil).isRefused())
+}
+
+const threePods = "[1 2 3] foci-0:1 foci-1:2 foci-2:3"
+
+func (in *installation) scaleUpAndDown(root func(ordinal int) s3User) {
+	t, env := in.t, in.pod(0).env
+	t.Log("New pods add themselves, and surplus pods drain.")
+	in.scale(5)
+	in.awaitRollout()
+	awaitLayout(t, env, threePods+" foci-3:1 foci-4:2")
+	check(t, root(4).putBatch("grown"))
+	surplus := in.pod(3)
+	in.scale(3)
+	surplus.wait(t, true)
+	in.awaitRollout()
+	check(t, contains(surplus.output(), "the node has left the layout"))
+	awaitLayout(t, env, threePods)
+	check(t, root(0).hasBatches("installed", "grown"))
+
+	t.Log("A drained pod joins again with its old volume.")
+	in.scale(4)
+	in.awaitRollout()
+	awaitLayout(t, env, threePods+" foci-3:1")
+
+	t.Log("The last pod of a group keeps serving until replicas is raised again.")
+	last := in.pod(2)
+	in.scale(2)
+	last.awaitLine(t, "the cluster refuses to shrink to 2 pods")
+	check(t, root(2).hasBatches("installed", "grown"))
+	awaitLayout(t, env, threePods+" foci-3:1")
+	in.scale(3)
+	last.wait(t, true)
+	awaitLayout(t, env, threePods)
+	in.awaitRollout()
+	check(t, root(2).hasBatches("installed", "grown"))
+}
+
+// checkMetrics scrapes a pod with the token to which the ServiceMonitor refers.
+func (in *installation) checkMetrics(token string) {
+	r, err := http.NewRequest("GET", fmt.Sprintf("http://%s:%d/metrics", podIP(0), in.port+1), nil)
+	check(in.t, err)
+	r.Header.Set("Authorization", "Bearer "+token)
+	response, err := http.DefaultClient.Do(r)
+	check(in.t, err)
+	if response.Body.Close(); response.StatusCode != http.StatusOK {
+		in.t.Errorf("the metrics respond with %s", response.Status)
+	}
+}
+
+// checkRights checks that the chart's Role grants no more than the pods need.
+func (in *installation) checkRights() {
+	token, err := in.accountToken("foci-node")
+	check(in.t, err)
+	other := object{"apiVersion": "v1", "kind": "Secret", "metadata": object{"name": "other"}}
+	for _, q := range []struct {
+		method, path string
+		body         any
+	}{
+		{"GET", in.path("secrets"), nil},
+		{"GET", in.path("secrets/users"), nil},
+		{"POST", in.path("secrets"), other},
+		{"PATCH", in.path("secrets/other?fieldManager=test"), other},
+		{"DELETE", in.path("secrets/foci-keys"), nil},
+		{"PATCH", in.setPath(), object{}},
+		{"GET", "/api/v1/nodes/node-0", nil},
+	} {
+		if _, err := in.callAs(token, q.method, q.path, q.body); !strings.HasPrefix(fmt.Sprint(err), "403") {
+			in.t.Errorf("%s %s: the result is %v, want status 403", q.method, q.path, err)
+		}
+	}
+}
+
+// testGrowsInZones grows one pod to three with helm template alone, and then checks that no new cluster arises beside old volumes.
+func testGrowsInZones(t *testing.T, c *controlPlane) {
+	in := newInstallation(t, c, "zones", "restricted")
+	values := func(replicas int) string {
+		return fmt.Sprintf(`{replicas: %d, disks: 2, zones: [%s], buckets: [{name: docs}], rootUser: {secret: root}, settings: 'repair.rate = "1GiB"'}`,
+			replicas, strings.Join(zones, ", "))
+	}
+	root := func(ordinal int) s3User { return newS3User(t, in.s3Addr(ordinal), "owner", "owner-secret", nil) }
+	in.putSecret("root", map[string]string{"accessKey": "owner", "secretKey": "owner-secret"})
+	in.sync(values(1))
+	in.awaitRollout()
+	check(t, root(0).putBatch("alone"))
+	in.sync(values(3))
+	const grown = "[1 2 3] foci-0:2 foci-0:2 foci-1:3 foci-1:3 foci-2:1 foci-2:1"
+	awaitLayout(t, in.pod(0).env, grown)
+	key := in.keys()["cluster.key"]
+
+	t.Log("The first pod has lost its volumes, and the Secret is gone. Alone, the pod must not create a cluster.")
+	in.must(t, "DELETE", in.setPath(), nil)
+	in.awaitNoPods()
+	in.remove("secrets/foci-keys", "persistentvolumeclaims/data-foci-0", "persistentvolumeclaims/disk2-foci-0")
+	in.sync(values(1))
+	in.pod(0).awaitLine(t, "no pod mounts the volume claim data-foci-1")
+	in.sync(values(3))
+	in.awaitRollout()
+	awaitLayout(t, in.pod(0).env, grown)
+	if in.keys()["cluster.key"] != key {
+		t.Error("the cluster key has changed")
+	}
+	check(t, root(0).hasBatches("alone"))
+
+	t.Log("With the Secret but without any volume, a pod must not serve an empty store under the old identity.")
+	in.must(t, "DELETE", in.setPath(), nil)
+	in.awaitNoPods()
+	in.remove("persistentvolumeclaims")
+	in.sync(values(1))
+	in.pod(0).awaitLine(t, "if all volumes were deleted on purpose")
+	wantClosed(t, in.s3Addr(0))
+}
+
+// testReleasedChart upgrades an installation of the last released chart, whose layout and keys the user has created.
+func testReleasedChart(t *testing.T, c *controlPlane) {
+	in := newInstallation(t, c, "released", "baseline")
+	dir := t.TempDir()
+	layout(t, dir, "foci-0", fmt.Sprint(podIP(0), ":", in.port))
+	given := map[string]string{"metrics.token": strings.Repeat("x", 32)}
+	for _, name := range []string{"layout.json", "cluster.key"} {
+		given[name] = read(t, filepath.Join(dir, name))
+	}
+	in.putSecret("foci", given)
+	in.helm("install", releasedChart(t), "replicas: 1")
+	admin := []string{fmt.Sprint("FOCI_REMOTE=", podIP(0), ":", in.port), "FOCI_CREDENTIAL=" + filepath.Join(dir, "admin.credential")}
+	write(t, filepath.Join(dir, "batch/0"), "released")
+	_, err := runFoci(admin, "cp", filepath.Join(dir, "batch/0"), "foci://docs/old")
+	check(t, err)
+
+	t.Log("Neither the first nor a later upgrade opens an endpoint.")
+	for _, values := range []string{"replicas: 1", "{replicas: 1, podLabels: {second: upgrade}}"} {
+		in.helm("upgrade", chart, values)
+		in.awaitRollout()
+		wantClosed(t, in.s3Addr(0), in.consoleAddr(0))
+		if got, err := runFoci(admin, "get", "docs/old"); got != "released" {
+			t.Fatalf("the object holds %q: %v", got, err)
+		}
+		if keys := in.keys(); keys["cluster.key"] != given["cluster.key"] || keys["secretKey"] != "" {
+			t.Error("the pods have another cluster key, or have generated a user")
+		}
+	}
+
+	t.Log("A TLS secret asks for S3.")
+	// The pod borrows the API server's certificate, which is valid for 127.0.0.1.
+	trusting := c.http.Transport.(*http.Transport).Clone()
+	trusting.TLSClientConfig.ServerName = "127.0.0.1"
+	in.putSecret("tls", map[string]string{"tls.crt": c.ca, "tls.key": read(t, filepath.Join(c.dir, "apiserver.key"))})
+	in.putSecret("root", map[string]string{"accessKey": "owner", "secretKey": "owner-secret"})
+	in.helm("upgrade", chart, "{replicas: 1, s3: {tlsSecret: tls}, rootUser: {secret: root}}")
+	in.awaitRollout()
+	check(t, newS3User(t, in.s3Addr(0), "owner", "owner-secret", trusting).putBatch("upgraded"))
+	wantClosed(t, in.consoleAddr(0))
+
+	t.Log("The pod refuses the keys of another cluster.")
+	other := t.TempDir()
+	layout(t, other, "foci-0", fmt.Sprint(podIP(0), ":", in.port))
+	in.putSecret("foci", map[string]string{"layout.json": read(t, filepath.Join(other, "layout.json")), "cluster.key": read(t, filepath.Join(other, "cluster.key"))})
+	running := in.pod(0)
+	in.remove("pods/foci-0")
+	running.wait(t, true)
+	until(t, "the new pod fails", func() error { return contains(in.pod(0).output(), "describes another cluster") })
+	in.pod(0).wait(t, false)
+}
+
+func wantClosed(t *testing.T, addrs ...string) {
+	t.Helper()
+	for _, addr := range addrs {
+		if conn, err := net.Dial("tcp", addr); err == nil {
+			conn.Close()
+			t.Errorf("%s accepts connections", addr)
+		}
+	}
+}
