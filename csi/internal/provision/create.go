@@ -149,8 +149,8 @@ func unlessComplete(failure, check error) error {
 // fail handles the failure of fill. Kubernetes repeats a request after a temporary error, but assumes after any other error
 // that no volume exists. The unfinished volume is therefore deleted in that case.
 func (s *Store) fail(ctx context.Context, id string, failure error) error {
-	if IsTemporary(failure) {
-		return failure
+	if isTemporary(failure) {
+		return unfinished(failure)
 	}
 	v, err := s.volumes.edit(ctx, id, func(v *Volume) {
 		if v.State == creating {
@@ -169,8 +169,13 @@ func (s *Store) fail(ctx context.Context, id string, failure error) error {
 	return failure
 }
 
-// IsTemporary reports whether an error may have left work unfinished, so that the caller must repeat the call.
-func IsTemporary(err error) bool {
+// unfinished gives a temporary error the kind Busy, so that the caller repeats the call.
+func unfinished(failure error) error {
+	return &foci.Error{Kind: foci.Busy, Msg: "the work is unfinished", Err: failure}
+}
+
+// isTemporary reports whether a repeated call can succeed.
+func isTemporary(err error) bool {
 	final := []foci.Kind{foci.Invalid, foci.NotFound, foci.TooLarge, foci.Corrupt}
 	return !slices.Contains(final, foci.KindOf(err))
 }

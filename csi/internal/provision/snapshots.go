@@ -45,8 +45,11 @@ func (s *Store) CreateSnapshot(ctx context.Context, name, volumeID string) (Snap
 			return snapshot, err
 		}
 		taken, failure := s.takeSnapshot(ctx, snapshot)
-		if failure == nil || IsTemporary(failure) {
-			return taken, failure
+		if failure == nil {
+			return taken, nil
+		}
+		if isTemporary(failure) {
+			return Snapshot{}, unfinished(failure)
 		}
 		// As for a volume, Kubernetes assumes after this error that no snapshot exists.
 		current, err := s.snapshots.edit(ctx, snapshot.ID, func(s *Snapshot) {
