@@ -83,9 +83,10 @@ export class Cluster {
   /** Starts a member that stores nothing and serves the console to people who log in. Returns the console's port. */
   async serveConsole() {
     const layout = JSON.parse(await readFile(join(this.nodes[0]?.dir ?? "", "layout.json"), "utf8"));
+    const seed = layout.nodes[0].addrs[0].replace(/:\d+-\d+$/, ""); // A seed has no route table.
     const child = this.#spawn(
       ["serve", "--json", "--role", "client", "--dir", "portal", "--key", "data/cluster.key"],
-      ["--cluster", layout.cluster, "--addr", `127.0.0.1:${await freePorts(1)}`, "--seed", layout.nodes[0].addrs[0]],
+      ["--cluster", layout.cluster, "--addr", `127.0.0.1:${await freePorts(1)}`, "--seed", seed],
       ["--console", "127.0.0.1:0", "--stop-at-eof"],
     );
     return new URL(`http://${JSON.parse(await firstLine(child, /"event":"ready"/)).console}`).port;
