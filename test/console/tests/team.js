@@ -80,9 +80,9 @@ browserTest(
     for (const [name, team] of Object.entries(teams)) {
       const visit = await open(`${origin}/filesystems`);
       const { page } = visit;
+      page.setDefaultTimeout(120_000); // The provider's pages are large, and it hashes passwords slowly.
       const updates = await recordUpdates(page);
       await page.getByRole("heading", { name: "Log in to Foci" }).waitFor();
-      while (!(await page.getByRole("link", { name: "Log in with corp" }).count())) await page.reload();
       await page.getByRole("link", { name: "Log in with corp" }).click();
       await provider.logIn(page, name);
       await page.waitForURL(`${origin}/filesystems`);
