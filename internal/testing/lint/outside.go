@@ -56,6 +56,7 @@ var openers = []opener{
 			"internal/node/metrics",              // accepts scrapers' connections and never dials
 			"internal/s3",                        // accepts S3 clients' connections and never dials
 			"internal/console/server.go",         // accepts browsers' connections and never dials
+			"internal/console/portal",            // accepts browsers' connections and never dials
 			"internal/remote/s3store",            // dials other S3 stores
 			"internal/jobs/notify",               // dials webhooks and NATS servers
 			"internal/testing/testports",         // holds ports for tests
@@ -70,6 +71,7 @@ var openers = []opener{
 			"test",                       // scrapes metrics
 			"internal/s3",                // accepts S3 clients' connections and never dials
 			"internal/console/server.go", // accepts browsers' connections and never dials
+			"internal/console/portal",    // accepts browsers' connections and never dials
 			"internal/remote/s3store",    // calls other S3 stores
 			"internal/remote/openid",     // calls OpenID providers
 			"internal/jobs/notify",       // calls webhooks
