@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -138,16 +139,27 @@ func (in *installation) checkRights() {
 // testGrowsInZones grows one pod to three with helm template alone, and then checks that no new cluster arises beside old volumes.
 func testGrowsInZones(t *testing.T, c *controlPlane) {
 	in := newInstallation(t, c, "zones", "restricted")
+	disks := 1
 	values := func(replicas int) string {
-		return fmt.Sprintf(`{replicas: %d, disks: 2, zones: [%s], buckets: [{name: docs}], rootUser: {secret: root}, settings: 'repair.rate = "1GiB"'}`,
-			replicas, strings.Join(zones, ", "))
+		return fmt.Sprintf(`{replicas: %d, disks: %d, zones: [%s], buckets: [{name: docs}], rootUser: {secret: root}, settings: 'repair.rate = "1GiB"'}`,
+			replicas, disks, strings.Join(zones, ", "))
 	}
 	root := func(ordinal int) s3User { return newS3User(t, in.s3Addr(ordinal), "owner", "owner-secret", nil) }
 	in.putSecret("root", map[string]string{"accessKey": "owner", "secretKey": "owner-secret"})
 	in.sync(values(1))
 	in.awaitRollout()
 	check(t, root(0).putBatch("alone"))
+
+	t.Log("The first pod gains a disk, and two pods join.")
+	in.must(t, "DELETE", in.setPath(), object{"propagationPolicy": "Orphan"})
+	until(t, "the StatefulSet is gone", func() error {
+		_, err := in.call("GET", in.setPath(), nil)
+		return contains(fmt.Sprint(err), "404")
+	})
+	disks = 2
 	in.sync(values(3))
+	in.remove("pods/foci-0")
+	in.awaitRollout()
 	const grown = "[1 2 3] foci-0:2 foci-0:2 foci-1:3 foci-1:3 foci-2:1 foci-2:1"
 	awaitLayout(t, in.pod(0).env, grown)
 	key := in.keys()["cluster.key"]
@@ -191,11 +203,11 @@ func testReleasedChart(t *testing.T, c *controlPlane) {
 	_, err := runFoci(admin, "cp", filepath.Join(dir, "batch/0"), "foci://docs/old")
 	check(t, err)
 
-	t.Log("Neither the first nor a later upgrade opens an endpoint.")
-	for _, values := range []string{"replicas: 1", "{replicas: 1, podLabels: {second: upgrade}}"} {
+	t.Log("Neither the first nor a later upgrade opens an endpoint, not even in a new pod.")
+	for last, values := range []string{"replicas: 1", `{replicas: 2, groups: 1, settings: 'repair.rate = "1GiB"'}`} {
 		in.helm("upgrade", chart, values)
 		in.awaitRollout()
-		wantClosed(t, in.s3Addr(0), in.consoleAddr(0))
+		wantClosed(t, in.s3Addr(0), in.consoleAddr(0), in.s3Addr(last), in.consoleAddr(last))
 		if got, err := runFoci(admin, "get", "docs/old"); got != "released" {
 			t.Fatalf("the object holds %q: %v", got, err)
 		}
@@ -203,8 +215,9 @@ func testReleasedChart(t *testing.T, c *controlPlane) {
 			t.Error("the pods have another cluster key, or have generated a user")
 		}
 	}
+	awaitLayout(t, admin, "[1] foci-0:1 foci-1:1")
 
-	t.Log("A TLS secret asks for S3.")
+	t.Log("A TLS secret asks for S3. The same upgrade drains a pod.")
 	// The pod borrows the API server's certificate, which is valid for 127.0.0.1.
 	trusting := c.http.Transport.(*http.Transport).Clone()
 	trusting.TLSClientConfig.ServerName = "127.0.0.1"
@@ -214,7 +227,14 @@ func testReleasedChart(t *testing.T, c *controlPlane) {
 	in.awaitRollout()
 	check(t, newS3User(t, in.s3Addr(0), "owner", "owner-secret", trusting).putBatch("upgraded"))
 	wantClosed(t, in.consoleAddr(0))
+	awaitLayout(t, admin, "[1] foci-0:1")
+	check(t, contains(in.exec(0, "get", "docs/old"), "released"))
+	in.replaceGivenCluster()
+}
 
+// replaceGivenCluster puts the files of another cluster into the Secret foci.
+func (in *installation) replaceGivenCluster() {
+	t := in.t
 	t.Log("The pod refuses the keys of another cluster.")
 	other := t.TempDir()
 	layout(t, other, "foci-0", fmt.Sprint(podIP(0), ":", in.port))
@@ -224,6 +244,18 @@ func testReleasedChart(t *testing.T, c *controlPlane) {
 	running.wait(t, true)
 	until(t, "the new pod fails", func() error { return contains(in.pod(0).output(), "describes another cluster") })
 	in.pod(0).wait(t, false)
+
+	t.Log("With an empty volume and without the pods' Secret, the pod starts the given cluster.")
+	failed := in.pod(0)
+	in.remove("secrets/foci-keys", "persistentvolumeclaims/data-foci-0", "pods/foci-0")
+	until(t, "the next pod starts", func() error {
+		if p := in.pod(0); p != failed {
+			return contains(p.output(), `"msg":"started"`)
+		}
+		return errors.New("the failed pod still exists")
+	})
+	_, err := runFoci(in.pod(0).env, "nodes", "--credential", filepath.Join(other, "admin.credential"))
+	check(t, err)
 }
 
 func wantClosed(t *testing.T, addrs ...string) {

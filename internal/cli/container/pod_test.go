@@ -7,13 +7,19 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -127,6 +133,36 @@ func TestReplacedKeyIsKept(t *testing.T) {
 	if text, _ := os.ReadFile(kept[0]); string(text) != keyText(2) {
 		t.Error("the copy has the wrong key")
 	}
+}
+
+// The released chart needs a layout in the given Secret only for an empty volume.
+func TestGivenKeyWithoutLayout(t *testing.T) {
+	p := &Pod{Node: Node{vol: &volume{dir: t.TempDir()}}, spec: &podSpec{}}
+	p.spec.Given.Dir = t.TempDir()
+	writeFile(t, p.spec.Given.Dir, "cluster.key", keyText(1))
+	_, _, err := p.localSources()
+	wantError(t, "with an empty volume", err, "lacks cluster.key or layout.json")
+	_, err = prepare(t, p.vol.dir, "foci-0")
+	must(t, err)
+	own, given, err := p.localSources()
+	must(t, err)
+	if c, err := p.spec.merge(nil, own, given); err != nil || c.keys[0] != (auth.Key{1}) {
+		t.Errorf("the given key is not used: %v", err)
+	}
+}
+
+func TestChangedCertificateIsReloaded(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no SIGHUP")
+	}
+	reloads, dir := make(chan os.Signal, 1), t.TempDir()
+	signal.Notify(reloads, syscall.SIGHUP)
+	defer signal.Stop(reloads)
+	p := &Pod{Node: Node{config: &settings.Node{S3: settings.S3{Cert: writeFile(t, dir, "tls.crt", "first")}}}}
+	p.reloadCertificate()
+	writeFile(t, dir, "tls.crt", "second")
+	p.reloadCertificate()
+	testwait.Receive(t, 2*time.Minute, "the node is asked to reload", reloads)
 }
 
 func FuzzPodSpec(f *testing.F) {

@@ -170,7 +170,7 @@ func (e *environment) pickKeys(vol *volume, l *layout.Layout) ([]auth.Key, error
 		return refuse("the volume is empty, and a new cluster needs a first user", "set "+envAccessKey+" and "+envSecretKey+", or put a foci.toml on the volume")
 	case e.keys != nil:
 		return e.keys, nil
-	case stored != nil:
+	case stored != nil && (hasData || e.join != nil): // Any other key may be left from an attempt to join a cluster.
 		return stored, nil
 	case hasData || e.join != nil:
 		return refuse("the volume has no "+credential.KeyFile, "set "+envClusterKey+" to the content of that file on another node or in a backup")

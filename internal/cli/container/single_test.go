@@ -136,6 +136,17 @@ func TestVolumeKeepsItsCluster(t *testing.T) {
 	}
 }
 
+// An abandoned attempt to join leaves a key on the volume. A new cluster must not use that key.
+func TestNewClusterHasNewKey(t *testing.T) {
+	dir := t.TempDir()
+	writeFile(t, dir, "cluster.key", keyText(1))
+	_, err := prepare(t, dir, "box")
+	must(t, err)
+	if keys, err := readKeys(dir); err != nil || keys[0] == (auth.Key{1}) {
+		t.Errorf("the new cluster has the old key: %v", err)
+	}
+}
+
 func TestCredentialIsRenewed(t *testing.T) {
 	now, day := time.Now(), 24*time.Hour
 	first, err := currentCredential(nil, auth.Key{1}, now)
