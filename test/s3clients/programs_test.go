@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,14 +26,19 @@ func program(t *testing.T, dir, name string, args ...string) string {
 }
 
 func runProgram(ctx context.Context, dir, name string, args ...string) (string, error) {
+	return runProgramWith(ctx, []string{"AWS_ACCESS_KEY_ID=" + pair.AccessKey, "AWS_SECRET_ACCESS_KEY=" + pair.SecretKey}, dir, name, args...)
+}
+
+// runProgramWith runs a program whose credentials come from the given environment variables.
+func runProgramWith(ctx context.Context, credentials []string, dir, name string, args ...string) (string, error) {
 	c := exec.CommandContext(ctx, name, args...)
-	c.Dir = dir
+	c.Dir, c.Env = dir, slices.Clone(credentials)
 	for _, v := range os.Environ() {
 		if !strings.HasPrefix(v, "AWS_") && !strings.HasPrefix(v, "HOME=") {
 			c.Env = append(c.Env, v)
 		}
 	}
-	c.Env = append(c.Env, "HOME="+dir, "AWS_ACCESS_KEY_ID="+pair.AccessKey, "AWS_SECRET_ACCESS_KEY="+pair.SecretKey, "AWS_DEFAULT_REGION=us-east-1",
+	c.Env = append(c.Env, "HOME="+dir, "AWS_DEFAULT_REGION=us-east-1",
 		"AWS_EC2_METADATA_DISABLED=true", "RESTIC_PASSWORD=x", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
 	out, err := c.CombinedOutput()
 	if err != nil {

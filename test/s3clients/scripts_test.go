@@ -10,20 +10,26 @@ import (
 // TestBoto3 runs boto3 with its default settings, which presign with signature version 2.
 func TestBoto3(t *testing.T) {
 	script, err := filepath.Abs("testdata/boto3_client.py")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	t.Log(program(t, t.TempDir(), pythonsWithBoto3(t)[0], script, "http://"+endpoint))
+}
+
+// pythonsWithBoto3 returns at least one Python that has boto3.
+func pythonsWithBoto3(t *testing.T) (found []string) {
 	// Debian's package is visible only to the system's Python, which may not be the first in PATH.
 	for _, python := range []string{"/usr/bin/python3", "python3"} {
 		if exec.CommandContext(t.Context(), python, "-c", "import boto3").Run() == nil {
-			t.Log(program(t, t.TempDir(), python, script, "http://"+endpoint))
-			return
+			found = append(found, python)
 		}
+	}
+	if found != nil {
+		return found
 	}
 	if os.Getenv("CI") == "" {
 		t.Skip("boto3 is not installed")
 	}
 	t.Fatal("boto3 is not installed")
+	return nil
 }
 
 // TestS3cmdVersion2 runs a multipart upload and a multi-delete with version 2 signatures in headers.
@@ -59,5 +65,6 @@ func TestJavaScriptSDK(t *testing.T) {
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("npm ci: %v\n%s", err, out)
 	}
-	program(t, dir, "node", "client.js", "http://"+endpoint)
+	t.Run("PermanentKey", func(t *testing.T) { program(t, dir, "node", "client.js", "http://"+endpoint) })
+	t.Run("WebIdentity", func(t *testing.T) { newWebIdentity(t, "web-js", dir).run(t, "node", "web-identity.js") })
 }
