@@ -55,9 +55,7 @@ func (c *call) serve() error {
 	c.req.Query = query
 	level := c.locate()
 	if c.isSTS = level == s3op.Service && sts.IsCall(c.req.HTTP, query); c.isSTS {
-		err := c.serveSTS()
-		c.req.Refused = err != nil
-		return err
+		return c.serveSTS()
 	}
 	if c.req.HTTP.Method == http.MethodOptions {
 		return bucketCORS(c).Preflight()
@@ -109,7 +107,8 @@ func (c *call) serve() error {
 var errNoLayout = s3err.ServiceUnavailable.With("this node has no layout yet")
 
 // serveSTS parses and authenticates an STS call, and then runs its handler.
-func (c *call) serveSTS() error {
+func (c *call) serveSTS() (err error) {
+	defer func() { c.req.Refused = err != nil }() // The audit log also records invalid parameters.
 	q, err := sts.Read(&c.req)
 	if err != nil {
 		return err
