@@ -63,6 +63,7 @@ func (w webIdentity) environment() []string {
 	return []string{
 		"AWS_WEB_IDENTITY_TOKEN_FILE=" + filepath.Join(w.dir, "token"), "AWS_ROLE_ARN=arn:aws:iam::000000000000:role/" + w.name,
 		"AWS_ENDPOINT_URL=http://" + endpoint, "AWS_REGION=us-east-1",
+		"AWS_ENDPOINT_URL_STS=http://" + endpoint, // The SDK for Go gets its credentials without regard to AWS_ENDPOINT_URL.
 	}
 }
 
