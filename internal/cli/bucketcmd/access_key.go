@@ -68,6 +68,9 @@ func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account
 		} else if k.Expires, err = timearg.Parse(f.expires, now); err != nil {
 			return k, command.Usagef("--expires needs a duration such as 30d, or a time: %v", err)
 		}
+		if k.Expires.IsZero() { // The zero time would stand for no expiry.
+			return k, command.Usagef("--expires %s is in the past", f.expires)
+		}
 	}
 	return k, command.Usage(k.Check(now))
 }
@@ -133,11 +136,12 @@ type keyLine struct {
 	Created   time.Time `json:"created"`
 	Expires   time.Time `json:"expires,omitzero"`
 	Expired   bool      `json:"expired"`
+	Revoked   bool      `json:"revoked,omitempty"` // Revoked reports whether the person is blocked, or has lost all roles of the key.
 	LastUsed  time.Time `json:"last_used,omitzero"`
 }
 
 func newKeyLine(k *account.Key, now time.Time) keyLine {
-	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.LastUsed}
+	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.Revoked, k.LastUsed}
 	if k.Limit != nil {
 		l.Rights = new(k.Limit.String())
 	}
@@ -152,9 +156,12 @@ func (l *keyLine) row() []string {
 	if l.Rights != nil {
 		limit = cmp.Or(*l.Rights, "-")
 	}
-	if l.Expired {
+	switch {
+	case l.Expired:
 		expires = "expired"
-	} else if !l.Expires.IsZero() {
+	case l.Revoked:
+		expires = "revoked"
+	case !l.Expires.IsZero():
 		expires = command.FormatTime(l.Expires)
 	}
 	if !l.LastUsed.IsZero() {

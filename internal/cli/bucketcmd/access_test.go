@@ -26,8 +26,12 @@ func runLine(t *testing.T, succeeds bool, line, pattern string) {
 	clitest.WantOutput(t, succeeds, pattern, strings.Fields(line)...)
 }
 
+func usersOf(c *testcluster.Cluster) account.Users {
+	return account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: 2 * time.Minute})}
+}
+
 func directoryOf(c *testcluster.Cluster, keys *auth.Keys) *account.Directory {
-	return account.NewDirectory(keys, account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})})
+	return account.NewDirectory(keys, usersOf(c))
 }
 
 // TestAccessCommands runs steps that build on each other in one cluster.
@@ -39,12 +43,20 @@ func TestAccessCommands(t *testing.T) {
 	key := addKeys(t)
 	addRoles(t)
 	addProvider(t, p)
-	if c, _, err := directoryOf(cluster, nil).WebIdentity(t.Context(), p.Token(testprovider.Claims{"groups": "analytics"}), time.Now()); err != nil || c.Rights.String() != "sales=rw" {
-		t.Errorf("the provider's token gives %+v, %v", c, err)
+	person, _, err := directoryOf(cluster, nil).WebIdentity(t.Context(), p.Token(testprovider.Claims{"groups": "analytics"}), time.Now())
+	if err != nil || person.Rights.String() != "sales=rw" {
+		t.Fatalf("the provider's token gives %+v, %v", person, err)
 	}
 	clitest.MustRun(t, "backup", "saved")
 
+	if _, err := usersOf(cluster).AddOwnKey(t.Context(), person, account.KeySpec{Name: "laptop"}, account.NewSecret()); err != nil {
+		t.Fatal(err)
+	}
+	runLine(t, false, "provider set corp --block "+string(person.Principal()), "would block nobody")
+	runLine(t, true, "access-key ls", `\(someone\) +laptop +all of the user's +\d{4}-`)
 	runLine(t, true, "provider unmap corp analysts groups=analytics", "^$")
+	runLine(t, true, "access-key ls", `\(someone\) +laptop +all of the user's +revoked `)
+	runLine(t, true, "access-key ls --json", `"subject":"someone".*"revoked":true`)
 	runLine(t, false, "provider unmap corp analysts groups=analytics", "no such rule")
 	runLine(t, true, "role rm analysts", "provider corp still has rules")
 	runLine(t, true, "role add analysts --rights sales=r", "apply to the new role")
@@ -67,7 +79,7 @@ func addKeys(t *testing.T) (key account.Pair) {
 	runLine(t, true, "user key alice --only", "still has 2 named keys")
 	runLine(t, true, "access-key ls", `alice +gallery +photos=r +\d{4}-\S+ \S+ +never +key~~alice~~gallery\n`)
 	runLine(t, true, "access-key ls alice --json", `"name":"gallery","access_key":"key~~alice~~gallery","rights":"photos=r",.*"expired":false}\n`)
-	for _, flag := range []string{"--rights=", "--rights=admin", "--expires=", "--expires=0", "--expires=-1d", "--expires=30", "--expires=yesterday"} {
+	for _, flag := range []string{"--rights=", "--rights=admin", "--expires=", "--expires=0", "--expires=-1d", "--expires=30", "--expires=yesterday", "--expires=0001-01-01T00:00:00Z"} {
 		if status, _, errs := clitest.Run(t, "access-key", "add", "alice", "bad", flag); status != command.StatusUsage {
 			t.Errorf("%s: status %d: %s", flag, status, errs)
 		}

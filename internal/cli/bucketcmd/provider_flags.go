@@ -8,7 +8,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // providerFlags holds the flags that foci provider add and set share.
@@ -65,6 +67,11 @@ func (f *providerFlags) apply(c *cobra.Command, p *openid.Provider) {
 }
 
 func (f *providerFlags) applyBlocks(p *openid.Provider) error {
+	for _, subject := range f.block {
+		if account.IsPerson(strings.TrimPrefix(subject, string(rights.Client("")))) {
+			return command.Usagef("--block: %q is Foci's name for a person, so it would block nobody; use the subject that the audit log or foci access-key ls --json shows", foci.Clip(subject))
+		}
+	}
 	p.Blocked = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Blocked, f.block))))
 	for _, subject := range f.unblock {
 		i := slices.Index(p.Blocked, subject)

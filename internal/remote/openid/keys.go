@@ -30,7 +30,9 @@ const (
 	downloadBurst    = 3
 	// refreshWait limits how long a request waits for new keys if the old keys accept its token.
 	refreshWait = 2 * time.Second
-	maxKeys     = 128
+	// outageMemory is how long after a failed download such a request does not wait at all.
+	outageMemory = time.Minute
+	maxKeys      = 128
 )
 
 // published holds the documents of a provider. A value is never modified.
@@ -38,10 +40,17 @@ type published struct {
 	discovery *oidc.Provider // discovery is nil if the document was not needed or never arrived.
 	keys      []jose.JSONWebKey
 	fetched   time.Time // fetched is the time of the last download that succeeded completely.
+	tried     time.Time // tried is the start of the last download.
 	err       error     // err is the failure of the last download.
 }
 
 func (d *published) isFresh(now time.Time) bool { return now.Sub(d.fetched) < KeysMaxAge }
+
+// isDown reports whether a recent download has failed. After an earlier failure, the provider may have recovered and
+// withdrawn a key.
+func (d *published) isDown(now time.Time) bool {
+	return d.err != nil && now.Sub(d.tried) < outageMemory
+}
 
 // candidates returns the keys that may have made a signature.
 func (d *published) candidates(h jose.Header) (keys []crypto.PublicKey) {
@@ -159,6 +168,7 @@ func (c *cache) refresh(ctx context.Context, now time.Time, oldUsable bool, down
 		c.running = make(chan struct{})
 		go func() {
 			d := download(*old)
+			d.tried = now
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			close(c.running)
@@ -167,7 +177,7 @@ func (c *cache) refresh(ctx context.Context, now time.Time, oldUsable bool, down
 	}
 	running := c.running
 	c.mu.Unlock()
-	if running == nil || oldUsable && old.err != nil {
+	if running == nil || oldUsable && old.isDown(now) {
 		return old
 	}
 	var impatient <-chan time.Time

@@ -122,17 +122,6 @@ func (c *Client) UserName() string {
 	return c.Name
 }
 
-// Principals returns every name to which a Deny applies: the user or person, and "role/NAME" for each role.
-func (c *Client) Principals() (names []string) {
-	if owner := cmp.Or(c.Identity.Owner(), c.Name); owner != "" {
-		names = append(names, owner)
-	}
-	for _, r := range c.Identity.Roles {
-		names = append(names, rolePrefix+r.Name)
-	}
-	return names
-}
-
 // Role returns the name of the client's role if there is exactly one, and otherwise "".
 func (c *Client) Role() string {
 	if len(c.Identity.Roles) != 1 {

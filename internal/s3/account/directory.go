@@ -124,18 +124,42 @@ func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*
 // plainSecret is a decrypted or derived secret.
 type plainSecret struct{ text, fingerprint string }
 
-// proof recognizes a secret without holding it.
+// proof recognizes one secret.
 type proof struct {
-	sum         [sha256.Size]byte
+	sum         [sha256.Size]byte // sum recognizes the secret's text.
+	signing     *sigv4.Secrets    // signing recognizes the secret's signatures.
 	fingerprint string
 }
 
 func (c *Client) setSecrets(secrets []plainSecret) {
 	var texts []string
 	for _, s := range secrets {
-		texts, c.proofs = append(texts, s.text), append(c.proofs, proof{sha256.Sum256([]byte(s.text)), s.fingerprint})
+		texts = append(texts, s.text)
+		c.proofs = append(c.proofs, proof{sha256.Sum256([]byte(s.text)), sigv4.NewSecrets(s.text), s.fingerprint})
 	}
 	c.Secrets = sigv4.NewSecrets(texts...)
+}
+
+// provedBy returns a copy of the client whose identity ends with the given secret.
+func (c *Client) provedBy(p proof) *Client {
+	proved := *c
+	if c.Identity.KeyID == "" && c.Session == nil { // A named key or a session has only one secret.
+		proved.Identity.Secret = p.fingerprint
+	}
+	return &proved
+}
+
+// Signer calls verify with each of the client's secrets, and returns the client as the holder of the first secret that
+// verify accepts. Pass that client to [Directory.Issue]. Otherwise the holder of a user's previous secret would get a
+// session that lasts as long as the current secret.
+func (c *Client) Signer(verify func(*sigv4.Secrets) error) (*Client, error) {
+	err := foci.Errorf(foci.Denied, "%w", ErrWrongSecret)
+	for _, p := range c.proofs {
+		if err = verify(p.signing); err == nil {
+			return c.provedBy(p), nil
+		}
+	}
+	return nil, err
 }
 
 // derived returns the secrets of a derived key pair, one for each valid cluster key.
@@ -167,11 +191,7 @@ func (b *Directory) Authenticate(ctx context.Context, access, secret string, now
 			return nil, err
 		}
 		b.NoteUse(c, now)
-		login := *c
-		if login.Identity.KeyID == "" {
-			login.Identity.Secret = p.fingerprint
-		}
-		return &login, nil
+		return c.provedBy(p), nil
 	}
 	return nil, wrong
 }

@@ -65,7 +65,8 @@ type Key struct {
 	AccessKey string
 	Limit     *rights.Rights
 	Created   time.Time
-	Expires   time.Time
+	Expires   time.Time // Expires is the key's expiry, or the end of a person's roles if that is earlier.
+	Revoked   bool      // Revoked reports whether the person is blocked, or has lost all roles of the key.
 	LastUsed  time.Time // LastUsed can be [UseInterval] too early. It is zero if no use was recorded.
 
 	secret Secret
@@ -163,7 +164,7 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 // RemoveKeysOfProvider deletes the keys of all people from a provider that was removed.
 func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error {
 	for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.AccessKeys + personPrefix + provider + "."}) {
-		if owner := strings.TrimPrefix(item.Key, reserved.AccessKeys); err == nil && isPerson(owner) {
+		if owner := strings.TrimPrefix(item.Key, reserved.AccessKeys); err == nil && IsPerson(owner) {
 			err = u.writeKeyring(ctx, owner, &keyring{version: item.Version})
 		}
 		if err != nil {
@@ -198,7 +199,7 @@ func (u Users) ownedKeyring(ctx context.Context, owner string) (ring *keyring, u
 	if err := auth.CheckName(owner); err != nil {
 		return nil, nil, err
 	}
-	if ring, err = u.readKeyring(ctx, owner); err != nil || isPerson(owner) {
+	if ring, err = u.readKeyring(ctx, owner); err != nil || IsPerson(owner) {
 		return ring, nil, err
 	}
 	if user, _, err = u.existing(ctx, owner); err != nil {
@@ -217,13 +218,23 @@ func (u Users) ownedKeyring(ctx context.Context, owner string) (ring *keyring, u
 	return &keyring{version: ring.version}, user, nil
 }
 
-// Keys returns the named keys of a user or a person in the order of their names, including expired keys.
-func (u Users) Keys(ctx context.Context, owner string) (keys []Key, err error) {
-	ring, _, err := u.ownedKeyring(ctx, owner)
+// Keys returns the named keys of a user or a person in the order of their names, including expired and
+// revoked keys.
+func (u Users) Keys(ctx context.Context, owner string) ([]Key, error) {
+	return u.lister().listKeys(ctx, owner)
+}
+
+// lister returns a resolver for one listing. Its clock stands still, so it reads each role and provider only once.
+func (u Users) lister() resolver {
+	return resolver{Directory: &Directory{users: u, records: newRecordCaches()}, now: time.Now()}
+}
+
+func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err error) {
+	ring, _, err := r.users.ownedKeyring(ctx, owner)
 	if err != nil || len(ring.Keys) == 0 {
 		return nil, err
 	}
-	used, _, err := u.readUses(ctx, owner)
+	used, _, err := r.users.readUses(ctx, owner)
 	if err != nil {
 		return nil, err
 	}
@@ -233,20 +244,38 @@ func (u Users) Keys(ctx context.Context, owner string) (keys []Key, err error) {
 			return nil, err
 		}
 		if k.Login != nil {
-			key.Person, key.Subject = k.Login.Person, k.Login.Subject
+			if err := r.describeLogin(ctx, &key, k.Login); err != nil {
+				return nil, err
+			}
 		}
 		keys = append(keys, key)
 	}
 	return keys, nil
 }
 
+// describeLogin adds the person, and the present state of the person's roles, to the description of a key.
+func (r resolver) describeLogin(ctx context.Context, key *Key, login *Identity) error {
+	key.Person, key.Subject = login.Person, login.Subject
+	c := &Client{Identity: *login}
+	switch err := r.resolvePerson(ctx, c); {
+	case errors.Is(err, ErrRevoked):
+		key.Revoked = true
+	case err != nil && !errors.Is(err, ErrExpired):
+		return err
+	case c.Expires.Before(key.Expires):
+		key.Expires = c.Expires
+	}
+	return nil
+}
+
 // AllKeys returns the named keys of all users and people.
 func (u Users) AllKeys(ctx context.Context) (all []Key, err error) {
+	r := u.lister()
 	for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.AccessKeys}) {
 		if err != nil {
 			return nil, err
 		}
-		keys, err := u.Keys(ctx, strings.TrimPrefix(item.Key, reserved.AccessKeys))
+		keys, err := r.listKeys(ctx, strings.TrimPrefix(item.Key, reserved.AccessKeys))
 		if err != nil && foci.KindOf(err) != foci.NotFound {
 			return nil, err
 		}
@@ -255,7 +284,7 @@ func (u Users) AllKeys(ctx context.Context) (all []Key, err error) {
 	return all, nil
 }
 
-// LockedOutKeys is like [Users.LockedOut] for named keys that have not expired. It returns their access keys.
+// LockedOutKeys is like [Users.LockedOut] for named keys that are neither expired nor revoked. It returns their access keys.
 func (u Users) LockedOutKeys(ctx context.Context, nodes []client.NodeStatus) (access []string, err error) {
 	lost, err := sealing.LostKeys(ctx, u.Session, nodes)
 	if err != nil || len(lost) == 0 {
@@ -263,7 +292,7 @@ func (u Users) LockedOutKeys(ctx context.Context, nodes []client.NodeStatus) (ac
 	}
 	all, err := u.AllKeys(ctx)
 	for _, k := range all {
-		if lost.Seals(k.secret) && (k.Expires.IsZero() || k.Expires.After(time.Now())) {
+		if lost.Seals(k.secret) && !k.Revoked && (k.Expires.IsZero() || k.Expires.After(time.Now())) {
 			access = append(access, k.AccessKey)
 		}
 	}

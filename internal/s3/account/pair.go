@@ -21,7 +21,7 @@ const separator = "~"
 
 // CheckName fails with Invalid unless name can be given to a user or to a credential.
 func CheckName(name string) error {
-	if isPerson(name) {
+	if IsPerson(name) {
 		return foci.Errorf(foci.Invalid, "client name %q: names of this form are reserved for people from an OpenID provider", name)
 	}
 	return auth.CheckName(name)

@@ -24,7 +24,8 @@ const personPrefix = "oidc."
 
 var personName = regexp.MustCompile(`^oidc\.[^.]+\.[0-9a-f]{32}$`)
 
-func isPerson(name string) bool {
+// IsPerson reports whether a name has the form that [Identity.Owner] gives to an OpenID person.
+func IsPerson(name string) bool {
 	return strings.HasPrefix(name, personPrefix) && personName.MatchString(name)
 }
 

@@ -115,6 +115,27 @@ func testPersonsKey(t *testing.T, r *rig) {
 	}
 }
 
+// testListedKeys checks that the list of a person's keys follows the person's roles.
+func testListedKeys(t *testing.T, r *rig) {
+	ctx, p := t.Context(), r.startProvider("list")
+	r.now = r.now.Add(-30 * time.Minute)
+	login := must(r.person(p.Token(inGroups("r", "w"))))(t)
+	must(r.AddOwnKey(ctx, login, KeySpec{Name: "laptop"}, NewSecret()))(t)
+	want := func(lasts time.Duration, revoked bool) {
+		t.Helper()
+		if k := must(r.Keys(ctx, login.Identity.Owner()))(t)[0]; k.Revoked != revoked || !k.Expires.Equal(time.Unix(login.Identity.Since, 0).Add(lasts)) {
+			t.Errorf("the key is listed with the expiry %v and revoked=%v, want %v after the login and %v", k.Expires, k.Revoked, lasts, revoked)
+		}
+	}
+	want(2*time.Hour, false)
+	check(t, r.roles.Remove(ctx, "list-r"))
+	want(time.Hour, false)
+	check(t, r.roles.Update(ctx, "list-w", func(r *Role) error { r.MaxDuration = MinDuration; return nil }))
+	want(MinDuration, false)
+	r.changeProvider("list", func(p *openid.Provider) { p.Rules = nil })
+	want(2*time.Hour, true)
+}
+
 func (r *rig) beginLogin(provider string) (openid.Login, string) {
 	login, address, err := r.BeginLogin(r.t.Context(), provider, "http://localhost/callback", r.later())
 	check(r.t, err)

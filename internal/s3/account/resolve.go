@@ -158,7 +158,8 @@ func grantOf(role *Role, ruleID string) RoleGrant {
 	return RoleGrant{role.Name, fingerprint(role.ID + " " + ruleID)}
 }
 
-// applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended.
+// applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended. It
+// also sets the client's expiry if it fails with [ErrExpired].
 func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGrant, *Role) bool) error {
 	id, since := &c.Identity, time.Unix(c.Identity.Since, 0).UTC()
 	var current []RoleGrant
@@ -179,16 +180,16 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGr
 		}
 		current, c.Rights = append(current, g), c.Rights.Union(more)
 	}
-	switch {
+	switch c.Expires = since.Add(c.maxDuration); {
 	case c.maxDuration == 0:
 		return refuse(ErrRevoked, "the role was removed, or is not granted any more")
 	case len(current) == 0:
-		return expiredAt(since.Add(c.maxDuration))
+		return expiredAt(c.Expires)
 	case len(current) == 1:
 		c.Name = rolePrefix + current[0].Name
 	default:
 		c.Name = "oidc/" + id.Provider + "/" + id.Subject
 	}
-	id.Roles, c.Expires = current, since.Add(c.maxDuration)
+	id.Roles = current
 	return nil
 }

@@ -59,7 +59,7 @@ func TestAccounts(t *testing.T) {
 		"altered token": testAlteredToken, "session rights": testSessionRights, "session duration": testSessionDuration, "roles": testRoles,
 		"no escalation": testNoEscalation, "cluster key rotation": testClusterKeyRotation, "stale cache": testStaleCache, "derived pair": testDerivedPair,
 		"web identity": testWebIdentity, "revoked person": testRevokedPerson, "person's key": testPersonsKey, "code flow": testCodeFlow,
-		"UserInfo": testUserInfo, "Kubernetes": testKubernetes,
+		"UserInfo": testUserInfo, "Kubernetes": testKubernetes, "signer": testSigner, "listed keys": testListedKeys,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := shared.server(t, shared.key)

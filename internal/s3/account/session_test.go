@@ -2,6 +2,9 @@ package account
 
 import (
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +12,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -78,7 +83,7 @@ func testRoles(t *testing.T, r *rig) {
 	}
 	s := r.issue(kim, SessionRequest{Role: "lake"})
 	wantRights(t, s.Client, "lake=rw")
-	if c := s.Client; c.Name != "role/lake" || c.UserName() != "" || c.Principal() != "client/kim" || !slices.Equal(c.Principals(), []string{"kim", "role/lake"}) {
+	if c := s.Client; c.Name != "role/lake" || c.UserName() != "" || c.Principal() != "client/kim" || c.Role() != "lake" {
 		t.Errorf("the role's session is %+v", c)
 	}
 	update := func(change func(*Role)) {
@@ -114,12 +119,31 @@ func testNoEscalation(t *testing.T, r *rig) {
 	}
 }
 
+// testSigner checks that a session ends with the secret that has requested it, and not with the user's newest secret.
+func testSigner(t *testing.T, r *rig) {
+	ctx, previous, current := t.Context(), r.addUser("quin", "*=rw"), Pair{"quin", NewSecret()}
+	check(t, r.Renew(ctx, "quin", current.SecretKey, false))
+	found := must(r.Directory.Find(ctx, "quin", r.now))(t)
+	signer := func(c *Client, p Pair) (*Client, error) {
+		request := httptest.NewRequestWithContext(ctx, http.MethodGet, sigv4.Presign(url.URL{Scheme: "http", Host: "localhost", Path: "/"}, url.Values{}, p.AccessKey, p.SecretKey, r.now, time.Hour), nil)
+		claim := must(sigv4.Parse(request, request.URL.Query(), r.now))(t)
+		return c.Signer(func(s *sigv4.Secrets) error { return claim.Verify(request, s) })
+	}
+	wantError(t, errorOf(signer(found, Pair{"quin", NewSecret()})), s3err.SignatureDoesNotMatch, "")
+	ending, lasting := r.issue(must(signer(found, previous))(t), SessionRequest{}), r.issue(must(signer(found, current))(t), SessionRequest{})
+	child := r.issue(must(signer(lasting.Client, lasting.Pair))(t), SessionRequest{})
+	check(t, r.Renew(ctx, "quin", NewSecret(), false))
+	wantError(t, errorOf(r.session(ending)), ErrRevoked, "secret key was replaced")
+	must(r.session(lasting))(t)
+	must(r.session(child))(t)
+}
+
 func testClusterKeyRotation(t *testing.T, r *rig) {
 	parent, next := r.client(r.addUser("noa", "*=rw")), auth.Key{2}
 	before, after := r.issue(parent, SessionRequest{}), r.server(t, next, r.key).issue(parent, SessionRequest{})
 	for _, s := range []*Credentials{before, after} {
 		for _, keys := range [][]auth.Key{{r.key, next}, {next, r.key}} {
-			if c := must(r.server(t, keys...).session(s))(t); c.proofs[0] != s.Client.proofs[0] {
+			if c := must(r.server(t, keys...).session(s))(t); c.proofs[0].sum != s.Client.proofs[0].sum {
 				t.Error("the session has another secret")
 			}
 		}
