@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -86,6 +87,29 @@ func testReadOnly(t *testing.T, x *fixture, a, b *kubeNode) {
 	wantDenied(t, "writing with a reader's credential", errorOf(focifs.Open(t.Context(), x.dial(t, x.path("reader.credential")), id, focifs.Options{})))
 }
 
+// testReadOnlyPersistentVolume acts like Kubernetes for a PersistentVolume with readOnly. Only the attacher passes that
+// field to the driver, and only if the driver has the capability.
+func testReadOnlyPersistentVolume(t *testing.T, x *fixture, a, _ *kubeNode) {
+	ctx, id := t.Context(), x.create(t, claim(mib, nil))
+	at := a.attach(t, id, capability())
+	capabilities, err := x.ControllerGetCapabilities(ctx, &csi.ControllerGetCapabilitiesRequest{})
+	must(t, err)
+	q := &csi.ControllerPublishVolumeRequest{VolumeId: id, NodeId: a.id, VolumeCapability: capability()}
+	q.Readonly = slices.ContainsFunc(capabilities.Capabilities, func(c *csi.ControllerServiceCapability) bool {
+		return c.GetRpc().GetType() == csi.ControllerServiceCapability_RPC_PUBLISH_READONLY
+	})
+	wantCode(t, "attaching again as read-only", errorOf(x.ControllerPublishVolume(ctx, q)), codes.AlreadyExists)
+	must(t, errorOf(x.ControllerUnpublishVolume(ctx, &csi.ControllerUnpublishVolumeRequest{VolumeId: id, NodeId: a.id})))
+	granted, err := x.ControllerPublishVolume(ctx, q)
+	must(t, err)
+	at.stage.PublishContext = granted.PublishContext
+	must(t, errorOf(a.NodeStageVolume(ctx, at.stage)))
+	t.Cleanup(func() { must(t, at.unstage()) })
+	if err := os.Mkdir(at.addPod(t, false)+"/dir", 0o755); !errors.Is(err, unix.EROFS) {
+		t.Errorf("writing to a read-only PersistentVolume: %v", err)
+	}
+}
+
 // writeAs creates a file as the user of a pod.
 func writeAs(path string, uid uint32, groups ...uint32) error {
 	cmd := exec.Command("/bin/sh", "-c", `echo text > "$0"`, path)
@@ -157,7 +181,10 @@ func testBadRequests(t *testing.T, x *fixture, a, _ *kubeNode) {
 		t.Errorf("the refused requests have left buckets: %q", now)
 	}
 
-	at, dir := a.mount(t, x.create(t, claim(mib, nil)), capability())
+	q := claim(mib, nil)
+	q.Parameters = map[string]string{"leaseTTL": "5m"} // The mount counts as running even if the machine stalls.
+	at, dir := a.mount(t, x.create(t, q), capability())
+	wantCode(t, "deleting a mounted volume", errorOf(x.DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: at.stage.VolumeId})), codes.FailedPrecondition)
 	outside, link := x.path("outside"), a.path("kubelet", "link")
 	must(t, errors.Join(os.Mkdir(outside, 0o755), os.Symlink(outside, link)))
 	for _, target := range []string{outside, link, link + "/target", a.path("kubelet") + "/../state", "relative"} {

@@ -68,6 +68,10 @@ func TestChart(t *testing.T) {
 			t.Errorf("the chart lacks %q (%v)", want, err)
 		}
 	}
+	text, err := exec.Command("helm", "template", chartDir, "--set=controller.nodeselector.trusted=yes").CombinedOutput()
+	if err == nil || !bytes.Contains(text, []byte("nodeselector")) {
+		t.Errorf("a misspelled value gives %v and %.200q", err, text)
+	}
 	for _, flags := range [][]string{nil, {"--values", filepath.Join(chartDir, "ci", "external.yaml")}} {
 		var commands []string
 		for _, m := range render(t, flags...) {

@@ -37,6 +37,7 @@ func TestDriver(t *testing.T) {
 		{"SnapshotsAndClones", testSnapshotsAndClones},
 		{"CredentialReachesOneVolume", testCredentialReachesOneVolume},
 		{"ReadOnly", testReadOnly},
+		{"ReadOnlyPersistentVolume", testReadOnlyPersistentVolume},
 		{"UsersAndGroups", testUsersAndGroups},
 		{"StaticVolume", testStaticVolume},
 		{"BadRequests", testBadRequests},
@@ -95,6 +96,7 @@ func testQuotaAndExpansion(t *testing.T, x *fixture, a, b *kubeNode) {
 		}
 		return nil
 	})
+	must(t, at.unpublish(at.addPod(t, false))) // A full volume does not keep a pod from stopping.
 	expand := func(size int64) int64 {
 		r, err := x.ControllerExpandVolume(t.Context(), &csi.ControllerExpandVolumeRequest{VolumeId: id, CapacityRange: &csi.CapacityRange{RequiredBytes: size}})
 		must(t, err)
@@ -133,7 +135,6 @@ func testSnapshotsAndClones(t *testing.T, x *fixture, a, b *kubeNode) {
 	must(t, os.WriteFile(clone+"/file", before, 0o644))
 	wantContent(t, dir+"/file", after)
 
-	wantCode(t, "deleting a mounted volume", errorOf(x.DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: id})), codes.FailedPrecondition)
 	must(t, errors.Join(at.unpublish(dir), at.unstage(), errorOf(x.DeleteVolume(ctx, &csi.DeleteVolumeRequest{VolumeId: id}))))
 	attach := &csi.ControllerPublishVolumeRequest{VolumeId: id, NodeId: a.id, VolumeCapability: capability()}
 	wantCode(t, "attaching a deleted volume", errorOf(x.ControllerPublishVolume(ctx, attach)), codes.NotFound)

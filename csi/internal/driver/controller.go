@@ -25,6 +25,8 @@ type Controller struct {
 	Authority func() (*auth.Authority, error)
 	// Static lists the existing file systems that persistent volumes may name.
 	Static []string
+
+	attachments attachments
 }
 
 // ControllerGetCapabilities lists the supported calls.
@@ -35,6 +37,8 @@ func (c *Controller) ControllerGetCapabilities(context.Context, *csi.ControllerG
 		csi.ControllerServiceCapability_RPC_LIST_VOLUMES, csi.ControllerServiceCapability_RPC_CLONE_VOLUME,
 		csi.ControllerServiceCapability_RPC_EXPAND_VOLUME, csi.ControllerServiceCapability_RPC_CREATE_DELETE_SNAPSHOT,
 		csi.ControllerServiceCapability_RPC_LIST_SNAPSHOTS, csi.ControllerServiceCapability_RPC_GET_SNAPSHOT,
+		// Without this capability, Kubernetes ignores the field readOnly of a PersistentVolume.
+		csi.ControllerServiceCapability_RPC_PUBLISH_READONLY,
 	} {
 		rpc := &csi.ControllerServiceCapability_Rpc{Rpc: &csi.ControllerServiceCapability_RPC{Type: t}}
 		response.Capabilities = append(response.Capabilities, &csi.ControllerServiceCapability{Type: rpc})
@@ -158,7 +162,7 @@ func (c *Controller) ValidateVolumeCapabilities(ctx context.Context, q *csi.Vali
 	}}, nil
 }
 
-// ControllerPublishVolume grants a volume to a node. It stores nothing.
+// ControllerPublishVolume grants a volume to a node. It stores nothing in the cluster.
 func (c *Controller) ControllerPublishVolume(ctx context.Context, q *csi.ControllerPublishVolumeRequest) (*csi.ControllerPublishVolumeResponse, error) {
 	o, err := parseCapability(q.VolumeCapability)
 	if err = cmp.Or(required("volume ID", q.VolumeId), required("node ID", q.NodeId), err, checkVolumeContext(q.VolumeContext)); err != nil {
@@ -178,6 +182,9 @@ func (c *Controller) ControllerPublishVolume(ctx context.Context, q *csi.Control
 	}
 	readOnly := o.readOnly || q.Readonly
 	sealed, err := node.Issue(ca, q.VolumeId, bucket, readOnly)
+	if err == nil {
+		err = c.attachments.add(q.VolumeId, q.NodeId, readOnly)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +192,8 @@ func (c *Controller) ControllerPublishVolume(ctx context.Context, q *csi.Control
 	return &csi.ControllerPublishVolumeResponse{PublishContext: map[string]string{grantKey: sealed, readOnlyKey: strconv.FormatBool(readOnly)}}, nil
 }
 
-// ControllerUnpublishVolume has nothing to undo. Only the deny lists of the Foci nodes can revoke a credential.
+// ControllerUnpublishVolume forgets a grant. Only the deny lists of the Foci nodes can revoke a credential.
 func (c *Controller) ControllerUnpublishVolume(_ context.Context, q *csi.ControllerUnpublishVolumeRequest) (*csi.ControllerUnpublishVolumeResponse, error) {
+	c.attachments.remove(q.VolumeId, q.NodeId)
 	return &csi.ControllerUnpublishVolumeResponse{}, required("volume ID", q.VolumeId)
 }

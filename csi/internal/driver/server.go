@@ -4,7 +4,8 @@
 // with package grant. The [Node] runs on every Kubernetes node. It has package mounter mount each volume once at its
 // staging path, and gives each pod a bind mount of that path.
 //
-// gRPC runs each request on a goroutine, and package serial orders the requests for one volume. The package has no locks.
+// gRPC runs each request on a goroutine, and package serial orders the requests for one volume.
+// The package's only lock, attachments.mu, is never held with another lock.
 package driver
 
 import (

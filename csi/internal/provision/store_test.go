@@ -2,6 +2,7 @@ package provision
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -41,6 +42,7 @@ func TestStore(t *testing.T) {
 	for name, test := range map[string]func(t *testing.T, first, second *Store){
 		"UnfinishedVolumeIsTakenOver": testTakeover, "ConcurrentCalls": testConcurrentCalls, "ForeignBucketStays": testForeignBucket,
 		"InterruptedSnapshot": testInterruptedSnapshot, "InterruptedDeletion": testInterruptedDeletion, "Parameters": testParameters,
+		"ManyVolumesAtOnce": testManyVolumes,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, New(c), New(c)) })
 	}
@@ -122,6 +124,23 @@ func testConcurrentCalls(t *testing.T, first, second *Store) {
 	if _, err := first.Expand(ctx, id, 100, 200); !errors.Is(err, ErrCapacity) {
 		t.Errorf("shrinking the volume: %v", err)
 	}
+}
+
+// testManyVolumes changes the layout from several calls at once, as the claims of a StatefulSet do.
+func testManyVolumes(t *testing.T, s, _ *Store) {
+	var calls sync.WaitGroup
+	for i := range int64(6) {
+		calls.Go(func() {
+			v, err := s.Create(t.Context(), Request{Name: fmt.Sprint("claim-", i), Required: 100 + i})
+			if quota := s.client.Bucket(v.ID).Quota; err != nil || quota == nil || quota.Bytes != 100+i {
+				t.Errorf("volume %d has the quota %v (%v)", i, quota, err)
+			}
+			if err := s.Delete(t.Context(), v.ID); err != nil || s.client.HasBucket(v.ID) {
+				t.Errorf("volume %d has outlasted its deletion (%v)", i, err)
+			}
+		})
+	}
+	calls.Wait()
 }
 
 func testForeignBucket(t *testing.T, s, _ *Store) {
