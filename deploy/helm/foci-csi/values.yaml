@@ -29,6 +29,9 @@ storageClasses:
 # Name of the VolumeSnapshotClass, or "" for none. The chart creates the class if the cluster has the snapshot CRDs.
 snapshotClass: foci
 
+# With File, the kubelet gives a pod's fsGroup access to every file of its volume. With None, it changes no file.
+fsGroupPolicy: File
+
 # The kubelet's directory on the Kubernetes nodes.
 kubeletDir: /var/lib/kubelet
 

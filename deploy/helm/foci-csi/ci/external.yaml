@@ -7,6 +7,7 @@ foci:
   secret: foci-authority
   separateAuthority: true
 staticFileSystems: [home, "2026"]
+fsGroupPolicy: None
 storageClasses:
   - name: foci-fast
     default: true

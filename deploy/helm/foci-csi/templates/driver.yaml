@@ -6,18 +6,14 @@ spec:
   # Attaching a volume gives the node a credential for that volume.
   attachRequired: true
   podInfoOnMount: false
-  # By default, the kubelet ignores fsGroup for ReadWriteMany volumes.
-  fsGroupPolicy: File
+  fsGroupPolicy: {{ .Values.fsGroupPolicy | default "File" }}
   volumeLifecycleModes: [Persistent]
-{{- range $class := .Values.storageClasses }}
-{{- range $key, $_ := omit $class "name" "default" "reclaimPolicy" "parameters" "mountOptions" }}
-{{- fail (printf "storageClasses has the unknown field %s: use name, default, reclaimPolicy, parameters or mountOptions" $key) }}
-{{- end }}
+{{- range .Values.storageClasses }}
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
-  name: {{ required "each entry of storageClasses needs a name" .name | quote }}
+  name: {{ quote .name }}
   {{- if .default }}
   annotations: {storageclass.kubernetes.io/is-default-class: "true"}
   {{- end }}
