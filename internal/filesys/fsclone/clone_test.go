@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -93,6 +94,12 @@ func TestCloneOfEachSnapshot(t *testing.T) {
 			must(t, err)
 		}
 	}
+	// With an empty trash, only the snapshots keep the removed pages and blocks.
+	must(t, home.Close())
+	source, err := volume.Open(t.Context(), c, "home", volume.Options{})
+	must(t, err)
+	defer func() { must(t, source.Close(t.Context())) }()
+	must(t, source.Do(t.Context(), func(call *mount.Call) error { return call.Reclaim(true) }))
 	for name, files := range want {
 		bucket := "clone" + name
 		must(t, Clone(t.Context(), c, Source{"home", name}, bucket, volume.CreateOptions{}))
@@ -104,8 +111,8 @@ func TestCloneOfEachSnapshot(t *testing.T) {
 		}
 		verify(t, c, bucket, files)
 	}
-	if snapshots, err := home.Snapshots(); err != nil || len(snapshots) != 2 {
-		t.Errorf("the source has the snapshots %v (%v), want both", snapshots, err)
+	if catalog, err := source.Catalog(t.Context()); err != nil || len(catalog.Visible()) != 2 {
+		t.Errorf("the source has the snapshots %v (%v), want both", catalog.Snapshots, err)
 	}
 	if err := Clone(t.Context(), c, Source{"home", "third"}, "missing", volume.CreateOptions{}); foci.KindOf(err) != foci.NotFound || c.HasBucket("missing") {
 		t.Errorf("cloning a missing snapshot: %v", err)
