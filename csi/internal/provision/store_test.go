@@ -126,16 +126,29 @@ func testConcurrentCalls(t *testing.T, first, second *Store) {
 	}
 }
 
+// likeKubernetes repeats a call after a temporary error, such as a competing change of the layout.
+func likeKubernetes(call func() error) error {
+	for deadline := time.Now().Add(2 * time.Minute); ; {
+		if err := call(); err == nil || !isTemporary(err) || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
 // testManyVolumes changes the layout from several calls at once, as the claims of a StatefulSet do.
 func testManyVolumes(t *testing.T, s, _ *Store) {
 	var calls sync.WaitGroup
 	for i := range int64(6) {
 		calls.Go(func() {
-			v, err := s.Create(t.Context(), Request{Name: fmt.Sprint("claim-", i), Required: 100 + i})
+			var v Volume
+			err := likeKubernetes(func() (err error) {
+				v, err = s.Create(t.Context(), Request{Name: fmt.Sprint("claim-", i), Required: 100 + i})
+				return err
+			})
 			if quota := s.client.Bucket(v.ID).Quota; err != nil || quota == nil || quota.Bytes != 100+i {
 				t.Errorf("volume %d has the quota %v (%v)", i, quota, err)
 			}
-			if err := s.Delete(t.Context(), v.ID); err != nil || s.client.HasBucket(v.ID) {
+			if err := likeKubernetes(func() error { return s.Delete(t.Context(), v.ID) }); err != nil || s.client.HasBucket(v.ID) {
 				t.Errorf("volume %d has outlasted its deletion (%v)", i, err)
 			}
 		})
