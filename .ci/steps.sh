@@ -63,12 +63,23 @@ together() {
   return $status
 }
 
-# precompiled fills the build cache for the steps race and mutants.
+# unskipped COMMAND… runs a verbose go test, and also fails if a test is skipped.
+unskipped() {
+  local out status=0
+  out=$(mktemp)
+  "$@" | tee "$out" || status=1
+  ! grep -e '--- SKIP' "$out" || status=1
+  rm -f "$out"
+  return $status
+}
+
+# precompiled fills the build cache for the steps race, mutants and csi.
 precompiled() {
   if command -v "${CC:-gcc}" >/dev/null; then
     CGO_ENABLED=1 go list -export -test -race -tags invariants,poison ./client "${concurrent[@]}" >/dev/null || return 1
   fi
-  go list -export -test -tags mutants ./internal/{core/...,cluster/peer,node,storage/store,transport/mesh} >/dev/null
+  go list -export -test -tags mutants ./internal/{core/...,cluster/peer,node,storage/store,transport/mesh} >/dev/null &&
+    go -C csi list -export -test ./... >/dev/null
 }
 
 # releases_precompiled fills the build cache for the step releases. The pattern selects no subtest, so
@@ -159,7 +170,8 @@ fuzzed() {
   out=$(mktemp)
   while read -r pkg target; do
     echo "fuzz $pkg $target for $share"
-    go test "$pkg" -run '^$' -fuzz "^$target\$" -fuzztime "$share" -fuzzminimizetime 10x | tee "$out" || fuzz_timeout "$out" || failed=1
+    # The package may belong to another module, so the test runs in the package's directory.
+    go -C "$pkg" test -run '^$' -fuzz "^$target\$" -fuzztime "$share" -fuzzminimizetime 10x | tee "$out" || fuzz_timeout "$out" || failed=1
   done <<<"$list"
   rm -f "$out"
   return $failed
@@ -169,7 +181,7 @@ fuzzed() {
 # input. This happens occasionally before Go 1.27 (golang/go#75804).
 fuzz_timeout() { grep -qx ' *context deadline exceeded' "$1" && ! grep -q 'Failing input' "$1"; }
 
-# fuzz_targets prints "package FuzzName" for each target.
+# fuzz_targets prints "DIRECTORY FuzzName" for each target of every module.
 fuzz_targets() {
   git grep -oE '^func Fuzz[A-Za-z0-9_]+' -- '*_test.go' | sed -E 's|^|./|; s|/[^/]+:func | |' | sort
 }
@@ -228,6 +240,13 @@ need_conda() {
   return $status
 }
 
+# need_glewlwyd unpacks the OpenID provider of the browser tests into the user's cache, if apt-get is available.
+need_glewlwyd() {
+  [ -z "${GLEWLWYD_ROOT:-}" ] && [ ! -x /usr/bin/glewlwyd ] && command -v apt-get >/dev/null || return 0
+  export GLEWLWYD_ROOT=${XDG_CACHE_HOME:-~/.cache}/foci-glewlwyd
+  [ -e "$GLEWLWYD_ROOT/complete" ] || { apt-get -qq update && test/console/fetch-glewlwyd.sh "$GLEWLWYD_ROOT"; }
+}
+
 # release_tools installs the programs that deploy/release.sh needs.
 release_tools() { need_conda goreleaser=goreleaser=2.11.2 syft=syft=1.44.0 helm=kubernetes-helm=4.2.0; }
 
@@ -240,7 +259,9 @@ tools() {
   need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
   # TestDifferential needs exactly this release of MinIO.
   need_conda minio=minio-server=2025.01.20.14.49.07 mc=minio-client=2025.08.13.08.35.41 \
-    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0
+    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0 \
+    kube-apiserver=kubernetes-server=1.34.3 kube-controller-manager=kubernetes-server=1.34.3 \
+    etcd=etcd=3.4.16 docker-compose=docker-compose=5.5.1
 }
 
 # in_lab LENGTH TIMEOUT runs the scenarios in network namespaces.
@@ -253,11 +274,27 @@ in_lab() {
 # mount, it also fails if a test is skipped.
 on_mounts() {
   tools || return 1
-  local out status=0
-  out=$(mktemp)
-  FOCI_FS=$1 go test -count=1 -v -timeout "$2" ./test/fs | tee "$out" || status=1
-  ! grep -e '--- SKIP' "$out" || status=1
-  rm -f "$out"
+  FOCI_FS=$1 unskipped go test -count=1 -v -timeout "$2" ./test/fs
+}
+
+# on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
+on_volumes() {
+  local test=(go -C csi test -timeout 20m ./...)
+  if [ "$EUID" = 0 ] && [ -w /dev/fuse ]; then unskipped "${test[@]}" -v; else "${test[@]}"; fi
+}
+
+# in_container builds and runs the image. It only unpacks the Debian packages of its programs and of
+# their missing libraries, because installing Buildah can upgrade system packages such as passwd.
+in_container() {
+  local at packages=(buildah runc busybox-static) libraries status=0
+  apt-get -qq update || return 1
+  mapfile -t libraries < <(apt-get -s install --no-install-recommends "${packages[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  at=$(mktemp -d)
+  (cd "$at" && apt-get -qq -o APT::Sandbox::User=root download "${packages[@]}" "${libraries[@]}" &&
+    printf '%s\n' ./*.deb | xargs -I {} dpkg-deb -x {} .) &&
+    PATH=$at/usr/bin:$at/usr/sbin:$at/bin:$PATH LD_LIBRARY_PATH=$at/usr/lib/$(uname -m)-linux-gnu \
+      unskipped go test -v -timeout 30m -run TestImage ./test/deploy || status=1
+  rm -rf "$at"
   return $status
 }
 
@@ -275,7 +312,7 @@ on_coded_buckets() {
 # in_browser checks the types, lint rules and format of the console's scripts, and then tests the
 # console in headless Chromium. It also fails if a test is skipped.
 in_browser() {
-  need npm=npm || return 1
+  need npm=npm sqlite3=sqlite3 && need_glewlwyd || return 1
   [ -n "${CHROMIUM:-}" ] || command -v google-chrome >/dev/null || need chromium-headless-shell=chromium-headless-shell || return 1
   npm --prefix test/console ci --prefer-offline && npm --prefix test/console run check || return 1
   local out status=0

@@ -34,6 +34,12 @@ jobs:
     needs: files
     runs-on: ubuntu-latest
     timeout-minutes: 120 # the arm64 image is built under emulation
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {file: deploy/Containerfile, suffix: ""}
+          - {file: deploy/csi/Containerfile, suffix: -csi}
     permissions:
       contents: read
       packages: write
@@ -51,8 +57,8 @@ jobs:
       - uses: docker/build-push-action@v6
         with:
           context: .
-          file: deploy/Containerfile
+          file: ${{ matrix.file }}
           platforms: linux/amd64,linux/arm64
-          tags: ghcr.io/${{ github.repository }}:${{ steps.source.outputs.version }}
+          tags: ghcr.io/${{ github.repository }}${{ matrix.suffix }}:${{ steps.source.outputs.version }}
           labels: org.opencontainers.image.version=${{ steps.source.outputs.version }}
           push: true
