@@ -49,6 +49,8 @@ The limits in the first table are part of the protocol, and are the same on all 
 	b.WriteString("\nAn administrator can give a bucket a quota of bytes and objects. Noncurrent versions and unfinished uploads count towards it, and deletes are\nnever refused. A bucket can exceed its quota by a few seconds of writes; see [ADR 0085](../adr/0085-bucket-settings.md).\n")
 	b.WriteString("\nThe S3 gateway has further [limits on requests](s3.md#limits) and [on memory and queues](s3.md#overload).\n")
 	writeJobLimits(t, &b)
+	writeIdentityLimits(t, &b)
+	writeDeploymentLimits(t, &b)
 	if *update {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -78,6 +80,41 @@ func writeJobLimits(t *testing.T, b *strings.Builder) {
 		fmt.Fprintf(b, "| %s | %s |\n", row[0], row[1])
 	}
 	b.WriteString("\nA key with too many versions is listed as failed, and the other keys continue. [Jobs](../operations/jobs.md#limits) describes what happens when too many keys fail.\n")
+}
+
+// writeIdentityLimits writes the section on named keys, roles and OpenID providers.
+func writeIdentityLimits(t *testing.T, b *strings.Builder) {
+	account := func(name string) int64 { return constantIn(t, "internal/s3/account", name) }
+	openid := func(name string) int64 { return constantIn(t, "internal/remote/openid", name) }
+	b.WriteString("\n## Identities\n\n| what | limit |\n|---|---|\n")
+	for _, row := range [][2]string{
+		{"[named keys](../guides/access-keys.md) of a user or a person", fmt.Sprint(account("MaxKeys"))},
+		{"name of a named key", fmt.Sprintf("%d bytes", account("MaxKeyName"))},
+		{"session token", fmt.Sprintf("%d KiB", account("MaxToken")>>10)},
+		{"users who may assume a role", fmt.Sprint(account("MaxRoleUsers"))},
+		{"[OpenID providers](../operations/sso.md) of a cluster", fmt.Sprint(openid("MaxProviders"))},
+		{"name of a provider", fmt.Sprintf("%d bytes", openid("MaxName"))},
+		{"rules of a provider", fmt.Sprint(openid("MaxRules"))},
+		{"conditions of a rule", fmt.Sprint(openid("MaxList"))},
+		{"audiences, scopes and further hosts of a provider", fmt.Sprintf("%d of each", openid("MaxList"))},
+		{"blocked subjects of a provider", fmt.Sprint(openid("MaxBlocked"))},
+		{"subject, audience, scope, or a claim's name or value in a rule", fmt.Sprintf("%d bytes", openid("MaxText"))},
+		{"client secret or bearer token of a provider", fmt.Sprintf("%d KiB", openid("MaxSecret")>>10)},
+		{"response of a provider", fmt.Sprintf("%d MiB", openid("MaxResponse")>>20)},
+		{"OpenID token", fmt.Sprintf("%d KiB", openid("MaxToken")>>10)},
+		{"roles of one OpenID token", fmt.Sprint(account("MaxPersonRoles"))},
+	} {
+		fmt.Fprintf(b, "| %s | %s |\n", row[0], row[1])
+	}
+	b.WriteString("\nSee also the limits of [STS calls](../guides/temporary-credentials.md#sts-reference) and of [a node's console](../guides/team-console.md#limits).\n")
+}
+
+// writeDeploymentLimits writes the section on containers and the Helm chart.
+func writeDeploymentLimits(t *testing.T, b *strings.Builder) {
+	b.WriteString("\n## Containers and Kubernetes\n\n| what | limit |\n|---|---|\n")
+	fmt.Fprintf(b, "| users and buckets that a container or the Helm chart declares | %d of each |\n", constantIn(t, "internal/operate/provision", "MaxItems"))
+	fmt.Fprintf(b, "| disks of a pod | %d |\n", constantIn(t, "internal/cli/container", "MaxDisks"))
+	b.WriteString("\nSee also the limits of [Kubernetes volumes](../operations/csi.md#limits).\n")
 }
 
 // constantIn returns an integer constant of the package in dir. It reads the source, because some limits are not exported.
