@@ -91,7 +91,7 @@ func listen(path string) (net.Listener, error) {
 			_ = conn.Close() // The connection was only a test.
 			return nil, fmt.Errorf("another process listens on %s: stop it first", path)
 		}
-		_ = os.Remove(path) // Listen reports a socket that stays.
+		_ = os.Remove(path) // If the removal fails, Listen reports the error.
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err

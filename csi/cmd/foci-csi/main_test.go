@@ -61,7 +61,7 @@ func runInSandbox() error {
 		return err
 	}
 	_ = device.Close()     // The device was only opened.
-	runtime.LockOSThread() // The death signal belongs to this thread.
+	runtime.LockOSThread() // The kernel sends Pdeathsig when this thread ends.
 	cmd := &exec.Cmd{
 		Path: "/proc/self/exe", Args: append([]string{sandboxName}, os.Args[1:]...), Stdout: os.Stdout, Stderr: os.Stderr,
 		SysProcAttr: &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Unshareflags: unix.CLONE_NEWNS, Pdeathsig: unix.SIGKILL},

@@ -116,7 +116,7 @@ func (o *mountOptions) processFlags() (flags []string) {
 		flags = append(flags, "--read-only")
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.values)) {
-		// A class can serve both kinds of claims, and a read-only mount has no writes to tune.
+		// One class can serve writable and read-only claims, so a read-only mount drops the options for writes.
 		if !o.readOnly || name != "sync-close" && name != "max-dirty" {
 			flags = append(flags, "--"+name+"="+o.values[name])
 		}

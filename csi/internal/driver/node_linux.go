@@ -136,7 +136,7 @@ func lstatUnmounted(dir string) (fs.FileInfo, error) {
 	return os.Lstat(dir)
 }
 
-// NodeStageVolume has the mount service mount the volume, once for all pods of the node.
+// NodeStageVolume asks the mount service to mount the volume. All pods of the node share that mount.
 func (n *Node) NodeStageVolume(ctx context.Context, q *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
 	s, err := n.parseStaging(q)
 	if err != nil {

@@ -1,8 +1,8 @@
 // Package driver implements the three gRPC services of the Container Storage Interface (CSI).
 //
 // The [Controller] runs once in a Kubernetes cluster. It manages volumes with package provision, and grants them to nodes
-// with package grant. The [Node] runs on every Kubernetes node. It has package mounter mount each volume once at its
-// staging path, and gives each pod a bind mount of that path.
+// with package grant. The [Node] runs on every Kubernetes node. It uses package mounter to mount each volume once
+// at its staging path, and gives each pod a bind mount of that path.
 //
 // gRPC runs each request on a goroutine, and package serial orders the requests for one volume.
 // The package's only lock, attachments.mu, is never held with another lock.

@@ -67,7 +67,7 @@ func (s *Service) start(dir string, m *Mount) error {
 	return nil
 }
 
-// launch starts a process, and lists it until it exits.
+// launch starts a process, and tracks it until it exits.
 func (s *Service) launch(dir string, p *process) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

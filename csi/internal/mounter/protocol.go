@@ -59,8 +59,8 @@ func readRequest(r io.Reader) (q request, err error) {
 // Client sends requests to the service at a socket. An operation continues if its request's context ends.
 type Client struct{ Socket string }
 
-// Mount mounts at dir, and replaces a dead mount. It succeeds if the same mount is running, and fails with Conflict
-// if another mount is.
+// Mount mounts at dir, and replaces a dead mount. It succeeds if the same mount is already running, and fails with
+// Conflict if dir has a different mount.
 func (c Client) Mount(ctx context.Context, dir string, m Mount) error {
 	return c.send(ctx, request{Dir: dir, Mount: &m})
 }

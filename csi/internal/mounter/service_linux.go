@@ -36,7 +36,7 @@ func NewService(program, stateDir string) (*Service, error) {
 }
 
 // Serve handles requests until ctx ends. It then stops all mounts, and returns when they have stored their changes.
-// Only root may be able to connect to the listener.
+// The caller must ensure that only root can connect to the listener.
 func (s *Service) Serve(ctx context.Context, l net.Listener) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	go s.keepSweeping(ctx)

@@ -42,10 +42,10 @@ func IsDead(err error) bool {
 	return errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED)
 }
 
-// Probe returns the error of a call that the kernel cannot serve from its cache.
+// Probe tests a mount with a call that bypasses the kernel's cache, and returns the call's error.
 func Probe(dir string) error { return unix.Statfs(dir, new(unix.Statfs_t)) }
 
-// Detach removes a mount point without a response from the mount, even if programs still use the mount.
+// Detach removes a mount point without waiting for the mount, even if programs still use the mount.
 func Detach(dir string) error {
 	if err := unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil {
 		return fmt.Errorf("cannot remove the mount at %s: %w", dir, err)

@@ -138,7 +138,7 @@ func (s *Store) fill(ctx context.Context, v *Volume, o volume.CreateOptions) err
 	return err
 }
 
-// unlessComplete returns the failure of a creation if the check has found no complete file system.
+// unlessComplete ignores the error of a creation if the check has found a complete file system.
 func unlessComplete(failure, check error) error {
 	if is(foci.NotFound, check) {
 		return failure
@@ -195,7 +195,7 @@ func (s *Store) commit(ctx context.Context, id string) (Volume, error) {
 	return v, err
 }
 
-// overtaken deletes a bucket that another process has abandoned while this process was filling it.
+// overtaken deletes the bucket that this process was filling, after another process has taken over the volume.
 func (s *Store) overtaken(ctx context.Context, id string) error {
 	return &foci.Error{Kind: foci.Busy, Where: "volume " + id, Msg: "another controller has taken over the creation", Err: s.removeBuckets(ctx, id), Fix: "repeat the request"}
 }

@@ -152,7 +152,7 @@ func (t table[R]) edit(ctx context.Context, id string, edit func(*R)) (R, error)
 // tokenPrefix starts the token of a page, and is followed by the last key of the previous page.
 const tokenPrefix = "after:"
 
-// page returns up to limit records that keep accepts, and the token of the next page. A limit of 0 means [MaxPage].
+// page returns up to limit records for which keep is true, and the token of the next page. A limit of 0 means [MaxPage].
 func (t table[R]) page(ctx context.Context, token string, limit int, keep func(R) bool) (records []R, next string, err error) {
 	after, valid := strings.CutPrefix(token, tokenPrefix)
 	switch {

@@ -164,8 +164,8 @@ func (s *Store) removeSnapshot(ctx context.Context, snapshot Snapshot) error {
 	return err
 }
 
-// withSession calls f with a writable session of a file system. The session is limited, because any Kubernetes node that has
-// mounted the volume controls its objects.
+// withSession calls f with a writable session of a file system. The session has resource limits, because any
+// Kubernetes node that has mounted the volume can write hostile objects.
 func (s *Store) withSession(ctx context.Context, bucket string, f func(context.Context, *volume.Volume) error) error {
 	opening, cancel := context.WithTimeout(ctx, sessionPatience)
 	defer cancel()

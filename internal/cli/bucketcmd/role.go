@@ -213,7 +213,7 @@ two seconds. A new role of the same name does not bring them back.
 			if err := (account.Roles{Session: s}).Remove(c.Context(), args[0]); err != nil {
 				return err
 			}
-			mapped, _ := providersWithRole(c, s, args[0]) // The role is gone, and foci role add repeats the check.
+			mapped, _ := providersWithRole(c, s, args[0]) // The removal has succeeded, and foci role add checks the rules again.
 			for _, name := range mapped {
 				a.Message("provider %s still has rules for this role; remove them with foci provider unmap %[1]s %s", name, args[0])
 			}

@@ -91,7 +91,7 @@ func (k *cloner) run(ctx context.Context) error {
 	if err == nil {
 		err = k.copyContent(ctx, tree.Blocks)
 	}
-	// A removed snapshot explains the other errors, and may have hidden pages.
+	// A removal of the snapshot takes precedence over other errors, because it causes them. The copy may then also lack pages.
 	if err = cmp.Or(k.copy.Release(ctx), err); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (k *cloner) prepareBucket(ctx context.Context) (err error) {
 }
 
 // removeLeftovers removes every object but the given blocks, and reports which of those blocks the bucket has. A block
-// never changes, so the block of an earlier call also suits a newer state of the source.
+// never changes, so a block that an earlier call has copied is still valid if the source has changed.
 func (k *cloner) removeLeftovers(ctx context.Context, blocks []fsformat.BlockID) (present []bool, err error) {
 	present = make([]bool, len(blocks))
 	eg, running := errgroup.WithContext(ctx)

@@ -24,13 +24,13 @@ const (
 	// KeysMaxAge is how long keys are used before the provider is asked again. Older keys stay in use while the
 	// provider is down.
 	KeysMaxAge = 5 * time.Minute
-	// DownloadInterval is the average time between two downloads from one provider, however many tokens have an
-	// unknown key.
+	// DownloadInterval is the minimum average time between two downloads from one provider, even if many tokens have
+	// an unknown key.
 	DownloadInterval = 10 * time.Second
 	downloadBurst    = 3
 	// refreshWait limits how long a request waits for new keys if the old keys accept its token.
 	refreshWait = 2 * time.Second
-	// outageMemory is how long after a failed download such a request does not wait at all.
+	// outageMemory is how long a provider counts as down after a failed download. Such a request then does not wait.
 	outageMemory = time.Minute
 	maxKeys      = 128
 )
@@ -46,8 +46,8 @@ type published struct {
 
 func (d *published) isFresh(now time.Time) bool { return now.Sub(d.fetched) < KeysMaxAge }
 
-// isDown reports whether a recent download has failed. After an earlier failure, the provider may have recovered and
-// withdrawn a key.
+// isDown reports whether a recent download has failed. An old failure does not count, because the provider may
+// since have recovered and withdrawn a key.
 func (d *published) isDown(now time.Time) bool {
 	return d.err != nil && now.Sub(d.tried) < outageMemory
 }

@@ -29,9 +29,9 @@ func (r Rule) Equal(o Rule) bool {
 
 // Match is a condition on one claim.
 type Match struct {
-	// Claim is the name of a claim. Dots also lead into nested objects, as in realm_access.roles.
+	// Claim is the name of a claim. Dots can select a nested claim, as in realm_access.roles.
 	Claim string `json:"claim"`
-	// Value must equal the claim, or an element of a list. A final * matches any rest.
+	// Value must equal the claim, or an element of a list. A final * matches any suffix.
 	Value string `json:"value"`
 }
 
@@ -78,8 +78,8 @@ func (p *Provider) checkRules() error {
 // claims holds the claims of a verified token. Numbers have the type json.Number.
 type claims map[string]any
 
-// values returns the values of a claim as text. A claim's name can contain dots, as kubernetes.io does, so each
-// dot may or may not lead into an object.
+// values returns the values of a claim as text. A dot either selects a nested claim or is part of a name, as in
+// kubernetes.io. Both readings count.
 func (c claims) values(name string) (all []string) {
 	if verified, known := c["email_verified"]; name == "email" && known && !slices.Equal(scalars(verified), []string{"true"}) {
 		return nil // Many providers let people enter any address.

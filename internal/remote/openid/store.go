@@ -203,7 +203,7 @@ func (s Store) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// LockedOut returns the providers with a secret that needs a cluster key that no responding node is known to have.
+// LockedOut returns the providers that have a secret whose cluster key none of the responding nodes is known to have.
 func (s Store) LockedOut(ctx context.Context, nodes []client.NodeStatus) (names []string, err error) {
 	lost, err := sealing.LostKeys(ctx, s.Session, nodes)
 	if err != nil || len(lost) == 0 {

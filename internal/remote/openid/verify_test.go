@@ -82,7 +82,7 @@ func TestKeyRotation(t *testing.T) {
 	r.accepts(second)
 	wantError(t, r.verify(first), openid.ErrInvalid, "unknown key")
 
-	// A withdrawn key also ends if no token has the new key.
+	// A withdrawn key stops working even if no token with the new key arrives.
 	r.RotateKey()
 	r.now = r.now.Add(openid.KeysMaxAge)
 	testwait.True(t, 2*time.Minute, "the withdrawn key to be refused", func() bool { return errors.Is(r.verify(second), openid.ErrInvalid) })

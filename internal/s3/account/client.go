@@ -46,7 +46,7 @@ type Client struct {
 	stored      bool          // stored reports whether the client has a record.
 	restricted  bool          // restricted reports whether a named key has a limit or an expiry.
 	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
-	proofs      []proof       // proofs has an element for each of Secrets.
+	proofs      []proof       // proofs[i] recognizes Secrets[i].
 }
 
 // Identity says how a client has authenticated itself. It holds no secret. Store it only where users cannot change it.
@@ -69,7 +69,7 @@ type Identity struct {
 	Roles []RoleGrant `json:"roles,omitempty"`
 	// Since is the Unix time at which the roles were granted. A role ends after its maximum duration.
 	Since int64 `json:"since,omitempty"`
-	// Temporary reports whether the identity belongs to a session, whose further limits only the token has.
+	// Temporary reports whether the identity belongs to a session. The session's other limits are only in its token.
 	Temporary bool `json:"temporary,omitempty"`
 }
 
@@ -130,7 +130,7 @@ func (c *Client) Role() string {
 	return c.Identity.Roles[0].Name
 }
 
-// Within reports whether an access is inside the limit of the client's named key.
+// Within reports whether the limit of the client's named key, if any, allows an access.
 func (c *Client) Within(op rights.Op, bucket string) bool {
 	return c.Limit == nil || c.Limit.Allows(op, bucket)
 }
@@ -144,7 +144,7 @@ func (c *Client) MayManageKeys() bool {
 	return c.stored && c.Identity.KeyID == "" && !c.Identity.Temporary
 }
 
-// endBy lowers the client's expiry to t, unless t is zero.
+// endBy makes the client expire no later than t. A zero t changes nothing.
 func (c *Client) endBy(t time.Time) {
 	if !t.IsZero() && (c.Expires.IsZero() || t.Before(c.Expires)) {
 		c.Expires = t

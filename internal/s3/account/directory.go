@@ -140,7 +140,7 @@ func (c *Client) setSecrets(secrets []plainSecret) {
 	c.Secrets = sigv4.NewSecrets(texts...)
 }
 
-// provedBy returns a copy of the client whose identity ends with the given secret.
+// provedBy returns a copy of the client whose access ends when the given secret is revoked.
 func (c *Client) provedBy(p proof) *Client {
 	proved := *c
 	if c.Identity.KeyID == "" && c.Session == nil { // A named key or a session has only one secret.

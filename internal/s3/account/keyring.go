@@ -19,7 +19,7 @@ import (
 //
 // A user's keys must end when the user is removed, even if the name is used again. An ID in the user's record
 // cannot ensure that, because release 0.4.0 drops unknown fields when it rewrites the record. That release does keep
-// the sealed secrets, and no two users ever share one. A keyring therefore belongs to the user who has one of the
+// the sealed secrets, and no two users ever share a sealed secret. A keyring therefore belongs to the user who has one of the
 // secrets in Anchors, and [Users.Renew] adds each new secret before it changes the user.
 type keyring struct {
 	Anchors []string    `json:"anchors,omitempty"` // Anchors holds the fingerprints of the user's secrets.
@@ -65,8 +65,8 @@ func (r *keyring) belongsTo(user *User) bool {
 	return slices.ContainsFunc(user.fingerprints(), func(f string) bool { return slices.Contains(r.Anchors, f) })
 }
 
-// maxSpareAnchors limits the anchors that are not secrets of the user. Such an anchor can belong to a rotation that
-// has not finished.
+// maxSpareAnchors limits the anchors that match none of the user's present secrets. Such anchors are kept because
+// an unfinished rotation may still need them.
 const maxSpareAnchors = 8
 
 // anchor ties the keyring to the user's secrets and to the given fingerprints.
@@ -134,7 +134,7 @@ func (c *Client) narrowToKey(ring *keyring, user *User) (err error) {
 	if c.Limit, err = k.limit(); err != nil {
 		return err
 	}
-	// An administrator can create users, so no limit or expiry would hold for a key with that right.
+	// A key never gets the admin right. With that right, it could create a user and escape its limit and expiry.
 	if c.Rights = c.Rights.Intersect(rights.Data()); c.Limit != nil {
 		c.Rights = c.Rights.Intersect(*c.Limit)
 	}

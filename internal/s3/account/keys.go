@@ -67,7 +67,7 @@ type Key struct {
 	Created   time.Time
 	Expires   time.Time // Expires is the key's expiry, or the end of a person's roles if that is earlier.
 	Revoked   bool      // Revoked reports whether the person is blocked, or has lost all roles of the key.
-	LastUsed  time.Time // LastUsed can be [UseInterval] too early. It is zero if no use was recorded.
+	LastUsed  time.Time // LastUsed can lag by up to [UseInterval]. It is zero if no use was recorded.
 
 	secret Secret
 }
@@ -208,7 +208,7 @@ func (u Users) ownedKeyring(ctx context.Context, owner string) (ring *keyring, u
 	if ring.version.IsZero() || ring.belongsTo(user) {
 		return ring, user, nil
 	}
-	// A rotation between the two reads looks like a new user, but has also changed the keyring.
+	// If a secret was rotated between the two reads, the user looks new. The keyring has then changed too.
 	switch again, err := u.readKeyring(ctx, owner); {
 	case err != nil:
 		return nil, nil, err

@@ -184,7 +184,7 @@ func testOldRelease(t *testing.T, r *rig) {
 	wantRights(t, r.client(key), "photos=r")
 	wantRights(t, must(r.session(session))(t), "photos=rw")
 
-	// The result of a second rotation cannot be told from a user who was removed and added again.
+	// After a second rotation, the record looks like that of a user who was removed and added again.
 	rewrite(rotate)
 	wantError(t, errorOf(r.authenticate(key)), ErrWrongSecret, "")
 	wantError(t, errorOf(r.session(session)), ErrRevoked, "")

@@ -71,7 +71,7 @@ func (r *useRecorder) enqueue(owner, keyID string, now time.Time) bool {
 func (r *useRecorder) drain() {
 	for owner, u := r.next(); u != nil; owner, u = r.next() {
 		ctx, cancel := context.WithTimeout(context.Background(), saveUseTimeout)
-		_ = r.save(ctx, owner, u) // The key's first use after UseInterval tries again.
+		_ = r.save(ctx, owner, u) // The key's next use after UseInterval is recorded instead.
 		cancel()
 	}
 }

@@ -108,7 +108,7 @@ func (b *Directory) Issue(ctx context.Context, parent *Client, q SessionRequest,
 	return &Credentials{pair, token, session.Expires, session}, nil
 }
 
-// assume returns the client whose rights a new session gets.
+// assume returns the client from which a new session gets its rights.
 func (b *Directory) assume(ctx context.Context, parent *Client, name string, now time.Time) (*Client, error) {
 	if name == "" || name == SelfRole || name == parent.Role() {
 		return parent, nil

@@ -32,12 +32,12 @@ var errAltered = refuse(ErrBadToken, "it is malformed or altered, or was issued 
 // tokenContent is the content of a session token.
 type tokenContent struct {
 	Identity Identity `json:"id"`
-	Rights   string   `json:"rights"` // Rights holds the rights at the time of issue.
+	Rights   string   `json:"rights"` // Rights holds the rights that the session had when it was issued.
 	Name     string   `json:"name,omitempty"`
 	Issued   int64    `json:"issued"` // Issued and Expires are Unix times.
 	Expires  int64    `json:"expires"`
 
-	policy []byte // policy follows the JSON, in which it would take more space.
+	policy []byte // policy is stored after the JSON, because escaping would enlarge it.
 }
 
 // sessionKeys derives the key pair and the cipher of the token with the given header.

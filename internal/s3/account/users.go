@@ -132,8 +132,8 @@ func (u Users) Find(ctx context.Context, name string) (*User, error) {
 	return user, err
 }
 
-// Present returns the client that has made an earlier request, with its present rights and without secrets. The
-// earlier rights apply only to a derived pair, which has no record. keyID is the ID of the request's named key, or "".
+// Present looks up the client of an earlier request again, and returns it with its current rights and without secrets.
+// A derived pair has no record, so it keeps the earlier rights. keyID is the ID of the request's named key, or "".
 // Present fails with Denied if the user or the key was removed, or if the key has expired.
 func (u Users) Present(ctx context.Context, name, earlier, keyID string, now time.Time) (*Client, error) {
 	user, _, err := u.read(ctx, name)
