@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -50,10 +51,15 @@ func testLifecycle(t *testing.T, c *controlPlane) {
 
 	in.scaleUpAndDown(root)
 
-	t.Log("A reinstall restores the deleted Secret from the volumes, and refills the lost volume of the first pod.")
+	t.Log("An uninstall also stops a pod that waits to drain.")
+	last := in.pod(2)
+	in.scale(2)
+	last.awaitLine(t, "the cluster refuses to shrink to 2 pods")
 	_, err := helm(t, c.dir, "uninstall", "foci", "-n", in.namespace)
 	check(t, err)
 	in.awaitNoPods()
+
+	t.Log("A reinstall restores the deleted Secret from the volumes, and refills the lost volume of the first pod.")
 	in.remove("secrets/foci-keys", "persistentvolumeclaims/data-foci-0")
 	in.helm("install", chart, lifecycleValues+`settings: 'repair.rate = "1GiB"'`)
 	for _, field := range []string{"cluster.key", "metrics.token", "accessKey", "secretKey"} {
@@ -92,8 +98,16 @@ func (in *installation) scaleUpAndDown(root func(ordinal int) s3User) {
 	last := in.pod(2)
 	in.scale(2)
 	last.awaitLine(t, "the cluster refuses to shrink to 2 pods")
+
+	t.Log("Neither a second SIGTERM nor a denied request to the API stops that pod.")
+	check(t, last.cmd.Process.Signal(syscall.SIGTERM))
+	binding := "/apis/rbac.authorization.k8s.io/v1/namespaces/" + in.namespace + "/rolebindings/foci-node"
+	subjects := list(in.must(t, "GET", binding, nil), "subjects")
+	in.must(t, "PATCH", binding, object{"subjects": nil})
+	last.awaitLine(t, "the pod cannot read replicas")
 	check(t, root(2).hasBatches("installed", "grown"))
 	awaitLayout(t, env, threePods+" foci-3:1")
+	in.must(t, "PATCH", binding, object{"subjects": subjects})
 	in.scale(3)
 	last.wait(t, true)
 	awaitLayout(t, env, threePods)

@@ -99,6 +99,7 @@ first moves its data to the remaining pods.
 
 // runPod runs a pod's node. A signal stops the node only after the pod has drained.
 func runPod(signaled context.Context, a *command.App, dir string) error {
+	a.KeepSignals.Store(true) // A kubelet that restarts may send SIGTERM again, which must not end the draining.
 	log, _, _ := (&settings.Node{LogFormat: "json"}).Logger(a.Stderr)
 	p, err := container.PreparePod(signaled, dir, os.Getenv, log)
 	if err != nil {

@@ -3,6 +3,7 @@ package container
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -27,25 +28,45 @@ func (p *Pod) Drain(ctx context.Context) {
 	defer cancel()
 	replicas := 0
 	err := retry(first, p.log, "the pod cannot tell why it is asked to stop", func() (err error) {
-		replicas, err = p.replicas(first)
+		if replicas, err = p.replicas(first); foci.KindOf(err) == foci.Denied { // An uninstall deletes the service account.
+			return nil
+		}
 		return err
 	})
 	if err != nil || !p.isSurplus(replicas) {
 		return
 	}
 	p.log.Info("replicas was lowered, so the node leaves the layout before the pod stops", "replicas", replicas)
+	warned := false
 	_ = retry(ctx, p.log, "the pod keeps running", func() error { // The only error is the end of ctx.
-		if now, err := p.replicas(ctx); err == nil {
-			replicas = now
+		switch now, err := p.replicas(ctx); {
+		case err == nil:
+			replicas, warned = now, false
+		case foci.KindOf(err) == foci.Denied && !p.remainingPodIsUp(replicas):
+			replicas = 0
+		case !warned:
+			p.log.Warn("the pod cannot read replicas, and assumes that the value is unchanged", "replicas", replicas, "err", err)
+			warned = true
 		}
 		return p.leave(ctx, replicas)
 	})
 }
 
-// replicas returns the desired number of pods. That number is 0 if the release has been uninstalled.
+// remainingPodIsUp reports whether the node reaches a pod that is not surplus.
+//
+// The Kubernetes API denies access after an uninstall, but also while the API server starts, and when the token of a
+// terminating pod has expired. Only an uninstall also stops the remaining pods.
+func (p *Pod) remainingPodIsUp(replicas int) bool {
+	return slices.ContainsFunc(p.served.Layout().Nodes, func(n layout.Node) bool {
+		ordinal := p.spec.ordinal(n.Name)
+		return ordinal >= 0 && ordinal < replicas && p.served.Peer().Paths().IsUp(n.ID)
+	})
+}
+
+// replicas returns the desired number of pods. That number is 0 if the StatefulSet has been deleted.
 func (p *Pod) replicas(ctx context.Context) (int, error) {
 	n, err := p.api.Replicas(ctx, p.spec.Release)
-	if kind := foci.KindOf(err); kind == foci.NotFound || kind == foci.Denied {
+	if foci.KindOf(err) == foci.NotFound {
 		return 0, nil
 	}
 	return n, err
