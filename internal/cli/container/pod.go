@@ -69,7 +69,12 @@ func PreparePod(ctx context.Context, dir string, getenv func(string) string, log
 	p.ConfigFile, p.vol, p.log, p.groups, p.disks = vol.path(settings.File), vol, log, spec.Groups, spec.Disks
 	p.pickGroup, p.upkeep = p.group, p.keepUp
 	p.declared = func() (*provision.Declaration, error) { return spec.declaration(vol.state()) }
+	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The value settings
+	// may be valid only with those endpoints, or only without them.
 	if _, p.config, err = spec.config(getenv(envPodName), false); err != nil {
+		_, p.config, err = spec.config(getenv(envPodName), true)
+	}
+	if err != nil {
 		return nil, err
 	}
 	c, err := p.learnCluster(ctx)

@@ -141,6 +141,8 @@ func (p *Pod) localSources() (own, given *cluster, err error) {
 	}
 	switch {
 	case given == nil && !p.spec.Given.Required, given != nil && given.Origin != nil:
+	case given != nil && own != nil && own.Generated && !p.spec.Given.Required: // The key belongs to another release.
+		given = nil
 	case given != nil && own != nil: // A volume that has a layout needs only the keys.
 		given.Origin, given.layout = own.Origin, new(layout.Layout)
 	default:
@@ -198,6 +200,9 @@ func (p *Pod) syncSecret(ctx context.Context) (*cluster, error) {
 	secret, err := p.api.OpenSecret(ctx, p.spec.Secret)
 	if err != nil {
 		return nil, err
+	}
+	if _, isOurs := secret.Data[stateField]; !isOurs && len(secret.Data) > 0 {
+		return nil, waiting("the pods need the name of Secret " + p.spec.Secret + ", which holds other data: copy that Secret to another name, and delete it")
 	}
 	shared, err := decodeSecret(secret.Data)
 	if err != nil {

@@ -92,11 +92,12 @@ func TestPodConfig(t *testing.T) {
 	}
 }
 
-// A pod with data starts while the Kubernetes API refuses its requests.
-func TestPodStartsWithoutAPI(t *testing.T) {
-	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+// restartPod prepares a pod that has data and belongs to a generated cluster. The handler takes the place of the
+// Kubernetes API, and extra holds further settings. restartPod checks that the pod keeps its key.
+func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
+	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
-		w.WriteHeader(http.StatusServiceUnavailable)
+		handler(w, r)
 	}))
 	defer api.Close()
 	host, port, _ := net.SplitHostPort(api.Listener.Addr().String())
@@ -104,18 +105,48 @@ func TestPodStartsWithoutAPI(t *testing.T) {
 	writeFile(t, mounts, "ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})))
 	writeFile(t, mounts, "token", "token")
 	writeFile(t, mounts, "namespace", "default")
-	config := writeFile(t, mounts, "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n")
-	spec := fmt.Sprintf(`{"release": "foci", "secret": "foci-keys", "config": %q, "serviceAccount": %q, "disks": 1, "groups": 3}`, config, mounts)
+	config := writeFile(t, mounts, "foci.toml", "name = 'POD'\nkey = 'cluster.key'\n"+extra)
+	spec := fmt.Sprintf(`{"release": "foci", "secret": "foci-keys", "config": %q, "serviceAccount": %q, "disks": 1, "groups": 3,
+		"autoSettings": {"s3": {"listen": ":9000"}}}`, config, mounts)
 	_, err := prepare(t, dir, "foci-0")
 	must(t, err)
+	writeFile(t, dir, stateFile, `{"generated": true}`)
 	before, err := readKeys(dir)
 	must(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		_, err := PreparePod(t.Context(), dir, getenv("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port), quiet)
-		must(t, err)
+		p, err = PreparePod(t.Context(), dir, getenv("FOCI_POD="+spec, "FOCI_POD_NAME=foci-0", "KUBERNETES_SERVICE_HOST="+host, "KUBERNETES_SERVICE_PORT="+port), quiet)
 	})
+	must(t, err)
 	if after, err := readKeys(dir); err != nil || after[0] != before[0] {
 		t.Errorf("the key has changed: %v", err)
+	}
+	return p
+}
+
+func unavailable(w http.ResponseWriter, _ *http.Request) {
+	w.WriteHeader(http.StatusServiceUnavailable)
+}
+
+// A pod with data starts while the Kubernetes API refuses its requests.
+func TestPodStartsWithoutAPI(t *testing.T) { restartPod(t, "", unavailable) }
+
+// The value settings can add to an automatic endpoint without repeating its address.
+func TestSettingsExtendAutomaticEndpoint(t *testing.T) {
+	if s3 := restartPod(t, "s3.disable_signature_v2 = true\n", unavailable).config.S3; s3.Listen != ":9000" || !s3.DisableSignatureV2 {
+		t.Errorf("the settings are %+v", s3)
+	}
+}
+
+// An installation of an earlier chart may have an unrelated Secret with the name of the pods' Secret.
+func TestUnrelatedSecretIsLeftAlone(t *testing.T) {
+	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			t.Errorf("the pod sends %s %s", r.Method, r.URL)
+		}
+		fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}, "data": {"accessKey": "YXBw", "secretKey": "YXBwLXNlY3JldA=="}}`)
+	})
+	if name := p.vol.state().AccessKey; name != "" {
+		t.Errorf("%s has become the root user", name)
 	}
 }
 
@@ -148,6 +179,10 @@ func TestGivenKeyWithoutLayout(t *testing.T) {
 	must(t, err)
 	if c, err := p.spec.merge(nil, own, given); err != nil || c.keys[0] != (auth.Key{1}) {
 		t.Errorf("the given key is not used: %v", err)
+	}
+	must(t, p.vol.update(func(s *volumeState) { s.Generated = true }))
+	if _, given, err := p.localSources(); given != nil || err != nil {
+		t.Errorf("a generated cluster takes its key from a Secret that the user has not named: %v", err)
 	}
 }
 
