@@ -100,6 +100,38 @@ func TestChartWithReusedValues(t *testing.T) {
 	}
 }
 
+// The released chart ignored unknown values, and a parent chart passes global and its own switches to a subchart.
+func TestChartAsSubchart(t *testing.T) {
+	parent := t.TempDir()
+	check(t, os.CopyFS(filepath.Join(parent, "charts/foci"), os.DirFS(chart)))
+	write(t, filepath.Join(parent, "Chart.yaml"), "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: [{name: foci, version: '*', alias: store, condition: store.install}]}")
+	write(t, filepath.Join(parent, "values.yaml"), "{global: {team: a}, store: {install: true, nameOverride: x, replicas: 5, storageClass: null, masterKeySecret: null}}")
+	set := func(chart string, flags ...string) object {
+		return find(render(t, chart, flags...), "StatefulSet", "foci")
+	}
+	if got, want := set(parent), set(chart, "--set=replicas=5"); got == nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("the subchart renders as\n%v\nwant\n%v", got, want)
+	}
+}
+
+func TestChartWarnsAboutUnknownValues(t *testing.T) {
+	out, err := helm(t, t.TempDir(), "install", "foci", chart, "--dry-run=client", "--set=replica=3,global.team=a")
+	check(t, err)
+	if strings.Count(out, "WARNING") != 1 || !strings.Contains(out, `no value "replica"`) {
+		t.Errorf("the notes are:\n%s", lastLines(out, 15))
+	}
+}
+
+// A user of the released chart may have given a Secret the name of the pods' Secret. The pods must not write that Secret.
+func TestChartAvoidsGivenSecrets(t *testing.T) {
+	for _, value := range []string{"secret", "masterKeySecret"} {
+		manifests := render(t, chart, "--set="+value+"=foci-keys")
+		check(t, contains(text(find(manifests, "Role", "foci-node"), "rules", 0, "resourceNames", 0), "foci-pod-keys"))
+		env := list(find(manifests, "StatefulSet", "foci"), "spec", "template", "spec", "containers", 0, "env")
+		check(t, contains(text(named(env, "FOCI_POD"), "value"), `"secret": "foci-pod-keys"`))
+	}
+}
+
 // Scaling must not change the pod template, or it would restart the pods that take over the data.
 func TestScalingRestartsNoPod(t *testing.T) {
 	template := func(set string) any {
@@ -112,8 +144,8 @@ func TestScalingRestartsNoPod(t *testing.T) {
 
 func TestChartRefusesValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"replica: 3": "replica",
-		"disks: 0":   "disks",
+		"s3: {prot: 80}": "prot",
+		"disks: 0":       "disks",
 		"users: [{name: a, rights: all, secret: s}]":              "rights",
 		"buckets: [{name: foci.s3}]":                              "buckets",
 		"buckets: [{name: abc}, {name: abc}]":                     "lists abc twice",

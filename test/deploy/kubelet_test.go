@@ -26,6 +26,7 @@ import (
 //   - A volume is a directory, and mount paths are replaced in commands, variables and ConfigMaps.
 //   - Each pod has a loopback address, which replaces its DNS name and its wildcard addresses.
 //   - A container that exits is not restarted.
+//   - The preStop hook does not run.
 type kubelet struct {
 	*controlPlane
 	t         *testing.T

@@ -35,6 +35,10 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- if and (or $v.console.ingress.enabled $v.console.publicURL) (not $v.console.trustedProxies) (not $v.console.tlsSecret) -}}
   {{- fail "the console accepts logins at a public address only over HTTPS: set console.trustedProxies to the network of the proxy that ends TLS, or set console.tlsSecret" -}}
 {{- end -}}
+{{- /* keysSecret names the Secret that the pods write, which must not be one of the user's Secrets. */ -}}
+{{- $keys := printf "%s-keys" .Release.Name -}}
+{{- if has $keys (list $v.secret $v.masterKeySecret) }}{{ $keys = printf "%s-pod-keys" .Release.Name }}{{ end -}}
+{{- $_ := set $v "keysSecret" $keys -}}
 {{- toYaml $v -}}
 {{- end -}}
 
@@ -63,7 +67,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- define "foci.pod" -}}
 {{- $v := include "foci.values" . | fromYaml -}}
 {{- $pod := dict
-  "release" .Release.Name "secret" (printf "%s-keys" .Release.Name)
+  "release" .Release.Name "secret" $v.keysSecret
   "config" "/etc/foci/config/foci.toml" "serviceAccount" "/var/run/secrets/kubernetes.io/serviceaccount"
   "disks" (int $v.disks) "groups" (int $v.groups) "settings" dict "autoSettings" dict
 -}}

@@ -12,7 +12,7 @@ spec:
     - port: metrics
       interval: {{ quote $v.serviceMonitor.interval }}
       authorization:
-        credentials: {name: {{ .Release.Name }}-keys, key: metrics.token}
+        credentials: {name: {{ $v.keysSecret }}, key: metrics.token}
       # The alerts in deploy/prometheus and the dashboard select the job "foci".
       relabelings:
         - {action: replace, targetLabel: job, replacement: foci}

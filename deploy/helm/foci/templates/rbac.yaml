@@ -14,7 +14,7 @@ rules:
   # The pods keep the cluster's keys in this Secret. They create it with a server-side apply, to which the name applies.
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [{{ .Release.Name }}-keys]
+    resourceNames: [{{ $v.keysSecret }}]
     verbs: [get, create, patch]
   # A pod reads the number of replicas when it creates the cluster, and when it is asked to stop.
   - apiGroups: [apps]

@@ -114,6 +114,11 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
+          # The node keeps serving while the Services stop sending it requests, and while DNS caches learn the
+          # address of the pod that a rollout has just replaced.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "10"]}
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
