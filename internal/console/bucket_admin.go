@@ -162,7 +162,7 @@ func (s *Server) saveBucket(w http.ResponseWriter, r *http.Request) error {
 		return s.renderBucketSettings(w, r, b, f)
 	}
 	if change == (client.BucketSettings{}) {
-		return s.redirectUnchanged(w, r, page, "The bucket already has these settings.")
+		return s.redirectUnlogged(w, r, page, "The bucket already has these settings.")
 	}
 	c := confirmation{Title: "Change the settings of " + b.Name + "?", Button: "Save settings", Cancel: cancelLink("/buckets/settings", r.Form)}
 	if ok, err := s.confirmBucketChange(w, r, b, &change, c); !ok {

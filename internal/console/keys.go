@@ -103,6 +103,7 @@ func (s *Server) addOwnKey(w http.ResponseWriter, r *http.Request) error {
 		pair, err = visitOf(r.Context()).AddKey(r.Context(), k)
 	}
 	if f.Err = err; err != nil {
+		recordRefusal(r, err)
 		return s.renderKeys(w, r, f)
 	}
 	recordChange(r, "Created the access key "+pair.AccessKey+".")

@@ -43,6 +43,12 @@ func (s *Server) objectToChange(r *http.Request) (objectRef, error) {
 	return ref, cmp.Or(err, s.checkWriteRight(ref.Bucket))
 }
 
+// finishChange is like [Server.redirect] for an action that has changed an object.
+func (s *Server) finishChange(w http.ResponseWriter, r *http.Request, ref objectRef, to, notice string) error {
+	recordObjectChange(r, ref.Name, notice)
+	return s.redirectUnlogged(w, r, to, notice)
+}
+
 // overwrite describes what a put or a delete does to the existing content of an object.
 type overwrite struct {
 	Versioning client.Versioning
@@ -122,7 +128,7 @@ func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
 	if _, err := obj.RemoveIfUnchanged(r.Context()); err != nil {
 		return err
 	}
-	return s.redirect(w, r, ref.folderURL(), "Deleted "+ref.label()+".")
+	return s.finishChange(w, r, ref, ref.folderURL(), "Deleted "+ref.label()+".")
 }
 
 func (s *Server) deleteObjectVersion(w http.ResponseWriter, r *http.Request) error {
@@ -151,7 +157,7 @@ func (s *Server) deleteObjectVersion(w http.ResponseWriter, r *http.Request) err
 	if _, err := s.session.StatVersion(r.Context(), ref.Name, ""); err != nil {
 		to = ref.folderURL() // No version is left.
 	}
-	return s.redirect(w, r, to, fmt.Sprintf("Deleted version %s of %s.", v.ID, ref.label()))
+	return s.finishChange(w, r, ref, to, fmt.Sprintf("Deleted version %s of %s.", v.ID, ref.label()))
 }
 
 // restoreVersion copies an earlier version onto its own key, as foci cp --version does.
@@ -184,7 +190,7 @@ func (s *Server) restoreVersion(w http.ResponseWriter, r *http.Request) error {
 	if _, err := s.sealedSession().Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
 		return err
 	}
-	return s.redirect(w, r, page, fmt.Sprintf("Restored version %s.", v.ID))
+	return s.finishChange(w, r, ref, page, fmt.Sprintf("Restored version %s.", v.ID))
 }
 
 // ifUnchanged returns options that keep a put from destroying content that is written after this call. A
@@ -216,7 +222,7 @@ func (s *Server) undeleteObject(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return s.redirect(w, r, ref.URL("object"), fmt.Sprintf("Restored %s (%s).", ref.label(), summarize(&v)))
+	return s.finishChange(w, r, ref, ref.URL("object"), fmt.Sprintf("Restored %s (%s).", ref.label(), summarize(&v)))
 }
 
 // shareObject shows the object's page with a new share link. It does not redirect, so that the link never

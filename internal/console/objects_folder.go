@@ -94,6 +94,7 @@ func (s *Server) showFolder(w http.ResponseWriter, r *http.Request) error {
 	switch page.Entries, next, err = s.listFolder(r.Context(), q); {
 	case foci.KindOf(err) == foci.Denied:
 		page.Denied = err
+		recordRefusal(r, err)
 	case err != nil:
 		return err
 	case len(page.Entries) == 0:

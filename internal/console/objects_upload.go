@@ -61,6 +61,7 @@ func parseUpload(r *http.Request) (n foci.Name, replace bool, err error) {
 func (s *Server) checkUpload(w http.ResponseWriter, r *http.Request) error {
 	reply, err := s.previewUpload(r)
 	if err != nil {
+		recordRefusal(r, err)
 		reply = failedUpload(err)
 	}
 	return reply.send(w)
@@ -100,6 +101,7 @@ func (s *Server) uploadObject(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		return uploadReply{uploadStored, "Uploaded " + formatSize(res.Size)}.send(w)
 	}
+	recordRefusal(r, err)
 	// A browser reads the response only after it has sent the whole body. If reading the body fails, the
 	// browser has disconnected.
 	_, _ = io.Copy(io.Discard, r.Body)
@@ -126,5 +128,9 @@ func (s *Server) putUpload(r *http.Request) (client.Result, error) {
 	if t := mediatype.ForName(n.Key); t != "" {
 		o.Meta = (&objmeta.Attributes{ContentType: t}).Encode
 	}
-	return s.session.Put(r.Context(), n, r.Body, r.ContentLength, o)
+	res, err := s.session.Put(r.Context(), n, r.Body, r.ContentLength, o)
+	if err == nil {
+		recordObjectChange(r, n, "Uploaded "+formatSize(res.Size)+".")
+	}
+	return res, err
 }

@@ -258,11 +258,11 @@ func (s *Server) redirect(w http.ResponseWriter, r *http.Request, to, notice str
 	if notice != "" {
 		recordChange(r, notice)
 	}
-	return s.redirectUnchanged(w, r, to, notice)
+	return s.redirectUnlogged(w, r, to, notice)
 }
 
-// redirectUnchanged is like [Server.redirect] for an action that has changed nothing.
-func (s *Server) redirectUnchanged(w http.ResponseWriter, r *http.Request, to, notice string) error {
+// redirectUnlogged is like [Server.redirect], but writes no audit line.
+func (s *Server) redirectUnlogged(w http.ResponseWriter, r *http.Request, to, notice string) error {
 	if !strings.HasPrefix(to, "/") {
 		return invalidf("%.80q is not a path of the console", to)
 	}

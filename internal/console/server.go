@@ -245,6 +245,7 @@ func (s *Server) limited(timeout time.Duration, h handler) http.HandlerFunc {
 		defer cancel()
 		r = r.WithContext(ctx)
 		if err := h(w, r); err != nil {
+			recordRefusal(r, err)
 			s.renderError(w, r, err)
 		}
 	}
@@ -266,6 +267,7 @@ func (s *Server) stream(pattern string, h handler) {
 			sw.extend() // The end of the response has not been sent yet.
 			return
 		}
+		recordRefusal(r, err)
 		if sw.begun {
 			panic(http.ErrAbortHandler)
 		}

@@ -144,5 +144,5 @@ func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return s.renderTrace(w, r, id, object, err)
 	}
-	return s.redirectUnchanged(w, r, link("/transactions/trace", "id", id, "object", object), notice)
+	return s.redirectUnlogged(w, r, link("/transactions/trace", "id", id, "object", object), notice)
 }

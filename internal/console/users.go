@@ -40,6 +40,7 @@ func (s *Server) adminOnly(activity string, h handler) handler {
 		if s.rights.Allows(rights.Admin, "") {
 			return h(w, r)
 		}
+		recordRefusal(r, foci.Errorf(foci.Denied, "the request needs the admin right"))
 		v := view{Title: "Administrator rights required", Nav: sectionOf(r), Template: "admin-only", Data: activity}
 		if !isSafe(r) {
 			v.Status = http.StatusForbidden

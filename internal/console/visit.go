@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/foci-store/foci"
@@ -24,8 +25,13 @@ type Visit interface {
 	Authorize(ctx context.Context, a *Access) error
 	// Share returns a link that stops working when the person loses access.
 	Share(ctx context.Context, n foci.Name, o client.ShareOptions) (client.ShareLink, error)
-	// Changed records a completed change in the audit log.
-	Changed(description string)
+
+	// Changed records a completed change of the cluster, a bucket, a user or a key in the audit log. The bucket may be empty.
+	Changed(bucket, description string)
+	// ChangedObject records a completed change of an object in the audit log.
+	ChangedObject(n foci.Name, description string)
+	// Refused records in the audit log that the request was denied.
+	Refused(why error)
 
 	// SetNotice keeps a message for the browser's next page, which another node may serve.
 	SetNotice(w http.ResponseWriter, text string)
@@ -85,6 +91,20 @@ func (s *Server) routeRestricted() {
 // their own audit lines do not say from where the person connected.
 func recordChange(r *http.Request, description string) {
 	if v := visitOf(r.Context()); v != nil {
-		v.Changed(description)
+		v.Changed(r.FormValue("bucket"), description)
+	}
+}
+
+// recordObjectChange is like [recordChange] for a change of an object.
+func recordObjectChange(r *http.Request, n foci.Name, description string) {
+	if v := visitOf(r.Context()); v != nil {
+		v.ChangedObject(n, description)
+	}
+}
+
+// recordRefusal records the error of a person's request, if the error is a denial.
+func recordRefusal(r *http.Request, err error) {
+	if v := visitOf(r.Context()); v != nil && (foci.KindOf(err) == foci.Denied || errors.Is(err, errCSRF)) {
+		v.Refused(err)
 	}
 }

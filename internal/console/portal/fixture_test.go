@@ -26,6 +26,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -65,12 +66,12 @@ type site struct {
 	browsers atomic.Int32
 }
 
-func newSite(t *testing.T, nodes int, change func(*node.Config)) *site {
+func newSite(t *testing.T, nodes int, level feature.Level, change func(*node.Config)) *site {
 	t.Helper()
 	s := &site{auditDir: t.TempDir()}
 	s.log = audit.New(audit.Config{Dir: s.auditDir})
 	t.Cleanup(s.log.Close)
-	s.Cluster = must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, c *node.Config) {
+	s.Cluster = must(testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Level: &level, Change: func(_ int, c *node.Config) {
 		if c.Auth, c.Audit = auth.WithKey(clusterKey), s.log; change != nil {
 			change(c)
 		}
@@ -90,7 +91,7 @@ func newSite(t *testing.T, nodes int, change func(*node.Config)) *site {
 func (s *site) start(t *testing.T, node int, change func(*Config)) *Server {
 	t.Helper()
 	cfg := Config{
-		Listen: "127.0.0.1:0", Lifetime: time.Hour, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
+		Listen: "127.0.0.1:0", Lifetime: time.Hour, Timeout: patience, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 		Peer: s.Nodes[node].Peer(), Auth: auth.WithKey(clusterKey), Audit: s.log, Now: s.now,
 		Denied: func(p rights.Principal) error {
 			if _, denied := s.denied.Load(p); denied {
@@ -359,7 +360,7 @@ func (r response) find(pattern string) string {
 // TestPortal runs the tests that can share a cluster. They run one after another, because they share a clock.
 func TestPortal(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 3, nil)
+	s := newSite(t, 3, feature.Newest, nil)
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *site)
@@ -378,6 +379,8 @@ func TestPortal(t *testing.T) {
 		{"OwnKeys", testOwnKeys},
 		{"Administrator", testAdministrator},
 		{"ShareLink", testShareLink},
+		{"RoleLimits", testRoleLimits},
+		{"Audit", testAudit},
 		{"ViewLimits", testViewLimits},
 		{"Expiry", testExpiry},
 	} {

@@ -8,13 +8,15 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// A source may fail failureBurst logins at once, and one more after each failureInterval. The other two constants
-// limit the successful logins of a person, each of which can add a record and audit lines.
+// A source may fail failureBurst logins at once, and one more after each failureInterval. The other pairs limit a
+// person's successful logins and new keys, each of which can add a record and audit lines.
 const (
 	failureBurst    = 10
 	failureInterval = 10 * time.Second
 	loginBurst      = 30
 	loginInterval   = 10 * time.Second
+	keyBurst        = 100
+	keyInterval     = time.Minute
 
 	maxLimited = 50_000 // maxLimited is the number of keys that a limiter remembers.
 )

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
@@ -25,7 +26,9 @@ const (
 )
 
 // logouts holds the sessions that were ended before their expiry. Each has an empty record in the reserved bucket.
+// The record is an ordinary object, which every release stores and ignores, so it needs no feature level.
 type logouts struct {
+	peer  *peer.Peer
 	store *client.Session
 	cache *ttlcache.Map[bool]
 
@@ -33,8 +36,8 @@ type logouts struct {
 	delayed map[string]bool // delayed has the keys of the records that are not stored yet; guarded by mu.
 }
 
-func newLogouts(store *client.Session) *logouts {
-	return &logouts{store: store, cache: ttlcache.New[bool](maxCachedSessions, reserved.CacheTime), delayed: map[string]bool{}}
+func newLogouts(p *peer.Peer, store *client.Session) *logouts {
+	return &logouts{peer: p, store: store, cache: ttlcache.New[bool](maxCachedSessions, reserved.CacheTime), delayed: map[string]bool{}}
 }
 
 // logoutPrefix returns the start of the keys of sessions that expire at the given time. Keys sort by that time.
@@ -55,35 +58,47 @@ func (l *logouts) has(ctx context.Context, s *session, now time.Time) (bool, err
 	if delayed {
 		return true, nil
 	}
-	return l.cache.Find(ctx, key, now, func(ctx context.Context) (bool, error) {
-		_, err := l.store.Stat(ctx, logoutRecord(key))
-		if foci.KindOf(err) == foci.NotFound {
-			return false, nil
-		}
-		return err == nil, err
-	})
+	return l.cache.Find(ctx, key, now, func(ctx context.Context) (bool, error) { return l.stored(ctx, key) })
 }
 
-// add ends a session. If add fails, the session has ended only on this node, which keeps trying to store the record.
-func (l *logouts) add(ctx context.Context, s *session) error {
+func (l *logouts) stored(ctx context.Context, key string) (bool, error) {
+	_, err := l.store.Stat(ctx, logoutRecord(key))
+	if foci.KindOf(err) == foci.NotFound {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// add ends a session, and reports whether the session had been ended before. If add fails, the session has ended only
+// on this node, which keeps trying to store the record.
+func (l *logouts) add(ctx context.Context, s *session) (repeated bool, err error) {
 	key := logoutKey(s)
 	l.mu.Lock()
+	delayed := l.delayed[key]
 	if len(l.delayed) < maxDelayed {
 		l.delayed[key] = true
 	}
 	l.mu.Unlock()
-	return l.put(ctx, key)
+	existed, err := l.put(ctx, key)
+	return delayed || existed, err
 }
 
-func (l *logouts) put(ctx context.Context, key string) error {
-	if _, err := l.store.Put(ctx, logoutRecord(key), strings.NewReader(""), 0, client.PutOptions{}); err != nil {
-		return err
+// put stores a record unless it exists, so that a replayed logout writes nothing.
+func (l *logouts) put(ctx context.Context, key string) (existed bool, err error) {
+	if l.peer.Layout() == nil {
+		return false, errNoLayout
+	}
+	if existed, err = l.stored(ctx, key); err == nil && !existed {
+		_, err = l.store.Put(ctx, logoutRecord(key), strings.NewReader(""), 0, client.PutOptions{})
+	}
+	if err != nil {
+		return false, err
 	}
 	l.cache.Forget(key)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.delayed, key)
-	return nil
+	return existed, nil
 }
 
 // run stores the delayed records and removes the expired records, until ctx ends.
@@ -97,7 +112,7 @@ func (l *logouts) run(ctx context.Context, now func() time.Time, log *slog.Logge
 		case <-tick.C:
 		}
 		l.retry(ctx)
-		if now().Sub(tidied) < tidyInterval {
+		if now().Sub(tidied) < tidyInterval || l.peer.Layout() == nil {
 			continue
 		}
 		tidied = now()
@@ -107,15 +122,26 @@ func (l *logouts) run(ctx context.Context, now func() time.Time, log *slog.Logge
 	}
 }
 
-// retry stores delayed records until one fails.
-func (l *logouts) retry(ctx context.Context) {
+// retry stores delayed records until one fails. It returns the number of records that it has not stored.
+func (l *logouts) retry(ctx context.Context) int {
 	l.mu.Lock()
 	keys := slices.Collect(maps.Keys(l.delayed))
 	l.mu.Unlock()
-	for _, key := range keys {
-		if l.put(ctx, key) != nil {
-			return
+	for i, key := range keys {
+		if _, err := l.put(ctx, key); err != nil {
+			return len(keys) - i
 		}
+	}
+	return 0
+}
+
+// close makes a last attempt to store the delayed records, and logs the loss if the attempt fails.
+func (l *logouts) close(log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
+	if lost := l.retry(ctx); lost > 0 {
+		log.Warn("the console stops with logouts that it could not store, so their sessions stay valid until they expire; "+
+			"the audit lines console.logout that have a reason name the people", "logouts", lost)
 	}
 }
 

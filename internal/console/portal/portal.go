@@ -29,8 +29,8 @@ import (
 
 const (
 	maxConnections = 2048
-	checkTimeout   = 20 * time.Second // checkTimeout limits each request to the cluster that the portal sends itself.
-	closeGrace     = time.Second      // closeGrace is how long running requests get when the portal or their view closes.
+	defaultTimeout = 20 * time.Second
+	closeGrace     = time.Second // closeGrace is how long running requests get when the portal or their view closes.
 )
 
 // Config configures a portal.
@@ -45,6 +45,8 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// Lifetime is the time from a login to the end of its session.
 	Lifetime time.Duration
+	// Timeout limits each request to the cluster that the portal sends itself. The default is 20 seconds.
+	Timeout time.Duration
 	// S3 is the default address in share links, or nil. A wildcard host stands for the host that the browser uses.
 	S3 *url.URL
 
@@ -72,6 +74,7 @@ type Server struct {
 	views     views
 	failures  *limiter // failures limits the failed logins of a source.
 	logins    *limiter // logins limits the sessions that a person starts.
+	newKeys   *limiter // newKeys limits the keys that a person creates.
 
 	running context.Context // running ends when the portal closes.
 	stop    context.CancelFunc
@@ -83,6 +86,7 @@ type Server struct {
 // Start listens at cfg.Listen and serves the portal until Close is called.
 func Start(cfg Config) (*Server, error) {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	cfg.Timeout = cmp.Or(cfg.Timeout, defaultTimeout)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -97,11 +101,11 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "console", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}
-	session := client.Hosted(cfg.Peer).Session(client.SessionOptions{Timeout: checkTimeout})
+	session := client.Hosted(cfg.Peer).Session(client.SessionOptions{Timeout: cfg.Timeout})
 	s := &Server{
 		cfg: cfg, issuer: own.Certificates(), cookies: cookies{own.Keys()}, addr: l.Addr(),
-		users: account.Users{Session: session}, catalog: catalog.New(session, cfg.Now), logouts: newLogouts(session),
-		failures: newLimiter(failureBurst, failureInterval), logins: newLimiter(loginBurst, loginInterval),
+		users: account.Users{Session: session}, catalog: catalog.New(session, cfg.Now), logouts: newLogouts(cfg.Peer, session),
+		failures: newLimiter(failureBurst, failureInterval), logins: newLimiter(loginBurst, loginInterval), newKeys: newLimiter(keyBurst, keyInterval),
 	}
 	s.directory = account.NewDirectory(own.Keys(), s.users)
 	s.running, s.stop = context.WithCancel(context.Background())
@@ -129,6 +133,7 @@ func (s *Server) Close() {
 	}
 	s.views.wait()
 	s.tasks.Wait()
+	s.logouts.close(s.cfg.Log)
 }
 
 // serve checks every request before a handler sees it.

@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/testing/testprovider"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -142,7 +145,7 @@ func testBucketPolicy(t *testing.T, s *site) {
 	b.get("/buckets/download"+object+"open", "X-Forwarded-For", "198.51.100.7").want(http.StatusForbidden, denied)
 	b.post("/buckets/delete"+object+"open", "confirmed", "yes").want(http.StatusSeeOther)
 	s.awaitAudit(t, `"event":"denied"`, `"principal":"client/paul"`, `"key":"private/plan"`)
-	s.awaitAudit(t, `"console.change"`, `"principal":"client/paul"`, `"key":"open"`)
+	s.awaitAudit(t, `"console.object"`, `"principal":"client/paul"`, "Deleted", `"key":"open"`)
 }
 
 func testOwnKeys(t *testing.T, s *site) {
@@ -230,4 +233,69 @@ func testShareLink(t *testing.T, s *site) {
 	check(t, s.users.SetRights(t.Context(), "sam", rights.Rights{}))
 	s.expireCaches()
 	download().want(http.StatusForbidden)
+}
+
+// testRoleLimits checks that share links and keys end with the roles of a person from a provider.
+func testRoleLimits(t *testing.T, s *site) {
+	roles, p := account.Roles{Session: s.admin}, testprovider.Start(t)
+	for name, duration := range map[string]time.Duration{"brief": 30 * time.Minute, "lasting": 30 * 24 * time.Hour, "spare": time.Hour} {
+		check(t, roles.Add(t.Context(), account.Role{Name: name, Rights: "first=r", MaxDuration: duration}))
+	}
+	p.Register(t, s.admin, "timed", testprovider.Group("brief", "brief"), testprovider.Group("lasting", "lasting"), testprovider.Group("spare", "spare"))
+	s.expireCaches()
+	share := func(b *browser, expires string) response {
+		return b.post("/buckets/share?bucket=first&key=a", "expires", expires, "endpoint", "https://s3.example").want(http.StatusOK)
+	}
+	brief, lasting := s.browser(t).loginAt(p, "timed", "bea", "brief"), s.browser(t).loginAt(p, "timed", "lars", "lasting")
+	seconds := share(brief, "1h").want(http.StatusOK, "your own access ends then").find(`X-Amz-Expires=(\d+)`)
+	if must(time.ParseDuration(seconds+"s")) > 30*time.Minute {
+		t.Errorf("the link lasts %s seconds", seconds)
+	}
+	share(lasting, "12h").want(http.StatusOK, "X-Amz-Expires=43200")
+	share(lasting, "13h").want(http.StatusOK, "at most 12 hours").wantNot("share-url")
+
+	lasting.post("/keys", "name", "old").want(http.StatusOK, "Created the key")
+	check(t, roles.Remove(t.Context(), "lasting"))
+	s.expireCaches()
+	s.browser(t).loginAt(p, "timed", "lars", "spare").get("/keys").want(http.StatusOK, `data-key="old"`, "Revoked")
+}
+
+func testAudit(t *testing.T, s *site) {
+	s.addUser(t, "aude", "aude-rw=rw,aude-r=r")
+	s.addUser(t, "arno", "*=rw,admin")
+	frozen := s.now()
+	p := s.start(t, 0, func(c *Config) { c.Now = func() time.Time { return frozen } })
+	b := s.browser(t).at(p).login("aude")
+	upload := func(bucket string) response {
+		return b.do("POST", "/buckets/upload?prefix=dir/&name=a&bucket="+bucket, strings.NewReader("a"), "X-CSRF-Token", b.csrf)
+	}
+	await := func(texts ...string) {
+		t.Helper()
+		s.awaitAudit(t, append(texts, `"interface":"console"`, `"principal":"client/aude"`, b.header.Get("X-Forwarded-For"))...)
+	}
+	upload("aude-rw").want(http.StatusOK, "Uploaded")
+	await(`"console.object"`, `"bucket":"aude-rw"`, `"key":"dir/a"`, "Uploaded")
+	b.post("/buckets/delete?bucket=aude-rw&key=dir/a", "confirmed", "yes").want(http.StatusSeeOther)
+	await(`"console.object"`, `"key":"dir/a"`, "Deleted")
+
+	const denied = `"event":"denied"`
+	upload("aude-r").want(http.StatusOK, "Not stored")
+	await(denied, `"bucket":"aude-r"`, `"key":"dir/a"`)
+	for _, path := range []string{"/users", "/buckets/browse", "/buckets/download"} {
+		b.get(path + "?bucket=first&key=a")
+		await(denied, `"path":"`+path+`"`)
+	}
+	b.post("/keys", "name", "forged", "csrf", "wrong").want(http.StatusForbidden)
+	await(denied, "CSRF")
+
+	// A person without the admin right cannot displace the administrative changes.
+	for range keyBurst {
+		p.newKeys.take("aude", frozen)
+	}
+	b.post("/keys", "name", "flood").want(http.StatusServiceUnavailable, "wait 60 seconds")
+	s.browser(t).login("arno").post("/buckets/new", "bucket", "arno-new", "group", "1", "unit", "d", "confirmed", "yes").want(http.StatusSeeOther)
+	s.awaitAudit(t, `"console.change"`, `"principal":"client/arno"`, `"bucket":"arno-new"`)
+	if changes := string(must(os.ReadFile(filepath.Join(s.auditDir, "changes.log")))); strings.Contains(changes, "client/aude") {
+		t.Errorf("the file of changes has lines of a person who has changed only objects:\n%s", changes)
+	}
 }

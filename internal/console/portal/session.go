@@ -3,6 +3,7 @@ package portal
 import (
 	"context"
 	"crypto/subtle"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -120,7 +121,8 @@ func (v *visit) recordEnd(w http.ResponseWriter, why error) bool {
 
 const (
 	loggedOut     = "You are logged out."
-	logoutDelayed = "This browser is logged out, but the cluster cannot store the logout at the moment. Until it can, other nodes would accept a stolen copy of your session."
+	logoutDelayed = "This browser is logged out, but the cluster cannot store the logout at the moment. This node keeps trying, but forgets the logout if it is restarted first. " +
+		"A stolen copy of your session could then be used until %s. If that is a risk, ask an administrator to revoke your access."
 )
 
 // logOut ends the session on all nodes. It does not check the person's rights, so it also works while they are unknown.
@@ -139,25 +141,26 @@ func (v *visit) logOut(w http.ResponseWriter) {
 	v.clearCookie(w, sessionCookie)
 	if err := v.endSession(); err != nil {
 		v.cfg.Log.Warn("cannot store a logout, so other nodes still accept the session; will retry", "session", sess.ID, "err", err)
-		v.renderLogin(w, http.StatusServiceUnavailable, console.LoginPage{Next: "/", Problem: logoutDelayed})
+		// The page lists no providers, because reading them during an outage would delay the response.
+		page := console.LoginPage{Next: "/", Problem: fmt.Sprintf(logoutDelayed, sess.Expires.UTC().Format("2006-01-02 15:04 MST"))}
+		page.Render(w, http.StatusServiceUnavailable)
 		return
 	}
 	v.SetNotice(w, loggedOut)
 	http.Redirect(w, v.r, "/login", http.StatusSeeOther)
 }
 
-// endSession stores the logout, even if the browser does not wait for the response.
+// endSession stores the logout, even if the browser does not wait for the response. It gives up early, because only the
+// response removes the browser's cookie, and a person or a proxy will not wait for long.
 func (v *visit) endSession() error {
-	if v.cfg.Peer.Layout() == nil {
-		return errNoLayout
-	}
 	defer v.views.drop(v.session.ID)
-	ctx := context.WithoutCancel(v.r.Context())
-	if ended, _ := v.logouts.has(ctx, v.session, v.cfg.Now()); ended { // If the lookup fails, the record is stored again.
-		return nil
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), v.cfg.Timeout/4)
+	defer cancel()
+	repeated, err := v.logouts.add(ctx, v.session)
+	if repeated {
+		return err
 	}
 	e := v.entry("console.logout")
-	err := v.logouts.add(ctx, v.session)
 	if err != nil {
 		e.Reason = "the record is delayed: " + err.Error()
 	}

@@ -2,6 +2,7 @@ package portal
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -194,7 +196,7 @@ func TestPoolIsBounded(t *testing.T) {
 func TestLoginAndLogoutOnFullDisks(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
-	s := newSite(t, 1, func(c *node.Config) {
+	s := newSite(t, 1, feature.Newest, func(c *node.Config) {
 		c.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
 			writes := slices.Contains([]errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate}, op.Kind)
 			if full.Load() && writes && strings.Contains(op.Path, "segments") {
@@ -208,7 +210,8 @@ func TestLoginAndLogoutOnFullDisks(t *testing.T) {
 	b := s.browser(t).login("root")
 	b.get("/nodes").want(http.StatusOK, "Nodes and layout")
 	thief := s.browser(t).steal(b)
-	b.post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out")
+	b.post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out", "if it is restarted")
+	s.browser(t).steal(thief).post("/logout").want(http.StatusServiceUnavailable)
 	b.wantNoSession()
 	thief.wantNoSession()
 
@@ -218,16 +221,35 @@ func TestLoginAndLogoutOnFullDisks(t *testing.T) {
 	})
 }
 
+// TestSessionSurvivesAnOutage uses a cluster whose upgrade is not finalized, because logins and logouts must work there too.
 func TestSessionSurvivesAnOutage(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 2, nil)
+	s := newSite(t, 2, feature.Protection, nil)
 	s.addUser(t, "root", "*=rw,admin")
-	b := s.browser(t).login("root")
+	b, early, late := s.browser(t).login("root"), s.browser(t).login("root"), s.browser(t).login("root")
+	thief := s.browser(t).steal(early).at(s.portals[1])
+	early.post("/logout").wantRedirect("/login")
+	thief.wantNoSession()
+	if level := s.Nodes[0].Peer().Layout().Level(); level != feature.Protection {
+		t.Errorf("the feature level has risen to %d", level)
+	}
+
+	// The short timeout applies only to requests that must fail.
+	var log strings.Builder
+	impatient := s.start(t, 0, func(c *Config) { c.Timeout, c.Log = 100*time.Millisecond, slog.New(slog.NewTextHandler(&log, nil)) })
 	check(t, s.Stop(1))
-	s.expireCaches()
-	b.get("/users").want(http.StatusServiceUnavailable, "cannot check your session", `href="/users"`).wantNot(reserved.Bucket)
+	b.at(impatient).get("/users").want(http.StatusServiceUnavailable, "cannot check your session", `href="/users"`).wantNot(reserved.Bucket)
+	thief = s.browser(t).steal(late).at(impatient)
+	late.at(impatient).post("/logout").want(http.StatusServiceUnavailable, "This browser is logged out")
+	late.wantNoSession()
+	thief.wantNoSession()
+	if impatient.Close(); !strings.Contains(log.String(), "logouts=1") {
+		t.Errorf("the log does not report the lost logout:\n%s", &log)
+	}
+
 	check(t, s.Start(1))
-	testwait.True(t, patience, "the session", func() bool { return b.get("/users").Status == http.StatusOK })
+	s.expireCaches()
+	testwait.True(t, patience, "the session", func() bool { return b.at(s.portals[0]).get("/users").Status == http.StatusOK })
 }
 
 func TestLongCookiesAreSplit(t *testing.T) {

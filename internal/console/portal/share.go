@@ -21,11 +21,18 @@ func (v *visit) Share(ctx context.Context, n foci.Name, o client.ShareOptions) (
 	if err := sharelink.Check(n, o.Expires); err != nil {
 		return link, err
 	}
+	if o.Expires > account.MaxUserDuration { // A role can allow longer sessions.
+		return link, foci.Errorf(foci.Invalid, "a link of the console lasts at most %.0f hours; choose a shorter time", account.MaxUserDuration.Hours())
+	}
 	u, warnings, err := v.linkEndpoint(o.Endpoint)
 	if err != nil {
 		return link, err
 	}
 	now := v.cfg.Now().UTC().Truncate(time.Second)
+	if end := v.client.Expires; !end.IsZero() && end.Sub(now) < o.Expires {
+		o.Expires = end.Sub(now).Truncate(time.Second)
+		warnings = append(warnings, "The link expires earlier than you chose, because your own access ends then.")
+	}
 	creds, err := v.directory.Issue(ctx, v.client, account.SessionRequest{Name: "share-link", Duration: max(o.Expires, account.MinDuration)}, now)
 	if err != nil {
 		return link, err

@@ -27,8 +27,6 @@ const (
 
 	viewIdleTime  = 5 * time.Minute
 	checkInterval = time.Second
-	// uncheckedTime is how long running requests continue while their session cannot be checked.
-	uncheckedTime = 10 * time.Second
 )
 
 var (
@@ -222,6 +220,7 @@ func (s *Server) runView(v *view) {
 func (s *Server) watch(v *view) {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
+	uncheckedTime := s.cfg.Timeout / 2 // Running requests continue for this time while their session cannot be checked.
 	for checked := time.Now(); ; {
 		select {
 		case <-v.dropped.Done():
@@ -277,7 +276,7 @@ func (s *Server) connect(ctx context.Context, c *account.Client) (*peer.Peer, er
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	if err := p.Ready(ctx); err != nil {
 		_ = p.Close() // The error from Ready is the one to report.

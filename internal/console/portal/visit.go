@@ -29,6 +29,8 @@ type visit struct {
 
 	session *session        // session is nil unless the request has an authentic cookie.
 	client  *account.Client // client is nil until the person's rights are known.
+
+	recorded error // recorded is the last denial that the audit log has got, or nil.
 }
 
 // entry starts a line of the audit log.
@@ -59,13 +61,39 @@ func displayName(id account.Identity) string {
 // Client implements [console.Visit].
 func (v *visit) Client() *account.Client { return v.client }
 
+// result returns the audit line of a completed change.
+func (v *visit) result(action string, n foci.Name, description string) audit.Entry {
+	e := v.entry(action)
+	e.Bucket, e.Key, e.Detail = n.Bucket, n.Key, map[string]string{"form": v.r.URL.Path, "result": description}
+	return e
+}
+
 // Changed implements [console.Visit].
-func (v *visit) Changed(description string) {
-	e := v.entry("console.change")
+func (v *visit) Changed(bucket, description string) {
+	v.cfg.Audit.Change(v.result("console.change", foci.Name{Bucket: bucket}, description), nil)
+}
+
+// ChangedObject implements [console.Visit]. The line goes to the file of sessions. In the file of changes, anyone
+// who may write to a bucket could displace the administrative changes.
+func (v *visit) ChangedObject(n foci.Name, description string) {
+	v.cfg.Audit.Session(v.result("console.object", n, description))
+}
+
+// Refused implements [console.Visit].
+func (v *visit) Refused(why error) {
 	query := v.r.URL.Query()
-	e.Bucket, e.Key = query.Get("bucket"), query.Get("key")
-	e.Detail = map[string]string{"form": v.r.URL.Path, "result": description}
-	v.cfg.Audit.Change(e, nil)
+	v.recordDenial(foci.Name{Bucket: query.Get("bucket"), Key: cmp.Or(query.Get("key"), query.Get("prefix")+query.Get("name"))}, why)
+}
+
+// recordDenial records a denial, unless it has just recorded the same error.
+func (v *visit) recordDenial(n foci.Name, why error) {
+	if errors.Is(why, v.recorded) || v.r.URL.Path == console.LivePath { // Live updates would add a line every second.
+		return
+	}
+	v.recorded = why
+	e := v.entry("console.request")
+	e.Bucket, e.Key, e.Reason, e.Detail = n.Bucket, n.Key, why.Error(), map[string]string{"path": v.r.URL.Path}
+	v.cfg.Audit.Denied(e)
 }
 
 // Authorize implements [console.Visit]. It asks the gateway's checker about an S3 request that is equivalent to the
@@ -92,11 +120,7 @@ func (v *visit) Authorize(ctx context.Context, a *console.Access) error {
 		return err
 	}
 	err = foci.Errorf(foci.Denied, "the policy of bucket %s denies you the operation %s", a.Name.Bucket, a.Call)
-	if v.r.URL.Path != console.LivePath { // Live updates would add a line every second.
-		e := v.entry("console.request")
-		e.Bucket, e.Key, e.Reason = a.Name.Bucket, a.Name.Key, err.Error()
-		v.cfg.Audit.Denied(e)
-	}
+	v.recordDenial(a.Name, err)
 	return err
 }
 
@@ -142,6 +166,13 @@ func (v *visit) Keys(ctx context.Context) ([]account.Key, error) {
 
 // AddKey implements [console.Visit].
 func (v *visit) AddKey(ctx context.Context, k account.KeySpec) (account.Pair, error) {
+	if !v.client.MayManageKeys() {
+		return account.Pair{}, errKeysOfApplication
+	}
+	owner := v.client.Identity.Owner()
+	if wait := v.newKeys.take(owner, v.cfg.Now()); wait > 0 {
+		return account.Pair{}, foci.Errorf(foci.Busy, "the key was not created: %w", limitedError(wait))
+	}
 	return v.users.AddOwnKey(ctx, v.client, k, account.NewSecret())
 }
 
