@@ -169,7 +169,7 @@ func testOwnKeys(t *testing.T, s *site) {
 	app.post("/keys", "name", "wider").want(http.StatusForbidden)
 	app.post("/keys/remove", "key", "backup", "confirmed", "yes").want(http.StatusForbidden)
 	s.browser(t).login("otto").post("/keys/remove", "key", "backup", "name", "olga", "confirmed", "yes").want(http.StatusNotFound)
-	testwait.True(t, patience, "the key's last use", func() bool { return !strings.Contains(b.get("/keys").Body, ">never<") })
+	testwait.True(t, patience, "the key's last use", func() bool { return !strings.Contains(b.get("/keys").want(http.StatusOK, access).Body, ">never<") })
 	s.awaitAudit(t, `"console.login"`, `"access_key":"`+access+`"`)
 
 	b.post("/keys/remove", "key", "backup").want(http.StatusOK, "Remove the key backup?")
