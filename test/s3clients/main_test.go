@@ -67,7 +67,21 @@ func serve(m *testing.M) (int, error) {
 		return 0, err
 	}
 	endpoint, onlyV4, remote, running = c.s3[0], c.s3[nodes-1], c.Remotes()[0], c
+	for name, value := range awsSettings() {
+		if err := os.Setenv(name, value); err != nil {
+			return 0, err
+		}
+	}
 	return m.Run(), nil
+}
+
+// awsSettings returns the environment variables that keep an AWS SDK from contacting Amazon or a metadata service.
+func awsSettings() map[string]string {
+	return map[string]string{
+		"AWS_ENDPOINT_URL":          "http://" + endpoint,
+		"AWS_ENDPOINT_URL_STS":      "http://" + endpoint, // The SDK for Go gets its credentials without regard to AWS_ENDPOINT_URL.
+		"AWS_EC2_METADATA_DISABLED": "true",
+	}
 }
 
 // cluster is nodes that all serve S3.

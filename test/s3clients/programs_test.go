@@ -38,8 +38,10 @@ func runProgramWith(ctx context.Context, credentials []string, dir, name string,
 			c.Env = append(c.Env, v)
 		}
 	}
-	c.Env = append(c.Env, "HOME="+dir, "AWS_DEFAULT_REGION=us-east-1",
-		"AWS_EC2_METADATA_DISABLED=true", "RESTIC_PASSWORD=x", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
+	for name, value := range awsSettings() {
+		c.Env = append(c.Env, name+"="+value)
+	}
+	c.Env = append(c.Env, "HOME="+dir, "AWS_DEFAULT_REGION=us-east-1", "RESTIC_PASSWORD=x", "RCLONE_CONFIG="+filepath.Join(dir, "rclone.conf"))
 	out, err := c.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s %s: %w\n%s", name, strings.Join(args, " "), err, out)

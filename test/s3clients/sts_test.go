@@ -37,7 +37,7 @@ func newWebIdentity(t *testing.T, name, dir string) webIdentity {
 	provider, w := testprovider.Start(t), webIdentity{name, dir}
 	for _, args := range [][]string{
 		{"role", "add", name, "--rights", name + "=rw", "--max-duration", shortSession.String()},
-		{"provider", "add", name, provider.Issuer(), "--audience", testprovider.ClientID},
+		{"provider", "add", name, provider.Issuer(), "--audience", name}, // An earlier provider may have had the same port.
 		{"provider", "map", name, name, "groups=staff"},
 	} {
 		if out, err := exec.CommandContext(t.Context(), binary, append(args, "-R", remote)...).CombinedOutput(); err != nil {
@@ -45,7 +45,7 @@ func newWebIdentity(t *testing.T, name, dir string) webIdentity {
 		}
 	}
 	for _, file := range []string{"token", "next-token"} {
-		token := provider.Token(testprovider.Claims{"sub": file, "groups": []string{"staff"}})
+		token := provider.Token(testprovider.Claims{"sub": file, "aud": name, "groups": []string{"staff"}})
 		must(t, os.WriteFile(filepath.Join(dir, file), []byte(token+"\n"), 0o600))
 	}
 	identity, err := miniocreds.NewSTSWebIdentity("http://"+endpoint, func() (*miniocreds.WebIdentityToken, error) {
@@ -62,8 +62,7 @@ func newWebIdentity(t *testing.T, name, dir string) webIdentity {
 func (w webIdentity) environment() []string {
 	return []string{
 		"AWS_WEB_IDENTITY_TOKEN_FILE=" + filepath.Join(w.dir, "token"), "AWS_ROLE_ARN=arn:aws:iam::000000000000:role/" + w.name,
-		"AWS_ENDPOINT_URL=http://" + endpoint, "AWS_REGION=us-east-1",
-		"AWS_ENDPOINT_URL_STS=http://" + endpoint, // The SDK for Go gets its credentials without regard to AWS_ENDPOINT_URL.
+		"AWS_REGION=us-east-1",
 	}
 }
 
@@ -90,14 +89,14 @@ var onlyGateway = &http.Client{Transport: &http.Transport{DialContext: func(ctx 
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }}}
 
-// loadConfig loads the default configuration of the SDK for Go, which sees only the identity's environment.
+// loadConfig loads the default configuration of the SDK for Go, which sees only the identity's environment and [awsSettings].
 func (w webIdentity) loadConfig(t *testing.T) aws.Config {
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") && awsSettings()[name] == "" {
 			t.Setenv(name, "")
 		}
 	}
-	for _, v := range append(w.environment(), "AWS_EC2_METADATA_DISABLED=true", "AWS_CONFIG_FILE="+os.DevNull, "AWS_SHARED_CREDENTIALS_FILE="+os.DevNull) {
+	for _, v := range append(w.environment(), "AWS_CONFIG_FILE="+os.DevNull, "AWS_SHARED_CREDENTIALS_FILE="+os.DevNull) {
 		name, value, _ := strings.Cut(v, "=")
 		t.Setenv(name, value)
 	}
