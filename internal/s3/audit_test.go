@@ -2,13 +2,30 @@ package s3
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
+
+// closeAudit stops the gateway, and closes its audit log when all lines are written. Close alone waits only a second.
+func (d *door) closeAudit(log *audit.Log) {
+	d.t.Helper()
+	d.check(d.s.Close()) // A change is logged after its response.
+	testwait.Until(d.t, 2*time.Minute, "the audit log is written", func() error {
+		changes, denied, _ := log.Counts()
+		if n := changes.Waiting + denied.Waiting + log.SessionCounts().Waiting; n > 0 {
+			return fmt.Errorf("%d lines are waiting", n)
+		}
+		return nil
+	})
+	log.Close()
+}
 
 // The audit log has the address that a trusted proxy reports, and never one that a client claims.
 func TestAuditBehindProxy(t *testing.T) {
@@ -21,8 +38,7 @@ func TestAuditBehindProxy(t *testing.T) {
 		d.want(d.send(d.request("PUT", "/audit-proxy", "", hops)), 403, "AccessDenied")
 		d.want(d.do("PUT", "/audit-proxy", "", hops), 200, "")
 		d.want(d.do("DELETE", "/audit-proxy", "", hops), 204, "")
-		d.check(d.s.Close()) // A change is logged after its response.
-		log.Close()
+		d.closeAudit(log)
 		for file, principal := range map[string]string{"denied.log": "", "changes.log": "client/tester"} {
 			f, err := os.Open(filepath.Join(dir, file))
 			d.check(err)

@@ -79,7 +79,9 @@ var errNeedlessToken = s3err.InvalidToken.With("The request has a session token,
 // find looks up the client that owns the access key of a claim.
 func (c *call) find(claim *sigv4.Claim) (err error) {
 	clients, temporary := c.server.cfg.Clients, account.IsSession(claim.AccessKey)
-	c.req.AccessKey = claim.AccessKey
+	if temporary {
+		c.req.AccessKey = claim.AccessKey
+	}
 	switch {
 	case temporary && claim.Token == "":
 		return s3err.InvalidAccessKey.With("The access key is temporary, but the request has no session token. Set AWS_SESSION_TOKEN.")
@@ -92,11 +94,13 @@ func (c *call) find(claim *sigv4.Claim) (err error) {
 	}
 	switch {
 	case err == nil:
+		c.req.AccessKey = claim.AccessKey
 	case errors.Is(err, account.ErrExpired) && temporary:
 		return s3err.ExpiredToken.Because(err)
 	case errors.Is(err, account.ErrBadToken):
 		return s3err.InvalidToken.Because(err)
 	case errors.Is(err, account.ErrExpired), errors.Is(err, account.ErrRevoked):
+		c.req.AccessKey = claim.AccessKey
 		return s3err.InvalidAccessKey.With("%s", err.Error())
 	case foci.KindOf(err) == foci.Denied:
 		return s3err.InvalidAccessKey.Because(err)

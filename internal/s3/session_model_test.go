@@ -217,7 +217,7 @@ func TestSessionNeverExceedsItsParent(t *testing.T) {
 		f.keys[text] = f.addKey(heirUser, fmt.Sprint("app", i), text)
 	}
 	f.addRole(heirRole, "", heirUser)
-	provider.Register(t, f.s.s, "heirs", testprovider.Group("staff", heirRole))
+	f.register(provider, "heirs", testprovider.Group("staff", heirRole))
 	f.token = provider.Token(testprovider.Claims{"groups": []string{"staff"}, "exp": time.Now().AddDate(1, 0, 0).Unix()})
 	rapid.Check(t, func(t *rapid.T) {
 		f.drawGrants(t)

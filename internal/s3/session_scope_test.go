@@ -1,11 +1,18 @@
 package s3
 
 import (
+	"encoding/xml"
 	"fmt"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
@@ -149,6 +156,74 @@ func TestNamedKeyIsNotWidened(t *testing.T) {
 	})
 }
 
+// An expiry alone restricts a key, and ends the key's sessions too.
+func TestExpiringKeyLeavesNoAccessBehind(t *testing.T) {
+	var clock skew
+	dir := t.TempDir()
+	log := audit.New(audit.Config{Dir: dir})
+	d := newDoorWith(t, func(c *Config) { clock.apply(c); c.Audit = log })
+	const bucket = "expiring"
+	d.bucket(bucket)
+	d.addUser("expiring-ann", "*=rw")
+	pair, err := users(t).AddKey(t.Context(), "expiring-ann", account.KeySpec{Name: "app", Expires: time.Now().Add(10 * time.Minute)}, account.NewSecret())
+	d.check(err)
+	key := d.with(pair)
+	session := key.assume()
+	for _, h := range []holder{key, session} {
+		d.want(h.do("PUT", "/expiring/a", "x"), 200, "")
+		d.want(h.do("PUT", "/expiring?policy", policyOf(bucket, allowPublicRead)), 403, "own rights or an expiry")
+	}
+	clock.Store(int64(11 * time.Minute))
+	d.want(session.do("GET", "/expiring/a", ""), 400, "<Code>ExpiredToken<")
+	d.want(key.sts("AssumeRole"), 403, "have expired")
+	d.want(key.do("GET", "/expiring/a", ""), 403, "have expired")
+	d.want(d.with(account.Pair{AccessKey: pair.AccessKey + ":" + pair.SecretKey}).do("GET", "/", ""), 403, "InvalidAccessKeyId")
+	d.closeAudit(log)
+	text, denied := auditLines(t, filepath.Join(dir, "denied.log"))
+	if len(denied) != 6 || denied[0].AccessKey != pair.AccessKey || denied[4].Claimed != pair.AccessKey || strings.Contains(text, pair.SecretKey) {
+		t.Errorf("denied.log does not name the key, or has its secret:\n%s", text)
+	}
+}
+
+func TestDenyListAppliesToKeysAndSessions(t *testing.T) {
+	var blocked sync.Map
+	provider := testprovider.Start(t)
+	d := newDoorWith(t, func(c *Config) {
+		c.Denied = func(p rights.Principal) error {
+			if _, ok := blocked.Load(p); ok {
+				return foci.Errorf(foci.Denied, "on the deny list")
+			}
+			return nil
+		}
+	})
+	const bucket = "deny-listed"
+	d.bucket(bucket)
+	d.want(d.do("PUT", "/deny-listed/a", "x"), 200, "")
+	user := d.addUser("listed-ann", "*=rw")
+	key := d.addKey("listed-ann", "app", "*=rw")
+	d.addRole("listed", "*=rw", "listed-ann")
+	d.register(provider, "listed", testprovider.Group("staff", "listed"))
+	token := provider.Token(testprovider.Claims{"groups": []string{"staff"}})
+	person := d.granted(d.webIdentity(token))
+	sessions := []holder{user.assume(), key.assume(), user.assume(roleARN("listed")), person}
+	for _, s := range sessions {
+		d.expect(200, "", s.eachSignature(bucket))
+	}
+
+	var identity struct {
+		UserID string `xml:"GetCallerIdentityResult>UserId"`
+	}
+	d.check(xml.Unmarshal([]byte(person.sts("GetCallerIdentity").body), &identity))
+	blocked.Store(rights.Client("listed-ann"), true)
+	blocked.Store(rights.Client(identity.UserID), true)
+	for _, s := range sessions {
+		d.expect(403, "<Code>AccessDenied<", s.eachSignature(bucket))
+	}
+	d.expect(403, "<Code>AccessDenied<", map[string]answer{
+		"key": key.do("GET", "/deny-listed/a", ""), "new session": user.sts("AssumeRole"), "chain": person.sts("AssumeRole"), "token": d.webIdentity(token),
+	})
+}
+
 func TestBucketPoliciesNameRolesAndPeople(t *testing.T) {
 	d, provider := newDoor(t), testprovider.Start(t)
 	const bucket, role = "named", "arn:aws:iam::000000000000:role/named-a"
@@ -157,7 +232,7 @@ func TestBucketPoliciesNameRolesAndPeople(t *testing.T) {
 	key := d.addKey("named-ann", "app", "named=w")
 	d.addRole("named-a", "", "named-ann")
 	d.addRole("named-b", "")
-	provider.Register(t, d.s.s, "named", testprovider.Group("a", "named-a"), testprovider.Group("b", "named-b"))
+	d.register(provider, "named", testprovider.Group("a", "named-a"), testprovider.Group("b", "named-b"))
 	person := d.granted(d.webIdentity(provider.Token(testprovider.Claims{"groups": []string{"a", "b"}}), "RoleSessionName=named-ann"))
 	clients := []holder{key, user.assume(), user.assume(roleARN("named-a")), person}
 	everyone := statementFor("*", allowing("s3:PutObject", "ARN/*"))

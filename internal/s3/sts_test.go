@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"encoding/json"
 	"encoding/xml"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/sigv4"
@@ -70,6 +72,13 @@ func (d *door) addKey(user, name, text string) holder {
 func (d *door) addRole(name, text string, users ...string) {
 	d.t.Helper()
 	d.check(account.Roles{Session: d.s.s}.Add(d.t.Context(), account.Role{Name: name, Rights: text, Users: users}))
+}
+
+// register adds a provider until the test ends. A later provider may get the same port, and thus the same issuer.
+func (d *door) register(p *testprovider.Provider, name string, rules ...openid.Rule) {
+	d.t.Helper()
+	p.Register(d.t, d.s.s, name, rules...)
+	d.t.Cleanup(func() { d.check(openid.Store{Session: d.s.s}.Remove(context.Background(), name)) })
 }
 
 func roleARN(name string) string { return "RoleArn=arn:aws:iam::123456789012:role/" + name }
@@ -258,7 +267,7 @@ func TestSessionsAreStatelessAndEndWithTheirParent(t *testing.T) {
 	key := d.addKey("ends-ann", "app", "*=r")
 	d.addRole("ends-role", "*=r", "ends-ann")
 	d.addRole("ends-web", "*=r")
-	provider.Register(t, d.s.s, "ends", testprovider.Group("staff", "ends-web"))
+	d.register(provider, "ends", testprovider.Group("staff", "ends-web"))
 	ofKey := key.assume()
 	testwait.Until(t, 2*time.Minute, "the key's use is recorded", func() error {
 		keys, err := u.Keys(ctx, "ends-ann")
@@ -271,8 +280,9 @@ func TestSessionsAreStatelessAndEndWithTheirParent(t *testing.T) {
 	before := d.reservedRecords()
 	person := d.granted(d.webIdentity(provider.Token(testprovider.Claims{"groups": []string{"staff"}}) + "\r\n"))
 	live := map[string]holder{"user": user.assume(), "key": ofKey, "role": user.assume(roleARN("ends-role")), "person": person, "chained": person.assume()}
-	if after := d.reservedRecords(); !slices.Equal(before, after) {
-		t.Errorf("issuing credentials changed the records from %q to %q", before, after)
+	// A gateway may remove the leftovers of other tests in the meantime, so only new and changed records count.
+	if written := slices.DeleteFunc(d.reservedRecords(), func(r string) bool { return slices.Contains(before, r) }); len(written) > 0 {
+		t.Errorf("issuing credentials wrote the records %q", written)
 	}
 	var ended []string
 	check := func(err error, ends ...string) {
@@ -337,8 +347,8 @@ func TestRefusalsAndSessionsAreAudited(t *testing.T) {
 	log := audit.New(audit.Config{Dir: dir})
 	d := newDoorWith(t, func(c *Config) { c.Audit = log })
 	d.addRole("audited", "audited=r")
-	provider.Register(t, d.s.s, "audited", testprovider.Group("staff", "audited"))
-	down.Register(t, d.s.s, "audited-down", testprovider.Group("staff", "audited"))
+	d.register(provider, "audited", testprovider.Group("staff", "audited"))
+	d.register(down, "audited-down", testprovider.Group("staff", "audited"))
 	down.SetDown(true)
 	claims := testprovider.Claims{"sub": "17", "email": "ann@example.org", "email_verified": true, "groups": []string{"staff"}}
 	valid := provider.Token(claims)
@@ -367,8 +377,7 @@ func TestRefusalsAndSessionsAreAudited(t *testing.T) {
 	s.token += "A"
 	refused(s.do("GET", "/", ""), 400, "InvalidToken", "")
 	refused(s.postForm("audited", map[string]string{"key": "a", "x-amz-security-token": s.token}), 400, "InvalidToken", "")
-	d.check(d.s.Close())
-	log.Close()
+	d.closeAudit(log)
 
 	denials, denied := auditLines(t, filepath.Join(dir, "denied.log"))
 	issues, issued := auditLines(t, filepath.Join(dir, "sessions.log"))

@@ -40,7 +40,7 @@ type Entry struct {
 	Action    string `json:"action,omitempty"`
 	// Principal is the authenticated identity. It is empty if the requester has not proven one.
 	Principal string `json:"principal,omitempty"`
-	// Person is the identity that an OpenID provider has vouched for, if the principal is a role.
+	// Person is the name that an OpenID provider reports for the principal, such as an email address.
 	Person string `json:"person,omitempty"`
 	// AccessKey is the named or temporary access key that signed the request.
 	AccessKey string `json:"access_key,omitempty"`

@@ -43,8 +43,10 @@ func (c *Checker) value(q *access, key string) (string, bool) {
 	case "aws:epochtime":
 		return strconv.FormatInt(c.req.Now().Unix(), 10), true
 	case "aws:username":
-		name := c.req.Client.UserName()
-		return name, name != ""
+		if len(c.req.Client.Identity.Roles) > 0 {
+			return "", false
+		}
+		return c.req.Client.Name, c.req.Client.Name != ""
 	case iam.UserID:
 		id := cmp.Or(c.req.Client.Identity.Owner(), c.req.Client.Name)
 		return id, id != ""

@@ -81,7 +81,7 @@ func (h Notifications) Put() error {
 	return err
 }
 
-var errTemporaryOwner = s3err.AccessDenied.With("A notification rule would outlast these temporary credentials, so they can only keep or remove rules. " +
+var errTemporaryOwner = s3err.AccessDenied.With("A notification rule would outlast this session or role, so these credentials can only keep or remove rules. " +
 	"Add or change rules with a user's permanent key, or with foci notify add.")
 
 // owner returns the owner of the request's new rules, which is zero for an administrator. A rule keeps running with

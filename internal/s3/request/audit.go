@@ -78,13 +78,13 @@ func (r *Request) AuditEntry(key string, f *s3err.Fault) audit.Entry {
 	if f != nil {
 		e.Reason = f.Code
 	}
-	switch {
-	case !r.Verified && account.IsSession(r.AccessKey):
-		e.Claimed = r.AccessKey // The line that records the session's issue has the same access key.
+	switch delegated := account.IsSession(r.AccessKey) || account.IsNamedKey(r.AccessKey); {
+	case !r.Verified && delegated:
+		e.Claimed = r.AccessKey // An expired key has no client, so only the access key identifies the requester.
 	case r.Client == nil || r.Client.Name == "":
 	case r.Verified:
 		e.Principal, e.Person = string(r.Client.Principal()), r.Client.Identity.Person
-		if account.IsSession(r.AccessKey) || account.IsNamedKey(r.AccessKey) {
+		if delegated {
 			e.AccessKey = r.AccessKey
 		}
 	default:

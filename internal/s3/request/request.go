@@ -42,8 +42,10 @@ type Request struct {
 	Op          *s3op.Operation
 	Claim       *sigv4.Claim
 	Client      *account.Client
-	AccessKey   string // AccessKey is the access key that the request claims, in a header, the query or a form.
 
+	// AccessKey is the access key that the request claims, for the audit log. It is empty for an unknown permanent key,
+	// which could contain a secret that was entered in the wrong field.
+	AccessKey string
 	// AuditDetail holds the parameters that the request's line in the audit log shows, or nil.
 	AuditDetail any
 	// Proven names the requester in the audit log if Client is nil.
