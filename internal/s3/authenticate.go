@@ -68,9 +68,11 @@ func (c *call) authenticateSTS(body []byte) (err error) {
 	if err := c.find(c.req.Claim); err != nil {
 		return err
 	}
-	if err := c.req.Claim.Verify(c.req.Sent, c.req.Client.Secrets); err != nil {
+	signer, err := c.req.Client.Signer(func(s *sigv4.Secrets) error { return c.req.Claim.Verify(c.req.Sent, s) })
+	if err != nil {
 		return err
 	}
+	c.req.Client = signer
 	return c.admit()
 }
 

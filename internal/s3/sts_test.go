@@ -308,6 +308,18 @@ func TestSessionsAreStatelessAndEndWithTheirParent(t *testing.T) {
 	check(nil)
 }
 
+func TestSessionEndsWithTheSecretThatRequestedIt(t *testing.T) {
+	var clock skew
+	d := newDoorWith(t, clock.apply)
+	previous, current := d.addUser("rotates-ann", "*=r"), account.Pair{AccessKey: "rotates-ann", SecretKey: account.NewSecret()}
+	d.check(users(t).Renew(t.Context(), "rotates-ann", current.SecretKey, false))
+	ending, lasting := previous.assume(), d.with(current).assume()
+	d.check(users(t).Renew(t.Context(), "rotates-ann", account.NewSecret(), false))
+	clock.expireCaches()
+	d.want(ending.do("GET", "/", ""), 403, "secret key was replaced")
+	d.want(lasting.do("GET", "/", ""), 200, "")
+}
+
 func TestChainingCannotExtendOrWiden(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("chain")
