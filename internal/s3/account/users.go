@@ -221,7 +221,8 @@ func (u Users) read(ctx context.Context, name string) (*User, foci.Version, erro
 	if version.IsZero() {
 		return nil, version, err
 	}
-	user.Version = version
+	// The record's key decides the name, so a record that is copied to another key does not act as the original user.
+	user.Name, user.Version = name, version
 	return user, version, err
 }
 
