@@ -282,6 +282,11 @@ func TestSessionsCannotOwnNotificationRules(t *testing.T) {
 	if owner := d.ruleJobs(bucket)[0].Owner; owner.Name != "events-ann" || owner.Key == "" {
 		t.Errorf("the rule does not belong to the named key: %+v", owner)
 	}
+	d.want(put(user, rule), 200, "")
+	d.want(put(key, rule), 200, "")
+	if owner := d.ruleJobs(bucket)[0].Owner; owner.Key != "" {
+		t.Errorf("the named key has taken over a rule of the user's own secret: %+v", owner)
+	}
 	d.want(put(user.assume(), ""), 200, "")
 	d.want(put(admin.assume(), rule), 200, "")
 }

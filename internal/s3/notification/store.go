@@ -96,7 +96,7 @@ func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change f
 				Destination: r.Destination(), Owner: user, Spec: r.spec(),
 			}
 			if i := slices.IndexFunc(old, r.Equal); i >= 0 {
-				if j.DestinationCreated = oldJobs[i].DestinationCreated; oldJobs[i].Owner.Name != user.Name {
+				if j.DestinationCreated = oldJobs[i].DestinationCreated; !takesOver(user, oldJobs[i].Owner) {
 					j.Owner = oldJobs[i].Owner
 				}
 			} else if err := s.admit(ctx, &j, &r); err != nil {
@@ -106,6 +106,12 @@ func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change f
 		}
 		return jobs, nil
 	})
+}
+
+// takesOver reports whether a user who puts an unchanged rule replaces the rule's record of its owner. A named key
+// leaves the rules of its user's own secret alone, because they would otherwise pause when the key ends.
+func takesOver(user, owner job.Owner) bool {
+	return user.Name == owner.Name && (user.Key == "" || owner.Key != "")
 }
 
 // admit checks the bucket and the destination of a new rule.
