@@ -242,7 +242,7 @@ func (s *Server) shareObject(w http.ResponseWriter, r *http.Request) error {
 	}
 	share := s.session.Share
 	if visit := visitOf(r.Context()); visit != nil {
-		share = visit.Share // A link of the view's certificate would outlive the person's access.
+		share = visit.Share // A link that is tied to the view's certificate would outlive the person's access.
 	}
 	shared, err := share(r.Context(), page.Ref.Name, o)
 	if o.VersionID == client.NullVersion && page.Settings.Versioning != client.VersioningEnabled {

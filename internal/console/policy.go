@@ -13,7 +13,7 @@ import (
 )
 
 // The nodes enforce rights, but know nothing of bucket policies. A person who has logged in has the same
-// identity as in S3, so each page checks the S3 operation that is equivalent to its own work.
+// identity as in S3, so each page checks the policy for the equivalent S3 operation.
 
 // Access is an S3 operation that a bucket policy can deny.
 type Access struct {
@@ -68,7 +68,7 @@ func (s *Server) authorizeOn(ctx context.Context, call string, ref objectRef, in
 	return s.authorize(ctx, a)
 }
 
-// statVersion describes a version on which the policy allows GetObject and the further operations. A denial takes
+// statVersion describes a version, and fails unless the policy allows GetObject and the given operations on it. A denial takes
 // precedence over other errors, so that it does not reveal whether the version exists.
 func (s *Server) statVersion(ctx context.Context, ref objectRef, further ...string) (client.ObjectVersion, error) {
 	if err := s.checkVisible(ref.Bucket); err != nil {

@@ -129,7 +129,7 @@ func (p *userPages) add(w http.ResponseWriter, r *http.Request) error {
 }
 
 // revealKey ends an action that has created a key. A person sees the key in the action's response, because another
-// node may serve the next request, and because a new key of their own can end their session.
+// node may serve the next request, and because replacing their own key can end their session.
 func (p *userPages) revealKey(w http.ResponseWriter, r *http.Request, key newKey, change string) error {
 	if !p.personal {
 		return p.redirect(w, r, link("/users/key", "name", key.AccessKey, "once", p.keys.put(key)), "")

@@ -95,7 +95,7 @@ func (k *kubelet) path(resource string) string {
 	return "/api/v1/namespaces/" + k.namespace + "/" + resource
 }
 
-// run runs a pod until the pod is deleted, which ends alive, or until ctx ends.
+// run runs a pod until one of the contexts ends. The context alive ends when the pod is deleted.
 func (k *kubelet) run(ctx, alive context.Context, manifest any) {
 	name := text(manifest, "metadata", "name")
 	switch p, err := k.startPod(manifest); {

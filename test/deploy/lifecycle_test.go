@@ -150,7 +150,7 @@ func (in *installation) checkRights() {
 	}
 }
 
-// testGrowsInZones grows one pod to three with helm template alone, and then checks that no new cluster arises beside old volumes.
+// testGrowsInZones grows one pod to three with helm template alone. It then checks that old volumes prevent a new cluster.
 func testGrowsInZones(t *testing.T, c *controlPlane) {
 	in := newInstallation(t, c, "zones", "restricted")
 	disks := 1

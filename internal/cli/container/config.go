@@ -34,7 +34,7 @@ func addDefaults(t, defaults table) {
 	}
 }
 
-// dropSelfSigned keeps the default of a self-signed certificate from conflicting with a configured certificate.
+// dropSelfSigned removes the default self_signed if a certificate is configured, because the two settings conflict.
 func dropSelfSigned(t, defaults table) {
 	own, _ := t["console"].(table)
 	if console, ok := defaults["console"].(table); ok && own["cert"] != nil {

@@ -168,8 +168,8 @@ func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
 	return p.vol.saveLayout(l)
 }
 
-// findLayout returns the layout for an empty volume. The running cluster has the newest layout. The layout in the given
-// Secret serves only the nodes that it lists, such as those of a cluster that has never run.
+// findLayout returns the layout for an empty volume. The running cluster has the newest layout. A pod uses the
+// layout in the given Secret only if that layout lists the pod, as for a cluster that has never run.
 func (p *Pod) findLayout(ctx context.Context, c *cluster) (*layout.Layout, error) {
 	l, err := p.fetchLayout(ctx)
 	if _, nameIsTaken := errors.AsType[waiting](err); err == nil || nameIsTaken {

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// Drain returns when the pod may stop. That is at once, unless the pod stops because replicas was lowered.
+// Drain returns when the pod may stop. It returns at once, unless the pod is stopping because replicas was lowered.
 //
 // Such a pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
 // If the cluster refuses the removal, because a group would lose its last node, the pod keeps serving until replicas is
@@ -111,7 +111,7 @@ func (p *Pod) leave(ctx context.Context, replicas int) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	cl := client.Hosted(p.served.Peer())
-	// A refused plan, unlike a refused change, leaves no line in the audit log.
+	// The removal is planned first, because a refused change would add a line to the audit log at each attempt.
 	_, err := cl.PlanLayout(ctx, change)
 	if err == nil {
 		_, err = cl.ChangeLayout(ctx, change)

@@ -37,7 +37,7 @@ type founder struct {
 	Node   layout.PlanNode `json:"node,omitzero"`
 }
 
-// found takes the next step toward a new cluster. It returns the cluster if this pod has created it. The
+// found takes the next step in founding a new cluster. It returns the cluster if this pod has created it. The
 // argument shared is the decoded Secret.
 func (p *Pod) found(ctx context.Context, secret *kubeapi.Secret, shared *cluster) (*cluster, error) {
 	if hasData, err := p.vol.holdsData(); hasData || err != nil {

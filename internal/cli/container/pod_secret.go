@@ -31,7 +31,7 @@ import (
 //
 // A pod stops without changing anything if two sources describe different clusters.
 
-// The keys of the shared Secret, besides those that are named like the files on a volume.
+// These keys of the shared Secret have no file on a volume. The other keys have the names of their files.
 const (
 	stateField     = "state.json"
 	accessKeyField = "accessKey"

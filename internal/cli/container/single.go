@@ -92,7 +92,7 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 	return n, vol.write(singleConfig, text)
 }
 
-// matchIdentity gives a node that is in the layout its name from there, because a container's host name can change at
+// matchIdentity takes the node's name from the layout if the layout lists the node, because a container's host name can change at
 // each start. It refuses a name or a group that contradicts the layout.
 func (e *environment) matchIdentity(vol *volume, l *layout.Layout) error {
 	id, found, err := identity.Load(vfs.OS(), vol.dir)
@@ -221,7 +221,7 @@ func (n *Node) planNode(group foci.Group) (layout.PlanNode, error) {
 	return own, nil
 }
 
-// saveContext lets foci commands in the container reach the node without flags. It leaves the contexts of a user who has others alone.
+// saveContext lets foci commands in the container reach the node without flags. It changes nothing if the user has other contexts.
 func (n *Node) saveContext() {
 	if len(n.config.Addresses) == 0 {
 		return

@@ -31,7 +31,7 @@ const (
 	tokenFile = "metrics.token"
 	maxFile   = 1 << 20 // maxFile limits every file that this package reads, except layouts, in bytes.
 
-	// adminName is the client name in the credential that lies on the volume and in the pods' Secret.
+	// adminName is the client name in the credential that is stored on the volume and in the pods' Secret.
 	adminName = "deployment-admin"
 	// renewBefore is the remaining lifetime at which that credential is replaced.
 	renewBefore = 60 * 24 * time.Hour
@@ -47,7 +47,7 @@ type volume struct {
 
 // volumeState is the content of stateFile.
 type volumeState struct {
-	// Blank identifies an empty volume until its node has started.
+	// Blank is the ID of an empty volume. It is valid until the volume's node has started.
 	Blank string `json:"blank,omitempty"`
 	// Member reports that the node has been in the layout, and has not left because its pod was scaled away. If such a
 	// node is missing from the layout, an administrator has removed it, and the node does not add itself again.

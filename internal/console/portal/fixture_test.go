@@ -110,7 +110,7 @@ func (s *site) start(t *testing.T, node int, change func(*Config)) *Server {
 
 func (s *site) now() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) }
 
-// expireCaches lets two seconds pass for the portals, after which every change of the cluster must be in effect.
+// expireCaches lets two seconds pass for the portals, so that they must see all earlier changes in the cluster.
 func (s *site) expireCaches() { s.ahead.Add(int64(2 * time.Second)) }
 
 func secretOf(user string) string { return "the-secret-of-" + user }

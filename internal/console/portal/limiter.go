@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// A source may fail failureBurst logins at once, and one more after each failureInterval. The other pairs limit a
+// A source gets a burst of failureBurst failed logins, and one more after each failureInterval. The other constants limit a
 // person's successful logins and new keys, each of which can add a record and audit lines.
 const (
 	failureBurst    = 10

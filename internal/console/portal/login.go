@@ -145,8 +145,8 @@ func loginID(method, name string) string {
 // attempt runs one login within the rate limits, and starts a session if the login succeeds.
 //
 // Failures count against the client's address, never against the account, so strangers cannot lock a person out.
-// Strangers can share an address with the person, however, as behind NAT. A browser that repeats its last successful
-// login therefore has a limit of its own.
+// Strangers can share an address with the person, however, as behind NAT. A browser therefore has a separate limit
+// for the key or provider of its last successful login.
 func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context.Context) (*account.Client, error)) error {
 	if v.cfg.Peer.Layout() == nil {
 		return errNoLayout

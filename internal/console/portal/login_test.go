@@ -36,7 +36,7 @@ func testWrongSecrets(t *testing.T, s *site) {
 	}
 	stranger.do("POST", "/login", strings.NewReader("access_key=wanda"), "Content-Type", "application/x-www-form-urlencoded",
 		"X-Forwarded-For", "198.51.100.1, "+stranger.header.Get("X-Forwarded-For")).want(http.StatusTooManyRequests)
-	known.tryLogin("another", "guess").want(http.StatusTooManyRequests) // The browser is known only for its own key.
+	known.tryLogin("another", "guess").want(http.StatusTooManyRequests) // The browser's separate limit applies only to its own key.
 	known.login("wanda")
 	s.browser(t).at(p).login("wanda")
 	s.browser(t).tryLogin("wanda", strings.Repeat("x", maxLoginForm)).want(http.StatusBadRequest, "larger than")

@@ -11,7 +11,7 @@ import (
 // admit checks how a request has reached the portal. It responds and returns nil if the request is refused.
 //
 // Secrets must not cross a network in plain text. A browser that opens a loopback name has connected to its own
-// machine, so the rest of the way is a tunnel of its user's choice, such as ssh or kubectl port-forward. Every other
+// machine, so any further hop is a tunnel that its user has chosen, such as ssh or kubectl port-forward. Every other
 // host needs HTTPS. A client that forges the Host header exposes only its own secrets. The same rule defeats DNS
 // rebinding, because the attacker's name then needs a certificate.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) *visit {
@@ -45,7 +45,7 @@ func (s *Server) allowsHost(host string) bool {
 }
 
 // requireHTTPS redirects a plain request to the same port with TLS, or explains the refusal. A request that has passed
-// a proxy is not redirected, because a proxy that terminates TLS would send it again.
+// a proxy is not redirected, because a proxy that terminates TLS would cause a redirect loop.
 func (v *visit) requireHTTPS(w http.ResponseWriter) {
 	proxied := v.r.Header.Get("X-Forwarded-For") != "" || v.r.Header.Get("X-Forwarded-Proto") != ""
 	if v.cfg.Certificate != nil && isSafe(v.r) && !proxied && v.allowsHost(console.HostName(v.r.Host)) {

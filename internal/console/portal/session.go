@@ -97,7 +97,7 @@ func (v *visit) returnPath() string {
 func (v *visit) requireLogin(w http.ResponseWriter, why error) {
 	switch {
 	case v.r.URL.Path == console.LivePath:
-		console.EndLive(w) // The page then opens the login page, which clears the cookie and explains.
+		console.EndLive(w) // The page then opens the login page, which clears the cookie and gives the reason.
 	case !isSafe(v.r):
 		v.recordEnd(w, why)
 		v.renderLogin(w, http.StatusUnauthorized, console.LoginPage{Next: "/", Problem: "Nothing was changed, because you are not logged in."})

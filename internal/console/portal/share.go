@@ -15,8 +15,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/sigv4"
 )
 
-// Share implements [console.Visit]. It presigns the link with temporary credentials of the person, whose secret it then
-// forgets. The gateway therefore checks the person's present rights and the bucket's policy at each download.
+// Share implements [console.Visit]. It presigns the link with new temporary credentials for the person, and then discards
+// their secret. The gateway therefore checks the person's present rights and the bucket's policy at each download.
 func (v *visit) Share(ctx context.Context, n foci.Name, o client.ShareOptions) (link client.ShareLink, err error) {
 	if err := sharelink.Check(n, o.Expires); err != nil {
 		return link, err

@@ -19,7 +19,7 @@ import (
 const (
 	maxViews          = 128
 	maxViewsPerPerson = 8
-	// maxRequests and maxRequestsPerView limit the running requests other than live updates, and so the memory of transfers.
+	// maxRequests and maxRequestsPerView limit the running requests other than live updates. That also bounds the memory of transfers.
 	maxRequests        = 128
 	maxRequestsPerView = 12
 	maxHeldPerView     = 64 << 20 // maxHeldPerView limits the uploaded bytes that a view's client holds.
@@ -61,7 +61,7 @@ type views struct {
 
 	mu        sync.Mutex
 	bySession map[string]*view // guarded by mu
-	requests  int              // requests is the sum of the views' field of that name; guarded by mu.
+	requests  int              // requests is the sum of view.requests over all views; guarded by mu.
 	closed    bool             // guarded by mu
 }
 
@@ -242,7 +242,7 @@ func (s *Server) watch(v *view) {
 }
 
 // recheck fails with Denied unless a view's session still has the view's rights. It returns by the deadline, or when the
-// view is dropped. The lookup continues in that case, because other requests may share it.
+// view is dropped. The lookup then continues in the background, because other requests may share it.
 func (s *Server) recheck(v *view, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(v.dropped, deadline)
 	defer cancel()

@@ -30,7 +30,7 @@ type visit struct {
 	session *session        // session is nil unless the request has an authentic cookie.
 	client  *account.Client // client is nil until the person's rights are known.
 
-	recorded error // recorded is the last denial that the audit log has got, or nil.
+	recorded error // recorded is the last denial that was written to the audit log, or nil.
 }
 
 // entry starts a line of the audit log.

@@ -113,7 +113,7 @@ func TestRoot(t *testing.T) {
 	f.wantRights("first", "docs=r")
 	f.wantRights("second", "missing")
 
-	// The return of the first user must not let a later declaration revive it.
+	// An administrator removes the root user. Declaring another root user and then the first again must not revive it.
 	f.must(f.users.Remove(ctx, "first"))
 	root("first")
 	f.wantRights("first", "missing")
@@ -122,7 +122,7 @@ func TestRoot(t *testing.T) {
 	f.wantRights("first", "missing")
 	f.wantRights("second", "docs=r")
 
-	// A user of the administrator is neither changed nor removed.
+	// A user that an administrator has created is neither changed nor removed.
 	f.must(f.users.Add(ctx, "alice", rights.Data(), "alice-secret"))
 	root("alice")
 	root("third")
@@ -167,7 +167,7 @@ func TestNodesApplyAtOnce(t *testing.T) {
 	f.wantRights("root", "*=r")
 	d.Root = &provision.User{Name: "next", Rights: "*=r", Secret: "root-secret"}
 	f.apply(d)
-	f.wantRights("root", "missing") // No node has mistaken the user for one of the administrator.
+	f.wantRights("root", "missing") // No node has concluded that an administrator created the user.
 	if got := f.cl.Bucket("docs").Versioning; got != client.VersioningEnabled {
 		t.Errorf("the versioning state is %q", got)
 	}

@@ -11,7 +11,7 @@ import (
 // The functions in this file place the nodes that add themselves to a cluster, such as the pods of the Helm chart.
 // Their argument want is the number of default groups to which the cluster grows.
 
-// growthGroups returns the default groups, filled up to want groups with the lowest other numbers, in ascending order.
+// growthGroups returns the default groups in ascending order. It adds the lowest other numbers until there are want groups.
 func growthGroups(l *layout.Layout, want int) []foci.Group {
 	groups := slices.Clone(l.DefaultGroups)
 	for g := foci.Group(1); len(groups) < want; g++ {
@@ -40,7 +40,7 @@ func LightestGroup(l *layout.Layout, want int) foci.Group {
 	return slices.MinFunc(growthGroups(l, want), func(a, b foci.Group) int { return cmp.Compare(weights[a], weights[b]) })
 }
 
-// AddsReplica reports whether a backend in group g would open a group that the default groups should then include.
+// AddsReplica reports whether a backend in group g would create a new group that should become a default group.
 func AddsReplica(l *layout.Layout, want int, g foci.Group) bool {
 	return len(l.DefaultGroups) < want && !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g })
 }

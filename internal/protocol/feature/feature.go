@@ -54,7 +54,7 @@ var table = [Newest + 1]Info{
 	// Compaction may shorten a sealed segment. Moves may start from lost nodes. The nonce of an append has
 	// a mark that changes the object's ETag, and S3 metadata may name a storage class. A file system may
 	// have format 2. Buckets with data may change their groups and retention. The log may hold shards, and records with
-	// an origin. The cluster may hold destinations, jobs, named access keys, roles, OpenID providers and console sessions.
+	// an origin. The cluster may hold destinations, jobs, named access keys, roles and OpenID providers.
 	Recovery: {"0.5.0", 7, "compaction of full disks, removal of lost nodes, exact ETags for appends, storage classes, changes of groups and retention, erasure coding, file system format 2, the change feed, mirrors, notifications, named access keys, temporary credentials and single sign-on"},
 }
 

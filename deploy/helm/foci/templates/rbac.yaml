@@ -11,7 +11,7 @@ metadata:
   name: {{ .Release.Name }}-node
   labels: {app: {{ .Release.Name }}}
 rules:
-  # The pods keep the cluster's keys in this Secret. They create it with a server-side apply, to which the name applies.
+  # The pods keep the cluster's keys in this Secret. They create it with a server-side apply, which resourceNames can restrict.
   - apiGroups: [""]
     resources: [secrets]
     resourceNames: [{{ $v.keysSecret }}]
