@@ -186,8 +186,8 @@ func (f *family) allowed(h holder, probes []probe) map[probe]bool {
 	return all
 }
 
-// compare checks each heir against its parent. If exact is set, the parents have the rights that they had at
-// the time of issue, so a session must have exactly those rights of its parent that its policy allows.
+// compare checks each heir against its parent. Set exact if no parent's rights have changed since the sessions
+// were issued. A session must then have every right of its parent that its policy allows.
 func (f *family) compare(t *rapid.T, heirs map[string]heir, exact bool) {
 	allowed, sample := map[string]map[probe]bool{}, rapid.Permutation(probes()).Draw(t, "probes")[:16]
 	for name, h := range heirs {

@@ -79,7 +79,7 @@ func serve(m *testing.M) (int, error) {
 func awsSettings() map[string]string {
 	return map[string]string{
 		"AWS_ENDPOINT_URL":          "http://" + endpoint,
-		"AWS_ENDPOINT_URL_STS":      "http://" + endpoint, // The SDK for Go gets its credentials without regard to AWS_ENDPOINT_URL.
+		"AWS_ENDPOINT_URL_STS":      "http://" + endpoint, // The SDK for Go ignores AWS_ENDPOINT_URL when it gets credentials.
 		"AWS_EC2_METADATA_DISABLED": "true",
 	}
 }

@@ -1,7 +1,7 @@
 // Package audit writes a node's audit log: one line of JSON for each administrative change, denied
 // request, share link and session. docs/operations/audit.md describes the lines.
 //
-// The four kinds go to separate files, so a flood of another kind cannot displace a change. Each
+// The four kinds go to separate files, so a flood of other lines cannot displace a change. Each
 // file has a bounded queue and one goroutine, which does all of its I/O. Callers only append to the
 // queue, and never wait for the disk. A line that does not fit in the queue is dropped and counted.
 // A queue's mutex is never held during I/O or while another lock is taken.

@@ -118,7 +118,7 @@ right. --rights narrows the key further, and also limits what bucket policies an
 			return printPair(a, pair)
 		})
 	}
-	c.Flags().StringVar(&flags.rights, "rights", "", "most rights that the key may have (default: the rights of the user)")
+	c.Flags().StringVar(&flags.rights, "rights", "", "upper limit of the key's rights (default: the rights of the user)")
 	c.Flags().StringVar(&flags.expires, "expires", "", "duration such as 30d, or time, after which the key stops working (default: never)")
 	secret.add(c)
 	r.Add(a, c)
@@ -176,7 +176,7 @@ func accessKeyList(a *command.App) *cobra.Command {
 		Use:   "ls [USER]",
 		Short: "List named keys and their last use",
 		Long: `List the named keys of one user, or of all users and OpenID people. The time of the last use can be up
-to five minutes too early.
+to five minutes out of date.
 
   # List all keys
   foci access-key ls

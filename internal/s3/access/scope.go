@@ -8,7 +8,7 @@ import (
 )
 
 // checkScope fails if an access is outside the scope of the credentials. The scope consists of a named key's own
-// rights and of a session's policies. It grants nothing, and no bucket policy or ACL extends it.
+// rights and of a session's policies. The scope grants nothing, and no bucket policy or ACL extends it.
 //
 // [Checker.decide] calls checkScope before it considers any grant. Restricted credentials therefore never have
 // access that their parent lacks.

@@ -85,7 +85,7 @@ var errTemporaryOwner = s3err.AccessDenied.With("A notification rule would outla
 	"Add or change rules with a user's permanent key, or with foci notify add.")
 
 // owner returns the owner of the request's new rules, which is zero for an administrator. A rule keeps running with
-// its owner's rights, so temporary credentials may not own one. Their name then matches the owner of no existing rule.
+// its owner's rights, so temporary credentials may not own a rule. For them, owner returns a name that no existing rule has.
 func (h Notifications) owner() (user job.Owner, mayOwn bool) {
 	c := h.Settings.Req.Client // Anonymous requests never get here.
 	switch {

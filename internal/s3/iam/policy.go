@@ -31,8 +31,8 @@ type Request struct {
 	Principal string
 	// Aliases lists further names of the principal: a person's own name, and each of the person's roles.
 	Aliases []string
-	// AsUser is the same request from the user who has assumed the principal's role, or nil. Only the Deny
-	// statements that name this user apply to it.
+	// AsUser is nil unless a user has assumed the principal's role. It is then the same request with that user as its
+	// principal, and is checked only against the Deny statements that name the user.
 	AsUser *Request
 	Action string
 	// Resource is BUCKET or BUCKET/KEY.

@@ -9,7 +9,7 @@ import (
 
 const invalidPrincipal = "Invalid principal in policy"
 
-// RolePrefix precedes the name of a role where users are named too. No user's name has a slash.
+// RolePrefix distinguishes the name of a role from that of a user, which never has a slash.
 const RolePrefix = "role/"
 
 var (

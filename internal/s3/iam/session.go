@@ -16,7 +16,7 @@ const (
 )
 
 // SessionPolicies holds the policies of a session: its own, and those of the sessions from which it was
-// obtained. A request needs the consent of each policy, in addition to the access that it would need without them.
+// obtained. Each policy must allow a request, and the request must also pass the usual access checks.
 type SessionPolicies []*Policy
 
 // AddSessionPolicy validates a session policy and appends it to the encoded policies of a session, which may be

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
-// Proven is an identity that a request has proven, although the identity has no rights and thus no client.
+// Proven is an authenticated identity that has no rights, and therefore no client.
 type Proven struct {
 	Principal rights.Principal
 	Person    string

@@ -166,7 +166,7 @@ func (q *Call) set(name, value string) (err error) {
 	return err
 }
 
-// refuse returns the error for a parameter that the call does not honor, or nil if its value asks for nothing.
+// refuse returns the error for an unsupported parameter, or nil if the parameter's value would have no effect.
 func (q *Call) refuse(name, value string) error {
 	base, _, _ := strings.Cut(name, ".") // An element of a list has a name such as Tags.member.1.Key.
 	advice, known := unsupported[base]

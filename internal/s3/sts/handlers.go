@@ -95,8 +95,8 @@ func (h Handlers) identify(token string, detail *auditDetail) (*openid.Person, e
 	return nil, f.With("%s", detail.Why)
 }
 
-// issue creates a session for the request's client. A session that is obtained with another session keeps the
-// policies and the roles of that session, and package account caps its expiry.
+// issue creates a session for the request's client. If that client is itself a session, the new session keeps its
+// policies and roles, and package account caps the expiry.
 func (h Handlers) issue(q *Call, detail *auditDetail) (issued *account.Credentials, err error) {
 	parent, want := h.Req.Client, account.SessionRequest{Role: q.role, Name: q.name, Duration: q.duration}
 	if parent.Session != nil {
