@@ -77,8 +77,9 @@ func providerSet(a *command.App) *cobra.Command {
 		Long: `Change the settings that the flags name, and keep the others. An empty value clears a setting or a
 secret. --audience, --scope and --allow-host replace their lists.
 
---block takes all roles from one subject (the claim sub) within two seconds, including the roles of
-existing logins, temporary credentials and keys. The audit log shows the subjects.
+--block takes all roles from one person within two seconds, including the roles of existing logins,
+temporary credentials and keys. Give the person's subject (the claim sub) or name, as the audit log
+shows them. Prefer the subject, because some providers let people change their names.
 
   # Replace the client secret
   foci provider set corp --client-secret new-secret.txt
@@ -101,8 +102,8 @@ existing logins, temporary credentials and keys. The audit log shows the subject
 		})
 	}
 	flags.add(c)
-	c.Flags().StringArrayVar(&flags.block, "block", nil, "subject that gets no role; can be repeated")
-	c.Flags().StringArrayVar(&flags.unblock, "unblock", nil, "subject whose block ends; can be repeated")
+	c.Flags().StringArrayVar(&flags.block, "block", nil, "subject or name of a person who gets no role; can be repeated")
+	c.Flags().StringArrayVar(&flags.unblock, "unblock", nil, "subject or name whose block ends; can be repeated")
 	r.Add(a, c)
 	return c
 }

@@ -69,14 +69,14 @@ func (f *providerFlags) apply(c *cobra.Command, p *openid.Provider) {
 func (f *providerFlags) applyBlocks(p *openid.Provider) error {
 	for _, subject := range f.block {
 		if account.IsPerson(strings.TrimPrefix(subject, string(rights.Client("")))) {
-			return command.Usagef("--block: %q is Foci's name for a person, so it would block nobody; use the subject that the audit log or foci access-key ls --json shows", foci.Clip(subject))
+			return command.Usagef("--block: %q is Foci's ID for a person, so it would block nobody; use the subject that the audit log or foci access-key ls --json shows", foci.Clip(subject))
 		}
 	}
 	p.Blocked = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Blocked, f.block))))
 	for _, subject := range f.unblock {
 		i := slices.Index(p.Blocked, subject)
 		if i < 0 || slices.Contains(f.block, subject) {
-			return command.Usagef("--unblock: the subject %q is not blocked", foci.Clip(subject))
+			return command.Usagef("--unblock: %q is not blocked; foci provider show lists the blocked people", foci.Clip(subject))
 		}
 		p.Blocked = slices.Delete(p.Blocked, i, i+1)
 	}

@@ -64,7 +64,7 @@ func providerShow(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show NAME",
 		Short: "Show the settings and rules of a provider",
-		Long: `Show the settings, the rules and the blocked subjects of a provider. Secrets are not shown.
+		Long: `Show the settings, the rules and the blocked people of a provider. Secrets are not shown.
 
   # Show the provider corp
   foci provider show corp`,

@@ -90,7 +90,7 @@ func userAdd(a *command.App) *cobra.Command {
 OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow. The
 right admin makes the user an administrator in the console of a node.
 
-Policies, ACLs and roles identify users by name. A user with the name of a removed user inherits the
+Policies and ACLs identify users by name. A user with the name of a removed user inherits the
 access that they still grant to that name, and the command prints a warning.
 
   # Add a user who can read and write all buckets

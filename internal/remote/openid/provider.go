@@ -55,7 +55,7 @@ type Provider struct {
 	AllowHTTP bool `json:"allow_http,omitempty"`
 
 	Rules   []Rule   `json:"rules,omitempty"`
-	Blocked []string `json:"blocked,omitempty"` // Blocked lists the subjects that get no role.
+	Blocked []string `json:"blocked,omitempty"` // Blocked lists the subjects and names that get no role.
 
 	// The store sets the remaining fields.
 
@@ -73,6 +73,11 @@ type sealedSecrets struct {
 // HasSecrets reports which secrets are stored.
 func (p *Provider) HasSecrets() (clientSecret, bearerToken bool) {
 	return p.sealed.ClientSecret != nil, p.sealed.BearerToken != nil
+}
+
+// Blocks reports whether a person gets no role. A name, such as an email address, matches in any letter case.
+func (p *Provider) Blocks(subject, name string) bool {
+	return slices.ContainsFunc(p.Blocked, func(b string) bool { return b == subject || strings.EqualFold(b, name) })
 }
 
 // CheckName fails with Invalid unless name can be the name of a provider.

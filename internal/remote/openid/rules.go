@@ -126,9 +126,9 @@ type Person struct {
 	Issuer   string
 	Audience string
 	Subject  string
-	// Name is for display only, because it is neither unique nor stable. It has only printable characters.
+	// Name grants nothing, because it is neither unique nor stable. It has only printable characters.
 	Name string
-	// Rules lists the rules that the token meets. It is empty if the subject is blocked.
+	// Rules lists the rules that the token meets. It is empty if the person is blocked.
 	Rules []Rule
 }
 
@@ -145,7 +145,7 @@ func (p *Provider) person(subject, audience string, c claims) *Person {
 			break
 		}
 	}
-	if slices.Contains(p.Blocked, subject) {
+	if p.Blocks(subject, person.Name) {
 		return person
 	}
 	for _, r := range p.Rules {

@@ -76,7 +76,7 @@ type Identity struct {
 // RoleGrant is a role that a client has obtained.
 type RoleGrant struct {
 	Name string `json:"name"`
-	// Proof is a fingerprint of the role's ID, and of the ID of the rule that gave the role to a person.
+	// Proof is a fingerprint of the role's ID, and of the ID of the rule or the membership that gave the role.
 	Proof string `json:"proof"`
 }
 

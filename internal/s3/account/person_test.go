@@ -73,6 +73,9 @@ func testRevokedPerson(t *testing.T, r *rig) {
 	rule := testprovider.Group("r", "gone-r")
 	for name, step := range map[string]struct{ revoke, addAgain func() }{
 		"block": {revoke: func() { r.changeProvider("gone", func(p *openid.Provider) { p.Blocked = []string{"alice"} }) }},
+		"email": {revoke: func() {
+			r.changeProvider("gone", func(p *openid.Provider) { p.Blocked = []string{"Alice@Example.com"} })
+		}},
 		"rule": {
 			func() { r.changeProvider("gone", func(p *openid.Provider) { p.Rules = nil }) },
 			func() { r.changeProvider("gone", func(p *openid.Provider) { p.Rules = []openid.Rule{rule} }) },

@@ -130,7 +130,8 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
 	case len(id.Roles) > 0:
 		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
-			return g == grantOf(role, "") && slices.Contains(role.Users, id.User)
+			current, listed := role.userGrant(id.User)
+			return listed && g == current
 		})
 	}
 	c.Rights, err = rights.Parse(user.Rights)
@@ -145,17 +146,17 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 		return err
 	case p == nil:
 		return refuse(ErrRevoked, "the OpenID provider was removed")
-	case slices.Contains(p.Blocked, c.Identity.Subject):
-		return refuse(ErrRevoked, "the subject is blocked")
+	case p.Blocks(c.Identity.Subject, c.Identity.Person):
+		return refuse(ErrRevoked, "the person is blocked")
 	}
 	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
 		return slices.ContainsFunc(p.Rules, func(rule openid.Rule) bool { return rule.Role == role.Name && g == grantOf(role, rule.ID) })
 	})
 }
 
-// grantOf returns the grant of a role by a provider's rule. The rule's ID is empty for a user.
-func grantOf(role *Role, ruleID string) RoleGrant {
-	return RoleGrant{role.Name, fingerprint(role.ID + " " + ruleID)}
+// grantOf returns the grant of a role. sourceID is the ID of a provider's rule, or of a user's membership.
+func grantOf(role *Role, sourceID string) RoleGrant {
+	return RoleGrant{role.Name, fingerprint(role.ID + " " + sourceID)}
 }
 
 // applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended. It

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,12 +45,15 @@ type Role struct {
 	ID      string    `json:"id"` // ID changes if the role is removed and created again.
 	Created time.Time `json:"created"`
 	version foci.Version
+	// memberships has a random ID for each user. The ID changes if the user is taken off the role and added again.
+	memberships map[string]string
 }
 
 // roleRecord is the stored form of a role.
 type roleRecord struct {
 	Role
-	MaxSeconds int64 `json:"max_seconds"`
+	MaxSeconds  int64             `json:"max_seconds"`
+	Memberships map[string]string `json:"memberships,omitempty"`
 }
 
 // CheckRoleName fails with Invalid unless name can be the name of a role.
@@ -78,7 +82,7 @@ func (s Roles) Get(ctx context.Context, name string) (*Role, error) {
 	var record roleRecord
 	version, err := sealing.Load(ctx, s.Session, reserved.Name(reserved.Roles, name), &record)
 	r := &record.Role
-	r.Name, r.MaxDuration, r.version = name, time.Duration(record.MaxSeconds)*time.Second, version
+	r.Name, r.MaxDuration, r.version, r.memberships = name, time.Duration(record.MaxSeconds)*time.Second, version, record.Memberships
 	switch {
 	case err != nil:
 		return nil, err
@@ -152,7 +156,9 @@ func (s Roles) write(ctx context.Context, r Role, old *Role) error {
 	case len(r.Users) > MaxRoleUsers:
 		return r.fail(foci.Invalid, fmt.Sprintf("a role can name at most %d users", MaxRoleUsers), "add a second role with the same rights")
 	}
+	record := roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}}
 	for _, name := range r.Users {
+		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 		if slices.Contains(old.Users, name) {
 			continue
 		}
@@ -163,7 +169,27 @@ func (s Roles) write(ctx context.Context, r Role, old *Role) error {
 	if err := requireLevel(s.Session, "a role"); err != nil {
 		return err
 	}
-	return sealing.Save(ctx, s.Session, reserved.Name(reserved.Roles, r.Name), roleRecord{r, int64(r.MaxDuration / time.Second)}, old.version)
+	return sealing.Save(ctx, s.Session, reserved.Name(reserved.Roles, r.Name), record, old.version)
+}
+
+// userGrant returns the grant of the role to a user, and reports whether the role lists the user.
+func (r *Role) userGrant(user string) (RoleGrant, bool) {
+	return grantOf(r, r.memberships[user]), slices.Contains(r.Users, user)
+}
+
+// dropUser takes a user off all roles.
+func (s Roles) dropUser(ctx context.Context, user string) error {
+	all, err := s.All(ctx)
+	for _, r := range all {
+		if !slices.Contains(r.Users, user) {
+			continue
+		}
+		err = errors.Join(err, s.Update(ctx, r.Name, func(r *Role) error {
+			r.Users = slices.DeleteFunc(r.Users, func(name string) bool { return name == user })
+			return nil
+		}))
+	}
+	return err
 }
 
 // Remove deletes a role, and thereby ends its sessions. It fails with NotFound if the role does not exist.

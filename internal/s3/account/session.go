@@ -127,8 +127,10 @@ func (b *Directory) assume(ctx context.Context, parent *Client, name string, now
 		if err != nil {
 			return nil, err
 		}
-		if role != nil && slices.Contains(role.Users, id.User) {
-			id.Roles, id.Since = []RoleGrant{grantOf(role, "")}, now.Unix()
+		if role != nil {
+			if g, listed := role.userGrant(id.User); listed {
+				id.Roles, id.Since = []RoleGrant{g}, now.Unix()
+			}
 		}
 	}
 	if len(id.Roles) == 0 {

@@ -93,6 +93,11 @@ func testRoles(t *testing.T, r *rig) {
 	wantRights(t, must(r.session(s))(t), "lake=r")
 	update(func(r *Role) { r.Users = nil })
 	wantError(t, errorOf(r.session(s)), ErrRevoked, "not granted")
+	update(func(r *Role) { r.Users = []string{"kim"} })
+	wantError(t, errorOf(r.session(s)), ErrRevoked, "not granted")
+	s = r.issue(kim, SessionRequest{Role: "lake"})
+	update(func(r *Role) { r.Users = append(r.Users, "lake") })
+	must(r.session(s))(t)
 
 	check(t, r.roles.Remove(ctx, "lake"))
 	check(t, r.roles.Add(ctx, role))
@@ -100,6 +105,11 @@ func testRoles(t *testing.T, r *rig) {
 	s = r.issue(kim, SessionRequest{Role: "lake"})
 	check(t, r.Remove(ctx, "kim"))
 	wantError(t, errorOf(r.session(s)), ErrRevoked, "user was removed")
+	wantError(t, errorOf(r.Issue(ctx, r.client(r.addUser("kim", "")), SessionRequest{Role: "lake"}, r.now)), foci.Denied, "may not assume")
+
+	// Release 0.4.0 removes a user without changing the roles.
+	update(func(r *Role) { r.Users = []string{"kim"} })
+	r.writeRecord(userPrefix+"kim", []byte(`{"name": "kim"}`))
 	if got := must(r.LeftoverGrants(ctx, "kim"))(t); !slices.Equal(got, []string{"role lake"}) {
 		t.Errorf("a new user kim would inherit %q", got)
 	}

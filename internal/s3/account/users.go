@@ -159,8 +159,8 @@ func (u Users) Present(ctx context.Context, name, earlier, keyID string, now tim
 	return c, c.checkExpiry(now)
 }
 
-// Remove removes a user, and thereby ends its named keys and its sessions. The record stays, so that a derived
-// pair with the same name does not become valid.
+// Remove removes a user, and thereby ends its named keys and its sessions. It also takes the user off all roles.
+// The record stays, so that a derived pair with the same name does not become valid.
 func (u Users) Remove(ctx context.Context, name string) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
@@ -174,6 +174,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 		ring.Keys = nil
 		_ = u.writeKeyring(ctx, name, ring) // The keys are invalid without the user's secrets, so this only frees space.
 	}
+	_ = Roles{u.Session}.dropUser(ctx, name) // After a failure, [Users.LeftoverGrants] reports the roles.
 	return nil
 }
 
