@@ -42,6 +42,7 @@ type Pod struct {
 	kubeNode string
 
 	registered  bool   // registered reports whether this process has registered as a founder.
+	reachedAPI  bool   // reachedAPI reports whether the Kubernetes API has ever served this process.
 	certificate []byte // certificate is the S3 gateway's certificate at the last check.
 }
 

@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// Drain returns when the pod may stop. It returns at once, unless the pod is stopping because replicas was lowered.
+// Drain returns when the pod may stop. A pod may stop at once, unless lowering replicas has made the pod surplus.
 //
-// Such a pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
+// A surplus pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
 // If the cluster refuses the removal, because a group would lose its last node, the pod keeps serving until replicas is
 // raised again or an administrator has freed the group. Drain works for every way of scaling, because it needs no Helm hook.
 //
@@ -24,16 +24,8 @@ func (p *Pod) Drain(ctx context.Context) {
 	if p.served == nil || p.served.Layout() == nil {
 		return
 	}
-	first, cancel := context.WithTimeout(ctx, apiWait)
-	defer cancel()
-	replicas := 0
-	err := retry(first, p.log, "the pod cannot tell why it is asked to stop", func() (err error) {
-		if replicas, err = p.replicas(first); foci.KindOf(err) == foci.Denied { // An uninstall deletes the service account.
-			return nil
-		}
-		return err
-	})
-	if err != nil || !p.isSurplus(replicas) {
+	replicas := p.awaitReplicas(ctx)
+	if !p.isSurplus(replicas) {
 		return
 	}
 	p.log.Info("replicas was lowered, so the node leaves the layout before the pod stops", "replicas", replicas)
@@ -50,6 +42,32 @@ func (p *Pod) Drain(ctx context.Context) {
 		}
 		return p.leave(ctx, replicas)
 	})
+}
+
+// awaitReplicas returns the desired number of pods, or 0 if the pod may stop without that number.
+//
+// It waits through an outage of the Kubernetes API, because a surplus pod that stops takes its data away. Kubernetes cannot
+// replace the pod during the outage anyway. A pod that has never reached the API may be blocked for good, so it waits only for apiWait.
+func (p *Pod) awaitReplicas(ctx context.Context) (replicas int) {
+	if p.ordinal == 0 { // The first pod is never surplus.
+		return 0
+	}
+	if !p.reachedAPI {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, apiWait)
+		defer cancel()
+	}
+	outage := false
+	_ = retry(ctx, p.log, "the pod keeps running, because it cannot tell why it is asked to stop", func() (err error) { // The only error is the end of ctx.
+		replicas, err = p.replicas(ctx)
+		// An uninstall deletes the service account. After an outage, a denial can also mean that the API server is starting.
+		if foci.KindOf(err) == foci.Denied && (!outage || !p.remainingPodIsUp(1)) {
+			return nil
+		}
+		outage = true
+		return err
+	})
+	return replicas
 }
 
 // remainingPodIsUp reports whether the node reaches a pod that is not surplus.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -99,7 +100,7 @@ func restartPod(t *testing.T, extra string, handler http.HandlerFunc) (p *Pod) {
 		w.Header().Set("Connection", "close")
 		handler(w, r)
 	}))
-	defer api.Close()
+	t.Cleanup(api.Close)
 	host, port, _ := net.SplitHostPort(api.Listener.Addr().String())
 	mounts, dir := t.TempDir(), t.TempDir()
 	writeFile(t, mounts, "ca.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})))
@@ -129,6 +130,29 @@ func unavailable(w http.ResponseWriter, _ *http.Request) {
 
 // A pod with data starts while the Kubernetes API refuses its requests.
 func TestPodStartsWithoutAPI(t *testing.T) { restartPod(t, "", unavailable) }
+
+// A pod that is asked to stop waits through an outage of the Kubernetes API, unless the pod has never reached the API.
+func TestStoppingPodWaitsForAPI(t *testing.T) {
+	const outage = 100 // outage is a number of requests, which take longer than apiWait.
+	var requests atomic.Int32
+	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.URL.Path, "/statefulsets/") || requests.Add(1) <= outage {
+			unavailable(w, r)
+			return
+		}
+		fmt.Fprint(w, `{"spec": {"replicas": 3}}`)
+	})
+	p.ordinal = 3
+	for reached, want := range map[bool]int{false: 0, true: 3} {
+		requests.Store(0)
+		p.reachedAPI = reached
+		synctest.Test(t, func(t *testing.T) {
+			if got := p.awaitReplicas(t.Context()); got != want {
+				t.Errorf("a pod with reachedAPI=%v reads %d replicas, want %d", reached, got, want)
+			}
+		})
+	}
+}
 
 // The value settings can add to an automatic endpoint without repeating its address.
 func TestSettingsExtendAutomaticEndpoint(t *testing.T) {
