@@ -48,7 +48,7 @@ func (c *call) authenticate() (err error) {
 	if err := c.admit(); err != nil {
 		return err
 	}
-	if owner := c.req.HTTP.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && owner != iam.OwnerID {
+	if owner := c.req.HTTP.Header.Get("X-Amz-Expected-Bucket-Owner"); owner != "" && !iam.IsOwner(owner) {
 		return s3err.AccessDenied
 	}
 	if c.req.Op.Level == s3op.Bucket && c.req.Op.Method == http.MethodPut && c.req.Op.Name != "CreateBucket" && c.req.Claim.Streams() {

@@ -78,7 +78,7 @@ func (c *call) checkHeader(name, value string) error {
 		return s3err.NotImplemented("MFA delete (x-amz-mfa)")
 	case name == "X-Amz-Bucket-Namespace" && value != "global":
 		return s3err.NotImplemented("the bucket namespace " + foci.Clip(value))
-	case name == "X-Amz-Expected-Bucket-Owner" && value != iam.OwnerID:
+	case name == "X-Amz-Expected-Bucket-Owner" && !iam.IsOwner(value):
 		return s3err.AccessDenied
 	case name == "X-Amz-Checksum-Mode" && !strings.EqualFold(value, "ENABLED"):
 		return invalid("The only checksum mode is ENABLED.")

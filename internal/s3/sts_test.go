@@ -143,6 +143,18 @@ func (s *skew) apply(c *Config) {
 // expireCaches lets the gateways see the changes that were made so far.
 func (s *skew) expireCaches() { s.Add(int64(account.CacheTTL) + 1) }
 
+// Programs pass the account from GetCallerIdentity as the expected owner of a bucket.
+func TestAccountOwnsAllBuckets(t *testing.T) {
+	d := newDoor(t)
+	d.bucket("sts-owned")
+	const owner, sourceOwner, source = "X-Amz-Expected-Bucket-Owner: ", "X-Amz-Source-Expected-Bucket-Owner: ", "X-Amz-Copy-Source: sts-owned/a"
+	for account, status := range map[string]int{"000000000000": 200, "000000000001": 403} {
+		d.want(d.do("PUT", "/sts-owned/a", "text"), 200, "")
+		d.want(d.do("GET", "/sts-owned/a", "", owner+account), status, "")
+		d.want(d.do("PUT", "/sts-owned/b", "", source, sourceOwner+account), status, "")
+	}
+}
+
 func TestSTSParametersAreHonoredOrRefused(t *testing.T) {
 	d := newDoor(t)
 	h := d.addUser("sts-ann", "*=rw")

@@ -84,7 +84,7 @@ func (src *Sources) openSource() (*Source, error) {
 	if err := src.Access.May(rights.Read, "GetObject", id, n.Bucket, n.Key); err != nil {
 		return nil, err
 	}
-	if owner := src.Req.HTTP.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && owner != iam.OwnerID {
+	if owner := src.Req.HTTP.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && !iam.IsOwner(owner) {
 		return nil, s3err.AccessDenied
 	}
 	o, a, err := src.Finder.Open(n, id)

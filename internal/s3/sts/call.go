@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
@@ -193,5 +194,5 @@ func parseRole(arn string) (string, error) {
 	case m != nil:
 		return m[1], nil
 	}
-	return "", s3err.Validation.With("RoleArn is not the ARN of a role. Write arn:aws:iam::%s:role/NAME, with the name %s for the caller's own rights.", accountID, account.SelfRole)
+	return "", s3err.Validation.With("RoleArn is not the ARN of a role. Write arn:aws:iam::%s:role/NAME, with the name %s for the caller's own rights.", iam.AccountID, account.SelfRole)
 }

@@ -38,7 +38,7 @@ type auditDetail struct {
 func (h Handlers) Serve(q *Call) error {
 	if q.action == callerIdentity {
 		c := h.Req.Client
-		return send(h.Req, q.action, &result{UserID: c.Identity.Owner(), Account: accountID, ARN: arnOf(c)})
+		return send(h.Req, q.action, &result{UserID: c.Identity.Owner(), Account: iam.AccountID, ARN: arnOf(c)})
 	}
 	out, detail := new(result), new(auditDetail)
 	h.Req.AuditDetail = detail
@@ -122,14 +122,11 @@ func (h Handlers) issue(q *Call, detail *auditDetail) (issued *account.Credentia
 	}
 }
 
-// accountID is the account in the ARNs of responses.
-const accountID = "000000000000"
-
 func arnOf(c *account.Client) string {
 	if c.Session == nil {
-		return "arn:aws:iam::" + accountID + ":user/" + c.Identity.Owner()
+		return "arn:aws:iam::" + iam.AccountID + ":user/" + c.Identity.Owner()
 	}
-	return "arn:aws:sts::" + accountID + ":assumed-role/" + cmp.Or(c.Role(), account.SelfRole) + "/" + sessionName(c)
+	return "arn:aws:sts::" + iam.AccountID + ":assumed-role/" + cmp.Or(c.Role(), account.SelfRole) + "/" + sessionName(c)
 }
 
 func sessionName(c *account.Client) string { return cmp.Or(c.Session.Name, c.Identity.Owner()) }
