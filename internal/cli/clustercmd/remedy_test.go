@@ -65,6 +65,9 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,
 	"or run foci jobs rm":                              TestRestoredJobsAsAdvised,
 
+	"replace the key with foci access-key rm and foci access-key add": TestRestoredAccessAsAdvised,
+	"store the secrets again with foci provider set":                  TestRestoredAccessAsAdvised,
+
 	"foci bucket check lists as unreadable": TestLostShardsAsAdvised,
 	"objects with foci bucket check BUCKET": TestLostShardsAsAdvised,
 	"these objects, and run foci gc":        TestLostShardsAsAdvised,

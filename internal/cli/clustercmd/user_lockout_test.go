@@ -116,6 +116,29 @@ func TestRestoreWithAnotherClusterKey(t *testing.T) {
 	testwait.Until(t, time.Minute, "the new key opens bob's secret", func() error { return c.find("bob", fresh) })
 }
 
+func TestRestoredAccessAsAdvised(t *testing.T) {
+	dir, secret, fresh := t.TempDir(), filepath.Join(t.TempDir(), "client-secret"), auth.Key{2}
+	clitest.WriteFile(t, secret, []byte("a client secret"))
+	startKeyed(t, auth.Key{1})
+	clitest.MustRun(t, "user", "add", "alice")
+	clitest.MustRun(t, "access-key", "add", "alice", "app")
+	clitest.MustRun(t, "provider", "add", "corp", "http://127.0.0.1:1", "--client-id", "foci", "--client-secret", secret)
+	clitest.MustRun(t, "backup", dir)
+
+	c := startKeyed(t, fresh)
+	clitest.MustRun(t, "restore", dir)
+	awaitKeyFindings(t, 3)
+	clitest.MustRun(t, "user", "key", "alice", "--only")
+	clitest.MustRun(t, "provider", "set", "corp", "--client-secret", secret)
+	accessKey := regexp.MustCompile(`access key (\S+):`).FindStringSubmatch(awaitKeyFindings(t, 1))[1]
+	clitest.MustRun(t, "access-key", "rm", "alice", "app")
+	clitest.MustRun(t, "access-key", "add", "alice", "app")
+	awaitKeyFindings(t, 0)
+	if err := c.find(accessKey, fresh); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestDoctorReportsInvalidClusterKey(t *testing.T) {
 	c := startKeyed(t, auth.Key{1})
 	clitest.WriteFile(t, c.file, []byte("not a key\n"))
