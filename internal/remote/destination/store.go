@@ -3,7 +3,6 @@ package destination
 import (
 	"context"
 	"encoding/json"
-	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -78,20 +77,9 @@ func explain(err error) error {
 }
 
 // All returns the destinations in the order of their names.
-func (s *Store) All(ctx context.Context) (all []*Destination, err error) {
-	for item, err := range s.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Destinations}) {
-		if err != nil {
-			return nil, explain(err)
-		}
-		d, err := s.Get(ctx, strings.TrimPrefix(item.Key, reserved.Destinations))
-		switch {
-		case err == nil:
-			all = append(all, d)
-		case foci.KindOf(err) != foci.NotFound:
-			return nil, err
-		}
-	}
-	return all, nil
+func (s *Store) All(ctx context.Context) ([]*Destination, error) {
+	all, err := sealing.LoadAll(ctx, s.session, reserved.Destinations, s.Get)
+	return all, explain(err)
 }
 
 // Open returns a destination with its secret. It fails with NotFound if the destination does not exist, with

@@ -62,19 +62,8 @@ func (s Store) Get(ctx context.Context, name string) (*Provider, error) {
 }
 
 // All returns the providers in the order of their names.
-func (s Store) All(ctx context.Context) (all []*Provider, err error) {
-	for item, err := range s.Session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Providers}) {
-		if err != nil {
-			return nil, err
-		}
-		switch p, err := s.Get(ctx, strings.TrimPrefix(item.Key, reserved.Providers)); {
-		case err == nil:
-			all = append(all, p)
-		case foci.KindOf(err) != foci.NotFound:
-			return nil, err
-		}
-	}
-	return all, nil
+func (s Store) All(ctx context.Context) ([]*Provider, error) {
+	return sealing.LoadAll(ctx, s.Session, reserved.Providers, s.Get)
 }
 
 // Add registers a provider without contacting it. It fails with PreconditionFailed if the name is taken.

@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
 // Load reads a record as JSON. The returned version is zero if the record does not exist.
@@ -25,6 +27,23 @@ func Load(ctx context.Context, s *client.Session, n foci.Name, v any) (foci.Vers
 		err = foci.Errorf(foci.Corrupt, "%v is not a record that this version of Foci can read", n)
 	}
 	return r.Version, err
+}
+
+// LoadAll returns the records under a prefix of the reserved bucket, in the order of their names. The function get reads
+// one record by its name, and fails with NotFound if the record has been removed since the listing.
+func LoadAll[T any](ctx context.Context, s *client.Session, prefix string, get func(context.Context, string) (T, error)) (all []T, err error) {
+	for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix}) {
+		if err != nil {
+			return nil, err
+		}
+		switch v, err := get(ctx, strings.TrimPrefix(item.Key, prefix)); {
+		case err == nil:
+			all = append(all, v)
+		case foci.KindOf(err) != foci.NotFound:
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 // Save writes a record only if the stored record still has the given version. If version is zero, the

@@ -93,19 +93,8 @@ func (s Roles) Get(ctx context.Context, name string) (*Role, error) {
 }
 
 // All returns the roles in the order of their names.
-func (s Roles) All(ctx context.Context) (all []*Role, err error) {
-	for item, err := range s.Session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Roles}) {
-		if err != nil {
-			return nil, err
-		}
-		switch r, err := s.Get(ctx, strings.TrimPrefix(item.Key, reserved.Roles)); {
-		case err == nil:
-			all = append(all, r)
-		case foci.KindOf(err) != foci.NotFound:
-			return nil, err
-		}
-	}
-	return all, nil
+func (s Roles) All(ctx context.Context) ([]*Role, error) {
+	return sealing.LoadAll(ctx, s.Session, reserved.Roles, s.Get)
 }
 
 // Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
