@@ -10,13 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// canonicalBufferSize is a buffer size that fits most canonical requests.
+// canonicalBufferSize is a buffer size that fits most canonical requests without their session token.
 const canonicalBufferSize = 512
 
 // canonical returns the canonical request, which the signature covers.
 func (c *Claim) canonical(r *http.Request) (string, error) {
 	var b strings.Builder
-	b.Grow(canonicalBufferSize)
+	b.Grow(canonicalBufferSize + len(c.Token))
 	b.WriteString(r.Method)
 	b.WriteByte('\n')
 	if r.URL.Path == "" {
