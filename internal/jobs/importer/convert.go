@@ -98,7 +98,7 @@ type convertedPolicy struct {
 	text    []byte   // text is nil if no statement remains.
 	omitted []string // omitted describes the Allow statements that Foci cannot enforce.
 	public  []string // public describes the statements that allow something to everybody.
-	named   []string // named describes the statements that allow something to named users.
+	named   []string // named describes the statements that allow something to named users and roles.
 }
 
 // statement has the fields of a policy statement that an import reports.
@@ -141,7 +141,7 @@ func convertPolicy(text []byte, from, to string) (p convertedPolicy, err error) 
 		}
 	}
 	switch _, err := iam.ParsePolicy(to, text); {
-	case err == nil:
+	case err == nil && len(p.omitted) == 0:
 		p.text = text
 	case len(p.omitted) == 0:
 		return convertedPolicy{}, err
@@ -158,6 +158,9 @@ func (p *convertedPolicy) check(number int, raw json.RawMessage, bucket string, 
 		return false, err
 	}
 	parsed, err := iam.ParsePolicy(bucket, alone)
+	if err == nil && mentionsUserID(raw) {
+		err = errors.New("the values of aws:userid at the source mean nothing in Foci")
+	}
 	grant := fmt.Sprintf("statement %d allows %s on %s to ", number, listText(s.Action), listText(s.Resource))
 	switch {
 	case err != nil && s.Effect != "Allow":
@@ -171,6 +174,12 @@ func (p *convertedPolicy) check(number int, raw json.RawMessage, bucket string, 
 		p.named = append(p.named, grant+listText(s.Principal))
 	}
 	return true, nil
+}
+
+// mentionsUserID reports whether a statement uses aws:userid, as a condition key or as a variable.
+func mentionsUserID(raw json.RawMessage) bool {
+	var decoded any // Decoding removes the JSON escapes.
+	return json.Unmarshal(raw, &decoded) != nil || strings.Contains(strings.ToLower(fmt.Sprint(decoded)), iam.UserID)
 }
 
 // listText formats a policy element for a message. An absent element has a negated form, such as NotAction.

@@ -69,6 +69,18 @@ func TestConvertPolicy(t *testing.T) {
 	}
 }
 
+// Foci supports aws:userid, but its values are not those of the source.
+func TestPolicyWithUserIDs(t *testing.T) {
+	const deny = `{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::old/*","Condition":{"StringEquals":{"aws:UserId":"AIDAEXAMPLE"}}}`
+	const allow = `{"Effect":"Allow","Principal":{"AWS":"anna"},"Action":"s3:GetObject","Resource":"arn:aws:s3:::old/${aws:userid}/*"}`
+	if p, err := convertPolicy(policyOf(allowAnna, deny), "old", "old"); err == nil || p.text != nil {
+		t.Errorf("a Deny that matches nobody was copied: %s", p.text)
+	}
+	if p, err := convertPolicy(policyOf(allowAnna, allow), "old", "old"); err != nil || len(p.omitted) != 1 || !bytes.Equal(p.text, policyOf(allowAnna)) {
+		t.Errorf("got %q, %v", p, err)
+	}
+}
+
 func FuzzConvertPolicy(f *testing.F) {
 	f.Add(policyOf(allowAll, allowCDN, denyOther))
 	f.Add(policyOf(allowAll, allowCDN))

@@ -110,7 +110,7 @@ func (b *bucket) copyPolicy(ctx context.Context, block []byte, blockKnown bool) 
 		p.text = nil
 	default:
 		for _, grant := range p.named {
-			b.reportf(Note, "the policy's %s; the grant applies to Foci's users of the same names", grant)
+			b.reportf(Note, "the policy's %s; the grant applies to Foci's users and roles of the same names", grant)
 		}
 	}
 	for _, why := range p.omitted {
