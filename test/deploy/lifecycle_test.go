@@ -95,8 +95,9 @@ func (in *installation) scaleUpAndDown(root func(ordinal int) s3User) {
 	awaitLayout(t, env, threePods+" foci-3:1")
 
 	t.Log("The last pod of a group keeps serving until replicas is raised again.")
-	last := in.pod(2)
+	last, surplus := in.pod(2), in.pod(3)
 	in.scale(2)
+	surplus.awaitLine(t, "replicas was lowered")
 	last.awaitLine(t, "the cluster refuses to shrink to 2 pods")
 
 	t.Log("Neither a second SIGTERM nor a denied request to the API stops that pod.")

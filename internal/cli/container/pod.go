@@ -33,6 +33,9 @@ const (
 // apiWait is how long a pod with data waits for the Kubernetes API before it continues without the API.
 const apiWait = 10 * time.Second
 
+// apiOutage is how long the Kubernetes API may be unreachable before a stopping pod gives up on it.
+const apiOutage = 10 * time.Minute
+
 // Pod is a node of the Helm chart.
 type Pod struct {
 	Node
@@ -41,9 +44,9 @@ type Pod struct {
 	ordinal  int
 	kubeNode string
 
-	registered  bool   // registered reports whether this process has registered as a founder.
-	reachedAPI  bool   // reachedAPI reports whether the Kubernetes API has ever served this process.
-	certificate []byte // certificate is the S3 gateway's certificate at the last check.
+	registered  bool      // registered reports whether this process has registered as a founder.
+	reachedAPI  time.Time // reachedAPI is when the pod last read its Secret from the Kubernetes API.
+	certificate []byte    // certificate is the S3 gateway's certificate at the last check.
 }
 
 // PreparePod prepares the node of a pod. It waits until the pod knows its cluster, which can depend on the other pods.

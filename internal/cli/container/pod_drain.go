@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -24,7 +25,7 @@ func (p *Pod) Drain(ctx context.Context) {
 	if p.served == nil || p.served.Layout() == nil {
 		return
 	}
-	replicas := p.awaitReplicas(ctx)
+	replicas := p.awaitReplicas(ctx, func() bool { return p.remainingPodIsUp(1) })
 	if !p.isSurplus(replicas) {
 		return
 	}
@@ -46,25 +47,24 @@ func (p *Pod) Drain(ctx context.Context) {
 
 // awaitReplicas returns the desired number of pods, or 0 if the pod may stop without that number.
 //
-// It waits through an outage of the Kubernetes API, because a surplus pod that stops takes its data away. Kubernetes cannot
-// replace the pod during the outage anyway. A pod that has never reached the API may be blocked for good, so it waits only for apiWait.
-func (p *Pod) awaitReplicas(ctx context.Context) (replicas int) {
+// It waits during an outage of the Kubernetes API, because a surplus pod that stops takes its data away. It gives up when the
+// outage has lasted for apiOutage, because a network policy may block the pod for good.
+//
+// A denial can mean an uninstall, which deletes the service account, or an API server that is starting. The pod therefore
+// stops after being denied for apiWait, or as soon as the first pod has stopped.
+func (p *Pod) awaitReplicas(ctx context.Context, firstPodIsUp func() bool) (replicas int) {
 	if p.ordinal == 0 { // The first pod is never surplus.
 		return 0
 	}
-	if !p.reachedAPI {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, apiWait)
-		defer cancel()
-	}
-	outage := false
+	ctx, cancel := context.WithTimeout(ctx, max(apiWait, time.Until(p.reachedAPI.Add(apiOutage))))
+	defer cancel()
+	notDenied := time.Now()
 	_ = retry(ctx, p.log, "the pod keeps running, because it cannot tell why it is asked to stop", func() (err error) { // The only error is the end of ctx.
-		replicas, err = p.replicas(ctx)
-		// An uninstall deletes the service account. After an outage, a denial can also mean that the API server is starting.
-		if foci.KindOf(err) == foci.Denied && (!outage || !p.remainingPodIsUp(1)) {
+		if replicas, err = p.replicas(ctx); foci.KindOf(err) != foci.Denied {
+			notDenied = time.Now()
+		} else if time.Since(notDenied) > apiWait || !firstPodIsUp() {
 			return nil
 		}
-		outage = true
 		return err
 	})
 	return replicas

@@ -201,7 +201,7 @@ func (p *Pod) syncSecret(ctx context.Context) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.reachedAPI = true
+	p.reachedAPI = time.Now()
 	if _, isOurs := secret.Data[stateField]; !isOurs && len(secret.Data) > 0 {
 		return nil, waiting("the pods need the name of Secret " + p.spec.Secret + ", which holds other data: copy that Secret to another name, and delete it")
 	}

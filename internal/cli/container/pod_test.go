@@ -131,24 +131,41 @@ func unavailable(w http.ResponseWriter, _ *http.Request) {
 // A pod with data starts while the Kubernetes API refuses its requests.
 func TestPodStartsWithoutAPI(t *testing.T) { restartPod(t, "", unavailable) }
 
-// A pod that is asked to stop waits through an outage of the Kubernetes API, unless the pod has never reached the API.
 func TestStoppingPodWaitsForAPI(t *testing.T) {
-	const outage = 100 // outage is a number of requests, which take longer than apiWait.
-	var requests atomic.Int32
+	const short, long = 3, 100 // These numbers of requests take less and more time than apiWait.
+	var failures, status atomic.Int32
 	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
-		if !strings.Contains(r.URL.Path, "/statefulsets/") || requests.Add(1) <= outage {
-			unavailable(w, r)
-			return
+		switch {
+		case !strings.Contains(r.URL.Path, "/statefulsets/"):
+			fmt.Fprint(w, `{"metadata": {"name": "foci-keys", "resourceVersion": "1"}}`)
+		case failures.Add(-1) >= 0:
+			w.WriteHeader(int(status.Load()))
+		default:
+			fmt.Fprint(w, `{"spec": {"replicas": 3}}`)
 		}
-		fmt.Fprint(w, `{"spec": {"replicas": 3}}`)
 	})
 	p.ordinal = 3
-	for reached, want := range map[bool]int{false: 0, true: 3} {
-		requests.Store(0)
-		p.reachedAPI = reached
+	for name, c := range map[string]struct {
+		status, failures int32
+		sinceSync        time.Duration
+		firstPodIsUp     bool
+		want             int
+	}{
+		"new outage":           {http.StatusServiceUnavailable, long, time.Minute, true, 3},
+		"old outage":           {http.StatusServiceUnavailable, long, time.Hour, true, 0},
+		"starting API server":  {http.StatusForbidden, short, time.Minute, true, 3},
+		"removed role binding": {http.StatusForbidden, long, time.Minute, true, 0},
+		"uninstall":            {http.StatusUnauthorized, short, time.Minute, false, 0},
+	} {
+		status.Store(c.status)
+		failures.Store(c.failures)
 		synctest.Test(t, func(t *testing.T) {
-			if got := p.awaitReplicas(t.Context()); got != want {
-				t.Errorf("a pod with reachedAPI=%v reads %d replicas, want %d", reached, got, want)
+			p.reachedAPI = time.Time{}
+			_, err := p.syncSecret(t.Context())
+			must(t, err)
+			time.Sleep(c.sinceSync)
+			if got := p.awaitReplicas(t.Context(), func() bool { return c.firstPodIsUp }); got != c.want {
+				t.Errorf("%s: the pod reads %d replicas, want %d", name, got, c.want)
 			}
 		})
 	}
