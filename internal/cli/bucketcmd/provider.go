@@ -78,8 +78,8 @@ func providerSet(a *command.App) *cobra.Command {
 secret. --audience, --scope and --allow-host replace their lists.
 
 --block takes all roles from one person within two seconds, including the roles of existing logins,
-temporary credentials and keys. Give the person's subject (the claim sub) or name, as the audit log
-shows them. Prefer the subject, because some providers let people change their names.
+temporary credentials and keys. Give the person's subject (the claim sub), which the audit log shows.
+A name such as an email address also works, but it blocks only the tokens that have that name.
 
   # Replace the client secret
   foci provider set corp --client-secret new-secret.txt
@@ -94,6 +94,7 @@ shows them. Prefer the subject, because some providers let people change their n
 		if err := flags.readFiles(c, a); err != nil {
 			return err
 		}
+		flags.warnAboutNames(a)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return openid.Store{Session: s}.Update(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
 				flags.apply(c, p)

@@ -83,6 +83,15 @@ func (f *providerFlags) applyBlocks(p *openid.Provider) error {
 	return nil
 }
 
+// warnAboutNames warns about each value of --block that looks like an email address.
+func (f *providerFlags) warnAboutNames(a *command.App) {
+	for _, value := range f.block {
+		if strings.Contains(value, "@") {
+			a.Message("unless %q is a subject, the person can still use a token without that address; also block the subject that the audit log shows", foci.Clip(value))
+		}
+	}
+}
+
 // anyGiven reports whether the flags change the definition or a secret.
 func (f *providerFlags) anyGiven(c *cobra.Command) bool {
 	for name := range f.setters(nil) {
