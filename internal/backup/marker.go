@@ -34,9 +34,11 @@ type progress struct {
 	Counted bool `json:"counted,omitempty"`
 	// Own lists the keys that the cluster had in the reserved bucket before the restore; see [ownRecords].
 	Own []string `json:"own,omitempty"`
+	// ReplacedUsers has the fingerprints of the secrets of each user in the backup whose record is in Own.
+	ReplacedUsers map[string][]string `json:"replaced_users,omitempty"`
 
 	s  *client.Session
-	mu sync.Mutex // guards Done and Counted, and orders the writes
+	mu sync.Mutex // guards Done, Counted and ReplacedUsers, and orders the writes
 }
 
 // readProgress reads the marker object. It returns nil if the cluster has no marker.

@@ -105,6 +105,9 @@ func (r *restoring) finish(ctx context.Context) error {
 	if err := r.restoreJobs(ctx); err != nil {
 		return err
 	}
+	if err := r.done.adoptKeys(ctx); err != nil {
+		return err
+	}
 	// Newer parts were uploaded to this cluster while the restore ran or was interrupted.
 	before := r.done.Began
 	if before.Before(r.m.Ended) {
@@ -165,20 +168,6 @@ func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 }
 
 var errFound = errors.New("there is an object")
-
-// ownRecords returns the keys of the records that a new cluster may have in the reserved bucket: its destinations, which
-// it needs to reach the backup, and the key that encrypts their secrets.
-func ownRecords(ctx context.Context, s *client.Session) (keys []string, err error) {
-	for _, prefix := range []string{reserved.Destinations, reserved.GatewayKey} {
-		for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
-			if err != nil {
-				return nil, err
-			}
-			keys = append(keys, item.Key)
-		}
-	}
-	return keys, nil
-}
 
 // requireEmpty returns an error if the cluster has any object besides its own records. Deleted objects count, because their
 // tombstones would hide the restored versions.
@@ -258,6 +247,7 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 			if rec.Name.Key == reserved.GatewayKey && rec.Op.IsBase() {
 				gatewayKeys = rec.Payload
 			}
+			r.done.noteReplacedUser(rec)
 			return nil
 		}
 		r.Progress.Bytes.Add(int64(rec.Length))

@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
@@ -32,7 +33,7 @@ func (b *Bucket) check() error {
 func (a applier) bucket(ctx context.Context, b Bucket) error {
 	b.Versioning = b.Versioning || b.ObjectLock
 	var last Bucket
-	name := recordName("bucket/" + b.Name)
+	name := recordName(reserved.Marker + b.Name)
 	version, err := sealing.Load(ctx, a.session, name, &last)
 	if err != nil || last == b {
 		return err

@@ -116,9 +116,7 @@ type applier struct {
 }
 
 // recordName returns the name of a record, such as provisioned/user/alice.
-func recordName(key string) foci.Name {
-	return foci.Name{Bucket: reserved.Bucket, Key: "provisioned/" + key}
-}
+func recordName(key string) foci.Name { return reserved.Name(reserved.Declared, key) }
 
 func about(kind, name string, err error) error {
 	if err == nil {

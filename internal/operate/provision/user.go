@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -50,7 +51,7 @@ func secretPurpose(name string) string { return "foci provisioned secret " + nam
 // user is created, so a user without a record was created by an administrator.
 func (a applier) user(ctx context.Context, u User) error {
 	var last userRecord
-	version, err := sealing.Load(ctx, a.session, recordName("user/"+u.Name), &last)
+	version, err := sealing.Load(ctx, a.session, recordName(reserved.Users+u.Name), &last)
 	if err != nil {
 		return err
 	}
@@ -145,7 +146,7 @@ func (a applier) saveUser(ctx context.Context, u User, r userRecord, version foc
 	if r.Secret, err = sealing.Seal(ctx, a.session, secretPurpose(u.Name), []byte(u.Secret)); err != nil {
 		return err
 	}
-	return sealing.Save(ctx, a.session, recordName("user/"+u.Name), &r, version)
+	return sealing.Save(ctx, a.session, recordName(reserved.Users+u.Name), &r, version)
 }
 
 // root applies the root user, and then removes its predecessor.
@@ -172,7 +173,7 @@ func (a applier) root(ctx context.Context, d *Declaration) error {
 // retire removes a former root user.
 func (a applier) retire(ctx context.Context, name string) error {
 	var r userRecord
-	version, err := sealing.Load(ctx, a.session, recordName("user/"+name), &r)
+	version, err := sealing.Load(ctx, a.session, recordName(reserved.Users+name), &r)
 	if err != nil || r.Adopted {
 		return err
 	}
@@ -180,7 +181,7 @@ func (a applier) retire(ctx context.Context, name string) error {
 		return err
 	}
 	r.Retired = true
-	if err := sealing.Save(ctx, a.session, recordName("user/"+name), &r, version); err != nil {
+	if err := sealing.Save(ctx, a.session, recordName(reserved.Users+name), &r, version); err != nil {
 		return err
 	}
 	if err := (account.Users{Session: a.session}).Remove(ctx, name); err != nil {

@@ -53,6 +53,9 @@ const (
 	Providers = "provider/"
 	// Logouts is the prefix of the console sessions that were ended before their expiry.
 	Logouts = "logouts/"
+	// Declared is the prefix of the declarations that a container or a pod has applied. It is followed by "root", or by
+	// Users or Marker and a name.
+	Declared = "provisioned/"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.
 	FullMetadata = "full-metadata/"
 )

@@ -2,6 +2,7 @@ package account
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -61,8 +62,10 @@ func (user *User) fingerprints() (all []string) {
 }
 
 // belongsTo reports whether the keys were made for this user, and not for a removed user of the same name.
-func (r *keyring) belongsTo(user *User) bool {
-	return slices.ContainsFunc(user.fingerprints(), func(f string) bool { return slices.Contains(r.Anchors, f) })
+func (r *keyring) belongsTo(user *User) bool { return r.hasAnchor(user.fingerprints()) }
+
+func (r *keyring) hasAnchor(fingerprints []string) bool {
+	return slices.ContainsFunc(fingerprints, func(f string) bool { return slices.Contains(r.Anchors, f) })
 }
 
 // maxSpareAnchors limits the anchors that match none of the user's present secrets. Such anchors are kept because
@@ -91,6 +94,30 @@ func (u Users) anchorKeys(ctx context.Context, user *User, next Secret) error {
 			return err
 		}
 	}
+}
+
+// Fingerprints identifies the secrets in the content of a user's record. It returns nil if the record is malformed.
+func Fingerprints(record []byte) []string {
+	var user User
+	if json.Unmarshal(record, &user) != nil {
+		return nil
+	}
+	return user.fingerprints()
+}
+
+// AdoptKeys gives a user the restored named keys of the user whom it replaces. The argument former holds the
+// [Fingerprints] of that user. The call can be repeated, and does nothing if the user does not exist.
+func (u Users) AdoptKeys(ctx context.Context, name string, former []string) error {
+	user, _, err := u.read(ctx, name)
+	if err != nil || user == nil || len(user.Secrets) == 0 {
+		return err
+	}
+	ring, err := u.readKeyring(ctx, name)
+	if err != nil || !ring.hasAnchor(former) {
+		return err
+	}
+	ring.anchor(user)
+	return u.writeKeyring(ctx, name, ring)
 }
 
 // readKeyring returns an empty keyring if the record does not exist.

@@ -1,0 +1,65 @@
+package backup
+
+import (
+	"context"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// ownRecords returns the keys of the records that a new cluster may have in the reserved bucket. A restore keeps these records:
+//
+//   - the destinations, which the cluster needs to reach the backup, and the key that encrypts their secrets;
+//   - the users that a container or a pod has declared, because every such cluster starts with one;
+//   - the console's logouts.
+//
+// ownRecords fails if a bucket was declared. The restored jobs would take the new marker for a sign that their bucket was removed.
+func ownRecords(ctx context.Context, s *client.Session) (keys []string, err error) {
+	for _, prefix := range []string{reserved.Destinations, reserved.GatewayKey, reserved.Declared, reserved.Logouts} {
+		for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
+			if err != nil {
+				return nil, err
+			}
+			if bucket, ok := strings.CutPrefix(item.Key, reserved.Declared+reserved.Marker); ok {
+				return nil, &foci.Error{
+					Kind: foci.Invalid, Where: "bucket " + bucket, Msg: "the cluster is not empty, because this bucket was declared",
+					Fix: "create a new cluster without FOCI_BUCKETS or the chart's value buckets, and declare the buckets after the restore",
+				}
+			}
+			keys = append(keys, item.Key)
+			if user, ok := strings.CutPrefix(item.Key, reserved.Declared+reserved.Users); ok {
+				keys = append(keys, reserved.Users+user)
+			}
+		}
+	}
+	return keys, nil
+}
+
+// noteReplacedUser is called for each record of the backup that an own record replaces, oldest first. If the record is a
+// user's, noteReplacedUser keeps the fingerprints of its secrets.
+func (p *progress) noteReplacedUser(rec *record.Record) {
+	name, ok := strings.CutPrefix(rec.Name.Key, reserved.Users)
+	if !ok || !rec.Op.IsBase() {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ReplacedUsers == nil {
+		p.ReplacedUsers = map[string][]string{}
+	}
+	p.ReplacedUsers[name] = account.Fingerprints(rec.Payload)
+}
+
+// adoptKeys gives each declared user the named keys of the backup's user of the same name.
+func (p *progress) adoptKeys(ctx context.Context) error {
+	for name, fingerprints := range p.ReplacedUsers {
+		if err := (account.Users{Session: p.s}).AdoptKeys(ctx, name, fingerprints); err != nil {
+			return err
+		}
+	}
+	return nil
+}

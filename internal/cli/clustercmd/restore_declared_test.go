@@ -1,0 +1,59 @@
+package clustercmd_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// A new container or Helm release always has a declared user, and must still accept a backup of a whole cluster.
+func TestRestoreIntoDeclaredCluster(t *testing.T) {
+	key, dir := auth.Key{1}, t.TempDir()
+	keys := auth.FixedKeys(key)
+	start := func(secret string, buckets ...provision.Bucket) *client.Client {
+		cl := client.Hosted(startKeyed(t, key).Nodes[0].Peer())
+		t.Cleanup(func() { _ = cl.Close() })
+		d := provision.Declaration{Root: &provision.User{Name: "admin", Rights: "admin,*=rw", Secret: secret}, Buckets: buckets}
+		if err := provision.Apply(t.Context(), cl, keys, &d, slog.New(slog.DiscardHandler)); err != nil {
+			t.Fatal(err)
+		}
+		return cl
+	}
+	addKey := func(cl *client.Client, user string) account.Pair {
+		pair, err := account.Users{Session: cl.Session(client.SessionOptions{})}.AddKey(t.Context(), user, account.KeySpec{Name: "app"}, account.NewSecret())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return pair
+	}
+	old := start("the-old-secret", provision.Bucket{Name: "photos"})
+	clitest.MustRun(t, "user", "add", "alice")
+	adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
+	clitest.MustRun(t, "backup", dir)
+
+	start("the-new-secret", provision.Bucket{Name: "photos"})
+	if code, _, errs := clitest.Run(t, "restore", dir); code == 0 || !strings.Contains(errs, "declare the buckets after the restore") {
+		t.Errorf("a restore over a declared bucket exits with %d: %s", code, errs)
+	}
+
+	fresh := start("the-new-secret")
+	clitest.MustRun(t, "restore", dir)
+	if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
+		t.Errorf("the restored buckets are:\n%s", out)
+	}
+	directory := account.NewDirectory(keys, account.Users{Session: fresh.Session(client.SessionOptions{})})
+	for pair, valid := range map[account.Pair]bool{
+		{AccessKey: "admin", SecretKey: "the-new-secret"}: true, {AccessKey: "admin", SecretKey: "the-old-secret"}: false, adminsKey: true, alicesKey: true,
+	} {
+		if _, err := directory.Authenticate(t.Context(), pair.AccessKey, pair.SecretKey, time.Now()); (err == nil) != valid {
+			t.Errorf("%+v should be valid: %v; the error is %v", pair, valid, err)
+		}
+	}
+}
