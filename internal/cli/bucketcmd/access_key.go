@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
@@ -66,7 +67,7 @@ func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account
 		if d, err := display.ParseDuration(f.expires); err == nil {
 			k.Expires = now.Add(d).Truncate(time.Second)
 		} else if k.Expires, err = timearg.Parse(f.expires, now); err != nil {
-			return k, command.Usagef("--expires needs a duration such as 30d, or a time: %v", err)
+			return k, command.Usagef("--expires %q: want a duration such as 12h or 365d, or a time such as 2030-06-30", foci.Clip(f.expires))
 		}
 		if k.Expires.IsZero() { // The zero time would stand for no expiry.
 			return k, command.Usagef("--expires %s is in the past", f.expires)

@@ -1,6 +1,8 @@
 package bucketcmd
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
@@ -141,6 +143,9 @@ comes from this machine. Only the nodes can decrypt a stored bearer token, so pa
 				return err
 			}
 			keys, err := p.Check(c.Context(), token)
+			if err != nil && strings.Contains(err.Error(), "unknown authority") { // The error has only the text of its cause.
+				a.Message("to trust a private certificate authority, run foci provider set %s --ca FILE", p.Name)
+			}
 			if err != nil {
 				return err
 			}

@@ -169,6 +169,8 @@ func (p *Provider) exchangeError(err error) error {
 		return p.unavailable(err)
 	case refusal.Response.StatusCode >= http.StatusInternalServerError:
 		return p.unavailable(fmt.Errorf("the token endpoint responds with HTTP status %d", refusal.Response.StatusCode))
+	case refusal.ErrorCode == "":
+		return invalid("the provider refuses the authorization code or the client secret, with HTTP status %d", refusal.Response.StatusCode)
 	}
 	return invalid("the provider refuses the authorization code or the client secret, with HTTP status %d and the error %q", refusal.Response.StatusCode, foci.Clip(refusal.ErrorCode))
 }

@@ -48,7 +48,7 @@ func (m Match) String() string { return m.Claim + "=" + m.Value }
 func (m Match) check() error {
 	switch {
 	case !isText(m.Claim) || !isText(m.Value):
-		return foci.Errorf(foci.Invalid, "the condition %q is malformed: want CLAIM=VALUE, each with 1 to %d bytes", foci.Clip(m.String()), MaxText)
+		return foci.Errorf(foci.Invalid, "the condition %q is malformed: want CLAIM=VALUE, each with 1 to %d bytes", foci.Clip(strings.TrimSuffix(m.String(), "=")), MaxText)
 	case strings.Contains(m.Claim+strings.TrimSuffix(m.Value, "*"), "*"):
 		return foci.Errorf(foci.Invalid, "the condition %q is not supported: a * may stand only at the end of the value", foci.Clip(m.String()))
 	}
@@ -129,7 +129,8 @@ type Person struct {
 	// Name grants nothing, because it is neither unique nor stable. It has only printable characters.
 	Name string
 	// Rules lists the rules that the token meets. It is empty if the person is blocked.
-	Rules []Rule
+	Rules   []Rule
+	Blocked bool
 }
 
 // person applies the provider's rules to the claims of a verified token.
@@ -145,7 +146,7 @@ func (p *Provider) person(subject, audience string, c claims) *Person {
 			break
 		}
 	}
-	if p.Blocks(subject, person.Name) {
+	if person.Blocked = p.Blocks(subject, person.Name); person.Blocked {
 		return person
 	}
 	for _, r := range p.Rules {

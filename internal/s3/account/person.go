@@ -34,9 +34,13 @@ type NoRoleError struct {
 	Principal rights.Principal
 	Person    string // Person is the name to display.
 	Subject   string
+	Blocked   bool // Blocked reports whether an administrator has blocked the person.
 }
 
 func (e *NoRoleError) Error() string {
+	if e.Blocked {
+		return fmt.Sprintf("the OpenID token of %q is valid, but an administrator has blocked that person", e.Person)
+	}
 	return fmt.Sprintf("the OpenID token of %q is valid, but no rule gives it a role (ask an administrator to add a rule with foci provider map)", e.Person)
 }
 
@@ -132,7 +136,7 @@ func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.T
 	}
 	switch {
 	case len(id.Roles) == 0:
-		return nil, &NoRoleError{rights.Client(id.Owner()), id.Person, id.Subject}
+		return nil, &NoRoleError{rights.Client(id.Owner()), id.Person, id.Subject, person.Blocked}
 	case len(id.Roles) > MaxPersonRoles:
 		return nil, foci.Errorf(foci.Denied, "%w: it matches more than %d roles; ask an administrator to combine them", openid.ErrInvalid, MaxPersonRoles)
 	}

@@ -88,7 +88,7 @@ func testRevokedPerson(t *testing.T, r *rig) {
 		session, key := r.issue(login, SessionRequest{}), must(r.AddOwnKey(ctx, login, KeySpec{Name: name}, NewSecret()))(t)
 		r.client(key)
 		step.revoke()
-		wantError(t, errorOf(r.person(p.Token(inGroups("r")))), foci.Denied, "")
+		wantError(t, errorOf(r.person(p.Token(inGroups("r")))), foci.Denied, map[string]string{"block": "has blocked", "rule": "no rule"}[name])
 		for _, then := range []func(){func() {}, step.addAgain} {
 			if then != nil {
 				then()

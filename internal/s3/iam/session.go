@@ -23,8 +23,8 @@ type SessionPolicies []*Policy
 // empty. The encoding has one line of JSON for each policy. AddSessionPolicy does not modify encoded.
 func AddSessionPolicy(encoded, text []byte) ([]byte, error) {
 	var line bytes.Buffer
-	if json.Compact(&line, TrimPolicy(text)) != nil {
-		return nil, s3err.MalformedSessionPolicy.With("The session policy is not valid JSON.")
+	if err := json.Compact(&line, TrimPolicy(text)); err != nil {
+		return nil, s3err.MalformedSessionPolicy.With("The session policy is not valid JSON: %v.", err)
 	}
 	if line.Len() > MaxSessionPolicy {
 		return nil, s3err.SessionPolicyTooLarge.With("The session policy has %d bytes without white space, and the limit is %d. Shorten it, for example with wildcards.", line.Len(), MaxSessionPolicy)
