@@ -97,7 +97,7 @@ func writeIdentityLimits(t *testing.T, b *strings.Builder) {
 		{"rules of a provider", fmt.Sprint(openid("MaxRules"))},
 		{"conditions of a rule", fmt.Sprint(openid("MaxList"))},
 		{"audiences, scopes and further hosts of a provider", fmt.Sprintf("%d of each", openid("MaxList"))},
-		{"blocked subjects of a provider", fmt.Sprint(openid("MaxBlocked"))},
+		{"blocked people of a provider", fmt.Sprint(openid("MaxBlocked"))},
 		{"subject, audience, scope, or a claim's name or value in a rule", fmt.Sprintf("%d bytes", openid("MaxText"))},
 		{"client secret or bearer token of a provider", fmt.Sprintf("%d KiB", openid("MaxSecret")>>10)},
 		{"response of a provider", fmt.Sprintf("%d MiB", openid("MaxResponse")>>20)},

@@ -34,7 +34,7 @@ type progress struct {
 	Counted bool `json:"counted,omitempty"`
 	// Own lists the keys that the cluster had in the reserved bucket before the restore; see [ownRecords].
 	Own []string `json:"own,omitempty"`
-	// ReplacedUsers has the fingerprints of the secrets of each user in the backup whose record is in Own.
+	// ReplacedUsers maps the name of each declared user to the fingerprints of that user's secrets in the backup.
 	ReplacedUsers map[string][]string `json:"replaced_users,omitempty"`
 
 	s  *client.Session

@@ -15,19 +15,20 @@ import (
 //
 //   - the destinations, which the cluster needs to reach the backup, and the key that encrypts their secrets;
 //   - the users that a container or a pod has declared, because every such cluster starts with one;
-//   - the console's logouts.
+//   - the console's logouts, and the gateways' claim of the lifecycle run.
 //
-// ownRecords fails if a bucket was declared. The restored jobs would take the new marker for a sign that their bucket was removed.
+// ownRecords fails if a bucket was declared. That bucket has a new marker, so the restored jobs would conclude that their
+// bucket had been removed.
 func ownRecords(ctx context.Context, s *client.Session) (keys []string, err error) {
-	for _, prefix := range []string{reserved.Destinations, reserved.GatewayKey, reserved.Declared, reserved.Logouts} {
+	for _, prefix := range []string{reserved.Destinations, reserved.GatewayKey, reserved.Declared, reserved.Logouts, reserved.LifecycleRun} {
 		for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
 			if err != nil {
 				return nil, err
 			}
 			if bucket, ok := strings.CutPrefix(item.Key, reserved.Declared+reserved.Marker); ok {
 				return nil, &foci.Error{
-					Kind: foci.Invalid, Where: "bucket " + bucket, Msg: "the cluster is not empty, because this bucket was declared",
-					Fix: "create a new cluster without FOCI_BUCKETS or the chart's value buckets, and declare the buckets after the restore",
+					Kind: foci.Invalid, Where: "bucket " + bucket, Msg: "the cluster is not empty, because the deployment has declared this bucket",
+					Fix: "create a new cluster without FOCI_BUCKETS, or with the Helm value buckets empty, and declare the buckets after the restore",
 				}
 			}
 			keys = append(keys, item.Key)
@@ -39,8 +40,17 @@ func ownRecords(ctx context.Context, s *client.Session) (keys []string, err erro
 	return keys, nil
 }
 
-// noteReplacedUser is called for each record of the backup that an own record replaces, oldest first. If the record is a
-// user's, noteReplacedUser keeps the fingerprints of its secrets.
+// ownIDs returns the IDs of the restore's marker and of the given keys in the reserved bucket.
+func ownIDs(own []string) map[foci.ID]bool {
+	ids := map[foci.ID]bool{markerID: true}
+	for _, key := range own {
+		ids[foci.ObjectID(foci.Name{Bucket: reserved.Bucket, Key: key})] = true
+	}
+	return ids
+}
+
+// noteReplacedUser saves the fingerprints of a user's secrets from a backup record that the restore skips. It ignores
+// other records. Records arrive oldest first, so the newest record wins.
 func (p *progress) noteReplacedUser(rec *record.Record) {
 	name, ok := strings.CutPrefix(rec.Name.Key, reserved.Users)
 	if !ok || !rec.Op.IsBase() {

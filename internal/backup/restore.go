@@ -172,10 +172,7 @@ var errFound = errors.New("there is an object")
 // requireEmpty returns an error if the cluster has any object besides its own records. Deleted objects count, because their
 // tombstones would hide the restored versions.
 func (r *restoring) requireEmpty(ctx context.Context, own ...string) error {
-	allowed := map[foci.ID]bool{markerID: true}
-	for _, key := range own {
-		allowed[foci.ObjectID(foci.Name{Bucket: reserved.Bucket, Key: key})] = true
-	}
+	allowed := ownIDs(own)
 	var found foci.ID
 	read := r.reader(0)
 	err := read.each(ctx, fullRing, false, func(ids []foci.ID) error {
@@ -266,9 +263,10 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 // lists.
 func (r *restoring) checkCount(ctx context.Context) error {
 	var n uint64
+	own := ownIDs(r.done.Own)
 	err := r.reader(0).each(ctx, fullRing, true, func(ids []foci.ID) error {
 		for _, id := range ids {
-			if id != markerID {
+			if !own[id] {
 				n++
 			}
 		}
@@ -278,7 +276,7 @@ func (r *restoring) checkCount(ctx context.Context) error {
 	for _, u := range r.units {
 		want += u.live
 	}
-	if err == nil && n+uint64(len(r.done.Own)) < want { // An own record may be a tombstone.
+	if err == nil && n+uint64(len(r.done.Own)) < want { // Each own record may replace one of the backup.
 		err = &foci.Error{
 			Kind: foci.Internal, Where: r.dir, Msg: fmt.Sprintf("the cluster has %d objects and chunks after the restore, but the backup has %d", n, want),
 			Fix: "objects were deleted during the restore: create a new cluster and restore again",

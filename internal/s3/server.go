@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/nowait"
@@ -190,6 +191,9 @@ const (
 // expire removes the records of abandoned uploads and applies lifecycle rules, if this server wins
 // the claim for the run.
 func (s *Server) expire() error {
+	if err := migrate.RefuseRestore(s.running, s.s); err != nil {
+		return err
+	}
 	mine, err := lifecycle.Claim(s.running, s.s, s.cfg.Now(), lifecycleEvery)
 	if mine {
 		err = errors.Join(s.uploads.Expire(s.running, s.cfg.Now().Add(-expireAfter)), s.runRules(s.running, s.cfg.Now()))
@@ -207,6 +211,9 @@ func (s *Server) tidySettingsOnce() {
 		if !done {
 			err = s.catalog.TidySettings(s.running)
 			done = err == nil
+		}
+		if errors.Is(err, foci.Busy) { // A restore can take hours, and needs no warning at each attempt.
+			return nil
 		}
 		return err
 	})

@@ -143,7 +143,7 @@ comes from this machine. Only the nodes can decrypt a stored bearer token, so pa
 				return err
 			}
 			keys, err := p.Check(c.Context(), token)
-			if err != nil && strings.Contains(err.Error(), "unknown authority") { // The error has only the text of its cause.
+			if err != nil && strings.Contains(err.Error(), "unknown authority") { // Check does not wrap the x509 error, so match its text.
 				a.Message("to trust a private certificate authority, run foci provider set %s --ca FILE", p.Name)
 			}
 			if err != nil {

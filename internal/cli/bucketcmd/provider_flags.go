@@ -87,7 +87,7 @@ func (f *providerFlags) applyBlocks(p *openid.Provider) error {
 func (f *providerFlags) warnAboutNames(a *command.App) {
 	for _, value := range f.block {
 		if strings.Contains(value, "@") {
-			a.Message("unless %q is a subject, the person can still use a token without that address; also block the subject that the audit log shows", foci.Clip(value))
+			a.Message("%q looks like an email address, and a token without that address is not blocked; also block the person's subject, which the audit log shows", foci.Clip(value))
 		}
 	}
 }

@@ -230,7 +230,7 @@ func userRemove(a *command.App) *cobra.Command {
 		Use:   "rm NAME",
 		Short: "Remove an S3 user",
 		Long: `Remove an S3 user. The user's secret keys, named keys, temporary credentials and console logins are
-rejected within two seconds. Objects that the user stored are kept.
+rejected within two seconds. The user is taken off all roles. Objects that the user stored are kept.
 
   # Remove the user alice
   foci user rm alice`,

@@ -24,9 +24,10 @@ newest backup unless --backup names another one.
 Without --bucket, the whole backup is loaded into a newly created cluster. Every object is restored
 byte for byte, with its versions, appends and metadata. The new cluster may have different nodes and
 groups than the original. The command refuses a cluster that contains or has ever contained an object,
-except for its destinations. Nothing else may write to the cluster during the restore. The whole backup
-is verified first, and nothing is stored if it is damaged, or if the nodes lack a master key that the
-backup needs. Mirrors and notification rules come back paused.
+except for its destinations and the users that a container or a Helm release has declared. Nothing else
+may write to the cluster during the restore. The whole backup is verified first, and nothing is stored
+if it is damaged, or if the nodes lack a master key that the backup needs. Mirrors and notification
+rules come back paused.
 
 With --bucket, one bucket, prefix, object or file system is restored into a running cluster. The command
 deletes nothing. If an object has other content than in the backup, the command keeps that content and

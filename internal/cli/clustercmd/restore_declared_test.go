@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -44,6 +45,9 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	}
 
 	fresh := start("the-new-secret")
+	if _, err := lifecycle.Claim(t.Context(), fresh.Session(client.SessionOptions{}), time.Now(), time.Hour); err != nil { // A gateway does this after an hour.
+		t.Fatal(err)
+	}
 	clitest.MustRun(t, "restore", dir)
 	if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
 		t.Errorf("the restored buckets are:\n%s", out)

@@ -45,7 +45,8 @@ func (p *Pod) Drain(ctx context.Context) {
 	})
 }
 
-// awaitReplicas returns the desired number of pods, or 0 if the pod may stop without that number.
+// awaitReplicas returns the desired number of pods. It returns 0, which lets the pod stop, for the first pod or if it
+// gives up on the API.
 //
 // It waits during an outage of the Kubernetes API, because a surplus pod that stops takes its data away. It gives up when the
 // outage has lasted for apiOutage, because a network policy may block the pod for good.

@@ -132,7 +132,7 @@ func unavailable(w http.ResponseWriter, _ *http.Request) {
 func TestPodStartsWithoutAPI(t *testing.T) { restartPod(t, "", unavailable) }
 
 func TestStoppingPodWaitsForAPI(t *testing.T) {
-	const short, long = 3, 100 // These numbers of requests take less and more time than apiWait.
+	const short, long = 3, 100 // A short series of failures ends within apiWait, and a long series does not.
 	var failures, status atomic.Int32
 	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {
 		switch {

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -146,6 +147,9 @@ func (l *logouts) close(log *slog.Logger) {
 }
 
 func (l *logouts) tidy(ctx context.Context, now time.Time) error {
+	if err := migrate.RefuseRestore(ctx, l.store); err != nil {
+		return err
+	}
 	needed := logoutPrefix(now.Add(-logoutMargin))
 	for item, err := range l.store.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Logouts}) {
 		if err != nil || item.Key >= needed {

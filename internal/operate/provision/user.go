@@ -177,8 +177,11 @@ func (a applier) retire(ctx context.Context, name string) error {
 	if err != nil || r.Adopted {
 		return err
 	}
-	if exists, _, err := a.findUser(ctx, name); !exists {
+	switch exists, _, err := a.findUser(ctx, name); {
+	case err != nil:
 		return err
+	case !exists: // An earlier attempt may have stopped before it changed the roles.
+		return account.Roles{Session: a.session}.DropUser(ctx, name)
 	}
 	r.Retired = true
 	if err := sealing.Save(ctx, a.session, recordName(reserved.Users+name), &r, version); err != nil {

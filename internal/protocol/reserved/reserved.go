@@ -53,9 +53,11 @@ const (
 	Providers = "provider/"
 	// Logouts is the prefix of the console sessions that were ended before their expiry.
 	Logouts = "logouts/"
-	// Declared is the prefix of the declarations that a container or a pod has applied. It is followed by "root", or by
-	// Users or Marker and a name.
+	// Declared is the prefix of the declarations that a container or a pod has applied. Its keys are
+	// provisioned/root, provisioned/user/NAME and provisioned/bucket/NAME.
 	Declared = "provisioned/"
+	// LifecycleRun is an empty record that a gateway writes to claim a run of the lifecycle rules.
+	LifecycleRun = "lifecycle-run"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.
 	FullMetadata = "full-metadata/"
 )

@@ -126,11 +126,12 @@ type Person struct {
 	Issuer   string
 	Audience string
 	Subject  string
-	// Name grants nothing, because it is neither unique nor stable. It has only printable characters.
+	// Name is used for display and for blocks. It never grants a role, because it is neither unique nor stable.
+	// It has only printable characters.
 	Name string
 	// Rules lists the rules that the token meets. It is empty if the person is blocked.
 	Rules   []Rule
-	Blocked bool
+	Blocked bool // Blocked reports whether an administrator has blocked the person.
 }
 
 // person applies the provider's rules to the claims of a verified token.

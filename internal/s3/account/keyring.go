@@ -105,16 +105,19 @@ func Fingerprints(record []byte) []string {
 	return user.fingerprints()
 }
 
-// AdoptKeys gives a user the restored named keys of the user whom it replaces. The argument former holds the
-// [Fingerprints] of that user. The call can be repeated, and does nothing if the user does not exist.
+// AdoptKeys ties a restored keyring to the present user of that name, if the keyring belonged to the backup's user. The
+// argument former holds the [Fingerprints] of the backup's user. The call can be repeated, and does nothing if the user does not exist.
 func (u Users) AdoptKeys(ctx context.Context, name string, former []string) error {
 	user, _, err := u.read(ctx, name)
 	if err != nil || user == nil || len(user.Secrets) == 0 {
 		return err
 	}
 	ring, err := u.readKeyring(ctx, name)
-	if err != nil || !ring.hasAnchor(former) {
+	switch {
+	case err != nil && foci.KindOf(err) != foci.Corrupt: // A damaged keyring must not prevent a restore.
 		return err
+	case err != nil || !ring.hasAnchor(former):
+		return nil
 	}
 	ring.anchor(user)
 	return u.writeKeyring(ctx, name, ring)

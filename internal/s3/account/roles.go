@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -166,18 +165,21 @@ func (r *Role) userGrant(user string) (RoleGrant, bool) {
 	return grantOf(r, r.memberships[user]), slices.Contains(r.Users, user)
 }
 
-// dropUser takes a user off all roles.
-func (s Roles) dropUser(ctx context.Context, user string) error {
-	all, err := s.All(ctx)
-	for _, r := range all {
-		if !slices.Contains(r.Users, user) {
-			continue
+// DropUser takes a user off all roles. It skips damaged roles, which grant nothing.
+func (s Roles) DropUser(ctx context.Context, user string) error {
+	_, err := sealing.LoadAll(ctx, s.Session, reserved.Roles, func(ctx context.Context, name string) (*Role, error) {
+		r, err := s.Get(ctx, name)
+		switch {
+		case err != nil && foci.KindOf(err) != foci.Corrupt:
+			return nil, err
+		case err != nil || !slices.Contains(r.Users, user):
+			return r, nil
 		}
-		err = errors.Join(err, s.Update(ctx, r.Name, func(r *Role) error {
-			r.Users = slices.DeleteFunc(r.Users, func(name string) bool { return name == user })
+		return r, s.Update(ctx, name, func(r *Role) error {
+			r.Users = slices.DeleteFunc(r.Users, func(listed string) bool { return listed == user })
 			return nil
-		}))
-	}
+		})
+	})
 	return err
 }
 

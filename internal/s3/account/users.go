@@ -174,7 +174,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 		ring.Keys = nil
 		_ = u.writeKeyring(ctx, name, ring) // The keys are invalid without the user's secrets, so this only frees space.
 	}
-	if err := (Roles{u.Session}).dropUser(ctx, name); err != nil {
+	if err := (Roles{u.Session}).DropUser(ctx, name); err != nil {
 		return &foci.Error{
 			Kind: foci.KindOf(err), Where: "user " + name, Msg: "the user was removed, but a role may still list the user", Err: err,
 			Fix: "check foci role ls, and take the user off each role with foci role set --allow-user",

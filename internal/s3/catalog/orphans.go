@@ -7,11 +7,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/migrate"
 )
 
 // TidySettings handles the settings that release 0.3.0 stored for buckets without a marker. If the
 // bucket exists, it gets a marker, so that it keeps its settings when it becomes empty. Otherwise the
 // setting is removed, so that a bucket which an object creates later does not inherit the setting.
+// TidySettings fails with Busy during a restore.
 func (c *Catalog) TidySettings(ctx context.Context) error {
 	for _, prefix := range reserved.Settings {
 		for item, err := range c.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix}) {
@@ -29,6 +31,9 @@ func (c *Catalog) TidySettings(ctx context.Context) error {
 // tidySetting handles one version of a setting. The version was read before the check that the bucket
 // does not exist, so it cannot belong to a new bucket.
 func (c *Catalog) tidySetting(ctx context.Context, prefix, bucket string, v foci.Version) error {
+	if err := migrate.RefuseRestore(ctx, c.session); err != nil { // The bucket's marker and objects may not be loaded yet.
+		return err
+	}
 	if _, err := c.session.Stat(ctx, bucketRecord(bucket)); foci.KindOf(err) != foci.NotFound {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/upload"
@@ -21,7 +22,7 @@ import (
 const removesAtOnce = 16
 
 // record is the object that a server writes to claim a run.
-var record = foci.Name{Bucket: upload.Reserved, Key: "lifecycle-run"}
+var record = foci.Name{Bucket: reserved.Bucket, Key: reserved.LifecycleRun}
 
 // Claim reports whether this server should run the rules now. It returns true for at most one
 // server of the cluster in each period of the given length.

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/oldversions"
 )
 
@@ -43,7 +42,7 @@ func (m Migrator) Begin(ctx context.Context, bucket string) error {
 		return nil
 	}
 	if err == nil {
-		err = m.refuseRestore(ctx)
+		err = RefuseRestore(ctx, m.Session)
 	}
 	if err != nil {
 		return err
@@ -55,22 +54,10 @@ func (m Migrator) Begin(ctx context.Context, bucket string) error {
 	return m.peer().SetBucket(ctx, change, why)
 }
 
-// refuseRestore fails while a backup is being restored, because old records may still arrive.
-func (m Migrator) refuseRestore(ctx context.Context) error {
-	_, err := m.Session.Stat(ctx, rights.Restoring)
-	switch {
-	case err == nil:
-		return &foci.Error{Kind: foci.Busy, Msg: "a backup is being restored", Fix: "wait until foci restore has finished"}
-	case foci.KindOf(err) == foci.NotFound:
-		return nil
-	}
-	return err
-}
-
 // Prefix migrates the keys of a migrating bucket that begin with prefix. If prefix is empty, it
 // also ends the bucket's migration.
 func (m Migrator) Prefix(ctx context.Context, bucket, prefix string) error {
-	if err := m.refuseRestore(ctx); err != nil {
+	if err := RefuseRestore(ctx, m.Session); err != nil {
 		return err
 	}
 	eg, keyCtx := errgroup.WithContext(ctx)
