@@ -51,8 +51,10 @@ func testWrongSecrets(t *testing.T, s *site) {
 
 func TestLimiter(t *testing.T) {
 	l, now := newLimiter(2, time.Second), time.Now()
-	if l.take("a", now) != 0 || l.take("a", now) != 0 || l.take("a", now) != time.Second {
-		t.Error("the burst is not 2")
+	for i, want := range []time.Duration{0, 0, time.Second} {
+		if wait := l.take("a", now); wait != want {
+			t.Errorf("attempt %d must wait for %v, want %v", i+1, wait, want)
+		}
 	}
 	if l.refund("a"); l.take("a", now) != 0 || l.take("a", now.Add(time.Second)) != 0 || l.take("a", now.Add(time.Second)) == 0 {
 		t.Error("a refund and an interval do not give one token each")
