@@ -76,7 +76,9 @@ func (c *call) authenticateSTS(body []byte) (err error) {
 	return c.admit()
 }
 
-var errNeedlessToken = s3err.InvalidToken.With("The request has a session token, but its access key is not temporary. Unset AWS_SESSION_TOKEN, or use the access key that came with the token.")
+// errNeedlessToken has the message of AWS, which some programs compare, and gives the remedy in a detail.
+var errNeedlessToken = s3err.InvalidToken.About("Reason",
+	"The request has a session token, but its access key is not temporary. Unset AWS_SESSION_TOKEN, or use the access key that came with the token.")
 
 // find looks up the client that owns the access key of a claim.
 func (c *call) find(claim *sigv4.Claim) (err error) {
