@@ -137,7 +137,7 @@ func (s *Server) currentRules(r *http.Request) (*client.Bucket, *bucketadmin.Lif
 		return b, new(bucketadmin.Lifecycle), nil // The page explains that the rules cannot be read.
 	}
 	call := "PutBucketLifecycleConfiguration"
-	if isSafe(r) {
+	if IsSafe(r) {
 		call = "GetBucketLifecycleConfiguration"
 	}
 	if err := s.authorizeBucket(r.Context(), call, b.Name); err != nil {

@@ -71,7 +71,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "The console refuses requests from other sites.", http.StatusForbidden)
 	case IsAsset(r):
 		ServeAsset(w, r)
-	case isSafe(r) && path == "/" && equal(r.URL.Query().Get("token"), s.guard.token):
+	case IsSafe(r) && path == "/" && equal(r.URL.Query().Get("token"), s.guard.token):
 		http.SetCookie(w, s.cookie(sessionCookie, s.guard.session))
 		http.Redirect(w, r, s.guard.prefix+"/", http.StatusSeeOther)
 	case s.guard.hasSession(r):
@@ -131,10 +131,11 @@ func AllowsOrigin(r *http.Request, own string) bool {
 	case "", "none", "same-origin":
 		return true
 	}
-	return isSafe(r) && r.Header.Get("Sec-Fetch-Dest") == "document"
+	return IsSafe(r) && r.Header.Get("Sec-Fetch-Dest") == "document"
 }
 
-func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+// IsSafe reports whether a request has a method that changes nothing.
+func IsSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
 func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 

@@ -31,7 +31,7 @@ var assetTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "te
 
 // IsAsset reports whether a request is for a static file.
 func IsAsset(r *http.Request) bool {
-	return isSafe(r) && (strings.HasPrefix(r.URL.Path, "/static/") || r.URL.Path == "/favicon.ico")
+	return IsSafe(r) && (strings.HasPrefix(r.URL.Path, "/static/") || r.URL.Path == "/favicon.ico")
 }
 
 // ServeAsset serves a static file. These files contain no data, so they need no session.
@@ -235,7 +235,7 @@ func describe(err error) problem {
 // has not failed, so the status is 200 and the browser logs no error.
 func (s *Server) renderError(w http.ResponseWriter, r *http.Request, err error) {
 	p := s.describe(err)
-	if isSafe(r) && p.Status == http.StatusForbidden {
+	if IsSafe(r) && p.Status == http.StatusForbidden {
 		p.Status = http.StatusOK
 	}
 	if s.render(w, r, view{Title: p.Title, Nav: sectionOf(r), Template: "error", Data: p, Status: p.Status}) != nil {

@@ -260,7 +260,7 @@ func (s *Server) stream(pattern string, h handler) {
 		sw := newStreamWriter(w)
 		r.Body = &streamBody{ReadCloser: r.Body, control: sw.control}
 		err := errCSRF
-		if isSafe(r) || s.guard.hasCSRFToken(r, "") {
+		if IsSafe(r) || s.guard.hasCSRFToken(r, "") {
 			err = h(sw, r)
 		}
 		if err == nil {

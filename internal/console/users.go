@@ -42,7 +42,7 @@ func (s *Server) adminOnly(activity string, h handler) handler {
 		}
 		recordRefusal(r, foci.Errorf(foci.Denied, "the request needs the admin right"))
 		v := view{Title: "Administrator rights required", Nav: sectionOf(r), Template: "admin-only", Data: activity}
-		if !isSafe(r) {
+		if !IsSafe(r) {
 			v.Status = http.StatusForbidden
 		}
 		return s.render(w, r, v)

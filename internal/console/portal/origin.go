@@ -48,7 +48,7 @@ func (s *Server) allowsHost(host string) bool {
 // a proxy is not redirected, because a proxy that terminates TLS would cause a redirect loop.
 func (v *visit) requireHTTPS(w http.ResponseWriter) {
 	proxied := v.r.Header.Get("X-Forwarded-For") != "" || v.r.Header.Get("X-Forwarded-Proto") != ""
-	if v.cfg.Certificate != nil && isSafe(v.r) && !proxied && v.allowsHost(console.HostName(v.r.Host)) {
+	if v.cfg.Certificate != nil && console.IsSafe(v.r) && !proxied && v.allowsHost(console.HostName(v.r.Host)) {
 		http.Redirect(w, v.r, "https://"+v.r.Host+v.r.URL.RequestURI(), http.StatusTemporaryRedirect)
 		return
 	}

@@ -141,7 +141,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if !console.Secure(w) {
 		return
 	}
-	if r.URL.Path == "/healthz" && isSafe(r) {
+	if r.URL.Path == "/healthz" && console.IsSafe(r) {
 		_, _ = io.WriteString(w, "ok\n") // A write fails only if the client has left.
 		return
 	}
@@ -166,5 +166,3 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		v.serveView(w)
 	}
 }
-
-func isSafe(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }

@@ -87,7 +87,7 @@ func (v *visit) unavailable(w http.ResponseWriter, why string) {
 
 // returnPath returns the path at which the browser can repeat the request, or else the first page.
 func (v *visit) returnPath() string {
-	if path := v.r.URL.RequestURI(); isSafe(v.r) && isLocalPath(path) {
+	if path := v.r.URL.RequestURI(); console.IsSafe(v.r) && isLocalPath(path) {
 		return path
 	}
 	return "/"
@@ -98,7 +98,7 @@ func (v *visit) requireLogin(w http.ResponseWriter, why error) {
 	switch {
 	case v.r.URL.Path == console.LivePath:
 		console.EndLive(w) // The page then opens the login page, which clears the cookie and gives the reason.
-	case !isSafe(v.r):
+	case !console.IsSafe(v.r):
 		v.recordEnd(w, why)
 		v.renderLogin(w, http.StatusUnauthorized, console.LoginPage{Next: "/", Problem: "Nothing was changed, because you are not logged in."})
 	default:
