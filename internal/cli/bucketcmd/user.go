@@ -40,12 +40,7 @@ nothing. A derived key pair is rejected once its name has been given to a user.
 }
 
 // userArg accepts exactly one argument, a valid user name.
-func userArg(c *cobra.Command, args []string) error {
-	if err := command.UsageArgs(cobra.ExactArgs(1))(c, args); err != nil {
-		return err
-	}
-	return command.Usage(account.CheckName(args[0]))
-}
+var userArg = checkedArgs(cobra.ExactArgs(1), account.CheckName)
 
 // secretFlag is the --secret flag, with which the caller supplies a secret key.
 type secretFlag struct{ file string }
@@ -160,7 +155,11 @@ valid; see foci access-key.
 			if err := users.Renew(c.Context(), pair.AccessKey, pair.SecretKey, only); err != nil {
 				return err
 			}
-			if named, _ := users.Keys(c.Context(), pair.AccessKey); only && len(named) > 0 { // An error must not hide the new secret.
+			var named []account.Key
+			if only {
+				named, _ = users.Keys(c.Context(), pair.AccessKey) // An error must not hide the new secret.
+			}
+			if len(named) > 0 {
 				a.Message("the user still has %s; if the secret was stolen, check foci access-key ls %s", command.Plural(len(named), "named key"), pair.AccessKey)
 			}
 			return printPair(a, pair)
