@@ -113,7 +113,7 @@ func (s *Service) mount(dir string, m *Mount) error {
 	default:
 		return nil
 	}
-	if old != nil { // The process is exiting, or somebody else has removed its mount point while pods still use the mount.
+	if old != nil { // The process is exiting, or another program has removed its mount point while pods still use the mount.
 		if mounted == nil && !old.endsWithin(startTimeout) {
 			return &foci.Error{Kind: foci.Busy, Where: dir, Msg: "the previous mount is still in use", Fix: "stop its pods on this node first"}
 		}

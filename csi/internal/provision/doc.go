@@ -8,7 +8,7 @@
 // runs in two controllers at once:
 //
 //  1. A record names a bucket before the bucket is created, and until the bucket is deleted. Only such a bucket is
-//     deleted, and its random suffix ensures that nobody else has created it.
+//     deleted, and its random suffix ensures that the driver has created it.
 //  2. Only one process fills a bucket. A process that finds the unfinished volume of another process chooses a new
 //     ID, and abandons the old bucket.
 //  3. A volume becomes ready only when its bucket is complete, and only if its record still has that bucket's ID.
