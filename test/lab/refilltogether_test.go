@@ -14,8 +14,7 @@ import (
 // TestRecoveryByEqualTables refills an emptied disk by two equally good route tables, each
 // limited to the same rate: both carry their part.
 //
-// The test does not run in parallel. A node that waits for the CPU reads its buffered bytes in a burst, and
-// the resulting throughput sample favors one table for longer than the refill takes.
+// The test does not run in parallel, because the networks must limit the throughput, not the CPU.
 func TestRecoveryByEqualTables(t *testing.T) {
 	const objects, size = 64, 1 << 20
 	l := New(t)

@@ -8,42 +8,76 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// rateSpan is the measurement window for throughput. The highest sample counts for between one and
+// rateSpan is the measurement window for throughput. A sample counts for between one and
 // two windows. After that, the route table's rate is unknown and [Pick] treats the table as the
 // fastest, so that the table gets requests and is measured again.
 const rateSpan = 10 * time.Second
 
-// rate is a route table's throughput while busy, in bytes per second. It is the maximum of the recent
-// samples, because a low sample may only mean that requests finished or waited for a disk.
+// rateSamples is the number of samples that a window needs before the rate is known.
+const rateSamples = 4
+
+// peaks holds the highest samples of a window in descending order. Missing samples are 0.
+type peaks [rateSamples]float64
+
+// rate estimates a route table's throughput while busy, in bytes per second. A low sample may only mean that the requests
+// were small or waited for a disk. A high sample may only mean that the process was paused and then read its buffers in a burst.
+// The estimate is therefore the second highest sample.
 type rate struct {
-	now, before float64       // the highest sample in the current window and in the previous window
+	now, before peaks         // the current window and the previous window
 	since       time.Duration // start of the current window; 0 if nothing was measured
 }
 
 func (r *rate) add(sample float64, now time.Duration) {
 	if r.since == 0 || now-r.since >= rateSpan {
-		*r = rate{before: r.at(now), since: now}
+		*r = rate{before: r.peaks(now), since: now}
 	}
-	r.now = max(r.now, sample)
+	for i, peak := range r.now {
+		r.now[i], sample = max(peak, sample), min(peak, sample)
+	}
+}
+
+// peaks returns the peaks of the windows that still count. At each rank, it takes the higher sample.
+func (r *rate) peaks(now time.Duration) (p peaks) {
+	switch age := now - r.since; {
+	case r.since == 0 || age >= 2*rateSpan:
+		return p
+	case age >= rateSpan:
+		return r.now
+	}
+	for i := range p {
+		p[i] = max(r.now[i], r.before[i])
+	}
+	return p
 }
 
 // at returns the rate, or 0 if it is unknown.
 func (r *rate) at(now time.Duration) float64 {
-	switch age := now - r.since; {
-	case r.since == 0 || age >= 2*rateSpan:
-		return 0
-	case age >= rateSpan:
-		return r.now
+	if p := r.peaks(now); p[rateSamples-1] > 0 {
+		return p[1]
 	}
-	return max(r.now, r.before)
+	return 0
 }
 
 // Carried records how many bytes a route table transferred, in both directions, while large
 // requests were in flight. The interval argument is the length of the measurement.
+//
+// A sample far above all others shows that the earlier samples came from a lighter workload, so Carried discards them.
+// Otherwise a table with a low rate would get no requests, and so no samples that could correct the rate.
 func (a *Addresses) Carried(id foci.Table, bytes int64, interval, now time.Duration) {
-	if t := a.table(id); t != nil && interval > 0 {
-		t.rate.add(float64(bytes)/interval.Seconds(), now)
+	t := a.table(id)
+	if t == nil || interval <= 0 {
+		return
 	}
+	sample, highest := float64(bytes)/interval.Seconds(), 0.0
+	for i := range a.tables {
+		highest = max(highest, a.tables[i].rate.peaks(now)[0])
+	}
+	if sample > highest*rateTolerance {
+		for i := range a.tables {
+			a.tables[i].rate = rate{}
+		}
+	}
+	t.rate.add(sample, now)
 }
 
 // Lane is one of the route tables that a class uses together.
