@@ -54,6 +54,7 @@ type PutVersionOptions struct {
 //   - Invalid if the bucket is not versioned, or if o has a lock and the bucket has no object lock.
 //   - the errors of [Session.Put] and [Session.SetRetention]. The first lock of the version needs every group.
 //     PutVersion also needs every group if the ID is older than 12 hours, the object's tombstone, or a destroyed tombstone of any key.
+//     It can need every group if the object has a higher ID or a deleted version.
 //
 // After any error, the version may be stored without its lock. Call PutVersion again.
 func (s *Session) PutVersion(ctx context.Context, n foci.Name, r io.Reader, size int64, o PutVersionOptions) (stored bool, err error) {

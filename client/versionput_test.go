@@ -11,8 +11,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -80,6 +83,25 @@ func TestPutVersion(t *testing.T) {
 	t.Run("erasure code and encryption", func(t *testing.T) { putCodedVersions(t, s, large[:1<<20]) })
 	t.Run("object lock", func(t *testing.T) { putLockedVersions(t, s, large) })
 	t.Run("quota", func(t *testing.T) { putVersionsOverQuota(t, s, small) })
+}
+
+// TestDelayedDeletionKeepsAnInsertedVersion sends the request of a client that was paused while it deleted the object's only version.
+// Meanwhile, another client has inserted an older version.
+func TestDelayedDeletionKeepsAnInsertedVersion(t *testing.T) {
+	t.Parallel()
+	c, n := newTimed(t, false), name("a")
+	s := c.session()
+	keepVersions(t, s, client.VersioningEnabled)
+	for _, day := range []int{2, 1} {
+		checked(putVersion(t, s, n.Key, []byte("content"), client.PutVersionOptions{ID: pastID(day)}))(t)
+	}
+	c.Layout = peer.Of(s.Client()).Layout().Layout
+	for i := range c.Nodes {
+		checked(0, c.send(i, c.raw(i), wire.Store{Record: record.Erasure{ID: pastID(2), AndOlder: true}.Record(foci.ObjectID(n), n)}))(t)
+	}
+	checked(s.DeleteVersion(t.Context(), n, textOf(pastID(2))))(t)
+	wantVersions(t, s, n.Key, textOf(pastID(1)))
+	wantContent(t, s, n.Key, client.GetOptions{}, []byte("content"))
 }
 
 func TestPutVersionNeedsLevel3AndTheAdminRight(t *testing.T) {

@@ -13,6 +13,10 @@ const (
 	// FloorForgotten lets an object that was destroyed and written again accept late facts about its
 	// former versions.
 	FloorForgotten Name = "floor-forgotten"
+	// FloorUnchecked lets a replica store a proposed floor above an inserted version.
+	FloorUnchecked Name = "floor-unchecked"
+	// DeletionsIgnored lets an insertion end at a quorum although a concurrent deletion may state a floor above its ID.
+	DeletionsIgnored Name = "deletions-ignored"
 	// LostRepaired makes a repair copy older records that no Keep fact names.
 	LostRepaired Name = "lost-repaired"
 	// DeleteUnsettled lets the deletion of a noncurrent version return without checking whether

@@ -35,6 +35,9 @@ type Write struct {
 	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the other groups; otherwise 0
 	storage queryStorage
 
+	writesBack bool // the record is sent as a repair that overrides no promise; see [NewWriteBack]
+	replanned  bool // a new layout has ended the write-back
+
 	// Inline storage for the first store phase.
 	acked  [inlineGroupCount]foci.Group
 	stores [inlineGroupCount]wire.Store
@@ -74,6 +77,14 @@ func NewChunk(cfg Config, rec record.Record) *Write {
 // same version, so that it is not applied twice. If the repeat fails, earlier attempts
 // may still have been applied.
 func NewRepeat(cfg Config, rec record.Record) *Write { return NewChunk(cfg, rec) }
+
+// NewWriteBack returns a machine that stores a record that some replica already holds. The machine fails if the layout
+// changes, because that replica may no longer be an owner; see [Write.Replanned].
+func NewWriteBack(cfg Config, rec record.Record) *Write {
+	w := NewChunk(cfg, rec)
+	w.writesBack = true
+	return w
+}
 
 // NewRestore returns a machine that stores a record from another cluster as a repair. The record
 // keeps its version, and the age of the upload that the record refers to is not checked.
@@ -140,6 +151,9 @@ func (w *Write) Replan(now time.Duration, p Plan) Out {
 		switch {
 		case w.guessed: // The bucket may have become encrypted, and the record would then need a salt.
 			w.unknown()
+		case w.writesBack:
+			w.replanned = true
+			w.unknown()
 		case w.chosen:
 			w.beginStore()
 		default:
@@ -165,6 +179,9 @@ func (w *Write) Lagging() bool {
 		return k == foci.PreconditionFailed || k == foci.BelowWatermark
 	})
 }
+
+// Replanned reports whether a write-back failed because the layout changed.
+func (w *Write) Replanned() bool { return w.replanned }
 
 // Version returns the transaction's version, or zero if it has not been chosen yet.
 func (w *Write) Version() foci.Version { return w.rec.Version }
@@ -242,7 +259,7 @@ func (w *Write) beginStore() {
 	}
 	for i, g := range w.cfg.Plan.Groups {
 		s := &stores[i]
-		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair, w.repair, w.rec
+		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair || w.writesBack, w.repair, w.rec
 		s.Shared, s.Adds, s.Access = w.cfg.Shared, w.cfg.Adds, w.cfg.Access
 		s.LockOptions, s.Guessed = w.cfg.LockOptions, w.guessed
 		w.ask(g, s)

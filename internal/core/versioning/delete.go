@@ -94,15 +94,20 @@ func (o *operation) find(now time.Duration, c *Current, id foci.Version, next st
 	return o.settledScan(now, Range{Only: id}, func(now time.Duration, page Page) quorum.Out { return next(now, page.Live()) })
 }
 
+// statesFloors reports whether the operation may erase all IDs up to a version.
+func (o *operation) statesFloors() bool {
+	return !o.cfg.NoFloor && !o.cfg.Plan.Migrating && !o.cfg.Plan.Locked
+}
+
 // erase stores the erasure of a version. If no older version is left, the erasure covers all older
-// IDs, so that replicas can drop their erasures.
+// IDs, so that replicas can drop their erasures. A replica that has meanwhile received an older version erases only this ID.
 func (o *operation) erase(now time.Duration, c *Current, id foci.Version, next step) quorum.Out {
 	store := func(now time.Duration, andOlder bool) quorum.Out {
 		o.erasing, o.changed = !o.changed, true
 		return o.store(now, record.Erasure{ID: id, AndOlder: andOlder}.Record(o.id, o.name), next)
 	}
 	switch {
-	case o.cfg.NoFloor, o.cfg.Plan.Migrating, o.cfg.Plan.Locked, !c.ID.IsZero() && c.ID.Less(id):
+	case !o.statesFloors(), !c.ID.IsZero() && c.ID.Less(id):
 		return store(now, false)
 	case id == c.ID && !c.Header.Older:
 		return store(now, true)
@@ -132,7 +137,14 @@ func (o *operation) settle(now time.Duration, next stepWith[Current]) quorum.Out
 				return next(now, c)
 			}
 			return o.eraseReplaced(now, &c, func(now time.Duration) quorum.Out {
-				return o.newest(now, c.ID, true, func(now time.Duration, v *Version) quorum.Out { return o.replace(now, &c, v, again) })
+				return o.newest(now, c.ID, true, func(now time.Duration, v *Version) quorum.Out {
+					if v != nil || !o.statesFloors() || !page.Floor.Less(c.ID) {
+						return o.replace(now, &c, v, again)
+					}
+					// The tombstone states a floor even if it is outbid. A floor on a quorum warns concurrent insertions of that.
+					floor := record.Erasure{ID: c.ID, AndOlder: true}.Record(o.id, o.name)
+					return o.store(now, floor, func(now time.Duration) quorum.Out { return o.restart(now, again) })
+				})
 			})
 		})
 	})

@@ -20,8 +20,8 @@ import (
 //     was read. The condition ensures that nobody has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
-//  5. If a first write could have stated a floor above the ID, ask every group for its floor. Do so before step 2 too.
-//     Without object lock, every group must then also store the version, so that all of them refuse a delayed first write.
+//  5. If a first write or a deletion could have stated a floor above the ID, ask every group for its floor. Do so before step 2 too.
+//     Without object lock, every group must then also store the version, so that all of them refuse a delayed floor.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -44,6 +44,10 @@ type insertion struct {
 	emptied foci.Version
 	// old reports that a group outside the quorum may have a watermark above the ID.
 	old bool
+	// belowBase reports that the ID does not exceed a base that precedes the version. Only then can a deletion's floor cover the ID.
+	belowBase bool
+	// contested reports that a deletion may be stating a floor above the ID.
+	contested bool
 }
 
 // minWatermarkAge is half of the age at which tombstones are destroyed by default. The other half allows for wrong clocks.
@@ -74,6 +78,11 @@ func (m *insertion) read(now time.Duration) quorum.Out {
 		if c.State.BaseOp.IsVersioned() && c.ID.IsZero() && !c.Header.Older {
 			m.emptied = later(m.emptied, c.State.Base)
 		}
+		if c.ID == m.v.ID {
+			m.follows(c.Header.Prev)
+		} else if c.State.BaseOp.IsVersioned() {
+			m.follows(c.State.Base)
+		}
 		switch {
 		case m.cfg.Plan.Versioning == record.VersioningOff:
 			return m.fail(errUnversioned)
@@ -93,6 +102,7 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 	if c.ID == id {
 		held = &c.Version
 	}
+	m.contested = m.contested || m.belowBase && (id.Less(c.ID) || !page.Floor.IsZero())
 	switch {
 	case page.IsErased(id), c.Header.Replaces.Covers(id):
 		return m.refuse(now)
@@ -106,10 +116,10 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 		return m.update(now, c, held)
 	case c.ID.Less(id):
 		return m.replace(now, c, held, m.again)
-	case c.ID == id && !m.cfg.Plan.Locked:
+	case c.ID == id && !m.cfg.Plan.Locked && !m.contested:
 		return m.present(now)
 	}
-	// An interrupted insertion may have left the fact on a minority, and object lock needs it on a quorum.
+	// An interrupted insertion may have left the fact on a minority. Object lock needs the fact, and so does the check of a proposed floor.
 	return m.store(now, record.Keep{ID: id, At: held.Entry.Version}.Record(m.id, m.name), m.present)
 }
 
@@ -118,53 +128,6 @@ func (m *insertion) decide(now time.Duration, c *Current, page *Page) quorum.Out
 func (v *Import) supersedes(held *Version) bool {
 	old := held.Header.Written
 	return old.Time < v.Written.Time || old.Time == v.Written.Time && old != v.Written && held.Entry.Size < v.Record.Size
-}
-
-// present ends the insertion of a version that the object has.
-func (m *insertion) present(now time.Duration) quorum.Out {
-	if m.raiseLevel() {
-		return m.again(now)
-	}
-	return m.checkFloors(now, m.cfg.Level, func(now time.Duration) quorum.Out { return m.finish(now, true) })
-}
-
-// mayBeBelowFloor reports whether a destroyed tombstone or an outbid first put could have a floor that covers the ID. Such a
-// floor is at most a group's watermark or the version of the object's tombstone.
-func (m *insertion) mayBeBelowFloor() bool {
-	return m.old || !later(m.watermark, m.emptied).Less(m.v.ID)
-}
-
-// raiseLevel makes the remaining steps reach every group, if a delayed first put could state a floor above the ID. A replica that
-// has stored the inserted version refuses the delayed put, whose ballot is lower. With object lock, no put states a floor. The result reports whether the level has changed.
-func (m *insertion) raiseLevel() bool {
-	if m.cfg.Level == foci.All || m.cfg.Plan.Locked || !m.mayBeBelowFloor() {
-		return false
-	}
-	m.cfg.Level = foci.All
-	return true
-}
-
-// checkFloors calls next unless a replica has a floor or another erasure that covers the ID. A destroyed tombstone or an outbid first
-// put may have left such an erasure on a minority of the replicas. Repair would spread that erasure and delete the version, so
-// checkFloors spreads the erasure at once and fails.
-func (m *insertion) checkFloors(now time.Duration, level foci.Level, next func(time.Duration) quorum.Out) quorum.Out {
-	if !m.mayBeBelowFloor() {
-		return next(now)
-	}
-	request := func(t wire.Target) codec.Message {
-		return &wire.VersionSet{Target: t, ID: m.id, Only: m.v.ID, Inserts: true}
-	}
-	return askAll(now, &m.operation, level, request, func(now time.Duration, replies []*wire.VersionSetReply, _ int) quorum.Out {
-		for _, r := range replies {
-			if !r.Floor.Less(m.v.ID) {
-				return m.store(now, record.Erasure{ID: r.Floor, AndOlder: true}.Record(m.id, m.name), m.refuse)
-			}
-			if len(r.Rows) > 0 && r.Rows[0].Erased {
-				return m.store(now, record.Erasure{ID: m.v.ID}.Record(m.id, m.name), m.refuse)
-			}
-		}
-		return next(now)
-	})
 }
 
 // refuse ends an insertion whose ID an erasure covers.
@@ -270,9 +233,10 @@ func (m *insertion) storeCurrent(now time.Duration, c *Current, null bool) quoru
 		Edit: paxos.Edit{Kind: paxos.Insert, ID: v.ID, Written: v.Written, Null: null, Above: v.Written},
 	}
 	return m.propose(now, change, func(now time.Duration) quorum.Out {
-		if m.cfg.Plan.Locked { // The next round stores the Keep fact.
+		if m.cfg.Plan.Locked || m.contested || m.applied.ID != v.ID { // The next round stores the Keep fact.
 			return m.again(now)
 		}
+		m.follows(m.applied.Prev) // A confirmation may have raised the base since it was read.
 		return m.present(now)
 	}, m.read)
 }

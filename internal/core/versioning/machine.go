@@ -53,6 +53,7 @@ type operation struct {
 	inserts   bool // the noncurrent versions that the operation stores are new to the object
 	needsCopy bool
 	restarts  int
+	applied   record.VersionHeader // the header of the last compare-and-set, if it took effect
 	err       error
 }
 
@@ -92,7 +93,27 @@ func (o *operation) restart(now time.Duration, again step) quorum.Out {
 func (o *operation) store(now time.Duration, rec record.Record, next step) quorum.Out {
 	cfg := o.cfg
 	cfg.Adds = o.inserts && rec.Op.HoldsVersion()
-	w := quorum.NewRepeat(cfg, rec)
+	return o.write(now, quorum.NewRepeat(cfg, rec), next, func(now time.Duration) quorum.Out { return o.store(now, rec, next) })
+}
+
+// spread stores an erasure that some replica reported in the given epoch. It may call reread instead of next. That step
+// must ask the replicas again.
+//
+// A floor is sent as a repair, which replicas do not check. It is therefore stored only while the reporting replica is an owner,
+// so that an insertion finds the floor there. With object lock, replicas must check every erasure.
+func (o *operation) spread(now time.Duration, e record.Erasure, seen foci.Epoch, next, reread step) quorum.Out {
+	switch fact := e.Record(o.id, o.name); {
+	case !e.AndOlder || o.cfg.Plan.Locked:
+		return o.store(now, fact, next)
+	case o.cfg.Plan.Epoch != seen:
+		return o.restart(now, reread)
+	default:
+		return o.write(now, quorum.NewWriteBack(o.cfg, fact), next, reread)
+	}
+}
+
+// write runs w. If replicas refuse the record because they lag, write brings a quorum up to the object's base and calls again.
+func (o *operation) write(now time.Duration, w *quorum.Write, next, again step) quorum.Out {
 	return o.Begin(now, w, func(now time.Duration) quorum.Out {
 		first := o.erasing
 		o.erasing = false
@@ -102,21 +123,21 @@ func (o *operation) store(now time.Duration, rec record.Record, next step) quoru
 		case errors.Is(err, foci.ErrLocked), foci.KindOf(err) == foci.Denied:
 			o.changed = o.changed && !first // if a replica may have stored the erasure, err says so
 			return o.fail(err)
-		case w.Outbid() || w.Lagging():
-			return o.restart(now, func(now time.Duration) quorum.Out { return o.storeAgain(now, rec, next) })
+		case w.Outbid() || w.Lagging() || w.Replanned():
+			return o.restart(now, func(now time.Duration) quorum.Out { return o.catchUp(now, again) })
 		default:
 			return o.fail(err)
 		}
 	})
 }
 
-// storeAgain brings a quorum up to the object's base, and then repeats a refused write.
-func (o *operation) storeAgain(now time.Duration, rec record.Record, next step) quorum.Out {
+// catchUp brings a quorum up to the object's base.
+func (o *operation) catchUp(now time.Duration, next step) quorum.Out {
 	return o.current(now, func(now time.Duration, c Current) quorum.Out {
 		if !c.State.BaseOp.IsVersioned() { // all versions were erased and the object was destroyed
 			return o.fail(foci.Errorf(foci.NotFound, "the object no longer has versions"))
 		}
-		return o.store(now, rec, next)
+		return next(now)
 	})
 }
 
@@ -127,7 +148,7 @@ func (o *operation) propose(now time.Duration, c paxos.Change, next, again step)
 	p := paxos.New(o.cfg, c)
 	return o.Begin(now, p, func(now time.Duration) quorum.Out {
 		_, err := p.Result()
-		o.changed = o.changed || !p.Untouched()
+		o.changed, o.applied = o.changed || !p.Untouched(), p.Header()
 		o.offered = o.offered || (c.If.NoVersion || c.Edit.Kind == paxos.Insert) && !p.Untouched()
 		switch kind := foci.KindOf(err); {
 		case err == nil:

@@ -24,6 +24,7 @@ type Page struct {
 	Next     foci.Version // the Range.Before of the next page, or zero on the last page
 
 	partial []record.Erasure // erasures that some replica of the quorum lacks
+	epoch   foci.Epoch       // the epoch in which the replicas responded
 }
 
 // IsErased reports whether the page shows a version to be erased.
@@ -63,6 +64,7 @@ func (o *operation) scanWithout(now time.Duration, r Range, missing []foci.Versi
 		if err != nil {
 			return o.fail(err)
 		}
+		page.epoch = o.cfg.Plan.Epoch
 		return o.complete(now, &page, missing, func(now time.Duration, gone []foci.Version) quorum.Out {
 			if len(gone) == len(missing) {
 				return next(now, page)
@@ -96,16 +98,17 @@ func (o *operation) complete(now time.Duration, page *Page, missing []foci.Versi
 // settledScan scans a page, and first stores on a quorum the erasures that only some replicas have.
 // A change must not rely on an erasure that a later quorum may miss.
 func (o *operation) settledScan(now time.Duration, r Range, next stepWith[Page]) quorum.Out {
-	return o.scan(now, r, func(now time.Duration, page Page) quorum.Out { return o.writeBack(now, page, next) })
+	again := func(now time.Duration) quorum.Out { return o.settledScan(now, r, next) }
+	return o.scan(now, r, func(now time.Duration, page Page) quorum.Out { return o.writeBack(now, page, next, again) })
 }
 
-func (o *operation) writeBack(now time.Duration, page Page, next stepWith[Page]) quorum.Out {
+func (o *operation) writeBack(now time.Duration, page Page, next stepWith[Page], again step) quorum.Out {
 	if len(page.partial) == 0 {
 		return next(now, page)
 	}
-	fact := page.partial[0].Record(o.id, o.name)
+	erasure := page.partial[0]
 	page.partial = page.partial[1:]
-	return o.store(now, fact, func(now time.Duration) quorum.Out { return o.writeBack(now, page, next) })
+	return o.spread(now, erasure, page.epoch, func(now time.Duration) quorum.Out { return o.writeBack(now, page, next, again) }, again)
 }
 
 // Merge returns the union of the replicas' responses, down to the end of the shortest page.

@@ -30,6 +30,10 @@ type replica struct {
 	watermark record.Watermark
 	// before, if not nil, runs once before the next versioned record is stored.
 	before func()
+	// beforeFloor, if not nil, runs once before the next floor is stored.
+	beforeFloor func()
+	// beforePrepare, if not nil, runs once before the next promise.
+	beforePrepare func()
 }
 
 func newReplica(t *testing.T) *replica {
@@ -44,18 +48,26 @@ func (r *replica) config() quorum.Config {
 func (r *replica) run(m quorum.Machine) {
 	out := m.Start(0)
 	for asks := slices.Clone(out.Asks); !out.Done; asks = append(asks[1:], out.Asks...) {
-		a := quorum.Answer{Err: foci.Errorf(foci.NoRoute, "the node is down")}
-		if asks[0].Group != r.down {
-			a = r.answer(asks[0].Msg)
-		}
-		if _, ok := a.Msg.(*wire.VersionSetReply); ok && asks[0].Group == 3 && r.stray != nil {
-			a.Msg = r.stray
-		}
-		out = m.Answer(0, asks[0].RequestID, a)
+		out = m.Answer(0, asks[0].RequestID, r.answerAs(asks[0]))
 	}
 }
 
+// answerAs responds for the group that a request is sent to.
+func (r *replica) answerAs(ask quorum.Ask) quorum.Answer {
+	if ask.Group == r.down {
+		return quorum.Answer{Err: foci.Errorf(foci.NoRoute, "the node is down")}
+	}
+	a := r.answer(ask.Msg)
+	if _, ok := a.Msg.(*wire.VersionSetReply); ok && ask.Group == 3 && r.stray != nil {
+		a.Msg = r.stray
+	}
+	return a
+}
+
 func (r *replica) answer(m codec.Message) quorum.Answer {
+	if _, ok := m.(*wire.Prepare); ok {
+		runOnce(&r.beforePrepare)
+	}
 	state := r.log.ReplicaState()
 	state.Watermark = r.watermark
 	switch m := m.(type) {
@@ -79,16 +91,25 @@ func (r *replica) answer(m codec.Message) quorum.Answer {
 	return r.store(m.(*wire.Store))
 }
 
-func (r *replica) store(m *wire.Store) quorum.Answer {
-	if f := r.before; f != nil && m.Record.Op.IsVersioned() {
-		r.before = nil
+func runOnce(hook *func()) {
+	if f := *hook; f != nil {
+		*hook = nil
 		f()
+	}
+}
+
+func (r *replica) store(m *wire.Store) quorum.Answer {
+	if m.Record.Op.IsVersioned() {
+		runOnce(&r.before)
+	}
+	if !versionset.ProposedFloor(m).IsZero() {
+		runOnce(&r.beforeFloor)
 	}
 	state := r.log.ReplicaState()
 	if exempt, _ := versionset.Admit(m, &state, r.plan.Versioning); !exempt && m.Record.Version.Less(state.Base) {
 		return quorum.Answer{Err: foci.Errorf(foci.Outbid, "the replica has a newer base")}
 	}
-	for _, rec := range append(m.Record.Facts(), m.Record) {
+	for _, rec := range append(m.Record.Facts(), versionset.Of(r.log.From(foci.Version{})).Limit(m)) {
 		if _, err := r.log.Add(rec); err != nil || rec.Check() != nil {
 			r.Fatalf("storing a %v: %v, %v", rec.Op, err, rec.Check())
 		}

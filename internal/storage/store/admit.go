@@ -49,6 +49,11 @@ func (c *committer) admitWrite(batch *commitBatch, it *item) {
 		return
 	}
 	defer c.plan.close(&r.ID, o)
+	if err := c.limitFloor(o, it); err != nil {
+		c.refuse(it, err)
+		return
+	}
+	r = it.objectRecord()
 	at, found, err := c.plan.find(o, &r.ID, r.Version)
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)

@@ -25,6 +25,38 @@ func (c *committer) admitVersions(s *wire.Store, state *record.ReplicaState) (ex
 	return versionset.Admit(s, state, buckets.VersioningOf(s.Record.Name.Bucket))
 }
 
+var errFloorBlocked = foci.Errorf(foci.PreconditionFailed, "the floor would erase an inserted version")
+
+// limitFloor makes a write erase only its own ID, if a version blocks the floor that the write proposes; see [versionset.Blocks].
+// A step towards that floor fails with errFloorBlocked instead.
+func (c *committer) limitFloor(o *pendingObject, it *item) error {
+	if it.proposedFloor.IsZero() || it.limited != nil {
+		return nil
+	}
+	r := &it.store.Record
+	e, floor, blocked := c.plan.editSet(o, &r.ID), floorOf(r), false
+	if e.set.Floor.Less(floor) {
+		blocked = versionset.Blocks(e.current, o.sum.ReplicaState.Base, it.proposedFloor)
+		e.rowsUpTo(floor, func(v foci.Version, row versionset.Row) {
+			blocked = blocked || versionset.Blocks(v, row.At, it.proposedFloor)
+		})
+	}
+	switch {
+	case e.err != nil || !blocked:
+		return e.err
+	case floor != it.proposedFloor:
+		return errFloorBlocked
+	}
+	it.dropFloor()
+	return nil
+}
+
+// dropFloor makes a write that proposes a floor erase only the floor's own ID.
+func (i *item) dropFloor() {
+	limited := record.Erasure{ID: i.proposedFloor}.Record(i.store.Record.ID, i.store.Record.Name)
+	i.limited = &limited
+}
+
 // isExempt reports whether a record only adds to the history below a versioned base.
 func isExempt(s *wire.Store, state *record.ReplicaState) bool {
 	if !state.BaseOp.IsVersioned() {

@@ -89,7 +89,7 @@ func (a *applier) answer(batch *commitBatch, err error) {
 
 // announce reports a write that has become visible to the backend's observers.
 func (a *applier) announce(it *item) {
-	r := &it.store.Record
+	r := it.objectRecord()
 	if a.opts.Changed != nil && !it.replacesForm {
 		a.opts.Changed(r.ID, r.Version)
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -61,6 +62,7 @@ const maxFloorSteps = 1 << 20
 // queueWrite queues a write whose cached row is set. If the write raises the floor by more than one
 // step, a goroutine first stores the intermediate erasures. A backend has at most one such goroutine.
 func (b *Backend) queueWrite(it *item) error {
+	it.proposedFloor = versionset.ProposedFloor(it.store)
 	steps, err := floorSteps(b.index, &it.store.Record, &it.cached.sum.Versions, 1)
 	switch {
 	case err != nil:
@@ -71,7 +73,7 @@ func (b *Backend) queueWrite(it *item) error {
 		return &foci.Error{Kind: foci.Busy, Msg: "the backend is deleting a large number of versions", RetryAfter: 100 * time.Millisecond}
 	}
 	go func(it item) {
-		err := b.storeFloorSteps(it.store, &it.cached.sum.Versions)
+		err := b.storeFloorSteps(&it)
 		b.raisingFloor.Store(false)
 		if err == nil {
 			it.cached.known = false
@@ -85,7 +87,8 @@ func (b *Backend) queueWrite(it *item) error {
 }
 
 // storeFloorSteps stores the intermediate erasures of a write, one batch after the other.
-func (b *Backend) storeFloorSteps(s *wire.Store, set *index.VersionSet) error {
+func (b *Backend) storeFloorSteps(it *item) error {
+	s, set := it.store, &it.cached.sum.Versions
 	if err := b.enterUse(); err != nil {
 		return err
 	}
@@ -94,7 +97,11 @@ func (b *Backend) storeFloorSteps(s *wire.Store, set *index.VersionSet) error {
 	for i := 0; i < len(steps) && err == nil; i++ {
 		fact := record.Erasure{ID: steps[i], AndOlder: true}.Record(s.Record.ID, s.Record.Name)
 		step := &wire.Store{Target: s.Target, Record: fact, Repair: true, Held: true, Inherited: s.Inherited, Evidence: s.Evidence}
-		err = commitControl(b.queue, &b.health, item{store: step})
+		err = commitControl(b.queue, &b.health, item{store: step, proposedFloor: it.proposedFloor})
+	}
+	if errors.Is(err, errFloorBlocked) {
+		it.dropFloor()
+		return nil
 	}
 	if kind := foci.KindOf(err); kind == foci.BelowWatermark || kind == foci.Outbid {
 		return nil // the step was refused as too old, so the write raises the floor in one batch

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/foci-store/foci"
@@ -31,6 +32,9 @@ type item struct {
 	stored     *segment.Record // the stored form of a write that has an encryption mark
 	ciphertext *buffer.Buffer  // the memory of stored's payload, if it is encrypted; done frees it
 
+	proposedFloor foci.Version   // the floor that the write proposes, or towards which it is a step
+	limited       *record.Record // the erasure that replaces the write's record if that floor is blocked
+
 	mayExpire    bool // storing the record may make a head expire; set by the committer
 	replacesForm bool // the record replaces another form of itself; set by the committer
 	newSegment   bool // the item's batch begins a new segment
@@ -54,8 +58,11 @@ func (i *item) record() *segment.Record {
 	if i.stored != nil {
 		return i.stored
 	}
-	return &segment.Record{Kind: segment.Object, Epoch: i.store.Epoch, Sums: i.store.Sums, Record: i.store.Record}
+	return &segment.Record{Kind: segment.Object, Epoch: i.store.Epoch, Sums: i.store.Sums, Record: *i.objectRecord()}
 }
+
+// objectRecord returns the record that a write stores, before encryption.
+func (i *item) objectRecord() *record.Record { return cmp.Or(i.limited, &i.store.Record) }
 
 // space returns the item's size in the log and in the queue, in bytes.
 func (i *item) space() int64 {

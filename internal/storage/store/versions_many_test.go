@@ -152,6 +152,35 @@ func TestFloorRisesInSteps(t *testing.T) {
 	m.check(t, b)
 }
 
+// TestInsertedVersionBlocksAProposedFloor proposes a floor above an inserted version, with and without intermediate steps.
+func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
+	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*floorStep + 100, 5}, {2*floorStep + 100, 15 * floorStep}} {
+		o := testOptions(vfs.NewCrashable())
+		o.SegmentBytes, o.MemTableBytes = 0, 0
+		b, named, id := open(t, o), nthVersion(c.versions-1), storetest.At(int64(c.inserted+1))
+		storeChain(t, b, c.versions)
+		inserted := storetest.Versioned(record.OpVersion, "k", id.Time+1, record.VersionHeader{ID: id, Written: id, Imported: true}, nil)
+		noError(t, putPlain(b, inserted))
+		noError(t, putPlain(b, record.Keep{ID: id, At: inserted.Version}.Record(named.ID, named.Name)))
+		isErased := func(v foci.Version) bool {
+			set, err := b.VersionSet(&wire.VersionSet{ID: named.ID, Only: v})
+			noError(t, err)
+			return !set.Floor.Less(v) || set.Rows[0].Erased
+		}
+		for range 2 { // The second request is a duplicate.
+			noError(t, putPlain(b, erasureOf(&named, true)))
+		}
+		if b = rebuilt(t, b, o); isErased(id) || !isErased(named.Version) {
+			t.Errorf("%+v: a proposed floor must erase its own ID, and not the inserted version", c)
+		}
+		_, err := storetest.PutStore(b, &wire.Store{Record: erasureOf(&named, true), Repair: true})
+		if noError(t, err); !isErased(id) {
+			t.Errorf("%+v: a repaired floor must erase every lower ID", c)
+		}
+		closeIt(t, b)
+	}
+}
+
 // TestReplayRaisesFloorInSteps replays a log that has no intermediate erasures, as after compaction.
 func TestReplayRaisesFloorInSteps(t *testing.T) {
 	const n = 2*floorStep + 100

@@ -30,7 +30,7 @@
 // From seed [Versions] on, versioning is enabled and suspended during the run, and clients
 // list, delete, tag and import versions (core/versioning). Replicas drop records as early as
 // core/versionset allows, and run anti-entropy. From [Inserts] on, clients also insert versions
-// under given IDs. From [Copies] on, objects share uploads while
+// under given IDs, while others delete the oldest versions. From [Copies] on, objects share uploads while
 // collectors free them (core/claims). These runs have no links or relays, which makes them
 // several times faster.
 //

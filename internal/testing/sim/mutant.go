@@ -114,6 +114,8 @@ const (
 	UnversionedAccepted Mutant = "unversioned-accepted" // a versioned bucket accepts plain writes
 	LostRepaired        Mutant = "lost-repaired"        // a repair copies records that lost to another ballot
 	FloorForgotten      Mutant = "floor-forgotten"      // an object that was destroyed and written again accepts its former versions
+	FloorUnchecked      Mutant = "floor-unchecked"      // a replica stores a proposed floor above an inserted version
+	DeletionsIgnored    Mutant = "deletions-ignored"    // an insertion that a floor may cover needs only a quorum
 
 	// Mutants of shared uploads, for runs from seed [Copies] on.
 
@@ -207,7 +209,7 @@ var FenceMutants = []Mutant{FenceOfOne, FenceDestroyed, FenceRemoved, FenceHisto
 // VersionMutants lists the mutants of versions.
 var VersionMutants = []Mutant{
 	DigestOfCurrent, VersionsUndelivered, MovesCurrentOnly, DeleteUnsettled, RefusedKept, UnconfirmedKept, ErasurePurged, UndecidedDropped,
-	UnversionedAccepted, FloorForgotten, LostRepaired,
+	UnversionedAccepted, FloorForgotten, LostRepaired, FloorUnchecked, DeletionsIgnored,
 }
 
 // CopyMutants lists the mutants of shared uploads.
@@ -269,6 +271,8 @@ var inCore = map[Mutant][]mutant.Name{
 	DeleteUnsettled:     {mutant.DeleteUnsettled},
 	ErasurePurged:       {mutant.ErasurePurged},
 	FloorForgotten:      {mutant.FloorForgotten},
+	FloorUnchecked:      {mutant.FloorUnchecked},
+	DeletionsIgnored:    {mutant.DeletionsIgnored},
 	LostRepaired:        {mutant.LostRepaired},
 	UnconfirmedKept:     {mutant.UnconfirmedKept},
 	UndecidedDropped:    {mutant.UndecidedDropped},

@@ -98,17 +98,19 @@ var caughtBy = map[Mutant]uint64{
 	FenceRemoved:          Fences,
 	FenceHistory:          Fences + 513,
 	FenceReclaimed:        Fences + 513,
-	DigestOfCurrent:       Versions + 13,
+	DigestOfCurrent:       Versions + 9,
 	VersionsUndelivered:   Versions + 2,
 	MovesCurrentOnly:      Versions + 14,
 	DeleteUnsettled:       Versions + 160,
 	RefusedKept:           Versions + 2,
 	UnconfirmedKept:       Versions + 28,
 	ErasurePurged:         Versions + 2,
-	UndecidedDropped:      Versions + 39,
+	UndecidedDropped:      Versions + 42,
 	UnversionedAccepted:   Versions + 40,
-	FloorForgotten:        Versions + 452,
+	FloorForgotten:        Versions + 527,
 	LostRepaired:          Versions + 1177,
+	FloorUnchecked:        Inserts + 332,
+	DeletionsIgnored:      Inserts + 88,
 	HeadUnadmitted:        Copies + 1,
 	FlightUnnoticed:       Copies + 17,
 	QuorumAsked:           Copies + 12,
@@ -225,6 +227,8 @@ func TestMutantsSearch(t *testing.T) {
 				first = Swaps
 			case slices.Contains(FenceMutants, v):
 				first = Fences
+			case caughtBy[v] >= Inserts && slices.Contains(VersionMutants, v):
+				first = Inserts
 			case slices.Contains(VersionMutants, v):
 				first = Versions
 			case slices.Contains(CopyMutants, v):

@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -171,9 +173,10 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 }
 
 // queue stores a record. While the record's token range is moving, queue often delays the
-// write so that the layout can change in the meantime.
+// write so that the layout can change in the meantime. It also delays proposed floors, so that insertions overtake them.
 func (n *node) queue(m *wire.Store, reply func(quorum.Answer)) {
-	if !n.layouts[n.cluster.epoch].moving(rangeOf(m.Record.ID)) || n.Chance(0.5) {
+	overtaken := n.inserts && !versionset.ProposedFloor(m).IsZero()
+	if !overtaken && (!n.layouts[n.cluster.epoch].moving(rangeOf(m.Record.ID)) || n.Chance(0.5)) {
 		n.put(m, version.Evidence{}, reply)
 		return
 	}
@@ -291,7 +294,7 @@ func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 
 // put stores a record, using the given evidence to validate its timestamp.
 func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
-	if err := n.sealed(m); err != nil {
+	if err := cmp.Or(n.sealed(m), n.checkAge(m)); err != nil {
 		reply(quorum.Answer{Err: err})
 		return
 	}

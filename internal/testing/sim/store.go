@@ -100,7 +100,7 @@ func (s *store) put(m *wire.Store, evidence version.Evidence, bucket record.Vers
 		done(false, err)
 		return
 	}
-	rec := m.Record
+	rec := s.limitFloor(m)
 	if !exempt && s.has(&rec) && s.disowns(rec.ID, rec.Op, rec.Version) && !m.Held {
 		done(false, promise.Outbid(rec.Version, s.promises.Of(rec.ID)))
 		return

@@ -33,12 +33,13 @@ const versionOps = 90
 
 // versionState holds what a run records about versions.
 type versionState struct {
-	ops      []check.VersionOp       // the operations that cluster.history does not have
-	writes   map[int]*write          // by index in cluster.history
-	names    map[uint64]string       // by nonce: the operation that drew the nonce
-	payloads map[foci.Version]string // the content of every versioned record
-	inserted map[string]foci.Version // by name: the IDs of the acknowledged insertions
-	followed map[foci.Version]bool   // the versioned records that have a successor
+	ops      []check.VersionOp             // the operations that cluster.history does not have
+	writes   map[int]*write                // by index in cluster.history
+	names    map[uint64]string             // by nonce: the operation that drew the nonce
+	payloads map[foci.Version]string       // the content of every versioned record
+	inserted map[string]foci.Version       // by name: the IDs of the acknowledged insertions
+	followed map[foci.Version]bool         // the versioned records that have a successor
+	earliest map[foci.Version]foci.Version // by version ID: the first record that a replica received
 	floors   []firstFloor
 	targets  map[string][]check.Version // by key: the versions that clients know
 }
@@ -53,6 +54,7 @@ func newVersionState() versionState {
 	return versionState{
 		writes: map[int]*write{}, names: map[uint64]string{}, payloads: map[foci.Version]string{},
 		targets: map[string][]check.Version{}, inserted: map[string]foci.Version{}, followed: map[foci.Version]bool{},
+		earliest: map[foci.Version]foci.Version{},
 	}
 }
 
@@ -131,7 +133,7 @@ func (c *client) actOnVersions(key string) bool {
 		return true
 	}
 	if c.receivesInsertions(key) && c.Chance(0.4) {
-		c.insertVersion(key, c.ended)
+		c.insertAmidDeletions(key, targets)
 		return true
 	}
 	if len(targets) == 0 || k < 2 {
@@ -290,7 +292,7 @@ func (c *client) findVersion(key string, target check.Version, then func()) {
 func (c *client) deleteVersion(key string, target check.Version, then func()) {
 	end := c.beginVersionOp(check.VersionOp{Key: key, Action: check.DeleteVersion, Name: target.Name})
 	cfg, s := c.config(foci.Quorum), versioning.Selector{ID: target.ID, Null: target.Name == check.AnyNull}
-	cfg.NoFloor = c.receivesInsertions(key)
+	cfg.NoFloor = c.receivesInsertions(key) && c.Chance(0.3)
 	runMachine(c, &cfg, versioning.NewDelete(cfg, nameOf(key), s), func(v versioning.Version, err error) {
 		switch {
 		case err == nil:
@@ -353,60 +355,4 @@ func (c *client) importVersion(key string, then func()) {
 		}
 		then()
 	})
-}
-
-// receivesInsertions reports whether clients insert versions of a key. They delete those versions without a floor.
-func (w *workload) receivesInsertions(key string) bool {
-	return w.inserts && (key == "pruned" || key == "guarded")
-}
-
-// insertVersion inserts a version. Sometimes two machines insert it at the same time, as after a takeover.
-func (c *client) insertVersion(key string, then func()) {
-	o, v := c.drawImport(key)
-	end, running, stored := c.beginVersionOp(o), 1, false
-	if !v.Null && c.Chance(0.3) {
-		running++
-	}
-	for range running {
-		cfg := c.config(foci.Quorum)
-		runMachine(c, &cfg, versioning.NewInsert(cfg, nameOf(key), v), func(_ bool, err error) {
-			if err == nil && !stored {
-				stored, c.versions.inserted[o.Name] = true, v.ID
-				c.Imported++
-				end(nil)
-				c.learn(key, check.Version{Name: o.Name, ID: v.ID})
-			}
-			if running--; running == 0 { // After an error, the outcome stays unknown.
-				then()
-			}
-		})
-	}
-}
-
-// noteVersioned records the content of a versioned record, and the floor that an object's first record states.
-func (s *versionState) noteVersioned(r *record.Record) {
-	s.payloads[r.Version] = contentOf(r)
-	h, _ := record.VersionHeaderOf(r.Meta) // the record is valid
-	if s.followed[h.Prev] = true; h.PrevID.IsZero() && h.Erased.AndOlder {
-		s.floors = append(s.floors, firstFloor{r.Name.Key, r.Version, h.Erased})
-	}
-}
-
-// firstFloor is the floor in the header of an object's first record.
-type firstFloor struct {
-	key    string
-	record foci.Version
-	record.Erasure
-}
-
-// racedInsertions returns a deletion of unknown outcome for each inserted version that the floor of an outbid record may erase.
-func (s *versionState) racedInsertions() (all []check.VersionOp) {
-	for _, o := range s.ops {
-		id, ok := s.inserted[o.Name]
-		erases := func(f firstFloor) bool { return f.key == o.Key && !s.followed[f.record] && f.Covers(id) }
-		if ok && o.Action == check.ImportVersion && slices.ContainsFunc(s.floors, erases) {
-			all = append(all, check.VersionOp{Key: o.Key, Action: check.DeleteVersion, Name: o.Name, Call: o.Call, Outcome: check.Unknown})
-		}
-	}
-	return all
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/versioning"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/check"
 )
 
@@ -28,6 +29,21 @@ func (s *store) writeFacts(r *record.Record) {
 			s.unsynced = append(s.unsynced, &pending{rec: f})
 		}
 	}
+}
+
+// limitFloor returns the record to store for a request; see [versionset.Set.Limit]. Records that are not synced yet count.
+func (s *store) limitFloor(m *wire.Store) record.Record {
+	if versionset.ProposedFloor(m).IsZero() {
+		return m.Record
+	}
+	log := slices.Clone(s.log(m.Record.ID).From(foci.Version{}))
+	for _, p := range s.unsynced {
+		if p.rec.ID == m.Record.ID {
+			log = append(log, p.rec)
+		}
+	}
+	slices.SortFunc(log, func(a, b record.Record) int { return a.Version.Compare(b.Version) })
+	return versionset.Of(log).Limit(m)
 }
 
 // compactVersions drops every record of a versioned object that the rules allow, as if the

@@ -1,0 +1,46 @@
+package versionset
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// A client that deletes an object's oldest version proposes a floor. Another client may have inserted a lower ID since the
+// first client looked. A replica that has such a version therefore erases only the ID that the proposal names.
+// Once any replica has stored a floor, the floor is a fact, and repairs copy it without this check.
+
+// ProposedFloor returns the floor that a request proposes, or zero. The record must be valid.
+func ProposedFloor(s *wire.Store) foci.Version {
+	if s.Record.Op != record.OpErase || s.Repair || s.Inherited {
+		return foci.Version{}
+	}
+	if e, _ := record.ErasureOf(s.Record.Meta); e.AndOlder {
+		return e.ID
+	}
+	return foci.Version{}
+}
+
+// Blocks reports whether a version keeps a replica from storing a proposed floor. The at argument is the record that holds the
+// version, or zero if the version is erased. An inserted version always lies in a record above its ID. Other versions do not
+// count, because the replica has merely missed their erasures.
+func Blocks(id, at, floor foci.Version) bool {
+	return !id.IsZero() && id.Less(floor) && id.Less(at) && !mutant.On(mutant.FloorUnchecked)
+}
+
+// Limit returns the record that a replica with this set stores for a request.
+func (s *Set) Limit(m *wire.Store) record.Record {
+	floor, blocked := ProposedFloor(m), false
+	if i, found := s.find(s.base); found && s.log[i].Op.HoldsVersion() {
+		h, _ := record.VersionHeaderOf(s.log[i].Meta) // the record is valid
+		blocked = Blocks(h.ID, s.base, floor)
+	}
+	for id, row := range s.rows {
+		blocked = blocked || Blocks(id, row.At, floor)
+	}
+	if !blocked || !s.floor.Less(floor) {
+		return m.Record
+	}
+	return record.Erasure{ID: floor}.Record(m.Record.ID, m.Record.Name)
+}
