@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -64,13 +65,13 @@ func (n *Node) Started(ctx context.Context, served *node.Node, log *slog.Logger)
 	})
 	n.tasks.Go(func() {
 		defer markApplied()
-		for ok := true; ok; ok = sleep(ctx, upkeepEvery) {
+		for ok := true; ok; ok = wait.For(ctx, upkeepEvery) {
 			n.provision(ctx)
 			markApplied()
 		}
 	})
 	n.tasks.Go(func() {
-		for ok := true; ok; ok = sleep(ctx, upkeepEvery) {
+		for ok := true; ok; ok = wait.For(ctx, upkeepEvery) {
 			n.renewCredential()
 			if n.upkeep != nil {
 				n.upkeep(ctx)

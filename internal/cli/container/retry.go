@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 )
 
 const (
@@ -42,18 +43,8 @@ func retry(ctx context.Context, log *slog.Logger, msg string, step func() error)
 			log.Warn(msg, "why", err)
 			logged, remindAt = w, time.Now().Add(remindEvery)
 		}
-		if !sleep(ctx, pause/2+rand.N(pause/2)) {
+		if !wait.For(ctx, pause/2+rand.N(pause/2)) {
 			return foci.Errorf(foci.Canceled, "%s: %v; the wait was stopped: %w", msg, err, context.Cause(ctx))
 		}
-	}
-}
-
-// sleep waits, and reports false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 )
@@ -89,7 +90,7 @@ func (p *Peer) changeIdempotently(ctx context.Context, send changeSender) (epoch
 		if err == nil {
 			return epoch, nil
 		}
-		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !sleep(ctx, pause+rand.N(pause)) {
+		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !wait.For(ctx, pause+rand.N(pause)) {
 			return 0, err
 		}
 	}
@@ -184,7 +185,7 @@ func (p *Peer) pollEpoch(ctx context.Context, node foci.NodeID, epoch foci.Epoch
 		if s, err := p.reportOf(ctx, node); err == nil && s.Epoch >= epoch {
 			return true
 		}
-		if !sleep(ctx, pause) {
+		if !wait.For(ctx, pause) {
 			return false
 		}
 	}
@@ -197,14 +198,4 @@ func nameList(names []string) string {
 		return strings.Join(names[:maxNamed], ", ") + " and others"
 	}
 	return strings.Join(names, ", ")
-}
-
-// sleep pauses for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

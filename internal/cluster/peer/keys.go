@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -81,7 +82,7 @@ var noLinkYet = []foci.Kind{foci.Unreachable, foci.NoRoute}
 // whileUnreachable repeats a call for up to linkPatience while its error is in noLinkYet.
 func whileUnreachable(ctx context.Context, call func() error) error {
 	for late := time.Now().Add(linkPatience); ; {
-		if err := call(); err == nil || !slices.Contains(noLinkYet, foci.KindOf(err)) || time.Now().After(late) || !sleep(ctx, busyPause) {
+		if err := call(); err == nil || !slices.Contains(noLinkYet, foci.KindOf(err)) || time.Now().After(late) || !wait.For(ctx, busyPause) {
 			return err
 		}
 	}

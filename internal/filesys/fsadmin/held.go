@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -67,7 +68,7 @@ func (h *heldSpace) charge(size int64, below fsformat.Generation, needs func(*fs
 // readGarbage reads the lists in the order in which garbage moves through them. It first lets the mounts flush, so
 // that the result includes a file that the user has just deleted.
 func (h *heldSpace) readGarbage(ctx context.Context) error {
-	sleep(ctx, flushWait)
+	wait.For(ctx, flushWait)
 	for _, prefix := range []string{fsformat.JournalPrefix, fsformat.TrashPrefix, fsformat.HeldPrefix} {
 		err := fscopy.Fetch(ctx, h.session, h.bucket, prefix, func(o fscopy.Object) error {
 			if slot, damage := fsformat.DecodeSlot(o.Data); damage == nil {
@@ -226,14 +227,4 @@ func ListSkipping(ctx context.Context, s *client.Session, bucket, prefix string,
 		}
 	}
 	return nil
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -47,7 +48,7 @@ func (o obstacle) requireSilence(ctx context.Context, c *client.Client, s *Summa
 		if err := o.requireNoRenewal(ctx, c, s); err != nil || expired {
 			return err
 		}
-		if !sleep(ctx, interval) {
+		if !wait.For(ctx, interval) {
 			return foci.Errorf(foci.Canceled, "canceled, nothing was changed: %w", context.Cause(ctx))
 		}
 	}

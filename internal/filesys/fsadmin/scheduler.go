@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/core/schedule"
@@ -41,7 +42,7 @@ func (s Scheduler) Run(ctx context.Context, current func() *layout.Snapshot) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	var watched sync.Map
-	for sleep(ctx, checkInterval) {
+	for wait.For(ctx, checkInterval) {
 		l := current()
 		if l == nil {
 			continue
@@ -61,7 +62,7 @@ func (s Scheduler) Run(ctx context.Context, current func() *layout.Snapshot) {
 func (s Scheduler) watch(ctx context.Context, bucket string, current func() *layout.Snapshot) {
 	interval := func() time.Duration { return checkInterval * time.Duration(max(len(current().Nodes), 1)) }
 	failed := false
-	for pause := rand.N(interval()); sleep(ctx, pause) && current().Buckets[bucket].FileSystem; pause = interval()/2 + rand.N(interval()) {
+	for pause := rand.N(interval()); wait.For(ctx, pause) && current().Buckets[bucket].FileSystem; pause = interval()/2 + rand.N(interval()) {
 		limited, cancel := context.WithTimeout(ctx, checkTimeout)
 		err := s.Check(limited, bucket)
 		if err == nil && rand.N(sweepChecks) == 0 {

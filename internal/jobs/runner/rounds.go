@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -37,7 +38,7 @@ func (d *rounds) drive(ctx context.Context, w Worker) error {
 	if !ok {
 		return errWrongWorker(w)
 	}
-	for ok := true; ok; ok = sleep(ctx, tick) {
+	for ok := true; ok; ok = wait.For(ctx, tick) {
 		d.mu.Lock()
 		due := time.Since(d.state.CursorTime) >= d.job.Interval || d.asked.After(d.state.CompareSeen)
 		d.mu.Unlock()

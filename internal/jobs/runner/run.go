@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -186,7 +187,7 @@ func (r *run) readDestination(ctx context.Context, version *foci.Version) (targe
 func (r *run) supervise(ctx context.Context) (heldAt time.Time) {
 	heldAt = time.Now()
 	preferredAt := heldAt
-	for ok := true; ok; ok = sleep(ctx, tick) {
+	for ok := true; ok; ok = wait.For(ctx, tick) {
 		now, o := time.Now(), r.order.Load()
 		if r.lease.Err() != nil {
 			r.end(errLost)
@@ -266,7 +267,7 @@ func (r *run) retry(ctx context.Context, s step, try func() error) bool {
 		if r.report(s, err); err == nil {
 			return true
 		}
-		sleep(ctx, delay)
+		wait.For(ctx, delay)
 	}
 	return false
 }
@@ -314,7 +315,7 @@ func (r *run) finish(ctx context.Context, heldAt time.Time) {
 	}
 	// The process was frozen with requests in flight, and the next runner's grace period may not have covered them.
 	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
-		if err := r.store.Compare(ctx, r.job.Name); err == nil || foci.KindOf(err) == foci.NotFound || !sleep(ctx, delay) {
+		if err := r.store.Compare(ctx, r.job.Name); err == nil || foci.KindOf(err) == foci.NotFound || !wait.For(ctx, delay) {
 			return
 		}
 	}

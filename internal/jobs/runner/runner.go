@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -55,7 +56,7 @@ func (r Runner) Run(ctx context.Context) {
 	store := job.Store{Session: r.Client.Session(client.SessionOptions{})}
 	p := poller{host: &host{Runner: r, store: store, leases: leases{session: store.Session}}, slots: map[string]*slot{}}
 	defer p.running.Wait()
-	for ok := true; ok; ok = sleep(ctx, pollInterval) {
+	for ok := true; ok; ok = wait.For(ctx, pollInterval) {
 		if store.Available() {
 			p.refresh(ctx)
 			p.assign(ctx)
@@ -156,15 +157,4 @@ func rank(id, node string, others []string) (ahead int) {
 		}
 	}
 	return ahead
-}
-
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -32,7 +33,7 @@ type recordsWrite struct {
 // saveRegularly confirms the run and saves the state until ctx ends.
 func (r *run) saveRegularly(ctx context.Context) {
 	savedAt, failed := time.Now(), false
-	for sleep(ctx, tick) {
+	for wait.For(ctx, tick) {
 		r.mu.Lock()
 		interval := idleSaveInterval
 		if savedAt.Before(r.activeAt.Add(saveInterval)) { // Through passes a delivery only with the next batch.

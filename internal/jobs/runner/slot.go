@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -45,12 +46,12 @@ type slot struct {
 func (s *slot) contend(ctx context.Context) {
 	defer s.ended.Store(true)
 	defer s.stop()
-	if s.order.Load().rank > 0 && !sleep(ctx, standbyDelay) {
+	if s.order.Load().rank > 0 && !wait.For(ctx, standbyDelay) {
 		return
 	}
 	s.leases.join()
 	defer s.leases.leave(ctx)
-	for ok := true; ok; ok = sleep(ctx, time.Second) {
+	for ok := true; ok; ok = wait.For(ctx, time.Second) {
 		lease, err := s.leases.current(ctx)
 		if err != nil {
 			continue // The status shows that no node runs the job.
@@ -82,7 +83,7 @@ func (s *slot) hold(ctx context.Context, lease *lock.Session, held *lock.Held) {
 			r.log.Warn("cannot start a job", "err", err)
 			break
 		}
-		if !r.began && !sleep(ctx, pollInterval/4) { // The poller has yet to see the change.
+		if !r.began && !wait.For(ctx, pollInterval/4) { // The poller has yet to see the change.
 			break
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -14,7 +15,7 @@ import (
 func (c *Repairer) retryFailed(ctx context.Context) {
 	begun := time.Now()
 	soon := func(t *task) bool { return time.Since(begun) < retryPeriod(c.failure(t)) }
-	for slices.ContainsFunc(c.tasks(), func(t task) bool { return soon(&t) }) && pause(ctx, retryInterval) {
+	for slices.ContainsFunc(c.tasks(), func(t task) bool { return soon(&t) }) && wait.For(ctx, retryInterval) {
 		c.round(ctx, soon)
 	}
 }
@@ -50,7 +51,7 @@ func (c *Repairer) round(ctx context.Context, due func(*task) bool) (again bool)
 		}
 		c.recordResult(&t, d, 0)
 	}
-	if len(found) == 0 || !pause(ctx, settleTime) {
+	if len(found) == 0 || !wait.For(ctx, settleTime) {
 		return false
 	}
 	all := 0
@@ -102,13 +103,4 @@ func common(a, b []foci.ID) []foci.ID {
 		in[id] = true
 	}
 	return slices.DeleteFunc(a, func(id foci.ID) bool { return !in[id] })
-}
-
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
