@@ -33,6 +33,19 @@ func TestDelayedFloorKeepsAnInsertedVersion(t *testing.T) {
 	}
 }
 
+// Group 3 gets the floor just before the version. Repair would spread that floor, so the insertion must fail, although
+// the version was listed for a moment. The simulator therefore lets a floor erase an unacknowledged insertion.
+func TestInsertionFailsIfOneGroupGetsTheFloorFirst(t *testing.T) {
+	r := newReplica(t)
+	a := r.put("a")
+	r.put("b")
+	r.plan.Groups, r.before = []foci.Group{1, 2, 3}, func() { r.stray = &wire.VersionSetReply{Epoch: 1, Floor: a.ID} }
+	if err := r.insert("inserted", Import{ID: idAt(5)}); foci.KindOf(err) != foci.Gone {
+		t.Errorf("got %v, want Gone", err)
+	}
+	r.want("b")
+}
+
 // Group 3 is down, so it could have a floor, or accept one later. Groups 1 and 2 share one log.
 func TestInsertionNeedsAllGroupsIfAFloorMayCoverIt(t *testing.T) {
 	for _, c := range []struct {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/versioning"
+	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/check"
@@ -31,6 +32,7 @@ func (c *client) insertAmidDeletions(key string, targets []check.Version) {
 func (c *client) insertVersion(key string, then func()) {
 	o, v := c.drawImport(key)
 	end, running, stored := c.beginVersionOp(o), 1, false
+	c.versions.inserted[o.Name] = v.ID
 	if !v.Null && c.Chance(0.3) {
 		running++
 	}
@@ -38,7 +40,7 @@ func (c *client) insertVersion(key string, then func()) {
 		cfg := c.config(foci.Quorum)
 		runMachine(c, &cfg, versioning.NewInsert(cfg, nameOf(key), v), func(_ bool, err error) {
 			if err == nil && !stored {
-				stored, c.versions.inserted[o.Name] = true, v.ID
+				stored = true
 				c.Imported++
 				end(nil)
 				c.learn(key, check.Version{Name: o.Name, ID: v.ID})
@@ -67,12 +69,27 @@ type firstFloor struct {
 	record.Erasure
 }
 
+// noteFloor records the floor that a deletion proposes, or states in its tombstone.
+func (s *versionState) noteFloor(m *wire.Store) {
+	floor, key := versionset.ProposedFloor(m), m.Record.Name.Key
+	if m.Record.Op == record.OpEmpty {
+		if h, _ := record.VersionHeaderOf(m.Record.Meta); h.Erased.AndOlder { // the record is valid
+			floor = h.Erased.ID
+		}
+	}
+	if s.deletedUpTo[key].Less(floor) {
+		s.deletedUpTo[key] = floor
+	}
+}
+
 // racedInsertions returns a deletion of unknown outcome for each inserted version that the floor of an outbid record may erase.
+// The floor of a deletion may erase only a version whose insertion was not acknowledged.
 func (s *versionState) racedInsertions() (all []check.VersionOp) {
 	for _, o := range s.ops {
 		id, ok := s.inserted[o.Name]
 		erases := func(f firstFloor) bool { return f.key == o.Key && !s.followed[f.record] && f.Covers(id) }
-		if ok && o.Action == check.ImportVersion && slices.ContainsFunc(s.floors, erases) {
+		lost := o.Outcome != check.Acknowledged && !s.deletedUpTo[o.Key].Less(id)
+		if ok && o.Action == check.ImportVersion && (lost || slices.ContainsFunc(s.floors, erases)) {
 			all = append(all, check.VersionOp{Key: o.Key, Action: check.DeleteVersion, Name: o.Name, Call: o.Call, Outcome: check.Unknown})
 		}
 	}

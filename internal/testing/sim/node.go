@@ -319,6 +319,7 @@ func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.A
 	if m.Record.Op.IsVersioned() {
 		n.versions.noteVersioned(&m.Record)
 	}
+	n.versions.noteFloor(m)
 	n.disk.put(m, evidence, n.versioningOf(m.Record.Name), n.wall(), ack)
 	if len(n.disk.unsynced) > before {
 		n.appliedStores[m] = true

@@ -37,11 +37,13 @@ type versionState struct {
 	writes   map[int]*write                // by index in cluster.history
 	names    map[uint64]string             // by nonce: the operation that drew the nonce
 	payloads map[foci.Version]string       // the content of every versioned record
-	inserted map[string]foci.Version       // by name: the IDs of the acknowledged insertions
+	inserted map[string]foci.Version       // by name: the IDs of the insertions
 	followed map[foci.Version]bool         // the versioned records that have a successor
 	earliest map[foci.Version]foci.Version // by version ID: the first record that a replica received
 	floors   []firstFloor
 	targets  map[string][]check.Version // by key: the versions that clients know
+
+	deletedUpTo map[string]foci.Version // by key: the highest floor that a deletion has sent
 }
 
 // write describes a put, append or remove.
@@ -54,7 +56,7 @@ func newVersionState() versionState {
 	return versionState{
 		writes: map[int]*write{}, names: map[uint64]string{}, payloads: map[foci.Version]string{},
 		targets: map[string][]check.Version{}, inserted: map[string]foci.Version{}, followed: map[foci.Version]bool{},
-		earliest: map[foci.Version]foci.Version{},
+		earliest: map[foci.Version]foci.Version{}, deletedUpTo: map[string]foci.Version{},
 	}
 }
 
