@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// LeftoverGrants returns the policies, ACLs, roles and destinations that still grant access to a removed user, such as
+// LeftoverGrants returns the policies, ACLs and destinations that still grant access to a removed user, such as
 // "the policy of bucket photos". All of them identify users by name, so a new user of that
 // name inherits the access. LeftoverGrants returns nothing if the user exists or has never existed.
 func (u Users) LeftoverGrants(ctx context.Context, name string) ([]string, error) {
@@ -37,15 +37,6 @@ func (u Users) LeftoverGrants(ctx context.Context, name string) ([]string, error
 			if granted {
 				found = append(found, "the "+strings.TrimSuffix(prefix, "/")+" of bucket "+bucket)
 			}
-		}
-	}
-	roles, err := Roles{u.Session}.All(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, r := range roles {
-		if slices.Contains(r.Users, name) {
-			found = append(found, "role "+r.Name)
 		}
 	}
 	all, err := destination.NewStore(u.Session).All(ctx)

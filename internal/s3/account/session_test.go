@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,9 +109,7 @@ func testRoles(t *testing.T, r *rig) {
 	// Release 0.4.0 removes a user without changing the roles.
 	update(func(r *Role) { r.Users = []string{"kim"} })
 	r.writeRecord(userPrefix+"kim", []byte(`{"name": "kim"}`))
-	if got := must(r.LeftoverGrants(ctx, "kim"))(t); !slices.Equal(got, []string{"role lake"}) {
-		t.Errorf("a new user kim would inherit %q", got)
-	}
+	wantError(t, errorOf(r.Issue(ctx, r.client(r.addUser("kim", "")), SessionRequest{Role: "lake"}, r.now)), foci.Denied, "may not assume")
 }
 
 func testNoEscalation(t *testing.T, r *rig) {

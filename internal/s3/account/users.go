@@ -67,7 +67,7 @@ func CheckSecret(text string) error {
 	return nil
 }
 
-// Add creates a user. It fails with PreconditionFailed if the user exists.
+// Add creates a user, who is on no role. It fails with PreconditionFailed if the user exists.
 func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret string) error {
 	if err := CheckName(name); err != nil {
 		return err
@@ -82,6 +82,11 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 	sealed, err := u.seal(ctx, purpose(name), secret)
 	if err != nil {
 		return err
+	}
+	if old != nil { // Release 0.4.0 and an interrupted removal leave a removed user on the roles.
+		if err := (Roles{u.Session}).DropUser(ctx, name); err != nil {
+			return err
+		}
 	}
 	return u.write(ctx, &User{Name: name, Rights: r.String(), Secrets: []Secret{sealed}}, version)
 }
