@@ -61,7 +61,7 @@ func (r *rate) at(now time.Duration) float64 {
 // Carried records how many bytes a route table transferred, in both directions, while large
 // requests were in flight. The interval argument is the length of the measurement.
 //
-// A sample far above all others shows that the earlier samples came from a lighter workload, so Carried discards them.
+// A sample that exceeds all others by rateTolerance shows that the earlier samples came from a lighter workload, so Carried discards them.
 // Otherwise a table with a low rate would get no requests, and so no samples that could correct the rate.
 func (a *Addresses) Carried(id foci.Table, bytes int64, interval, now time.Duration) {
 	t := a.table(id)

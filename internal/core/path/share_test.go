@@ -33,7 +33,7 @@ func TestAlikeLanesTakeTurns(t *testing.T) {
 }
 
 // TestMisleadingSamplesStarveNoTable keeps four requests in flight on two tables, after some throughput samples that do not
-// show the tables' capacity. A table is sampled only while it has requests, so a low rate could otherwise last until it expires.
+// show the tables' capacity. A table is sampled only while it has requests, so an underestimated table could stay idle until its samples expire.
 func TestMisleadingSamplesStarveNoTable(t *testing.T) {
 	type beat = [2]int64 // MB/s of each table; 0 means no sample
 	equal, unequal := beat{12, 12}, beat{12, 1}

@@ -35,8 +35,8 @@ type Write struct {
 	outbid  time.Duration // after an Outbid refusal, when to stop waiting for the other groups; otherwise 0
 	storage queryStorage
 
-	writesBack bool // the record is sent as a repair that overrides no promise; see [NewWriteBack]
-	replanned  bool // a new layout has ended the write-back
+	writesBack bool // writesBack sends the record as a repair that overrides no promise; see [NewWriteBack].
+	replanned  bool // replanned reports that a new layout has ended the write-back.
 
 	// Inline storage for the first store phase.
 	acked  [inlineGroupCount]foci.Group

@@ -20,8 +20,8 @@ import (
 //     was read. The condition ensures that nobody has added and erased the ID since the lookup.
 //  3. Otherwise store it as a noncurrent version, and settle the object.
 //  4. If a concurrent deletion has missed the version and made an older version current, make the inserted version current.
-//  5. If a first write or a deletion could have stated a floor above the ID, ask every group for its floor. Do so before step 2 too.
-//     Without object lock, every group must then also store the version, so that all of them refuse a delayed floor.
+//  5. If a first write or a deletion could have stated a floor above the ID, ask every group for its floor. If that risk is already known,
+//     also ask before step 2. Without object lock, every group must then also store the version, so that all of them refuse a delayed floor.
 //
 // An insertion erases nothing and states no floor, so lower IDs can follow in any order.
 
@@ -44,7 +44,8 @@ type insertion struct {
 	emptied foci.Version
 	// old reports that a group outside the quorum may have a watermark above the ID.
 	old bool
-	// belowBase reports that the ID does not exceed a base that precedes the version. Only then can a deletion's floor cover the ID.
+	// belowBase reports that the object had a base at or above the ID while the inserted version was not current.
+	// Only then can a deletion's floor cover the ID.
 	belowBase bool
 	// contested reports that a deletion may be stating a floor above the ID.
 	contested bool
@@ -79,9 +80,9 @@ func (m *insertion) read(now time.Duration) quorum.Out {
 			m.emptied = later(m.emptied, c.State.Base)
 		}
 		if c.ID == m.v.ID {
-			m.follows(c.Header.Prev)
+			m.noteBase(c.Header.Prev)
 		} else if c.State.BaseOp.IsVersioned() {
-			m.follows(c.State.Base)
+			m.noteBase(c.State.Base)
 		}
 		switch {
 		case m.cfg.Plan.Versioning == record.VersioningOff:
@@ -236,7 +237,7 @@ func (m *insertion) storeCurrent(now time.Duration, c *Current, null bool) quoru
 		if m.cfg.Plan.Locked || m.contested || m.applied.ID != v.ID { // The next round stores the Keep fact.
 			return m.again(now)
 		}
-		m.follows(m.applied.Prev) // A confirmation may have raised the base since it was read.
+		m.noteBase(m.applied.Prev) // A confirmation may have raised the base since it was read.
 		return m.present(now)
 	}, m.read)
 }

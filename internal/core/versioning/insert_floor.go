@@ -36,20 +36,20 @@ func (m *insertion) present(now time.Duration) quorum.Out {
 }
 
 // showsDeletionAbove reports whether a deletion may be stating a floor above the ID of the current version. The page must start
-// at the highest ID. The deletion of a higher ID can propose such a floor. So can the tombstone of a deletion that the
-// insertion has outbid. That deletion has first stored a floor on a quorum or, if it comes from release 0.4.0, at least an erasure.
+// at the highest ID. The deletion of a higher ID can propose such a floor. An outbid tombstone can also state one.
+// A client stores a floor on a quorum before its tombstone, and a client of 0.4.0 stores at least an erasure.
 func (p *Page) showsDeletionAbove(id foci.Version) bool {
 	i := slices.IndexFunc(p.Versions, func(v Version) bool { return v.ID != id })
 	return !p.Floor.IsZero() || i >= 0 && (p.Versions[i].Erased || id.Less(p.Versions[i].ID))
 }
 
-// follows notes a base that the object had before the version became current, or has while the version is not current.
-func (m *insertion) follows(base foci.Version) {
+// noteBase sets belowBase if base is at or above the ID. Pass the current base, or its predecessor if the inserted version is current.
+func (m *insertion) noteBase(base foci.Version) {
 	m.belowBase = m.belowBase || !base.Less(m.v.ID) && !m.cfg.Plan.Locked && !mutant.On(mutant.DeletionsIgnored)
 }
 
 // mayBeBelowFloor reports whether a deletion, a destroyed tombstone or an outbid first put could have a floor that covers the ID.
-// The floors of the last two are at most a group's watermark or the version of the object's tombstone.
+// The floor of a destroyed tombstone or an outbid put is at most a group's watermark or the version of the object's tombstone.
 func (m *insertion) mayBeBelowFloor() bool {
 	return m.contested || m.old || !later(m.watermark, m.emptied).Less(m.v.ID)
 }

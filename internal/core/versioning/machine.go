@@ -53,7 +53,7 @@ type operation struct {
 	inserts   bool // the noncurrent versions that the operation stores are new to the object
 	needsCopy bool
 	restarts  int
-	applied   record.VersionHeader // the header of the last compare-and-set, if it took effect
+	applied   record.VersionHeader // applied is the header of the last compare-and-set, if it took effect.
 	err       error
 }
 
@@ -96,11 +96,11 @@ func (o *operation) store(now time.Duration, rec record.Record, next step) quoru
 	return o.write(now, quorum.NewRepeat(cfg, rec), next, func(now time.Duration) quorum.Out { return o.store(now, rec, next) })
 }
 
-// spread stores an erasure that some replica reported in the given epoch. It may call reread instead of next. That step
-// must ask the replicas again.
+// spread stores an erasure that some replica reported in the given epoch. If the layout changes or the replicas
+// refuse a floor, spread calls reread, which must query the replicas again.
 //
-// A floor is sent as a repair, which replicas do not check. It is therefore stored only while the reporting replica is an owner,
-// so that an insertion finds the floor there. With object lock, replicas must check every erasure.
+// A floor is sent as a repair, which replicas do not check. The floor is therefore sent only in the epoch of the report,
+// in which a concurrent insertion also queries the reporting replica. With object lock, replicas must check every erasure.
 func (o *operation) spread(now time.Duration, e record.Erasure, seen foci.Epoch, next, reread step) quorum.Out {
 	switch fact := e.Record(o.id, o.name); {
 	case !e.AndOlder || o.cfg.Plan.Locked:

@@ -24,7 +24,7 @@ type Page struct {
 	Next     foci.Version // the Range.Before of the next page, or zero on the last page
 
 	partial []record.Erasure // erasures that some replica of the quorum lacks
-	epoch   foci.Epoch       // the epoch in which the replicas responded
+	epoch   foci.Epoch       // epoch is the epoch in which the replicas responded.
 }
 
 // IsErased reports whether the page shows a version to be erased.

@@ -23,8 +23,8 @@ func ProposedFloor(s *wire.Store) foci.Version {
 }
 
 // Blocks reports whether a version keeps a replica from storing a proposed floor. The at argument is the record that holds the
-// version, or zero if the version is erased. An inserted version always lies in a record above its ID. Other versions do not
-// count, because the replica has merely missed their erasures.
+// version, or zero if the version is erased. Every version in a record above its ID blocks the floor, because it may have been
+// inserted. A version in its original record does not: the replica has only missed its erasure.
 func Blocks(id, at, floor foci.Version) bool {
 	return !id.IsZero() && id.Less(floor) && id.Less(at) && !mutant.On(mutant.FloorUnchecked)
 }

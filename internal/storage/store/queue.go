@@ -32,8 +32,8 @@ type item struct {
 	stored     *segment.Record // the stored form of a write that has an encryption mark
 	ciphertext *buffer.Buffer  // the memory of stored's payload, if it is encrypted; done frees it
 
-	proposedFloor foci.Version   // the floor that the write proposes, or towards which it is a step
-	limited       *record.Record // the erasure that replaces the write's record if that floor is blocked
+	proposedFloor foci.Version   // proposedFloor is the client's proposed floor. Intermediate erasures carry the same value.
+	limited       *record.Record // limited replaces the write's record if that floor is blocked.
 
 	mayExpire    bool // storing the record may make a head expire; set by the committer
 	replacesForm bool // the record replaces another form of itself; set by the committer
