@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -79,7 +80,8 @@ func (k keptVersions) check(t *testing.T, s *client.Session, when string) {
 	}
 }
 
-// refill empties a node's directory and waits until the node has its data again.
+// refill empties a node's directory, and waits until the node has its data again and votes as a keeper. Emptying
+// the next node any earlier would leave the keepers without a majority.
 func (c *cluster) refill(t *testing.T, i int) {
 	t.Helper()
 	c.stop(i)
@@ -87,6 +89,11 @@ func (c *cluster) refill(t *testing.T, i int) {
 	c.start(i)
 	soon(t, "the backend has claimed its place", func() bool { return !c.Nodes[i].Layout().Backends[i].Birth.IsZero() })
 	c.settled()
+	conn := c.dialWith(client.Config{})
+	soon(t, "every keeper votes", func() bool {
+		l, err := conn.Layout(t.Context())
+		return err == nil && len(l.Keepers) == 3 && !slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return !k.Joined })
+	})
 }
 
 // TestVersionsSurviveLostDisksAndMoves replaces every disk that the versions were written to.
