@@ -180,10 +180,7 @@ func TestOtherLayoutIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	soon(t, "the keepers work", func() bool {
-		l, err := conn.Layout(t.Context())
-		return err == nil && len(l.Keepers) == 3 && l.Keepers[0].Joined && l.Keepers[1].Joined && l.Keepers[2].Joined
-	})
+	awaitKeepers(t, conn)
 	if err := c.Stop(3); err != nil {
 		t.Fatal(err)
 	}

@@ -89,7 +89,12 @@ func (c *cluster) refill(t *testing.T, i int) {
 	c.start(i)
 	soon(t, "the backend has claimed its place", func() bool { return !c.Nodes[i].Layout().Backends[i].Birth.IsZero() })
 	c.settled()
-	conn := c.dialWith(client.Config{})
+	awaitKeepers(t, c.dialWith(client.Config{}))
+}
+
+// awaitKeepers waits until the cluster has three keepers that all vote.
+func awaitKeepers(t *testing.T, conn *client.Client) {
+	t.Helper()
 	soon(t, "every keeper votes", func() bool {
 		l, err := conn.Layout(t.Context())
 		return err == nil && len(l.Keepers) == 3 && !slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return !k.Joined })

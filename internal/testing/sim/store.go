@@ -63,17 +63,22 @@ func (s *store) replicaState(id foci.ID) record.ReplicaState {
 
 // from returns the visible records of an object, starting at version v.
 func (s *store) from(id foci.ID, v foci.Version) []record.Record {
-	recs := slices.Clone(s.log(id).From(v))
 	if s.mutant == ReadBeforeSync {
-		for _, p := range s.unsynced {
-			if p.rec.ID == id && !p.rec.Version.Less(v) {
-				recs = append(recs, p.rec)
-			}
-		}
-		slices.SortFunc(recs, func(a, b record.Record) int { return a.Version.Compare(b.Version) })
-		recs = slices.CompactFunc(recs, func(a, b record.Record) bool { return a.Version == b.Version })
+		return s.written(id, v)
 	}
-	return recs
+	return slices.Clone(s.log(id).From(v))
+}
+
+// written is like from, but includes the records that are not synced yet.
+func (s *store) written(id foci.ID, v foci.Version) []record.Record {
+	recs := slices.Clone(s.log(id).From(v))
+	for _, p := range s.unsynced {
+		if p.rec.ID == id && !p.rec.Version.Less(v) {
+			recs = append(recs, p.rec)
+		}
+	}
+	slices.SortFunc(recs, func(a, b record.Record) int { return a.Version.Compare(b.Version) })
+	return slices.CompactFunc(recs, func(a, b record.Record) bool { return a.Version == b.Version })
 }
 
 func (s *store) withUnsynced(id foci.ID) record.ReplicaState {

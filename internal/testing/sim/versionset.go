@@ -36,14 +36,7 @@ func (s *store) limitFloor(m *wire.Store) record.Record {
 	if versionset.ProposedFloor(m).IsZero() {
 		return m.Record
 	}
-	log := slices.Clone(s.log(m.Record.ID).From(foci.Version{}))
-	for _, p := range s.unsynced {
-		if p.rec.ID == m.Record.ID {
-			log = append(log, p.rec)
-		}
-	}
-	slices.SortFunc(log, func(a, b record.Record) int { return a.Version.Compare(b.Version) })
-	return versionset.Of(log).Limit(m)
+	return versionset.Of(s.written(m.Record.ID, foci.Version{})).Limit(m)
 }
 
 // compactVersions drops every record of a versioned object that the rules allow, as if the
