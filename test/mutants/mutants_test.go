@@ -10,31 +10,37 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
 const top = "../.."
 
-// TestEachRuleHasATestThatFails builds each package's tests once, with the tag,
-// and runs each row's test with the rule on and with it off.
+// TestEachRuleHasATestThatFails builds each package's tests once with the tag mutants. Each row's test
+// must pass with all rules on, and fail with the row's rule off. Rows with the same test share the passing run.
 func TestEachRuleHasATestThatFails(t *testing.T) {
 	if os.Getenv("FOCI_MUTANTS") == "" {
 		t.Skip("set FOCI_MUTANTS=run: it builds the tests of several packages anew")
 	}
 	dir := build(t)
+	baselines := map[row]func() ([]byte, error){}
 	for _, r := range rows {
-		bin := binary(dir, r.pkg)
+		bin, unmutated := binary(dir, r.pkg), row{pkg: r.pkg, test: r.test}
+		if baselines[unmutated] == nil {
+			baselines[unmutated] = sync.OnceValues(func() ([]byte, error) { return run(bin, unmutated) })
+		}
+		baseline := baselines[unmutated]
 		t.Run(string(r.mutant), func(t *testing.T) {
-			t.Parallel() // most tests that fail have waited for long
-			if out, err := run(bin, r, ""); err != nil {
+			t.Parallel() // Many tests fail only after a timeout.
+			if out, err := baseline(); err != nil {
 				t.Fatalf("%s fails with the rule on: %v\n%s", r.test, err, out)
 			} else if !bytes.Contains(out, []byte("--- PASS: "+r.test+" ")) {
 				t.Fatalf("%s did not run in %s:\n%s", r.test, r.pkg, out)
 			}
-			if out, err := run(bin, r, string(r.mutant)); err == nil {
+			if out, err := run(bin, r); err == nil {
 				t.Errorf("%s passes without the rule:\n%s", r.test, out)
 			} else if !bytes.Contains(out, []byte("--- FAIL: "+r.test+" ")) {
-				t.Errorf("%s did not fail by its own judgement: %v\n%s", r.test, err, out)
+				t.Errorf("%s did not report a failure: %v\n%s", r.test, err, out)
 			}
 		})
 	}
@@ -83,10 +89,11 @@ func binary(dir, pkg string) string {
 	return filepath.Join(dir, strings.ReplaceAll(pkg, "/", "-")+".test")
 }
 
-func run(bin string, r row, off string) ([]byte, error) {
+// run runs the row's test with the row's rule off.
+func run(bin string, r row) ([]byte, error) {
 	c := exec.Command(bin, "-test.v", "-test.timeout", "60s", "-test.run", "^"+regexp.QuoteMeta(r.test)+"$")
 	c.Dir = filepath.Join(top, r.pkg)
-	c.Env = append(os.Environ(), "FOCI_MUTANT="+off)
+	c.Env = append(os.Environ(), "FOCI_MUTANT="+string(r.mutant))
 	return c.CombinedOutput()
 }
 
