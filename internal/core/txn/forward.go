@@ -45,7 +45,7 @@ const (
 
 // DefaultForwardSize is the default of [ForwardConfig.MinSize]. At this size, forwarding lowers the
 // latency of a put over a client link of 1 Gbit/s or less, and adds little latency on a faster link. See
-// TestForwardLatency in test/lab.
+// BenchmarkForwardLatency in test/lab.
 const DefaultForwardSize = 128 << 10
 
 // ForwardConfig configures forwarding. Nothing is forwarded if Peer is nil.
