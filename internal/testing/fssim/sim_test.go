@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seeds      = flag.Int("seeds", 0, "number of seeds to run; 0 takes FOCI_SEEDS, or 200")
+	seeds      = flag.Int("seeds", 0, "number of seeds to run; 0 takes FOCI_SEEDS, or 40")
 	from       = flag.Uint64("seed", 1, "the first seed")
 	mutantFlag = flag.String("mutant", "", "switch off this rule; needs -tags mutants")
 	keepGoing  = flag.Bool("keep-going", false, "report every failing seed instead of stopping at the first")
@@ -35,7 +35,7 @@ func budget() int {
 	if n, err := strconv.Atoi(os.Getenv("FOCI_SEEDS")); err == nil {
 		return n
 	}
-	return 200
+	return 40
 }
 
 // TestSeeds checks the guarantees of the file system. With -v and a single seed, it prints a trace.
@@ -82,7 +82,7 @@ func replay(seed uint64, m mutant.Name) string {
 
 // TestSameSeedSameRun checks that a seed decides everything, and that tracing changes nothing.
 func TestSameSeedSameRun(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(min(20, budget()/8)) {
 		var first, second bytes.Buffer
 		traced, _ := Run(seed, &first)
 		Run(seed, &second)

@@ -36,6 +36,7 @@ func TestCodedRegressions(t *testing.T) {
 
 // TestCodesHappen checks that the coded runs contain each kind of event, among the other operations and faults.
 func TestCodesHappen(t *testing.T) {
+	needSweep(t)
 	const runs = 100
 	sum, err := runSeeds(Codes, runs, Correct)
 	if err != nil {

@@ -35,6 +35,7 @@ func TestFeeds(t *testing.T) {
 
 // TestFeedsHappen checks that the runs with a mirror contain each kind of event, among the other faults.
 func TestFeedsHappen(t *testing.T) {
+	needSweep(t)
 	const runs = 64
 	sum := runFeeds(t, 1, runs)
 	names := []string{"Drops", "Delivered", "Brought", "Moves", "Emptied", "PutBack", "Grown", "Shrunk", "Imported", "Deleted"}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/core/invariant"
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/testing/check"
 	"github.com/foci-store/foci/internal/testing/sim/simmesh"
 )
@@ -188,11 +189,11 @@ func broken(err error) bool {
 // TestMutantsAreCaught proves that the checkers can fail, and for which
 // reasons.
 func TestMutantsAreCaught(t *testing.T) {
+	if !mutant.Available {
+		t.Skip("needs the build tag mutants")
+	}
 	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants, FeedMutants) {
 		t.Run(string(v), func(t *testing.T) {
-			if err := v.available(); err != nil {
-				t.Skip(err)
-			}
 			seed, ok := caughtBy[v]
 			if !ok {
 				t.Fatalf("no seed is known that catches %q: search with FOCI_SEARCH_MUTANTS=1 go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", v)
@@ -201,7 +202,7 @@ func TestMutantsAreCaught(t *testing.T) {
 			if !broken(err) {
 				t.Fatalf("seed %d does not catch %q any more (%v): search with FOCI_SEARCH_MUTANTS=1 go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", seed, v, err)
 			}
-			if _, err := Run(seed, Correct); err != nil {
+			if _, err := runSeed(seed, Correct); err != nil {
 				t.Fatalf("seed %d fails without the mutant too: %v", seed, err)
 			}
 		})

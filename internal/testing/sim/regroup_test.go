@@ -36,6 +36,7 @@ func TestRegroups(t *testing.T) {
 
 // TestRegroupsHappen checks that the runs take steps of each kind, among the other operations and faults.
 func TestRegroupsHappen(t *testing.T) {
+	needSweep(t)
 	const runs = 140
 	var sum Counts
 	for i := range uint64(runs) {

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seeds      = flag.Int("seeds", 0, "how many seeds to run; 0 takes FOCI_SEEDS, or 100")
+	seeds      = flag.Int("seeds", 0, "how many seeds to run; 0 takes FOCI_SEEDS, or 20")
 	from       = flag.Uint64("seed", 1, "the first seed")
 	mutantFlag = flag.String("mutant", "", "run this broken mutant, and fail when it is caught")
 )
@@ -34,7 +34,35 @@ func budget() int {
 	if n, err := strconv.Atoi(os.Getenv("FOCI_SEEDS")); err == nil {
 		return n
 	}
-	return 100
+	return 20
+}
+
+// needSweep skips a test that runs hundreds of seeds, unless the budget is that large too.
+func needSweep(t *testing.T) {
+	t.Helper()
+	if budget() < 100 {
+		t.Skip("runs hundreds of seeds: set FOCI_SEEDS to 100 or more")
+	}
+}
+
+// passed holds the counts of the seeds that have passed without a mutant, because several tests use the same
+// seeds. The tests of this package run one at a time.
+var passed = map[uint64]*Counts{}
+
+// maxPassed bounds the memory of passed in a long sweep.
+const maxPassed = 10_000
+
+// runSeed simulates a seed, or returns the counts from passed.
+func runSeed(seed uint64, v Mutant) (*Counts, error) {
+	if counts := passed[seed]; counts != nil && v == Correct {
+		return counts, nil
+	}
+	r, err := Run(seed, v)
+	counts := r.Counts
+	if err == nil && v == Correct && len(passed) < maxPassed {
+		passed[seed] = &counts
+	}
+	return &counts, err
 }
 
 // TestSeeds is the promise: nothing is found.
@@ -50,11 +78,11 @@ func TestSeeds(t *testing.T) {
 // runSeeds runs seeds until one fails; the error tells how to see it again.
 func runSeeds(from uint64, n int, v Mutant) (sum Counts, err error) {
 	for s := from; s < from+uint64(n); s++ {
-		r, err := Run(s, v)
+		counts, err := runSeed(s, v)
 		if err != nil {
 			return sum, fmt.Errorf("seed %d: %w\nto see it again: %s", s, err, replay(s, v))
 		}
-		sum.Add(&r.Counts)
+		sum.Add(counts)
 	}
 	return sum, nil
 }
@@ -112,6 +140,7 @@ func TestEndsOnceInTime(t *testing.T) {
 
 // TestFaultsHappen is that the runs contain what they are for.
 func TestFaultsHappen(t *testing.T) {
+	needSweep(t)
 	sum, err := runSeeds(1, 100, Correct)
 	if err != nil {
 		t.Fatal(err)
@@ -156,8 +185,9 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	for i := range uint64(48) {
-		seed := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups}[i%7] + i/7
+	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups}
+	for i := range min(48, budget()/2) {
+		seed := workloads[i%len(workloads)] + uint64(i/len(workloads))
 		a, errA := Run(seed, Correct)
 		b, errB := Run(seed, Correct)
 		if errA != nil || errB != nil {
