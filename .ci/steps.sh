@@ -1,67 +1,20 @@
 # shellcheck shell=bash
-# Functions shared by .ci/run and .ci/nightly.
+# The checks that .ci/run and .ci/nightly share. Each function must return its failures explicitly, because
+# "set -e" does not apply inside a step.
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+# shellcheck source=runner.sh
+source .ci/runner.sh
+# shellcheck source=tools.sh
+source .ci/tools.sh
+
 export CGO_ENABLED=${CGO_ENABLED:-0}
 # Compiling takes much of a run. -trimpath lets other commits and directories share the build cache.
 # No step needs debug information, so DWARF is off. -count=1 disables cached test results.
 export GOFLAGS="${GOFLAGS:-} -trimpath -gcflags=all=-dwarf=false -ldflags=-w -count=1"
 # The long system suites are skipped without this.
 export FOCI_SYSTEM=1
-
-started=$SECONDS
-
-# step NAME COMMAND… runs the command and prints how long it took. If COMMAND is a function, it must
-# return its failures explicitly, because "set -e" does not apply inside it.
-step() {
-  local name=$1 from=$SECONDS
-  shift
-  echo "=== $name: $*"
-  if "$@"; then
-    echo "--- $name: $((SECONDS - from)) s, $((SECONDS - started)) s in all"
-  else
-    local status=$?
-    echo "--- $name: FAILED after $((SECONDS - from)) s with status $status" >&2
-    exit "$status"
-  fi
-}
-
-# aside FUNCTION runs steps in the background at the lowest priority, so that they use the processor
-# while other tests wait. Such steps must not depend on timing or change tracked files. Only one function
-# can run at a time.
-aside() {
-  aside_log=$(mktemp)
-  set -m # The job gets its own process group, so that the trap can end all of its processes.
-  (renice -n 19 -p "$BASHPID" >/dev/null && "$1") >"$aside_log" 2>&1 </dev/null &
-  aside_job=$!
-  set +m
-  trap 'kill -- "-$aside_job" 2>/dev/null; rm -f "$aside_log"' EXIT
-}
-
-# joined waits for the steps that aside started, prints their output and returns their status.
-joined() {
-  local status=0
-  wait "$aside_job" || status=$?
-  trap - EXIT
-  cat "$aside_log"
-  rm -f "$aside_log"
-  return $status
-}
-
-# together FIRST SECOND runs two functions at the same time, and fails if either fails. The output of SECOND
-# follows that of FIRST.
-together() {
-  local log job status=0
-  log=$(mktemp)
-  "$2" >"$log" 2>&1 </dev/null &
-  job=$!
-  "$1" || status=$?
-  wait "$job" || status=$?
-  cat "$log"
-  rm -f "$log"
-  return $status
-}
 
 # unskipped COMMAND… runs a verbose go test, and also fails if a test is skipped.
 unskipped() {
@@ -73,19 +26,6 @@ unskipped() {
   return $status
 }
 
-# precompiled fills the build cache for the steps race, mutants and csi.
-precompiled() {
-  if command -v "${CC:-gcc}" >/dev/null; then
-    CGO_ENABLED=1 go list -export -test -race -tags invariants,poison ./client "${concurrent[@]}" >/dev/null || return 1
-  fi
-  go list -export -test -tags mutants ./internal/{core/...,cluster/peer,node,storage/store,transport/mesh} >/dev/null &&
-    go -C csi list -export -test ./... >/dev/null
-}
-
-# releases_precompiled fills the build cache for the step releases. The pattern selects no subtest, so
-# the test only builds the releases.
-releases_precompiled() { FOCI_RELEASES=1 go test -timeout 40m -run 'TestReleases/^$' ./test/lab/upgrade; }
-
 # formatted prints files that gofumpt would change, and fails if there are any.
 formatted() {
   local out
@@ -93,11 +33,18 @@ formatted() {
   [ -z "$out" ] || { echo "gofumpt -w these:"; echo "$out"; return 1; } >&2
 }
 
-# module_checked DIR runs go vet and staticcheck on a separate module. It uses the version of
-# staticcheck that the main module pins.
-module_checked() {
+# in_modules COMMAND… runs the command in each module, except those of the benchmarks.
+in_modules() {
+  local module
+  for module in . blobfoci csi test/s3clients; do
+    env -C "$module" "$@" || return 1
+  done
+}
+
+# static_checked runs the version of staticcheck that the main module pins.
+static_checked() {
   local staticcheck
-  staticcheck=$(go tool -n staticcheck) && (cd "$1" && go vet ./... && "$staticcheck" ./...)
+  staticcheck=$(go tool -n staticcheck) && in_modules "$staticcheck" ./...
 }
 
 # generated fails when go generate changes a tracked file.
@@ -133,14 +80,12 @@ scripts_checked() {
     actionlint && goreleaser check
 }
 
-# These packages and ./client run under the race detector. The slowest are first, so that the others run in parallel with them.
-concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./client/{focifs,lock,otlp}/... ./internal/transport/...
+# These packages run under the race detector. The slowest are first, so that the others run beside them.
+concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./client/... ./internal/transport/...
+  ./internal/console/portal ./internal/s3/account ./internal/remote/openid ./internal/cli/container
   ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/core/txn/...)
 
-raced_client() { raced ci ./client; }
-raced_others() { raced ci "${concurrent[@]}"; }
-
-# raced ci|all PACKAGE… runs tests under the race detector. The detector needs cgo, so
+# raced ci|all runs tests under the race detector. The detector needs cgo, so
 # raced prints a notice and succeeds if there is no C compiler. The build tags also enable the
 # invariant checks of the state machines and overwrite freed buffers.
 raced() {
@@ -156,16 +101,20 @@ raced() {
   [ "$1" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
   # The same applies to these tests, which take 10 to 30 s each under the detector.
   [ "$1" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
-  CGO_ENABLED=1 go test -race -short -timeout 40m -tags invariants,poison -skip "$skip" "${@:2}"
+  local test=(env CGO_ENABLED=1 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip") others status=0
+  mapfile -t others < <(go list "${concurrent[@]}" | grep -v '/client$')
+  # The tests of ./client need all CPUs of a small machine, so they run alone.
+  "${test[@]}" ./client || status=1
+  "${test[@]}" "${others[@]}" || status=1
+  return $status
 }
 
-# fuzzed SECONDS [N] runs the fuzz targets in sequence and divides SECONDS among them, so that adding
-# a target does not lengthen the run. With N, it runs only every N-th target and rotates the
-# selection with each commit, because building a target takes longer than fuzzing it. Input
-# minimization is limited, because it would otherwise use most of the time.
+# fuzzed SECONDS runs the fuzz targets in sequence and divides SECONDS among them, so that adding
+# a target does not lengthen the run. Input minimization is limited, because it would otherwise use
+# most of the time.
 fuzzed() {
-  local list pkg target share out failed=0 n=${2:-1}
-  list=$(fuzz_targets | awk -v n="$n" -v at="$(($(git rev-list --count HEAD) % n))" 'NR % n == at')
+  local list pkg target share out failed=0
+  list=$(fuzz_targets)
   share=$(($1 * 1000 / $(wc -l <<<"$list")))ms
   out=$(mktemp)
   while read -r pkg target; do
@@ -186,96 +135,12 @@ fuzz_targets() {
   git grep -oE '^func Fuzz[A-Za-z0-9_]+' -- '*_test.go' | sed -E 's|^|./|; s|/[^/]+:func | |' | sort
 }
 
-# need PROGRAM=PACKAGE… installs the package of each missing program, if apt-get is available.
-need() {
-  local pair missing=()
-  for pair; do
-    command -v "${pair%=*}" >/dev/null || missing+=("${pair#*=}")
-  done
-  [ ${#missing[@]} -eq 0 ] || apt_install "${missing[@]}"
-}
-
-# apt_install PACKAGE… installs packages, if apt-get is available.
-apt_install() {
-  command -v apt-get >/dev/null || return 0
-  (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@") >/dev/null
-}
-
-# need_server NAME copies the binary NAME out of the Debian package of that name. Installing the package would also enable
-# and start a system service.
-need_server() {
-  ! command -v "$1" >/dev/null && command -v apt-get >/dev/null || return 0
-  local at status=0
-  at=$(mktemp -d)
-  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download "$1" && dpkg-deb -x "$1"_*.deb . &&
-    install "usr/sbin/$1" /usr/local/bin/) >/dev/null || status=1
-  rm -rf "$at"
-  return $status
-}
-
-# need_postgres installs PostgreSQL without the default database cluster, so that no server starts.
-need_postgres() {
-  ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null && command -v apt-get >/dev/null || return 0
-  local settings=/etc/postgresql-common/createcluster.d/foci-ci.conf status=0
-  mkdir -p "${settings%/*}" && echo 'create_main_cluster = false' >"$settings" && apt_install postgresql || status=1
-  rm -f "$settings"
-  # Without a cluster, the unit runs no process. The machine may have no systemd.
-  systemctl disable --now postgresql.service >/dev/null 2>&1 || true
-  return $status
-}
-
-# need_conda PROGRAM=PACKAGE… copies each missing program out of its conda-forge package, if micromamba
-# is available. The programs must not depend on other files of their packages.
-need_conda() {
-  local pair at programs=() packages=() status=0
-  for pair; do
-    command -v "${pair%%=*}" >/dev/null || { programs+=("${pair%%=*}"); packages+=("${pair#*=}"); }
-  done
-  [ ${#programs[@]} -gt 0 ] || return 0
-  command -v micromamba >/dev/null || { echo "micromamba is missing, so install these yourself: ${programs[*]}" >&2; return 0; }
-  at=$(mktemp -d)
-  (micromamba create -q -y -p "$at/env" -c conda-forge "${packages[@]}" &&
-    cd "$at/env/bin" && install "${programs[@]}" /usr/local/bin/) >/dev/null || status=1
-  rm -rf "$at"
-  return $status
-}
-
-# need_glewlwyd unpacks the OpenID provider of the browser tests into the user's cache, if apt-get is available.
-need_glewlwyd() {
-  [ -z "${GLEWLWYD_ROOT:-}" ] && [ ! -x /usr/bin/glewlwyd ] && command -v apt-get >/dev/null || return 0
-  export GLEWLWYD_ROOT=${XDG_CACHE_HOME:-~/.cache}/foci-glewlwyd
-  [ -e "$GLEWLWYD_ROOT/complete" ] || { apt-get -qq update && test/console/fetch-glewlwyd.sh "$GLEWLWYD_ROOT"; }
-}
-
-# release_tools installs the programs that deploy/release.sh needs.
-release_tools() { need_conda goreleaser=goreleaser=2.11.2 syft=syft=1.44.0 helm=kubernetes-helm=4.2.0; }
-
-# tools installs the programs that the steps need, and those without which some tests are skipped.
-tools() {
-  need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
-    mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
-    stress-ng=stress-ng rsync=rsync setfacl=acl sqlite3=sqlite3 npm=npm || return 1
-  /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
-  need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
-  # TestDifferential needs exactly this release of MinIO.
-  need_conda minio=minio-server=2025.01.20.14.49.07 mc=minio-client=2025.08.13.08.35.41 \
-    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0 \
-    kube-apiserver=kubernetes-server=1.34.3 kube-controller-manager=kubernetes-server=1.34.3 \
-    etcd=etcd=3.4.16 docker-compose=docker-compose=5.5.1
-}
-
 # in_lab LENGTH TIMEOUT runs the scenarios in network namespaces.
-in_lab() {
-  tools || return 1
-  FOCI_LAB=$1 go test -count=1 -parallel 4 -timeout "$2" ./test/lab
-}
+in_lab() { FOCI_LAB=$1 go test -parallel 4 -timeout "$2" ./test/lab; }
 
 # on_mounts LENGTH TIMEOUT runs programs and faults on mounted file systems. On a machine that can
 # mount, it also fails if a test is skipped.
-on_mounts() {
-  tools || return 1
-  FOCI_FS=$1 unskipped go test -count=1 -v -timeout "$2" ./test/fs
-}
+on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" ./test/fs; }
 
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
 on_volumes() {
@@ -300,7 +165,7 @@ in_container() {
 
 # s3_clients [TIMEOUT] tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which
 # the tests listed in test/s3clients/testdata/passing.txt must pass.
-s3_clients() { go -C test/s3clients test -count=1 -timeout "${1:-30m}" ./...; }
+s3_clients() { go -C test/s3clients test -timeout "${1:-30m}" ./...; }
 
 # on_coded_buckets repeats a few tests of S3 clients and of mounts on buckets with the code 4+2. The nightly
 # part "coded" repeats all of them.
@@ -312,9 +177,8 @@ on_coded_buckets() {
 # in_browser checks the types, lint rules and format of the console's scripts, and then tests the
 # console in headless Chromium. It also fails if a test is skipped.
 in_browser() {
-  need npm=npm sqlite3=sqlite3 && need_glewlwyd || return 1
-  [ -n "${CHROMIUM:-}" ] || command -v google-chrome >/dev/null || need chromium-headless-shell=chromium-headless-shell || return 1
-  npm --prefix test/console ci --prefer-offline && npm --prefix test/console run check || return 1
+  [ ! -e "$glewlwyd_cache/complete" ] || export GLEWLWYD_ROOT=${GLEWLWYD_ROOT:-$glewlwyd_cache}
+  npm --prefix test/console run check || return 1
   local out status=0
   out=$(mktemp)
   npm --prefix test/console test | tee "$out" || status=1
@@ -325,7 +189,7 @@ in_browser() {
 
 # mutated runs the mutation tests. The test of each rule must pass with the rule enabled and fail
 # with the rule disabled.
-mutated() { FOCI_MUTANTS=run go test -count=1 -parallel 4 -timeout 15m ./test/mutants; }
+mutated() { FOCI_MUTANTS=run go test -parallel 4 -timeout 15m ./test/mutants; }
 
 # reproducible builds the binary from two copies of the tracked files in different directories, and
 # fails if the binaries differ. With the argument "cold", the second build uses an empty cache.

@@ -1,5 +1,5 @@
-# Runs the checks that every change must pass: .ci/run, and a scan for known vulnerabilities. The
-# scan is a separate job because it needs an online database.
+# Runs the checks that every change must pass: one job for each step of .ci/run, and a scan for known
+# vulnerabilities. The scan is not part of .ci/run, because it needs an online database.
 name: ci
 on:
   push:
@@ -13,9 +13,25 @@ permissions:
   contents: read
 
 jobs:
-  run:
+  list:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "steps=$(.ci/run --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  step:
+    name: ${{ matrix.step }}
+    needs: list
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -24,8 +40,11 @@ jobs:
         with:
           go-version-file: go.mod
       - uses: mamba-org/setup-micromamba@v2 # .ci/run installs some programs from conda-forge
-      - run: sudo -E env "PATH=$PATH" .ci/run # the lab needs root to create network namespaces
-      - uses: actions/upload-artifact@v4
+      - run: sudo -E env "PATH=$PATH" .ci/run tools "$STEP" # the lab needs root to create network namespaces
+        env:
+          STEP: ${{ matrix.step }}
+      - if: matrix.step == 'packages'
+        uses: actions/upload-artifact@v4
         with:
           name: sbom
           path: dist/*.cdx.json

@@ -1,0 +1,89 @@
+# shellcheck shell=bash
+# Functions that install the programs that the steps need.
+
+# need PROGRAM=PACKAGE… installs the package of each missing program, if apt-get is available.
+need() {
+  local pair missing=()
+  for pair; do
+    command -v "${pair%=*}" >/dev/null || missing+=("${pair#*=}")
+  done
+  [ ${#missing[@]} -eq 0 ] || apt_install "${missing[@]}"
+}
+
+# apt_install PACKAGE… installs packages, if apt-get is available.
+apt_install() {
+  command -v apt-get >/dev/null || return 0
+  (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@") >/dev/null
+}
+
+# need_server NAME copies the binary NAME out of the Debian package of that name. Installing the package would also enable
+# and start a system service.
+need_server() {
+  ! command -v "$1" >/dev/null && command -v apt-get >/dev/null || return 0
+  local at status=0
+  at=$(mktemp -d)
+  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download "$1" && dpkg-deb -x "$1"_*.deb . &&
+    install "usr/sbin/$1" /usr/local/bin/) >/dev/null || status=1
+  rm -rf "$at"
+  return $status
+}
+
+# need_postgres installs PostgreSQL without the default database cluster, so that no server starts.
+need_postgres() {
+  ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null && command -v apt-get >/dev/null || return 0
+  local settings=/etc/postgresql-common/createcluster.d/foci-ci.conf status=0
+  mkdir -p "${settings%/*}" && echo 'create_main_cluster = false' >"$settings" && apt_install postgresql || status=1
+  rm -f "$settings"
+  # Without a cluster, the unit runs no process. The machine may have no systemd.
+  systemctl disable --now postgresql.service >/dev/null 2>&1 || true
+  return $status
+}
+
+# need_conda PROGRAM=PACKAGE… copies each missing program out of its conda-forge package, if micromamba
+# is available. The programs must not depend on other files of their packages.
+need_conda() {
+  local pair at programs=() packages=() status=0
+  for pair; do
+    command -v "${pair%%=*}" >/dev/null || { programs+=("${pair%%=*}"); packages+=("${pair#*=}"); }
+  done
+  [ ${#programs[@]} -gt 0 ] || return 0
+  command -v micromamba >/dev/null || { echo "micromamba is missing, so install these yourself: ${programs[*]}" >&2; return 0; }
+  at=$(mktemp -d)
+  (micromamba create -q -y -p "$at/env" -c conda-forge "${packages[@]}" &&
+    cd "$at/env/bin" && install "${programs[@]}" /usr/local/bin/) >/dev/null || status=1
+  rm -rf "$at"
+  return $status
+}
+
+glewlwyd_cache=${XDG_CACHE_HOME:-~/.cache}/foci-glewlwyd
+
+# need_glewlwyd unpacks the OpenID provider of the browser tests into glewlwyd_cache, if apt-get is available.
+need_glewlwyd() {
+  [ -z "${GLEWLWYD_ROOT:-}" ] && [ ! -x /usr/bin/glewlwyd ] && command -v apt-get >/dev/null || return 0
+  [ -e "$glewlwyd_cache/complete" ] || { apt-get -qq update && test/console/fetch-glewlwyd.sh "$glewlwyd_cache"; }
+}
+
+# release_tools installs the programs that deploy/release.sh needs.
+release_tools() { need_conda goreleaser=goreleaser=2.11.2 syft=syft=1.44.0 helm=kubernetes-helm=4.2.0; }
+
+# browser_tools installs the programs that check and test the console.
+browser_tools() {
+  need_glewlwyd || return 1
+  [ -n "${CHROMIUM:-}" ] || command -v google-chrome >/dev/null || need chromium-headless-shell=chromium-headless-shell || return 1
+  npm --prefix test/console ci --prefer-offline
+}
+
+# tools installs the programs that the steps need, and those without which some tests are skipped.
+tools() {
+  need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
+    mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
+    stress-ng=stress-ng rsync=rsync setfacl=acl sqlite3=sqlite3 npm=npm || return 1
+  /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
+  need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
+  # TestDifferential needs exactly this release of MinIO.
+  need_conda minio=minio-server=2025.01.20.14.49.07 mc=minio-client=2025.08.13.08.35.41 \
+    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0 \
+    kube-apiserver=kubernetes-server=1.34.3 kube-controller-manager=kubernetes-server=1.34.3 \
+    etcd=etcd=3.4.16 docker-compose=docker-compose=5.5.1 || return 1
+  browser_tools
+}
