@@ -36,7 +36,6 @@ func (c *Config) nameLeaseTime() time.Duration { return min(c.Super.TTL/4, time.
 func (m *Machine) joinSessions() {
 	m.removalsFrom = m.now + m.cfg.nameLeaseTime()*5/4
 	m.startSurvey()
-	m.spawn(m.watchTree)
 }
 
 func (m *Machine) startSurvey() {
@@ -60,7 +59,7 @@ func (m *Machine) survey(t *task) {
 		m.aloneSince = m.now // Another session may have come and gone since the last lease.
 	}
 	// The name lease must not outlast this session's lease, because a new session does not wait for a recovered one.
-	m.aloneUntil = min(asked+duration, m.beatSent+m.cfg.leaseTime())
+	m.aloneUntil = min(asked+duration, m.leaseEnd())
 	m.removalsFrom, m.surveyAt = longAgo, asked+duration/4
 }
 

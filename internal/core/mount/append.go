@@ -26,7 +26,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 	if end, err = c.Write(h, AtEnd, data); err == ErrWait {
 		return 0, err
 	}
-	m.endHold(h)
+	h.endHold()
 	if more && err == nil {
 		hold := m.Begin()
 		hold.pin([]*page{m.page(m.cachedPageOf(h.ino))})
@@ -34,7 +34,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 		m.spawn(func(t *task) {
 			t.wait(func() bool { return h.hold != hold || h.file == nil }, hold.start+m.cfg.Super.TTL)
 			if h.hold == hold {
-				m.endHold(h)
+				h.endHold()
 			}
 		})
 	}
@@ -42,7 +42,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 }
 
 // endHold stops holding the file's lease for an incomplete append, so that other mounts can take the lease.
-func (m *Machine) endHold(h *Handle) {
+func (h *Handle) endHold() {
 	if h.hold != nil {
 		h.hold.End()
 		h.hold = nil

@@ -133,7 +133,7 @@ func (m *Machine) forgetBlock(b *block) {
 // mayUpload reports whether another upload may start. While the store refuses blocks, one block at a time is enough
 // to find out whether there is space again.
 func (m *Machine) mayUpload() bool {
-	return m.uploading == 0 || m.stalled == 0 && m.uploading < maxUploads && m.uploadingBytes < maxUploadBytes
+	return m.uploading == 0 || !m.isStalled() && m.uploading < maxUploads && m.uploadingBytes < maxUploadBytes
 }
 
 func (m *Machine) startUploads() {

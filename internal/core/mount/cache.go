@@ -2,6 +2,7 @@ package mount
 
 import (
 	"container/list"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -138,16 +139,36 @@ func (m *Machine) measure(p *page) {
 	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)+shedOverhead*len(p.shed)+p.replayedBytes()))
 }
 
-// beginLease records that the mount has taken the lease of a page.
-func (m *Machine) beginLease(p *page) {
+// keepLeased exempts a page from eviction when its lease begins.
+func (m *Machine) keepLeased(p *page) {
 	m.evictable.Remove(p.element)
 	m.unmarkSheddable(p)
-	p.element, p.emptying = nil, false
-	p.lease, p.heldSince, p.usedAt, p.wantLease = leaseHeld, m.now, m.now, false
-	p.changedIn, p.committedIn = 0, 0
-	m.leased = append(m.leased, p)
+	p.element = nil
 	m.leasedBytes += p.size
+}
+
+// allowEviction undoes keepLeased when the lease has ended.
+func (m *Machine) allowEviction(p *page) {
+	p.element = m.evictable.PushBack(p)
+	m.leasedBytes -= p.size
+	m.markSheddable(p)
+}
+
+// beginLease records that the mount has taken the lease of a page.
+func (m *Machine) beginLease(p *page) {
+	m.keepLeased(p)
+	p.lease, p.heldSince, p.usedAt, p.wantLease = leaseHeld, m.now, m.now, false
+	p.changedIn, p.committedIn, p.emptying = 0, 0, false
+	m.leased = append(m.leased, p)
 	m.reviewLeasesAt(m.now + m.cfg.IdleRelease)
+}
+
+// beginRelease records that the writes which release the leases of some pages are about to start.
+func (m *Machine) beginRelease(pages []*page) {
+	for _, p := range pages {
+		p.lease, p.validAt = leaseReleasing, min(m.now, m.leaseEnd())
+	}
+	m.leased = slices.DeleteFunc(m.leased, func(p *page) bool { return p.lease == leaseReleasing })
 }
 
 // endLease records that the mount has released the lease of a page.
@@ -156,9 +177,7 @@ func (m *Machine) endLease(p *page) {
 		p.yieldUntil = m.now + m.cfg.MinHold
 	}
 	p.lease, p.recalled, p.promised = noLease, false, false
-	p.element = m.evictable.PushBack(p)
-	m.leasedBytes -= p.size
-	m.markSheddable(p)
+	m.allowEviction(p)
 }
 
 // evict drops the least recently used content and pages until the cache fits its limit. Leased pages cannot be

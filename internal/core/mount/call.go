@@ -68,7 +68,7 @@ type abort struct{ err error }
 
 // Begin starts a call.
 func (m *Machine) Begin() *Call {
-	m.now++
+	m.tick()
 	return &Call{
 		m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, namesSince: longAgo,
 		losses: m.loss.count, staleLink: -1, progress: progress{restarts: m.restarts},
@@ -86,7 +86,8 @@ func (c *Call) End() {
 	}
 	c.used = nil
 	if c.freezing && c.restarts == c.m.restarts {
-		c.freezing, c.m.freezeWanted, c.m.needsRun = false, notFrozen, true
+		c.freezing = false
+		c.m.wantStage(notFrozen)
 	}
 }
 
@@ -193,13 +194,12 @@ func (c *Call) enterToChange() {
 	if c.admitted || c.unlocking {
 		return
 	}
-	u := &m.untrimmed
-	if c.batchIsFull() || u.bytes > 2*maxJournalBytes || u.garbageItems() > 2*maxGarbageItems {
+	if c.batchIsFull() || m.farBehind() {
 		c.waitForStore()
 	}
 	if m.leasedBytes > m.cfg.CacheBytes {
 		m.relieveCache()
-		if m.leasedBytes > 2*m.cfg.CacheBytes && !(c.deleting && m.stalled != 0) {
+		if m.leasedBytes > 2*m.cfg.CacheBytes && !(c.deleting && m.isStalled()) {
 			c.waitForStore()
 		}
 	}
@@ -220,7 +220,7 @@ func (c *Call) waitForStore() {
 // refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. A refused
 // block counts only once it has been refused again during the call, because the caller may just have freed space.
 func (c *Call) refusal() Errno {
-	if m := c.m; m.stalled != 0 && m.blockRefusedAt >= c.start {
+	if m := c.m; m.isStalled() && m.blockRefusedAt >= c.start {
 		return m.stalled
 	}
 	return c.m.stuck
@@ -298,8 +298,7 @@ func (c *Call) retry(ino Ino, missing fsformat.PageID) {
 	if c.retries++; c.retries > 3 {
 		c.damaged(missing)
 	}
-	c.m.now++
-	c.since = c.m.now
+	c.since = c.m.tick()
 }
 
 // damaged fails the call because a page lacks something that must exist.
@@ -311,14 +310,15 @@ func (c *Call) damaged(id fsformat.PageID) {
 	m := c.m
 	if !m.cfg.ReadOnly && m.stuck == 0 {
 		if !c.doubting {
-			c.doubting, c.doubtedAt, m.beatWanted, m.needsRun = true, m.now, true, true
+			c.doubting, c.doubtedAt = true, m.now
+			m.requestBeat()
 		}
 		if m.beatSent < c.doubtedAt {
 			c.wait()
 		}
 	}
 	m.reportDamage(id.Key())
-	m.needsRun = true
+	m.wake()
 	c.fail(EIO)
 }
 

@@ -44,8 +44,7 @@ func (m *Machine) readCatalog(t *task) bool {
 func (m *Machine) requireCatalog(t *task) {
 	for !m.readCatalog(t) {
 		if !m.ready {
-			m.fail(EIO)
-			t.halt()
+			t.failMount(EIO)
 		}
 		t.sleep(m.cfg.Super.TTL)
 	}

@@ -59,6 +59,14 @@ func (m *Machine) noteCommit(slot *fsformat.Slot, size int) {
 	m.committedBlocks = slot.NextBlock
 }
 
+// noteNewPage queues a page that the store does not have yet.
+func (m *Machine) noteNewPage(p *page) { m.unstoredPages = append(m.unstoredPages, p) }
+
+// farBehind reports whether changes must wait for the journal to be trimmed.
+func (m *Machine) farBehind() bool {
+	return m.untrimmed.bytes > 2*maxJournalBytes || m.untrimmed.garbageItems() > 2*maxGarbageItems
+}
+
 // trimAt returns when the next checkpoint of all pages is due.
 func (m *Machine) trimAt() time.Duration {
 	u := &m.untrimmed
@@ -78,7 +86,8 @@ func (m *Machine) trimAt() time.Duration {
 // reviewLeasesAt makes the checkpoint task look for leases to release, at the given time or earlier.
 func (m *Machine) reviewLeasesAt(at time.Duration) {
 	if !m.reviewWanted || at < m.reviewAt {
-		m.reviewWanted, m.reviewAt, m.needsRun = true, at, true
+		m.reviewWanted, m.reviewAt = true, at
+		m.wake()
 	}
 }
 
@@ -90,12 +99,15 @@ func (m *Machine) relieveCache() {
 	}
 }
 
-func (m *Machine) nextCheckpointWork() time.Duration {
+// nextReview returns when the checkpoint task must look for leases to release.
+func (m *Machine) nextReview() time.Duration {
 	if m.reviewWanted {
-		return min(m.reviewAt, m.trimAt())
+		return m.reviewAt
 	}
-	return m.trimAt()
+	return never
 }
+
+func (m *Machine) nextCheckpointWork() time.Duration { return min(m.nextReview(), m.trimAt()) }
 
 func (m *Machine) runCheckpoints(t *task) {
 	for {
@@ -103,7 +115,7 @@ func (m *Machine) runCheckpoints(t *task) {
 			t.wait(func() bool { return m.nextCheckpointWork() < at }, at)
 			continue
 		}
-		if m.reviewWanted && m.reviewAt <= m.now {
+		if m.nextReview() <= m.now {
 			m.release(t, m.closeLeases())
 		}
 		if m.trimAt() <= m.now {
@@ -201,10 +213,7 @@ func (m *Machine) release(t *task, pages []*page) {
 	if born >= m.stored.First {
 		m.trim(t)
 	}
-	for _, p := range pages {
-		p.lease, p.validAt = leaseReleasing, min(m.now, m.beatSent+m.cfg.leaseTime())
-	}
-	m.leased = slices.DeleteFunc(m.leased, func(p *page) bool { return p.lease == leaseReleasing })
+	m.beginRelease(pages)
 	m.writeBack(t, pages)
 }
 
@@ -272,7 +281,7 @@ func (m *Machine) writeImage(t *task, im image) {
 	rev, ok := t.swap(p.ID.Key(), p.revision, im.encoded)
 	m.stats.PagesWritten++
 	if !ok && p.lease != leaseReleasing {
-		m.abandon(t, EIO) // only a recovery writes a page that has changes in this session's journal
+		t.abandon(EIO) // only a recovery writes a page that has changes in this session's journal
 	}
 	p.Holder, p.Applied, p.Born, p.revision = im.header.Holder, im.header.Applied, im.header.Born, rev
 	p.History = im.header.History
@@ -296,7 +305,7 @@ func (m *Machine) trim(t *task) {
 	}
 	m.writeBack(t, changed)
 	m.writeTrash(t, m.id, last, generation, u.delayed, u.due)
-	m.record.First, m.record.NextBlock, m.beatWanted = last+1, nextBlock, true
+	m.recordTrim(last+1, nextBlock)
 	t.until(func() bool { return m.stored.First > last })
 
 	m.trimming++

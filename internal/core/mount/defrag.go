@@ -81,9 +81,17 @@ func (m *Machine) checkFragmentation(s stripeID) {
 
 func (m *Machine) queueRewrite(s stripeRef) {
 	if !m.fragmented[s] {
-		m.fragmented[s], m.needsRun = true, true
+		m.fragmented[s] = true
 		m.defragQueue = append(m.defragQueue, s)
+		m.wake()
 	}
+}
+
+// takeDefragError returns and forgets the reason why the last rewrite of a stripe failed, or returns 0.
+func (m *Machine) takeDefragError(s stripeRef) Errno {
+	errno := m.defragErrors[s]
+	delete(m.defragErrors, s)
+	return errno
 }
 
 // limitFragmentation makes a write wait while a stripe has far too many extents.
@@ -92,8 +100,7 @@ func (c *Call) limitFragmentation(s *stripe) {
 	if len(s.extents) <= hardExtentFactor*int(m.cfg.Super.MaxExtents) {
 		return
 	}
-	if errno := m.defragErrors[s.stripeRef]; errno != 0 {
-		delete(m.defragErrors, s.stripeRef)
+	if errno := m.takeDefragError(s.stripeRef); errno != 0 {
 		c.fail(errno)
 	}
 	m.queueRewrite(s.stripeRef)
@@ -121,18 +128,8 @@ func (m *Machine) rewrite(t *task, ref stripeRef) error {
 	var plan rewritePlan
 	carried := map[fsformat.BlockID][]byte{}
 	err := t.call(func(c *Call) (err error) {
-		defer c.finish(&err)
-		c.enterToChange()
-		s := c.findStripe(c.leaseNode(ref.ino), ref.index, c.leaseMap)
-		plan = m.planRewrite(s.extents)
-		for _, id := range blocksOf(plan.old) {
-			if b := m.unstored[id]; b != nil && b.carried {
-				m.sealBlock(b) // The copy would lack later writes to the block.
-				carried[id] = b.data
-			}
-		}
-		plan.old = slices.DeleteFunc(plan.old, func(e fsformat.Extent) bool { return m.unstored[e.Block] != nil && carried[e.Block] == nil })
-		return nil
+		plan, err = c.beginRewrite(ref, carried)
+		return err
 	})
 	old := plan.old
 	if err != nil || len(old) == 0 {
@@ -159,6 +156,26 @@ func (m *Machine) rewrite(t *task, ref stripeRef) error {
 		}
 	})
 	return t.call(func(c *Call) error { return c.installRewrite(ref, plan, data, unreadable) })
+}
+
+// beginRewrite plans the rewrite of a stripe, without the blocks that wait for their upload. It adds the content of
+// the plan's carried blocks to carried.
+func (c *Call) beginRewrite(ref stripeRef, carried map[fsformat.BlockID][]byte) (plan rewritePlan, err error) {
+	defer c.finish(&err)
+	m := c.m
+	c.enterToChange()
+	s := c.findStripe(c.leaseNode(ref.ino), ref.index, c.leaseMap)
+	plan = m.planRewrite(s.extents)
+	for _, id := range blocksOf(plan.old) {
+		if b := m.unstored[id]; b != nil && b.carried {
+			m.sealBlock(b) // The copy would lack later writes to the block.
+			carried[id] = b.data
+		}
+	}
+	plan.old = slices.DeleteFunc(plan.old, func(e fsformat.Extent) bool {
+		return m.unstored[e.Block] != nil && carried[e.Block] == nil
+	})
+	return plan, nil
 }
 
 // installRewrite moves the live parts of the plan's extents to a new block. data holds their content, starting at the

@@ -80,8 +80,29 @@ func (m *Machine) acknowledgeFreezes(t *task) {
 		m.checkpointAll(t)
 		t.until(func() bool { return m.deleting == 0 })
 		if pending() && m.stored.First > m.lastSlot() {
-			m.record.Frozen, m.beatWanted = m.freeze.ID(), true
+			m.recordFreeze(m.freeze)
 		}
+	}
+}
+
+// beginFreeze starts a freeze that this mount owns. The mount's previous freeze must have ended.
+func (m *Machine) beginFreeze() {
+	m.freezerRunning, m.freezeWanted, m.freezeErr = true, frozen, 0
+	m.snapshotWanted, m.taken = false, fsformat.Snapshot{}
+	m.spawn(m.runFreeze)
+}
+
+// wantStage asks the mount's own freeze to move to a stage. The stage notFrozen ends or cancels the freeze.
+func (m *Machine) wantStage(stage freezeStage) {
+	m.freezeWanted = stage
+	m.wake()
+}
+
+// requestSnapshot asks for a snapshot during the mount's own freeze.
+func (m *Machine) requestSnapshot() {
+	if !m.snapshotWanted {
+		m.snapshotWanted = true
+		m.wake()
 	}
 }
 
@@ -148,9 +169,7 @@ func (c *Call) Freeze() (err error) {
 			c.wait()
 		}
 		c.freezing = true
-		m.freezerRunning, m.freezeWanted, m.freezeErr = true, frozen, 0
-		m.snapshotWanted, m.taken = false, fsformat.Snapshot{}
-		m.spawn(m.runFreeze)
+		m.beginFreeze()
 	}
 	if m.freezeErr == 0 && m.freezeReached != frozen {
 		c.wait()
@@ -180,11 +199,13 @@ func (c *Call) advanceFreeze(stage freezeStage) (err error) {
 		// freeze has lasted until this call.
 		if m.beatSent < c.start {
 			if !c.admitted {
-				c.admitted, m.beatWanted, m.needsRun = true, true, true
+				c.admitted = true
+				m.requestBeat()
 			}
 			c.wait()
 		}
-		c.confirmed, m.freezeWanted, m.needsRun = true, stage, true
+		c.confirmed = true
+		m.wantStage(stage)
 	}
 	if m.freezeReached != stage && m.freezeReached != notFrozen {
 		c.wait()

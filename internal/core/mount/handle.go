@@ -49,10 +49,10 @@ type lossReport struct {
 	reported, reportedAtClose bool
 }
 
-// reportLoss returns the error of a loss that the call must report, or 0. The handle may be nil.
-func (c *Call) reportLoss(h *Handle) Errno {
-	l := &c.m.loss
-	if l.count == 0 || l.reported && c.losses == l.count && (h == nil || h.losses == l.count) {
+// report returns the error of a loss that a call must report, or 0. atBegin is the count when the call began. The
+// handle may be nil.
+func (l *lossReport) report(h *Handle, atBegin uint64) Errno {
+	if l.count == 0 || l.reported && atBegin == l.count && (h == nil || h.losses == l.count) {
 		return 0
 	}
 	if l.reported = true; h != nil {
@@ -61,14 +61,26 @@ func (c *Call) reportLoss(h *Handle) Errno {
 	return l.errno
 }
 
-// reportLossAtClose is like reportLoss, but leaves the loss for an fsync to report again.
-func (c *Call) reportLossAtClose(h *Handle) Errno {
-	l := &c.m.loss
-	if l.count == 0 || (l.reported || l.reportedAtClose) && c.losses == l.count && max(h.losses, h.lossesAtClose) == l.count {
+// reportAtClose is like report, but leaves the loss for an fsync to report again.
+func (l *lossReport) reportAtClose(h *Handle, atBegin uint64) Errno {
+	if l.count == 0 || (l.reported || l.reportedAtClose) && atBegin == l.count && max(h.losses, h.lossesAtClose) == l.count {
 		return 0
 	}
 	l.reportedAtClose, h.lossesAtClose = true, l.count
 	return l.errno
+}
+
+// loseSession marks the files that a lost session affects, before the mount discards the session's state. It returns
+// the error for the lost changes, or 0 if all changes are committed.
+func (m *Machine) loseSession() (errno Errno) {
+	if m.lastSlot() > m.committed {
+		errno = m.lost
+		m.loss = lossReport{count: m.loss.count + 1, errno: errno}
+	}
+	m.noteIncomplete()
+	m.failHandles()
+	m.unlocks = 0
+	return errno
 }
 
 // failHandles disables the handles whose changes or locks end with the session.
@@ -111,16 +123,43 @@ func (m *Machine) noteIncomplete() {
 	}
 }
 
-func (c *Call) newHandle(ino Ino) *Handle {
-	m := c.m
+// takeIncomplete returns and forgets the reason why a closed file has lost writes, or returns 0.
+func (m *Machine) takeIncomplete(ino Ino) Errno {
+	errno := m.incomplete[ino]
+	delete(m.incomplete, ino)
+	return errno
+}
+
+// newHandle opens a file for a call that began at the given time.
+func (m *Machine) newHandle(ino Ino, began time.Duration) *Handle {
 	f := m.files[ino]
 	if f == nil {
 		f = &openFile{}
 		m.files[ino] = f
 	}
 	f.handles++
-	f.openedAt, f.lookups = max(f.openedAt, c.start), 0
+	f.openedAt, f.lookups = max(f.openedAt, began), 0
 	return &Handle{ino: ino, file: f, losses: m.loss.count}
+}
+
+// closeHandle closes a handle. It reports whether that was the last handle of one of the [originals].
+func (m *Machine) closeHandle(h *Handle) (releasedOriginal bool) {
+	f := h.file
+	h.file = nil
+	f.handles--
+	if f.handles != 0 || m.files[h.ino] != f {
+		return false
+	}
+	delete(m.files, h.ino)
+	return f.original
+}
+
+// noteLockChange lets the calls that wait for a lock try again.
+func (m *Machine) noteLockChange() {
+	m.unlocks++
+	if m.callWake != never {
+		m.wake()
+	}
 }
 
 func (c *Call) useHandle(h *Handle) {
@@ -145,8 +184,8 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	c.prefetch(c.m.cachedPageOf(ino), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)
-	h = c.newHandle(ino)
-	if c.m.stalled == 0 && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
+	h = c.m.newHandle(ino, c.start)
+	if !c.m.isStalled() && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
 		h.file.original = true
 	}
 	return h, c.attr(n), nil
@@ -185,7 +224,7 @@ func (c *Call) StaleLink() int { return c.staleLink }
 func (c *Call) Sync(h *Handle) (err error) {
 	defer c.finish(&err)
 	c.require(h == nil || h.file != nil, EBADF)
-	if errno := c.reportLoss(h); errno != 0 {
+	if errno := c.m.loss.report(h, c.losses); errno != 0 {
 		return errno
 	}
 	c.enter()
@@ -229,7 +268,7 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	}
 	c.dropOwnerLocks(h, owner)
 	if h.wrote {
-		if errno := c.reportLossAtClose(h); errno != 0 {
+		if errno := c.m.loss.reportAtClose(h, c.losses); errno != 0 {
 			return errno
 		}
 		c.require(c.m.fatal == 0, c.m.fatal)
@@ -274,13 +313,9 @@ func (c *Call) Release(h *Handle) error {
 	if err == ErrWait {
 		return err
 	}
-	if h.file.handles--; h.file.handles == 0 && c.m.files[h.ino] == h.file {
-		delete(c.m.files, h.ino)
-		if h.file.original {
-			c.m.noteReleasedOriginal(h.ino)
-		}
+	if c.m.closeHandle(h) {
+		c.m.noteReleasedOriginal(h.ino)
 	}
-	h.file = nil
 	return err
 }
 
@@ -299,3 +334,9 @@ func (c *Call) cleanUp(h *Handle) (err error) {
 
 // working reports whether the mount still accepts calls.
 func (m *Machine) working() bool { return m.fatal == 0 && !m.closing }
+
+// beginClosing makes the mount reject further calls and end its session.
+func (m *Machine) beginClosing() {
+	m.closing = true
+	m.wake()
+}

@@ -65,7 +65,8 @@ func (m *Machine) lastSlot() uint64 {
 func (m *Machine) extendBatch(n int) *batch {
 	b := m.batch
 	if !b.used {
-		b.used, b.began, m.needsRun = true, m.now, true
+		b.used, b.began = true, m.now
+		m.wake()
 	}
 	if b.bytes += n; b.bytes > maxBatchBytes/2 {
 		m.flushUpTo(b.slot)
@@ -86,7 +87,8 @@ func (m *Machine) garbage(due bool) *fsformat.Garbage {
 // flushUpTo asks for a slot to be written without waiting for the flush interval.
 func (m *Machine) flushUpTo(slot uint64) {
 	if slot > m.flushWanted {
-		m.flushWanted, m.needsRun = slot, true
+		m.flushWanted = slot
+		m.wake()
 	}
 }
 
@@ -133,7 +135,7 @@ func (m *Machine) createPage(id fsformat.PageID) *page {
 	p.arrivedAt, p.Generation = m.now, m.catalog.Generation
 	m.beginLease(p)
 	m.enlist(p)
-	m.unstoredPages = append(m.unstoredPages, p)
+	m.noteNewPage(p)
 	return p
 }
 
@@ -151,10 +153,7 @@ func (m *Machine) flushJournal(t *task) {
 			continue
 		}
 		m.storeSlot(t, b.slot, &slot)
-		m.committed = b.slot
-		for _, p := range b.pages {
-			p.undoFlushing, p.committedIn = nil, b.slot
-		}
+		m.noteCommitted(b)
 		m.reviewStall()
 	}
 }
@@ -171,25 +170,31 @@ func (m *Machine) storeSlot(t *task, n uint64, slot *fsformat.Slot) {
 	slot.Generation = m.catalog.Generation
 	data := slot.Encode()
 	m.writeSlot(t, n, data)
-	if m.written == 0 {
-		m.firstGeneration = slot.Generation
-	}
-	m.written, m.lastGeneration = n, slot.Generation
-	m.record.Inodes = slot.Inodes
+	m.noteWritten(n, slot.Generation)
+	m.recordBalance(slot.Inodes)
 	m.stats.SlotsWritten++
 	m.commitCarried(slot)
 	m.noteCommit(slot, len(data))
 }
 
-// cut closes the open batch and returns its slot. The changes are sorted by page.
+// cut closes the open batch and returns its slot.
 func (m *Machine) cut() fsformat.Slot {
-	b := m.batch
-	m.batch = &batch{slot: b.slot + 1}
+	b, changes := m.closeBatch()
 	m.carryNewBlocks(b)
 	for _, block := range b.blocks {
 		m.sealBlock(block)
 	}
-	slot := fsformat.Slot{NextBlock: m.nextBlock, Delayed: b.delayed, Due: b.due, Inodes: m.balance}
+	slot := fsformat.Slot{
+		Changes: changes, NextBlock: m.nextBlock, Delayed: b.delayed, Due: b.due, Inodes: m.balance,
+	}
+	m.attachParts(b, &slot)
+	return slot
+}
+
+// closeBatch opens the next batch. It returns the closed batch and its changes, which are sorted by page.
+func (m *Machine) closeBatch() (b *batch, changes []fsformat.PageChange) {
+	b = m.batch
+	m.batch = &batch{slot: b.slot + 1}
 	slices.SortFunc(b.pages, func(a, b *page) int { return a.ID.Compare(b.ID) })
 	for _, p := range b.pages {
 		change := fsformat.PageChange{Page: p.ID, Created: p.Born == b.slot, Rows: make([]fsformat.Row, 0, len(p.undoOpen))}
@@ -198,12 +203,33 @@ func (m *Machine) cut() fsformat.Slot {
 				m.logRow(&change, fsformat.Row{Key: key, Value: value}, p.undoOpen[key])
 			}
 		}
-		slot.Changes = append(slot.Changes, change)
+		changes = append(changes, change)
 		p.undoOpen, p.undoFlushing = nil, p.undoOpen
 	}
-	m.attachParts(b, &slot)
-	return slot
+	return b, changes
 }
+
+// noteWritten records that slot n is stored.
+func (m *Machine) noteWritten(n uint64, g fsformat.Generation) {
+	if m.written == 0 {
+		m.firstGeneration = g
+	}
+	m.written, m.lastGeneration = n, g
+}
+
+// noteCommitted records that all changes of a closed batch are stored.
+func (m *Machine) noteCommitted(b *batch) {
+	m.committed = b.slot
+	for _, p := range b.pages {
+		p.undoFlushing, p.committedIn = nil, b.slot
+	}
+}
+
+// noteUnlinked records the removal of a name that may be committed ahead of the open batch.
+func (m *Machine) noteUnlinked(u unlink) { m.batch.unlinks = append(m.batch.unlinks, u) }
+
+// noteReaped records the deletion of a file's rows, which may be committed ahead of the open batch.
+func (m *Machine) noteReaped(ino Ino) { m.batch.reaped = append(m.batch.reaped, ino) }
 
 // writeSlot commits a slot. If the slot already holds a seal, the session is lost.
 func (m *Machine) writeSlot(t *task, n uint64, data []byte) {
@@ -212,9 +238,9 @@ func (m *Machine) writeSlot(t *task, n uint64, data []byte) {
 		for seq := m.committedBlocks; seq < m.nextBlock; seq++ {
 			m.deleteBlock(t, fsformat.BlockID{Session: m.id, Seq: seq})
 		}
-		m.abandon(t, EIO)
+		t.abandon(EIO)
 	}
 	if _, ok := t.swapInOrder(key, revision{}, data, m.slotOrder()); !ok {
-		m.abandon(t, EIO)
+		t.abandon(EIO)
 	}
 }

@@ -110,7 +110,7 @@ func (m *Machine) load(t *task, p *page) {
 		if holder.id == m.id {
 			// The page was unreadable when the mount checked the outcome of a write to it. Only a recovery can
 			// tell which changes the page lacks.
-			m.abandon(t, EIO)
+			t.abandon(EIO)
 		}
 		if blocked != nil && s.Tenure > blocked.Tenure {
 			released := s

@@ -131,8 +131,7 @@ func (c *Call) saveLocks(h *Handle, n *node, locks []fsformat.Lock) {
 	key := n.ino.RowKey(fsformat.LocksRow)
 	if value := fsformat.EncodeLocks(locks); value != n.page.Get(key) {
 		m.setRow(n.page, key, value)
-		m.unlocks++
-		m.needsRun = m.needsRun || m.callWake != never
+		m.noteLockChange()
 	}
 	h.file.locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.id })
 }

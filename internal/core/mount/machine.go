@@ -64,7 +64,7 @@ func New(cfg Config) *Machine {
 		space:      space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo, reportedAt: never},
 	}
 	if m.cfg.ReadOnly {
-		m.ready = true
+		m.markReady()
 		m.spawn(m.watchReadOnly)
 	} else {
 		m.spawn(func(t *task) { m.startSession(t, 0) })
@@ -74,7 +74,18 @@ func New(cfg Config) *Machine {
 
 // SetTime sets the current time. The machine's time grows with every call, even if the clock is coarse,
 // because the order of times decides whether a cached page is fresh enough for an operation.
-func (m *Machine) SetTime(t Time) { m.now, m.wall = max(t.Mono, m.now+1), t.Wall }
+func (m *Machine) SetTime(t Time) { m.setTime(t) }
+
+func (m *Machine) setTime(t Time) { m.now, m.wall = max(t.Mono, m.now+1), t.Wall }
+
+// tick returns a time that is later than all earlier times.
+func (m *Machine) tick() time.Duration {
+	m.now++
+	return m.now
+}
+
+// wake asks for a Run, because a task or a call may be able to continue.
+func (m *Machine) wake() { m.needsRun = true }
 
 // NeedsRun reports whether Run has work to do before [Output.Wake].
 func (m *Machine) NeedsRun() bool { return m.needsRun }
@@ -83,8 +94,7 @@ func (m *Machine) NeedsRun() bool { return m.needsRun }
 // from goroutines that are not locked to an OS thread, as [iter.Pull] requires.
 func (m *Machine) Run() Output {
 	m.limits.renew(m.now)
-	for m.needsRun = true; m.needsRun; {
-		m.needsRun = false
+	for again := true; again; again = m.needsRun {
 		m.runTasks()
 		switch {
 		case m.fatal != 0:
@@ -94,6 +104,11 @@ func (m *Machine) Run() Output {
 		}
 	}
 	m.evict()
+	return m.takeOutput()
+}
+
+// takeOutput returns the effects since its last call.
+func (m *Machine) takeOutput() Output {
 	out := m.out
 	out.Wake = m.nextWake()
 	m.out = Output{}
@@ -111,13 +126,6 @@ func (m *Machine) fail(errno Errno) {
 	if m.fatal == 0 {
 		m.fatal = errno
 	}
-}
-
-// failRemoved stops a mount whose file system has been removed. It does not return.
-func (m *Machine) failRemoved(t *task) {
-	m.emit(Event{Kind: FileSystemRemoved})
-	m.fail(ESTALE)
-	t.halt()
 }
 
 // Position returns the journal slot that will hold a change which is made now.

@@ -30,7 +30,7 @@ func (c *Call) Create(dir Ino, name string, spec NewNode) (a Attr, err error) {
 func (c *Call) CreateFile(dir Ino, name string, spec NewNode) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	a = c.create(dir, name, spec)
-	h = c.newHandle(a.Ino)
+	h = c.m.newHandle(a.Ino, c.start)
 	h.changed = true
 	return h, a, nil
 }

@@ -223,21 +223,25 @@ func (m *Machine) newPage(kind fsformat.PageKind) *page {
 	return m.createPage(fsformat.PageID{Kind: kind, Num: fsformat.PageNumber(m.id, m.pagesCreated)})
 }
 
+// newInode returns an unused inode number and its leased page.
+func (m *Machine) newInode(isDir bool) (*page, Ino) {
+	if isDir {
+		p := m.newPage(fsformat.DirectoryPage)
+		return p, p.ID.Ino(0)
+	}
+	if p := m.inodePage; p == nil || p.lease != leaseHeld || p.Tenure != 0 || m.nextIndex == int(m.cfg.Super.PageInodes) {
+		m.inodePage, m.nextIndex = m.newPage(fsformat.InodePage), 0
+	}
+	p, ino := m.inodePage, m.inodePage.ID.Ino(m.nextIndex)
+	p.usedAt = m.now
+	m.nextIndex++
+	return p, ino
+}
+
 // newNode allocates an inode, which the attempt saves when it ends.
 func (c *Call) newNode(inode fsformat.Inode) *node {
-	m := c.m
 	n := &node{Inode: inode, changed: true}
-	if n.is(fsformat.ModeDir) {
-		n.page = m.newPage(fsformat.DirectoryPage)
-		n.ino = n.page.ID.Ino(0)
-	} else {
-		if p := m.inodePage; p == nil || p.lease != leaseHeld || p.Tenure != 0 || m.nextIndex == int(m.cfg.Super.PageInodes) {
-			m.inodePage, m.nextIndex = m.newPage(fsformat.InodePage), 0
-		}
-		n.page, n.ino = m.inodePage, m.inodePage.ID.Ino(m.nextIndex)
-		n.page.usedAt = m.now
-		m.nextIndex++
-	}
+	n.page, n.ino = c.m.newInode(n.is(fsformat.ModeDir))
 	c.nodes = append(c.nodes, n)
 	return n
 }

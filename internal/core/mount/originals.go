@@ -38,12 +38,11 @@ func (m *Machine) noteReleasedOriginal(ino Ino) {
 // mayBeReplaced reports whether a closed file that is not durable may be the replacement for the given file. A
 // call that began before the stall is not an attempt to end the stall, so mayBeReplaced treats every file as an
 // original for such a call.
-func (c *Call) mayBeReplaced(ino Ino) bool {
-	m := c.m
+func (m *Machine) mayBeReplaced(ino Ino, began time.Duration) bool {
 	if m.closedIn <= m.committed {
 		return false
 	}
-	if f := m.files[ino]; m.stalled == 0 || c.start < m.stalledAt || f != nil && f.original {
+	if f := m.files[ino]; !m.isStalled() || began < m.stalledAt || f != nil && f.original {
 		return true
 	}
 	at, ok := m.released[ino]

@@ -30,12 +30,12 @@ type unlink struct {
 // stays in order. So does the removal of one of the [originals].
 func (c *Call) noteUnlink(l Link, at place, n *node) {
 	m := c.m
-	if !m.spaceIsLow() || l.Ino.IsDir() || c.mayBeReplaced(l.Ino) {
+	if !m.spaceIsLow() || l.Ino.IsDir() || m.mayBeReplaced(l.Ino, c.start) {
 		return
 	}
 	_, open := at.page.undoOpen[at.key]
 	if _, flushing := at.page.undoFlushing[at.key]; !open && !flushing {
-		m.batch.unlinks = append(m.batch.unlinks, unlink{l, at.page.ID, at.key, n.Inode})
+		m.noteUnlinked(unlink{l, at.page.ID, at.key, n.Inode})
 	}
 }
 
@@ -62,7 +62,7 @@ func (m *Machine) overtake(t *task, n uint64, unlinks []unlink, reaped []Ino) {
 		o.slot.Inodes = m.record.Inodes - int64(len(o.slot.Delayed.Inodes))
 	}
 	m.storeSlot(t, n, &o.slot)
-	o.shrinkBatch()
+	m.shrinkBatch(&o.slot)
 }
 
 // get returns the committed value of a row, including the changes of the slot.
@@ -134,11 +134,11 @@ func (o *overtaking) reap(ino Ino) {
 	}
 }
 
-// shrinkBatch takes the stored slot's changes out of the open batch. Any number of files can therefore be deleted, and
-// other mounts can lease the pages that have no further changes.
-func (o *overtaking) shrinkBatch() {
-	m, b := o.m, o.m.batch
-	for _, change := range o.slot.Changes {
+// shrinkBatch takes an overtaking slot's changes out of the open batch. Any number of files can therefore be deleted,
+// and other mounts can lease the pages that have no further changes.
+func (m *Machine) shrinkBatch(slot *fsformat.Slot) {
+	b := m.batch
+	for _, change := range slot.Changes {
 		p := m.pages[change.Page]
 		for _, row := range change.Rows {
 			if p.undoOpen[row.Key] = row.Value; p.Get(row.Key) == row.Value {
@@ -150,8 +150,8 @@ func (o *overtaking) shrinkBatch() {
 		}
 	}
 	b.pages = slices.DeleteFunc(b.pages, func(p *page) bool { return p.undoOpen == nil })
-	b.delayed.Inodes = without(b.delayed.Inodes, o.slot.Delayed.Inodes)
-	b.due.Blocks = without(b.due.Blocks, o.slot.Due.Blocks)
+	b.delayed.Inodes = without(b.delayed.Inodes, slot.Delayed.Inodes)
+	b.due.Blocks = without(b.due.Blocks, slot.Due.Blocks)
 	b.bytes = garbageBytes * (b.delayed.Len() + b.due.Len())
 	for _, p := range b.pages {
 		b.bytes += pageChangeBytes

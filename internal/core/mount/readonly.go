@@ -23,7 +23,7 @@ func (m *Machine) watchReadOnly(t *task) {
 		t.sleep(m.cfg.Super.TTL)
 		obj := t.get(fsformat.SuperKey)
 		if super, err := fsformat.DecodeSuperblock(obj.data); obj.missing() || err == nil && super.ID != m.cfg.Super.ID {
-			m.failRemoved(t)
+			t.failRemoved()
 		}
 		m.confirmSnapshot(t)
 		for _, id := range slices.Sorted(maps.Keys(m.tails)) {

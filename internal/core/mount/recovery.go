@@ -37,7 +37,7 @@ func (r *slotRange) creation(id fsformat.PageID) uint64 {
 	return 0
 }
 
-// findChange relies on the order in which cut writes the changes of a slot.
+// findChange relies on the order in which closeBatch returns the changes of a slot.
 func findChange(s *fsformat.Slot, id fsformat.PageID) *fsformat.PageChange {
 	i, ok := slices.BinarySearchFunc(s.Changes, id, func(c fsformat.PageChange, id fsformat.PageID) int { return c.Page.Compare(id) })
 	if !ok {

@@ -48,8 +48,7 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 	c.checkSticky(fromDir, from)
 	c.checkSticky(toDir, to)
 	source := c.leaseTarget(from.Ino)
-	if errno := c.m.incomplete[from.Ino]; errno != 0 {
-		delete(c.m.incomplete, from.Ino)
+	if errno := c.m.takeIncomplete(from.Ino); errno != 0 {
 		c.fail(errno)
 	}
 	switch {

@@ -35,7 +35,7 @@ func (m *Machine) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
 	// If the generation differs, a recovery has saved and replaced the rows, and the caller's write fails.
 	stored := m.fetchPage(t, id, nil)
 	if stored.state == pageDamaged {
-		m.abandon(t, EIO) // The page must not be replaced while a repair may still bring its rows back.
+		t.abandon(EIO) // The page must not be replaced while a repair may still bring its rows back.
 	}
 	if stored.state == pageLoaded && stored.Generation == s.From {
 		m.savePage(t, id, stored.Rows, s)
@@ -48,7 +48,7 @@ const maxOverdraft = 4 << 20
 
 // reserveCopy accounts for the saved copy that a change of a leased page would cause.
 func (c *Call) reserveCopy(p *page) {
-	m, s := c.m, &c.m.space
+	m := c.m
 	g := m.catalog.Generation
 	if p.reservedIn == g || !m.catalog.Needs(fsformat.Span{From: p.Generation, To: g}) {
 		return
@@ -57,15 +57,25 @@ func (c *Call) reserveCopy(p *page) {
 	if p.shed != nil {
 		size += p.inlineBytes
 	}
-	if size > s.available && s.errno == ENOSPC && !c.unlocking {
-		m.noteShortage()
-		if s.overdraft >= maxOverdraft || s.overdraft >= maxOverdraft/4 && !c.deleting {
-			c.awaitCatalog() // The user may just have removed the snapshot.
-			c.fail(ENOSPC)
-		}
-		s.overdraft += size
+	if !m.takeForCopy(size, c.deleting, c.unlocking) {
+		c.awaitCatalog() // The user may just have removed the snapshot.
+		c.fail(ENOSPC)
 	}
-	s.available, p.reservedIn = max(s.available-size, 0), g
+	p.reservedIn = g
+}
+
+// takeForCopy takes the size of a saved copy from the available space or from the overdraft, and reports whether
+// there was room. A call that is unlocking always finds room.
+func (m *Machine) takeForCopy(size int64, deleting, unlocking bool) bool {
+	if size > m.space.available && m.space.errno == ENOSPC && !unlocking {
+		m.noteShortage()
+		if m.space.overdraft >= maxOverdraft || m.space.overdraft >= maxOverdraft/4 && !deleting {
+			return false
+		}
+		m.space.overdraft += size
+	}
+	m.space.available = max(m.space.available-size, 0)
+	return true
 }
 
 // loadFromSnapshot reads a page for a mount of a snapshot. Such a mount ignores leases and journals, and never has
@@ -97,7 +107,6 @@ func (m *Machine) fetchAt(t *task, id fsformat.PageID, snapshot fsformat.Generat
 func (m *Machine) confirmSnapshot(t *task) {
 	if m.cfg.Snapshot != 0 && m.readCatalog(t) && m.catalog.Find(m.cfg.Snapshot) == nil {
 		m.emit(Event{Kind: SnapshotRemoved})
-		m.fail(ESTALE)
-		t.halt()
+		t.failMount(ESTALE)
 	}
 }

@@ -60,23 +60,40 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 		t.until(func() bool { return len(m.abandonedWrites) == 0 })
 		m.recoverOwn(t, previous)
 	}
-	id := m.takeSessionID(t)
-	m.record = fsformat.Session{Beat: fsformat.FirstBeat, First: 1, Started: m.wall, PID: m.cfg.PID, Host: m.cfg.Host, Path: m.cfg.Path}
-	m.id = id
-	m.writeSession(t)
-	m.spawn(m.heartbeat)
+	m.openSession(t)
 	m.joinSessions()
+	m.spawn(m.watchTree)
 	// The session object exists before this read. A freeze that the read misses therefore waits for this session.
 	freeze := m.readFreeze(t)
 	m.spawn(func(t *task) { m.watchFreeze(t, freeze) })
-	for _, body := range []func(*task){m.flushJournal, m.runCheckpoints, m.watchRecalls, m.acknowledgeFreezes, m.defragment, m.watchTrash, m.watchSessions} {
-		m.spawn(body)
-	}
-	m.ready = true
-	m.emit(Event{Kind: SessionStarted, Session: id})
+	m.spawn(m.flushJournal)
+	m.spawn(m.runCheckpoints)
+	m.spawn(m.watchRecalls)
+	m.spawn(m.acknowledgeFreezes)
+	m.spawn(m.defragment)
+	m.spawn(m.watchTrash)
+	m.spawn(m.watchSessions)
+	m.markReady()
+	m.emit(Event{Kind: SessionStarted, Session: m.id})
 	t.until(func() bool { return m.closing })
 	m.endSession(t)
 }
+
+// openSession takes an ID, stores the session object and starts the heartbeat.
+func (m *Machine) openSession(t *task) {
+	m.id = m.takeSessionID(t)
+	m.record = fsformat.Session{
+		Beat: fsformat.FirstBeat, First: 1, Started: m.wall, PID: m.cfg.PID, Host: m.cfg.Host, Path: m.cfg.Path,
+	}
+	m.writeSession(t)
+	m.spawn(m.heartbeat)
+}
+
+// markReady lets calls run.
+func (m *Machine) markReady() { m.ready = true }
+
+// closeSession makes the heartbeat task remove the session object and stop the mount.
+func (m *Machine) closeSession() { m.ending = true }
 
 func (m *Machine) takeSessionID(t *task) fsformat.SessionID {
 	for {
@@ -84,8 +101,7 @@ func (m *Machine) takeSessionID(t *task) fsformat.SessionID {
 		counter, err := fsformat.DecodeCounter(obj.data)
 		if err != nil || counter.Last == fsformat.MaxSession {
 			m.reportDamage(fsformat.CounterKey)
-			m.fail(EIO)
-			t.halt()
+			t.failMount(EIO)
 		}
 		next := fsformat.Counter{Last: counter.Last + 1, Nonce: m.cfg.Nonce}
 		if _, ok := t.swap(fsformat.CounterKey, obj.revision, next.Encode()); ok {
@@ -102,8 +118,7 @@ func (m *Machine) heartbeat(t *task) {
 			// If another mount has marked the session dead, the object stays. Nothing is left to replay.
 			t.removeIf(m.id.Key(), m.revision)
 			t.remove(m.id.RecallKey())
-			m.fail(EBADF)
-			t.halt()
+			t.failMount(EBADF)
 		}
 		m.writeSession(t)
 	}
@@ -114,12 +129,12 @@ func (m *Machine) writeSession(t *task) {
 	m.record.Format2 = m.hasCatalog()
 	m.beatWanted = false
 	record, sent := m.record, m.now
-	if m.stalled != 0 {
+	if m.isStalled() {
 		record.Frozen = fsformat.CannotFreeze
 	}
 	rev, ok := t.swap(m.id.Key(), m.revision, record.Encode())
 	if !ok {
-		m.abandon(t, EIO)
+		t.abandon(EIO)
 	}
 	if m.now-m.beatSent > 2*m.cfg.heartbeatInterval() {
 		m.healthySince = m.now
@@ -127,39 +142,59 @@ func (m *Machine) writeSession(t *task) {
 	m.stored, m.revision, m.beatSent = record, rev, sent
 }
 
+// requestBeat asks for a heartbeat at once.
+func (m *Machine) requestBeat() {
+	m.beatWanted = true
+	m.wake()
+}
+
+// awaitNewBeat waits for the success of a heartbeat that has not been sent yet.
+func (m *Machine) awaitNewBeat(t *task) {
+	beat := m.record.Beat
+	m.requestBeat()
+	t.until(func() bool { return m.stored.Beat > beat })
+}
+
+// recordTrim announces the journal's new first slot, and the NextBlock of the slot before it.
+func (m *Machine) recordTrim(first, nextBlock uint64) {
+	m.record.First, m.record.NextBlock = first, nextBlock
+	m.requestBeat()
+}
+
+// recordFreeze acknowledges a freeze.
+func (m *Machine) recordFreeze(f fsformat.Freeze) {
+	m.record.Frozen = f.ID()
+	m.requestBeat()
+}
+
+// recordBalance sets the balance of the [tally] that the next heartbeat stores.
+func (m *Machine) recordBalance(inodes int64) { m.record.Inodes = inodes }
+
+// leaseEnd returns the time until which the last heartbeat lets the mount use its leases.
+func (m *Machine) leaseEnd() time.Duration { return m.beatSent + m.cfg.leaseTime() }
+
 // leasesValid reports whether no other mount can have decided yet that this session is dead.
-func (m *Machine) leasesValid() bool { return m.now < m.beatSent+m.cfg.leaseTime() }
+func (m *Machine) leasesValid() bool { return m.now < m.leaseEnd() }
 
 // endSession stores everything and removes the session object, which voids all leases and locks at once.
 func (m *Machine) endSession(t *task) {
-	m.freezeWanted = notFrozen
+	m.wantStage(notFrozen)
 	m.checkpointAll(t)
 	t.until(func() bool { return m.trimming == 0 && !m.freezerRunning })
 	m.depositBalance(t)
-	m.ending = true
-}
-
-// abandon gives up the session, as if the mount had crashed. It does not return.
-func (m *Machine) abandon(t *task, cause Errno) {
-	m.lost = cause
-	t.halt()
+	m.closeSession()
 }
 
 // restart discards a lost session and starts the next one.
 func (m *Machine) restart() {
 	m.stopTasks()
-	event := Event{Kind: SessionLost, Session: m.id}
-	if m.lastSlot() > m.committed {
-		event.Err = m.lost
-		m.loss = lossReport{count: m.loss.count + 1, errno: m.lost}
-	}
-	m.noteIncomplete()
-	m.failHandles()
+	event := Event{Kind: SessionLost, Session: m.id, Err: m.loseSession()}
 	m.emit(event)
 	m.stats.SessionsLost++
 	m.restarts++
 	record, ending := m.record, m.ending
 	m.session = newSession()
+	m.resumeAfterLoss()
 	m.spawn(func(t *task) {
 		if !ending {
 			m.confirmFileSystem(t, event.Session, record)
@@ -175,7 +210,7 @@ func (m *Machine) confirmFileSystem(t *task, id fsformat.SessionID, own fsformat
 	obj := t.get(id.Key())
 	s, err := fsformat.DecodeSession(obj.data)
 	if obj.missing() || err == nil && (s.Started != own.Started || s.PID != own.PID || s.Host != own.Host) {
-		m.failRemoved(t)
+		t.failRemoved()
 	}
 }
 
@@ -198,7 +233,7 @@ func (c *Call) Shutdown() error {
 	if !m.closing && m.fatal == 0 && len(m.unstored) > 0 && m.committed < c.syncSlot-1 && m.spaceIsLow() {
 		m.flushUpTo(m.lastSlot())
 	} else if !m.closing {
-		m.closing, m.needsRun = true, true
+		m.beginClosing()
 	}
 	if m.cfg.ReadOnly {
 		m.fail(EBADF)
@@ -213,5 +248,5 @@ func (c *Call) Shutdown() error {
 	case m.fatal != EBADF:
 		return m.fatal
 	}
-	return c.reportLoss(nil).asError()
+	return m.loss.report(nil, c.losses).asError()
 }

@@ -163,7 +163,7 @@ func (m *Machine) completeImage(t *task, im image) []byte {
 	}
 	content, err := fsformat.DecodePage(im.page.ID, im.encoded)
 	if err != nil {
-		m.abandon(t, EIO)
+		t.abandon(EIO)
 	}
 	stored := m.fetchPage(t, content.ID, nil)
 	m.copyShed(t, &content, &stored, im.shed)
@@ -173,7 +173,7 @@ func (m *Machine) completeImage(t *task, im image) []byte {
 // copyShed copies rows from a stored page. The session is lost if that page is unreadable or has another lease.
 func (m *Machine) copyShed(t *task, to *fsformat.Page, stored *fetched, keys []string) {
 	if stored.state != pageLoaded || stored.Holder != m.id || stored.Tenure != to.Tenure {
-		m.abandon(t, EIO)
+		t.abandon(EIO)
 	}
 	for _, key := range keys {
 		to.Set(key, stored.Get(key))

@@ -44,9 +44,7 @@ func (m *Machine) recordSnapshot(t *task, s fsformat.Snapshot) (fsformat.Snapsho
 		return 0
 	})
 	if !mutant.On(mutant.SnapshotWithoutHeartbeat) {
-		beat := m.record.Beat
-		m.beatWanted = true
-		t.until(func() bool { return m.stored.Beat > beat })
+		m.awaitNewBeat(t)
 	}
 	return s, errno
 }
@@ -58,9 +56,7 @@ func (c *Call) TakeSnapshot() (s fsformat.Snapshot, err error) {
 	c.enterWritable()
 	m := c.m
 	c.require(m.freezeReached == frozen && m.freezeWanted == frozen, ESTALE)
-	if !m.snapshotWanted {
-		m.snapshotWanted, m.needsRun = true, true
-	}
+	m.requestSnapshot()
 	if m.taken.Owner == 0 {
 		c.wait()
 	}

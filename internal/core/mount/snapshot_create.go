@@ -120,7 +120,7 @@ func (m *Machine) snapshotWithin(t *task, limit time.Duration, result *SnapshotR
 			result.Snapshot, err = c.TakeSnapshot()
 			return err
 		})
-		m.freezeWanted = notFrozen // TakeSnapshot has already proved that the freeze lasted.
+		m.wantStage(notFrozen) // TakeSnapshot has already proved that the freeze lasted.
 	}
 	freezes := m.freezes
 	t.until(func() bool { return !m.freezerRunning || m.freezes != freezes })
@@ -134,7 +134,7 @@ func (m *Machine) snapshotWithin(t *task, limit time.Duration, result *SnapshotR
 func (m *Machine) awaitHeartbeats(t *task) Errno {
 	peers := m.otherSessions(t)
 	inParallel(t, peers, m.awaitHeartbeat)
-	if m.stalled != 0 || slices.ContainsFunc(peers, func(p *peer) bool { return !p.ended && p.record.Frozen == fsformat.CannotFreeze }) {
+	if m.isStalled() || slices.ContainsFunc(peers, func(p *peer) bool { return !p.ended && p.record.Frozen == fsformat.CannotFreeze }) {
 		return ENOSPC
 	}
 	return 0

@@ -39,14 +39,23 @@ const (
 
 // SetSpace reports how many more bytes the store can take, and the error for writes beyond that.
 func (m *Machine) SetSpace(available int64, full Errno) {
+	m.updateSpace(available, m.dirtyLength, full)
+	if m.carriesTooMuch() {
+		m.wake()
+	}
+}
+
+// updateSpace handles a report of the free space. unstored is the size of the accepted data that still needs space.
+func (m *Machine) updateSpace(free, unstored int64, full Errno) {
 	wasShort := m.shortOfSpace()
-	m.needsRun = m.needsRun || m.spaceIsLow() // Calls may be waiting for this report.
-	m.space.noteReport(available, m.now)
-	m.space.available = max(available-m.dirtyLength, 0)
+	if m.spaceIsLow() {
+		m.wake() // Calls may be waiting for this report.
+	}
+	m.space.noteReport(free, m.now)
+	m.space.available = max(free-unstored, 0)
 	if m.space.available > 0 {
 		m.space.overdraft = 0
 	}
-	m.needsRun = m.needsRun || m.carriesTooMuch()
 	if full != 0 {
 		m.space.errno = full
 	}
@@ -64,23 +73,24 @@ func (s *space) noteReport(free int64, now time.Duration) {
 
 // WantsSpace reports whether the caller should measure the free space at once and call SetSpace. It reports each
 // request only once.
-func (m *Machine) WantsSpace() (wanted bool) {
+func (m *Machine) WantsSpace() (wanted bool) { return m.takeReportRequest() }
+
+func (m *Machine) takeReportRequest() (wanted bool) {
 	wanted, m.space.reportWanted = m.space.reportWanted, false
 	return wanted
 }
 
 // certainSpace returns the space that other writers are unlikely to take before the next report.
 func (m *Machine) certainSpace() int64 {
-	s := &m.space
-	if m.now < s.doubtUntil {
+	if m.now < m.space.doubtUntil {
 		return 0
 	}
-	return s.available - s.decline
+	return m.space.available - m.space.decline
 }
 
 // spaceIsLow reports whether the store might have no space for data that the mount accepts now.
 func (m *Machine) spaceIsLow() bool {
-	return m.certainSpace() < LowSpace || m.stalled != 0 || m.stuck != 0
+	return m.certainSpace() < LowSpace || m.isStalled() || m.stuck != 0
 }
 
 // tooDirty reports whether writes must wait until more data is stored.
@@ -106,16 +116,24 @@ func (m *Machine) shortOfSpace() bool {
 	return m.space.available < 2*m.cfg.MaxDirty || m.now < m.space.refusedAt+shortageMemory
 }
 
+// takeSpace takes n bytes from the available space. It returns the error for the caller if there is no room.
+func (m *Machine) takeSpace(n int64) Errno {
+	if m.isStalled() {
+		return m.stalled
+	}
+	if m.space.doubtUntil == 0 && m.now-m.space.reportedAt > reportLife {
+		m.space.doubtUntil, m.space.reportWanted = m.now+reportWait, true
+	}
+	if n > m.space.available {
+		m.noteShortage()
+		return m.space.errno
+	}
+	m.space.available -= n
+	return 0
+}
+
 // reserve takes n bytes from the available space, or fails the call. It must be a call's last check.
 func (c *Call) reserve(n int) {
-	s := &c.m.space
-	c.require(c.m.stalled == 0, c.m.stalled)
-	if s.doubtUntil == 0 && c.m.now-s.reportedAt > reportLife {
-		s.doubtUntil, s.reportWanted = c.m.now+reportWait, true
-	}
-	if int64(n) > s.available {
-		c.m.noteShortage()
-		c.fail(s.errno)
-	}
-	s.available -= int64(n)
+	errno := c.m.takeSpace(int64(n))
+	c.require(errno == 0, errno)
 }

@@ -33,23 +33,39 @@ type stall struct {
 // limit, even deletions fail.
 const maxStalledBytes = 3 * maxBatchBytes
 
-func (m *Machine) noteRefusedBlock(b *block, errno Errno, sent time.Duration) {
-	if m.stalled == 0 {
+// isStalled reports whether there is a stall.
+func (m *Machine) isStalled() bool { return m.stalled != 0 }
+
+// noteStall begins or continues a stall, because the store has refused a block that was sent at the given time.
+func (m *Machine) noteStall(errno Errno, sent time.Duration) {
+	if !m.isStalled() {
 		m.stalledAt = m.now
+	}
+	m.stalled, m.blockRefusedAt = errno, max(m.blockRefusedAt, sent)
+}
+
+func (m *Machine) endStall() { m.stalled = 0 }
+
+// setStuck records why the store refuses metadata. Zero means that the store has accepted the refused write.
+func (m *Machine) setStuck(errno Errno) { m.stuck = errno }
+
+func (m *Machine) noteRefusedBlock(b *block, errno Errno, sent time.Duration) {
+	if !m.isStalled() {
 		m.emit(Event{Kind: StallBegan, Session: m.id, Err: errno})
 		m.wakeJanitor()
 	}
-	b.refused, m.stalled, m.blockRefusedAt = true, errno, max(m.blockRefusedAt, sent)
+	b.refused = true
+	m.noteStall(errno, sent)
 }
 
 // reviewStall runs after a batch is committed, and ends the stall if no refused block is left.
 func (m *Machine) reviewStall() {
-	if m.stalled == 0 {
+	if !m.isStalled() {
 		return
 	}
 	m.reviewLeasesAt(m.now)
 	if !slices.ContainsFunc(m.batch.blocks, func(b *block) bool { return b.refused && !b.done }) {
-		m.stalled = 0
+		m.endStall()
 		m.emit(Event{Kind: StallEnded, Session: m.id})
 		m.startUploads()
 		m.wakeJanitor()
@@ -57,25 +73,25 @@ func (m *Machine) reviewStall() {
 }
 
 // heldByStall reports whether a page's lease cannot be released until there is space.
-func (m *Machine) heldByStall(p *page) bool { return m.stalled != 0 && p.changedIn > m.committed }
+func (m *Machine) heldByStall(p *page) bool { return m.isStalled() && p.changedIn > m.committed }
 
 // stallDelaysFreeze reports whether a freeze is waiting for this mount's stalled changes. The freeze's owner has
 // read no pages yet, so the mount may go on deleting.
 func (m *Machine) stallDelaysFreeze() bool {
-	return m.stalled != 0 && m.changesFrozen() && m.record.Frozen != m.freeze.ID()
+	return m.isStalled() && m.changesFrozen() && m.record.Frozen != m.freeze.ID()
 }
 
 // commitUnlessStalled is like commit, but returns false instead of waiting for space.
 func (m *Machine) commitUnlessStalled(t *task, slot uint64) bool {
 	m.flushUpTo(slot)
-	t.until(func() bool { return m.committed >= slot || m.stalled != 0 })
+	t.until(func() bool { return m.committed >= slot || m.isStalled() })
 	return m.committed >= slot
 }
 
 // batchIsFull reports whether the call must not add to the open batch.
 func (c *Call) batchIsFull() bool {
 	switch m := c.m; {
-	case m.stalled == 0:
+	case !m.isStalled():
 		return m.batch.bytes > maxBatchBytes
 	case c.deleting:
 		return m.waitingBytes+m.batch.bytes > maxStalledBytes
@@ -88,13 +104,13 @@ func (c *Call) batchIsFull() bool {
 func (m *Machine) awaitBlocks(t *task, b *batch) bool {
 	m.waitingBytes = b.bytes
 	defer func() { m.waitingBytes = 0 }()
-	t.until(func() bool { return b.blocksStored() || m.stalled != 0 })
+	t.until(func() bool { return b.blocksStored() || m.isStalled() })
 	for {
 		if t.wait(b.blocksStored, m.now+m.cfg.FlushInterval); b.blocksStored() {
 			return true
 		}
 		m.reapUnstored(b)
-		if len(b.unlinks)+len(b.reaped)+len(m.batch.unlinks)+len(m.batch.reaped)+len(m.unstoredGarbage(b, m.batch)) > 0 {
+		if len(b.unlinks)+len(b.reaped)+len(m.batch.unlinks)+len(m.batch.reaped)+len(unstoredGarbage(b, m.batch)) > 0 {
 			return false
 		}
 	}
@@ -112,7 +128,7 @@ func (m *Machine) reapUnstored(b *batch) {
 }
 
 // unstoredGarbage returns the blocks that need not be stored if the batches are committed together.
-func (m *Machine) unstoredGarbage(first, second *batch) (unused []*block) {
+func unstoredGarbage(first, second *batch) (unused []*block) {
 	blocks, pages := map[fsformat.BlockID]bool{}, map[fsformat.PageID]bool{}
 	for _, g := range []fsformat.Garbage{first.delayed, first.due, second.delayed, second.due} {
 		maps.Copy(blocks, setOf(g.Blocks))
@@ -136,10 +152,19 @@ func setOf[T comparable](items []T) map[T]bool {
 
 // postpone merges a closed batch into the open batch, and commits only deletions in the closed batch's slot.
 func (m *Machine) postpone(t *task, b *batch) {
-	next := m.extendBatch(b.bytes)
-	for _, block := range m.unstoredGarbage(b, next) {
+	for _, block := range unstoredGarbage(b, m.batch) {
 		block.dropped = true
 	}
+	unlinks, reaped := m.mergeBatch(b)
+	m.overtake(t, b.slot, unlinks, reaped)
+	m.flushUpTo(m.batch.slot)
+	m.reviewLeasesAt(m.now)
+}
+
+// mergeBatch moves the changes of a closed batch into the open batch. It hands over the deletions of both batches
+// that may be committed ahead of the other changes.
+func (m *Machine) mergeBatch(b *batch) (unlinks []unlink, reaped []Ino) {
+	next := m.extendBatch(b.bytes)
 	for _, p := range b.pages {
 		m.enlist(p)
 		maps.Copy(p.undoOpen, p.undoFlushing)
@@ -151,9 +176,7 @@ func (m *Machine) postpone(t *task, b *batch) {
 	next.parts, next.partBytes = append(b.parts, next.parts...), b.partBytes+next.partBytes
 	next.delayed.Add(b.delayed)
 	next.due.Add(b.due)
-	unlinks, reaped := append(b.unlinks, next.unlinks...), append(b.reaped, next.reaped...)
+	unlinks, reaped = append(b.unlinks, next.unlinks...), append(b.reaped, next.reaped...)
 	next.unlinks, next.reaped = nil, nil
-	m.overtake(t, b.slot, unlinks, reaped)
-	m.flushUpTo(next.slot)
-	m.reviewLeasesAt(m.now)
+	return unlinks, reaped
 }

@@ -38,8 +38,9 @@ func (m *Machine) backoff(failures int) time.Duration {
 
 // do repeats a request until it has a definite result, and returns that result and the time of the last
 // attempt. A conditional write that reports Conflict may have been applied by an earlier attempt.
-func (t *task) do(r Request) (Response, time.Duration) {
-	m := t.m
+func (t *task) do(r Request) (Response, time.Duration) { return t.m.repeat(t, r) }
+
+func (m *Machine) repeat(t *task, r Request) (Response, time.Duration) {
 	refused, deniedSince := false, never
 	for failures := 0; ; failures++ {
 		asked := m.now
@@ -56,12 +57,13 @@ func (t *task) do(r Request) (Response, time.Duration) {
 				return response, asked
 			}
 			m.refuseGrowth(response.Status.spaceErrno())
-			refused, m.stuck = true, response.Status.spaceErrno()
+			m.setStuck(response.Status.spaceErrno())
+			refused = true
 		case Unavailable:
 		default:
 			if response.Status != Damaged || r.Kind == Get {
 				if refused {
-					m.stuck = 0
+					m.setStuck(0)
 				}
 				return response, asked
 			}
@@ -75,8 +77,7 @@ func (t *task) do(r Request) (Response, time.Duration) {
 // renewed, or a single node may have denied the request while there was no quorum.
 func (m *Machine) noteDenial(t *task, since time.Duration) {
 	if !m.ready && m.restarts == 0 {
-		m.fail(EACCES)
-		t.halt()
+		t.failMount(EACCES)
 	}
 	m.denied = m.denied || m.now-since >= m.cfg.Super.TTL
 }

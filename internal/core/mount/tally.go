@@ -86,6 +86,18 @@ func (m *Machine) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact
 	}
 }
 
+// refreshInodes starts to read the balances of the other sessions, unless they are still valid at the given time.
+func (m *Machine) refreshInodes(at time.Duration) {
+	if m.inodesExpire > at || m.inodesReader != nil {
+		return
+	}
+	m.inodesReader = m.spawn(func(t *task) {
+		sum, stored, intact := m.sumBalances(t)
+		m.otherInodes, m.inodesKnown = stored.Initial+sum, intact && stored.Counted
+		m.inodesExpire, m.inodesReader = m.now+inodesTimeout, nil
+	})
+}
+
 // Inodes returns the number of files and directories that have names, including the root, or 0 if that number is
 // unknown. The changes of another mount count from its next heartbeat. If the store does not respond within the
 // given time, Inodes uses the last known balances.
@@ -96,13 +108,7 @@ func (c *Call) Inodes(patience time.Duration) (count int64, err error) {
 		return 0, nil
 	}
 	c.enter()
-	if m.inodesExpire <= c.start && m.inodesReader == nil {
-		m.inodesReader = m.spawn(func(t *task) {
-			sum, stored, intact := m.sumBalances(t)
-			m.otherInodes, m.inodesKnown = stored.Initial+sum, intact && stored.Counted
-			m.inodesExpire, m.inodesReader = m.now+inodesTimeout, nil
-		})
-	}
+	m.refreshInodes(c.start)
 	if m.inodesExpire <= c.start && m.now < c.start+patience {
 		m.wakeCallsAt(c.start + patience)
 		c.wait()
@@ -143,16 +149,8 @@ func (c *Call) CountInodes(census *Census, snapshot fsformat.Generation) (err er
 	c.enterWritable()
 	m := c.m
 	c.runJob(func(t *task) {
-		count, intact := m.countNamed(t, snapshot)
-		for done := false; intact && !done; {
-			stored, rev, ok := m.readTally(t)
-			if intact = ok; intact {
-				stored.Counted, stored.Initial = true, count-census.balances
-				_, done = t.swap(fsformat.TallyKey, rev, stored.Encode())
-			}
-		}
-		switch m.inodesExpire = longAgo; {
-		case intact:
+		switch {
+		case m.recount(t, census, snapshot):
 		case m.readCatalog(t) && m.catalog.Find(snapshot) == nil:
 			c.jobErrno = ESTALE
 		default:
@@ -160,6 +158,20 @@ func (c *Call) CountInodes(census *Census, snapshot fsformat.Generation) (err er
 		}
 	})
 	return c.jobErrno.asError()
+}
+
+// recount performs step 3, and reports whether it could read all objects.
+func (m *Machine) recount(t *task, census *Census, snapshot fsformat.Generation) bool {
+	count, intact := m.countNamed(t, snapshot)
+	for done := false; intact && !done; {
+		stored, rev, ok := m.readTally(t)
+		if intact = ok; intact {
+			stored.Counted, stored.Initial = true, count-census.balances
+			_, done = t.swap(fsformat.TallyKey, rev, stored.Encode())
+		}
+	}
+	m.inodesExpire = longAgo
+	return intact
 }
 
 // countNamed counts the inodes in the tree of a snapshot. It returns false if a directory cannot be read.

@@ -67,6 +67,7 @@ func (t *task) coroutine(yield func(struct{}) bool) {
 
 // runTasks resumes each task that can continue, once.
 func (m *Machine) runTasks() {
+	m.needsRun = false
 	for i := 0; i < len(m.tasks) && m.lost == 0 && m.fatal == 0; i++ {
 		t := m.tasks[i]
 		if m.now < t.deadline && !t.condition() {
@@ -97,6 +98,9 @@ func (m *Machine) stopTasks() {
 	m.tasks, m.needsRun = nil, false
 }
 
+// resumeAfterLoss lets tasks run again once the mount has discarded a lost session.
+func (m *Machine) resumeAfterLoss() { m.lost = 0 }
+
 func (m *Machine) nextWake() time.Duration {
 	if m.callWake <= m.now {
 		m.callWake = never
@@ -116,7 +120,9 @@ func (m *Machine) wakeCallsAt(at time.Duration) {
 }
 
 // Deliver passes the result of a request to the machine. Call it exactly once for each request.
-func (m *Machine) Deliver(id uint64, r Response) {
+func (m *Machine) Deliver(id uint64, r Response) { m.deliver(id, r) }
+
+func (m *Machine) deliver(id uint64, r Response) {
 	if t := m.pending[id]; t != nil {
 		t.response = &r
 	}
@@ -140,8 +146,26 @@ func (t *task) until(condition func() bool) { t.wait(condition, never) }
 
 func (t *task) sleep(d time.Duration) { t.wait(func() bool { return false }, t.m.now+d) }
 
-// halt suspends the task until Run stops it. A task calls halt after it has set Machine.lost or Machine.fatal.
+// halt suspends the task until Run stops it.
 func (t *task) halt() { t.until(func() bool { return false }) }
+
+// abandon gives up the session, as if the mount had crashed. It does not return.
+func (t *task) abandon(cause Errno) {
+	t.m.lost = cause
+	t.halt()
+}
+
+// failMount stops the mount permanently. It does not return.
+func (t *task) failMount(errno Errno) {
+	t.m.fail(errno)
+	t.halt()
+}
+
+// failRemoved stops a mount whose file system has been removed. It does not return.
+func (t *task) failRemoved() {
+	t.m.emit(Event{Kind: FileSystemRemoved})
+	t.failMount(ESTALE)
+}
 
 // send makes one attempt of a request.
 func (t *task) send(r Request) Response {

@@ -20,7 +20,14 @@ type janitor struct {
 	freedEdits uint64
 }
 
-func (m *Machine) wakeJanitor() { m.trashWanted, m.needsRun = true, true }
+// wakeJanitor asks for a pass over the trash at once.
+func (m *Machine) wakeJanitor() {
+	m.trashWanted = true
+	m.wake()
+}
+
+// beginPass records that the janitor is serving the requests for a pass so far.
+func (m *Machine) beginPass() { m.trashWanted = false }
 
 // writeTrash stores the garbage of a session's slots up to the given one.
 func (m *Machine) writeTrash(t *task, s fsformat.SessionID, slot uint64, generation fsformat.Generation, delayed, due fsformat.Garbage) {
@@ -40,7 +47,7 @@ func (m *Machine) watchTrash(t *task) {
 	for {
 		t.wait(func() bool { return m.trashWanted }, m.now+m.cfg.JanitorInterval)
 		m.asJanitor(t, func() {
-			m.trashWanted = false
+			m.beginPass()
 			m.emptyTrash(t, m.shortOfSpace(), m.shortOfSpace())
 			if m.now >= m.freeAt || m.shortOfSpace() && m.freedEdits != m.catalog.Edits {
 				m.freeSnapshots(t)
@@ -233,7 +240,7 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	}
 	c.lease(ino.Page()) // A file that has moved also has a row in this page.
 	n := c.tryLeaseNode(ino)
-	if n == nil && m.stalled == 0 {
+	if n == nil && !m.isStalled() {
 		m.discardPagesOf(ino) // A mount may have removed the rows during a stall, and then crashed.
 	}
 	if n == nil || n.Nlink > 0 || ino.IsDir() {
@@ -250,7 +257,7 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 		m.setRow(n.page, row.Key, "")
 	}
 	n.changed = false
-	m.batch.reaped = append(m.batch.reaped, ino)
+	m.noteReaped(ino)
 	m.discardPagesOf(ino)
 	return true, nil
 }

@@ -125,17 +125,36 @@ func (m *Machine) replaceTree(t *task, obj object) {
 	t.swap(fsformat.TreeKey, revision{}, tree.Encode())
 }
 
+// stayListed asks for the session to be in the tree object's list for the next half TTL.
+func (m *Machine) stayListed() {
+	if !m.listed && m.now >= m.listedUntil {
+		m.wake()
+	}
+	m.listedUntil = m.now + m.cfg.Super.TTL/2
+}
+
+// treeCovers reports whether the last lease covers a page, and if so, whether the lease had expired at the given
+// time. It starts a renewal if that may help.
+func (m *Machine) treeCovers(p *page, at time.Duration) (covered, expired bool) {
+	age := at - m.treeReadAt
+	covered = m.treeQuiet && p.validAt >= m.quietSince
+	expired = covered && age >= m.cfg.treeLeaseTime()
+	if !m.treeWanted && (expired || !m.treeQuiet && age >= m.cfg.nameLeaseTime()/4) {
+		m.treeWanted = true
+		m.wake()
+	}
+	return covered, expired
+}
+
 // awaitTreeLeases ends the attempt while another mount may rely on the cached names of directories.
 func (c *Call) awaitTreeLeases() {
 	m := c.m
 	if !m.format2() {
 		return
 	}
-	first := m.now >= m.listedUntil
-	m.listedUntil = m.now + m.cfg.Super.TTL/2
+	m.stayListed()
 	switch {
 	case !m.listed:
-		m.needsRun = m.needsRun || first
 		c.waitOn(WaitNames, 0)
 	case m.now < m.changesFrom && !mutant.On(mutant.RemoveDuringTreeLease):
 		m.wakeCallsAt(m.changesFrom)
@@ -166,12 +185,8 @@ func (c *Call) certainName(dir Ino, name string) Ino {
 // treeLeaseCovers reports whether the names of directories in a page are current. It waits for a renewal only if
 // the renewal is likely to cover the page.
 func (c *Call) treeLeaseCovers(p *page) bool {
-	m, age := c.m, c.start-c.m.treeReadAt
-	covered := m.treeQuiet && p.validAt >= m.quietSince
-	expired := covered && age >= m.cfg.treeLeaseTime()
-	if !m.treeWanted && (expired || !m.treeQuiet && age >= m.cfg.nameLeaseTime()/4) {
-		m.treeWanted, m.needsRun = true, true
-	}
+	m := c.m
+	covered, expired := m.treeCovers(p, c.start)
 	// The read could be queued behind a write that a full store refuses.
 	if expired && m.stuck == 0 {
 		c.waitOn(WaitPage, 0)

@@ -68,7 +68,7 @@ func (c *Call) Waiting() Wait {
 	case w.Kind == WaitPage && w.Session != 0:
 		w.Kind = WaitLease
 	case w.Session != 0:
-	case m.stuck != 0 || m.stalled != 0 && w.Kind == WaitJournal:
+	case m.stuck != 0 || m.isStalled() && w.Kind == WaitJournal:
 		w.Kind = WaitSpace
 	case !m.cfg.ReadOnly && (!m.ready || !m.leasesValid()):
 		w.Kind = WaitSession
@@ -87,7 +87,9 @@ func (c *Call) Waiting() Wait {
 
 // Unanswered returns how long the oldest request has been without a response other than [Unavailable]. It ignores
 // requests that can be slow in a healthy cluster, which are [Await] and the uploads of blocks.
-func (m *Machine) Unanswered() (longest time.Duration) {
+func (m *Machine) Unanswered() (longest time.Duration) { return m.longestUnanswered() }
+
+func (m *Machine) longestUnanswered() (longest time.Duration) {
 	for _, t := range m.tasks {
 		if t.unanswered {
 			longest = max(longest, m.now-t.askedAt)

@@ -117,7 +117,7 @@ func (c *Call) truncate(n *node, size int64) {
 		c.erase(n, size, fsformat.MaxFileSize, false)
 	}
 	if n.Size = size; size == 0 {
-		delete(c.m.incomplete, n.ino)
+		c.m.takeIncomplete(n.ino)
 	}
 	c.modify(n)
 }
