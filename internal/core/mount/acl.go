@@ -31,7 +31,7 @@ func (n *node) acl(name string) fsformat.ACL {
 }
 
 func (c *Call) storeACL(n *node, name string, acl fsformat.ACL) {
-	c.m.setRow(n.page, n.aclKey(name), fsformat.EncodeXattr(acl.Encode()))
+	c.m.journal.setRow(n.page, n.aclKey(name), fsformat.EncodeXattr(acl.Encode()))
 }
 
 // SetACL replaces [fsformat.AccessACL] or [fsformat.DefaultACL]. An empty value removes the ACL, if there is one.
@@ -59,7 +59,7 @@ func (c *Call) SetACL(ino Ino, name string, value []byte, dropSetgid bool) (err 
 		c.storeACL(n, name, acl)
 		c.touch(n)
 	case old != "":
-		c.m.setRow(n.page, n.aclKey(name), "")
+		c.m.journal.setRow(n.page, n.aclKey(name), "")
 		c.touch(n)
 	}
 	if isDefault || acl == nil {

@@ -18,55 +18,58 @@ import (
 //     and replaces no name until every lease from before its start has expired.
 //
 // The lease does not cover attributes or missing names, so a new session can create and write files at once.
+// The [treeLease] covers some names while there are other sessions.
 type nameLease struct {
+	*env
+	session *session
+	peers   *peerTable
+
 	// No other session removes or replaces a name between aloneSince and aloneUntil.
 	aloneSince, aloneUntil time.Duration
 	removalsFrom           time.Duration // removalsFrom is when no other session can have the lease any more.
 	surveyAt               time.Duration // surveyAt is the earliest time for the next listing.
-
-	treeLease // treeLease covers some names while there are other sessions.
 }
 
 // nameLeaseTime is the duration of a name lease. All mounts of a file system must agree on it.
 func (c *Config) nameLeaseTime() time.Duration { return min(c.Super.TTL/4, time.Second) }
 
-// joinSessions applies rule 2, once the session object is stored. The wait is 25% longer than a lease,
+// join applies rule 2, once the session object is stored. The wait is 25% longer than a lease,
 // because clocks run at different rates, and because the kernel starts a name's timeout only when it
 // receives the response.
-func (m *Machine) joinSessions() {
-	m.removalsFrom = m.now + m.cfg.nameLeaseTime()*5/4
-	m.startSurvey()
+func (nl *nameLease) join() {
+	nl.removalsFrom = nl.now + nl.cfg.nameLeaseTime()*5/4
+	nl.startSurvey()
 }
 
-func (m *Machine) startSurvey() {
-	m.surveyAt = never
-	m.spawn(m.survey)
+func (nl *nameLease) startSurvey() {
+	nl.surveyAt = never
+	nl.spawn(nl.survey)
 }
 
 // survey takes or extends the name lease if all other sessions have ended.
-func (m *Machine) survey(t *task) {
-	asked, duration := m.now, m.cfg.nameLeaseTime()
-	others := m.otherSessions(t)
+func (nl *nameLease) survey(t *task) {
+	asked, duration := nl.now, nl.cfg.nameLeaseTime()
+	others := nl.peers.list(t)
 	// One read of each session is enough. A clean end removes the session from the listing, and watchSessions
 	// notices a crash.
 	unread := slices.DeleteFunc(slices.Clone(others), func(p *peer) bool { return p.checkedAt != longAgo })
-	inParallel(t, unread, func(t *task, p *peer) { m.readPeer(t, p) })
+	inParallel(t, unread, func(t *task, p *peer) { nl.peers.read(t, p) })
 	if slices.ContainsFunc(others, func(p *peer) bool { return !p.ended }) {
-		m.surveyAt = m.now + duration
+		nl.surveyAt = nl.now + duration
 		return
 	}
-	if m.now >= m.aloneUntil {
-		m.aloneSince = m.now // Another session may have come and gone since the last lease.
+	if nl.now >= nl.aloneUntil {
+		nl.aloneSince = nl.now // Another session may have come and gone since the last lease.
 	}
 	// The name lease must not outlast this session's lease, because a new session does not wait for a recovered one.
-	m.aloneUntil = min(asked+duration, m.leaseEnd())
-	m.removalsFrom, m.surveyAt = longAgo, asked+duration/4
+	nl.aloneUntil = min(asked+duration, nl.session.leaseEnd())
+	nl.removalsFrom, nl.surveyAt = longAgo, asked+duration/4
 }
 
 // awaitNameLeases ends the attempt while another mount may rely on its cached names.
 func (c *Call) awaitNameLeases() {
-	if m := c.m; m.now < m.removalsFrom && !mutant.On(mutant.RemoveDuringNameLease) {
-		m.wakeCallsAt(m.removalsFrom)
+	if m := c.m; m.now < m.nameLease.removalsFrom && !mutant.On(mutant.RemoveDuringNameLease) {
+		m.wakeCallsAt(m.nameLease.removalsFrom)
 		c.waitOn(WaitNames, 0)
 	}
 }
@@ -75,13 +78,13 @@ func (c *Call) awaitNameLeases() {
 // A read-only mount never has the lease, because other mounts cannot see it.
 func (c *Call) Alone() bool {
 	m := c.m
-	if m.cfg.ReadOnly || !m.ready || !m.working() {
+	if m.cfg.ReadOnly || !m.session.ready || !m.working() {
 		return false
 	}
-	if m.now >= m.surveyAt {
-		m.startSurvey()
+	if m.now >= m.nameLease.surveyAt {
+		m.nameLease.startSurvey()
 	}
-	return m.now < m.aloneUntil
+	return m.now < m.nameLease.aloneUntil
 }
 
 // CurrentNames makes the call's lookups see every change of names that completed before Begin. Unlike Fresh, it
@@ -89,16 +92,16 @@ func (c *Call) Alone() bool {
 func (c *Call) CurrentNames() {
 	c.namesSince = c.start
 	if c.Alone() {
-		c.namesSince = min(c.start, c.m.aloneSince)
+		c.namesSince = min(c.start, c.m.nameLease.aloneSince)
 	}
 }
 
 // namedAttr describes an inode that was found or created under a name in the given directory page.
 func (c *Call) namedAttr(n *node, dir *page) Attr {
 	m, a := c.m, c.attr(n)
-	a.Valid = min(a.Valid, m.cacheTime(dir))
-	if m.now < m.aloneUntil && (dir.held() || dir.validAt >= m.aloneSince) {
-		a.NameValid = min(m.aloneUntil-m.now, a.Valid)
+	a.Valid = min(a.Valid, m.cache.timeLeft(dir))
+	if m.now < m.nameLease.aloneUntil && (dir.held() || dir.validAt >= m.nameLease.aloneSince) {
+		a.NameValid = min(m.nameLease.aloneUntil-m.now, a.Valid)
 	}
 	return a
 }

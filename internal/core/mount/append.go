@@ -18,7 +18,7 @@ func (c *Call) WriteIfAtEnd(h *Handle, off int64, data []byte) (end int64, err e
 // one TTL for that call.
 func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) {
 	m := c.m
-	if hold := h.hold; hold != nil && hold.restarts == m.restarts && c.restarts == m.restarts {
+	if hold := h.hold; hold != nil && hold.restarts == m.session.restarts && c.restarts == m.session.restarts {
 		if p := hold.pinned[0]; !slices.Contains(c.pinned, p) {
 			c.pin(slices.Concat(c.pinned, hold.pinned))
 		}
@@ -29,7 +29,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 	h.endHold()
 	if more && err == nil {
 		hold := m.Begin()
-		hold.pin([]*page{m.page(m.cachedPageOf(h.ino))})
+		hold.pin([]*page{m.cache.page(m.cache.pageOf(h.ino))})
 		h.hold = hold
 		m.spawn(func(t *task) {
 			t.wait(func() bool { return h.hold != hold || h.file == nil }, hold.start+m.cfg.Super.TTL)

@@ -1,12 +1,24 @@
 package mount
 
 import (
+	"time"
+
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// uploads holds the file data that is not stored yet.
-type uploads struct {
+// uploader holds the file data that is not stored yet, and stores it as blocks.
+type uploader struct {
+	*env
+	cache   *pageCache
+	catalog *catalogView
+	journal *journal
+	stall   *stall
+	session *session
+	space   *space
+	trash   *trash
+	defrag  *defragmenter
+
 	nextBlock uint64
 	unstored  map[fsformat.BlockID]*block
 	filling   map[stripeID]*block // filling holds the block to which writes to each stripe are appended.
@@ -14,7 +26,7 @@ type uploads struct {
 	dirtyBytes, dirtyLength int64
 	carriedBytes            int64 // carriedBytes is the part of dirtyBytes that is in carried blocks.
 
-	uploadQueue    []*block
+	queue          []*block
 	uploading      int
 	uploadingBytes int
 }
@@ -42,16 +54,16 @@ const (
 
 // appendToBlock stores data for a stripe in memory, and returns the extent that maps it to offset off.
 // sizeHint is the size that a new block is expected to reach.
-func (m *Machine) appendToBlock(s stripeID, off int, data []byte, sizeHint int) fsformat.Extent {
-	limit := int(m.cfg.Super.StripeSize)
-	b := m.filling[s]
-	if b != nil && (len(b.data)+len(data) > limit || b.carried && !m.mayCarry(m.batch, len(data))) {
-		m.sealBlock(b)
+func (u *uploader) appendToBlock(s stripeID, off int, data []byte, sizeHint int) fsformat.Extent {
+	limit := int(u.cfg.Super.StripeSize)
+	b := u.filling[s]
+	if b != nil && (len(b.data)+len(data) > limit || b.carried && !u.mayCarry(u.journal.batch, len(data))) {
+		u.sealBlock(b)
 		b = nil
 	}
 	if b == nil {
-		b = m.startBlock(s)
-		m.filling[s] = b
+		b = u.startBlock(s)
+		u.filling[s] = b
 	}
 	e := fsformat.Extent{Off: off, Len: len(data), Block: b.id, BlockOff: len(b.data)}
 	content := b.data
@@ -62,118 +74,137 @@ func (m *Machine) appendToBlock(s stripeID, off int, data []byte, sizeHint int) 
 		}
 		content = append(make([]byte, 0, min(max(need, size), limit)), content...)
 	}
-	m.setBlockData(b, append(content, data...))
+	u.setBlockData(b, append(content, data...))
 	if b.carried {
-		m.batch.carry(b, e.BlockOff)
+		u.journal.batch.carry(b, e.BlockOff)
 	}
 	if len(b.data) == limit {
-		m.sealBlock(b)
+		u.sealBlock(b)
 	}
 	return e
 }
 
-func (m *Machine) startBlock(s stripeID) *block {
-	b := &block{id: fsformat.BlockID{Session: m.id, Seq: m.nextBlock}, stripe: s}
-	m.nextBlock++
-	m.unstored[b.id] = b
-	batch := m.extendBatch(0)
+// nextBlockID returns the ID that startBlock assigns next.
+func (u *uploader) nextBlockID() fsformat.BlockID {
+	return fsformat.BlockID{Session: u.session.id, Seq: u.nextBlock}
+}
+
+func (u *uploader) startBlock(s stripeID) *block {
+	b := &block{id: u.nextBlockID(), stripe: s}
+	u.nextBlock++
+	u.unstored[b.id] = b
+	batch := u.journal.extendBatch(0)
 	batch.blocks = append(batch.blocks, b)
 	return b
 }
 
-func (m *Machine) setBlockData(b *block, data []byte) {
-	m.dirtyBytes += int64(cap(data) - cap(b.data))
-	m.dirtyLength += int64(len(data) - len(b.data))
+func (u *uploader) setBlockData(b *block, data []byte) {
+	u.dirtyBytes += int64(cap(data) - cap(b.data))
+	u.dirtyLength += int64(len(data) - len(b.data))
 	if b.carried {
-		m.carriedBytes += int64(cap(data) - cap(b.data))
+		u.carriedBytes += int64(cap(data) - cap(b.data))
 	}
 	b.data = data
 }
 
 // sealBlock ends the writes to a block, and starts its upload unless slots carry the block.
-func (m *Machine) sealBlock(b *block) {
+func (u *uploader) sealBlock(b *block) {
 	if b.sealed {
 		return
 	}
 	b.sealed = true
-	if m.filling[b.stripe] == b {
-		delete(m.filling, b.stripe)
+	if u.filling[b.stripe] == b {
+		delete(u.filling, b.stripe)
 	}
 	if b.carried {
 		return
 	}
-	m.uploadQueue = append(m.uploadQueue, b)
-	m.startUploads()
-	m.checkFragmentation(b.stripe)
+	u.queue = append(u.queue, b)
+	u.startUploads()
+	u.defrag.check(b.stripe)
 }
 
 // freeBlock handles a block to which no extent refers any more.
-func (m *Machine) freeBlock(id fsformat.BlockID, due bool) {
-	if b := m.unstored[id]; b != nil && b.carried {
-		m.sealBlock(b) // The committed rows need the block until the batch is committed.
+func (u *uploader) freeBlock(id fsformat.BlockID, due bool) {
+	if b := u.unstored[id]; b != nil && b.carried {
+		u.sealBlock(b) // The committed rows need the block until the batch is committed.
 		if mutant.On(mutant.DropCarriedBeforeCommit) {
-			m.dropCarried(fsformat.Garbage{Blocks: []fsformat.BlockID{id}})
+			u.dropCarried(fsformat.Garbage{Blocks: []fsformat.BlockID{id}})
 		}
 	} else if b != nil && !b.sealed {
 		b.sealed = true
-		delete(m.filling, b.stripe)
-		m.forgetBlock(b)
+		delete(u.filling, b.stripe)
+		u.forgetBlock(b)
 		return
 	}
-	g := m.garbage(due)
+	g := u.journal.garbage(due)
 	g.Blocks = append(g.Blocks, id)
 }
 
-func (m *Machine) forgetBlock(b *block) {
+func (u *uploader) forgetBlock(b *block) {
 	b.done = true
-	m.setBlockData(b, nil)
-	delete(m.unstored, b.id)
+	u.setBlockData(b, nil)
+	delete(u.unstored, b.id)
 }
 
 // mayUpload reports whether another upload may start. While the store refuses blocks, one block at a time is enough
 // to find out whether there is space again.
-func (m *Machine) mayUpload() bool {
-	return m.uploading == 0 || !m.isStalled() && m.uploading < maxUploads && m.uploadingBytes < maxUploadBytes
+func (u *uploader) mayUpload() bool {
+	return u.uploading == 0 || !u.stall.active() && u.uploading < maxUploads && u.uploadingBytes < maxUploadBytes
 }
 
-func (m *Machine) startUploads() {
-	for len(m.uploadQueue) > 0 && m.mayUpload() {
-		b := m.uploadQueue[0]
-		m.uploadQueue = m.uploadQueue[1:]
-		m.uploading++
-		m.uploadingBytes += len(b.data)
-		m.spawn(func(t *task) {
-			done := b.dropped || m.upload(t, b)
-			m.uploading--
-			m.uploadingBytes -= len(b.data)
+func (u *uploader) startUploads() {
+	for len(u.queue) > 0 && u.mayUpload() {
+		b := u.queue[0]
+		u.queue = u.queue[1:]
+		u.uploading++
+		u.uploadingBytes += len(b.data)
+		u.spawn(func(t *task) {
+			done := b.dropped || u.upload(t, b)
+			u.uploading--
+			u.uploadingBytes -= len(b.data)
 			if done {
-				m.forgetBlock(b)
+				u.forgetBlock(b)
 			} else {
-				m.uploadQueue = append(m.uploadQueue, b)
+				u.queue = append(u.queue, b)
 			}
-			m.startUploads()
+			u.startUploads()
 		})
 	}
 }
 
 // upload tries to store a block. If the store is full, the mount stops accepting data and tries again with a higher
 // priority. If that fails too, upload begins a stall, pauses and returns false.
-func (m *Machine) upload(t *task, b *block) bool {
+func (u *uploader) upload(t *task, b *block) bool {
 	priorities := []Priority{Normal, Accepted}
 	if b.refused {
 		priorities = priorities[1:]
 	}
 	for _, priority := range priorities {
-		r, asked := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority, Order: m.guess()})
+		r, asked := t.do(Request{Kind: Put, Key: b.id.Key(), Data: b.data, Priority: priority, Order: u.session.guess()})
 		errno := r.Status.spaceErrno()
 		if errno == 0 {
-			m.stats.BlocksWritten++
+			u.stats.BlocksWritten++
 			return true
 		}
-		if m.refuseGrowth(errno); priority == Accepted {
-			m.noteRefusedBlock(b, errno, asked)
+		if u.space.refuseGrowth(errno); priority == Accepted {
+			u.noteRefusedBlock(b, errno, asked)
 		}
 	}
-	t.wait(func() bool { return b.dropped }, m.now+m.cfg.pollInterval())
+	t.wait(func() bool { return b.dropped }, u.now+u.cfg.pollInterval())
 	return false
+}
+
+func (u *uploader) noteRefusedBlock(b *block, errno Errno, sent time.Duration) {
+	if !u.stall.active() {
+		u.emit(Event{Kind: StallBegan, Session: u.session.id, Err: errno})
+		u.trash.wakeJanitor()
+	}
+	b.refused = true
+	u.stall.noteRefusal(errno, sent)
+}
+
+// tooDirty reports whether writes must wait until more data is stored.
+func (u *uploader) tooDirty() bool {
+	return u.dirtyBytes >= u.cfg.MaxDirty || u.space.isLow() && u.dirtyLength >= max(u.space.certain()/dirtyShare, minDirty)
 }

@@ -2,24 +2,21 @@ package mount
 
 import (
 	"container/list"
-	"slices"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// cache holds the pages that the mount has read or leases.
-type cache struct {
-	pages      map[fsformat.PageID]*page
-	evictable  list.List // evictable holds the pages without a lease, least recently used first.
-	cacheBytes int64
+// pageCache holds the pages that the mount has read or leases, and decides which of them stay in memory.
+type pageCache struct {
+	*env
 
-	leased      []*page // leased holds the pages whose leases are held or closing.
-	leasedBytes int64
+	pages     map[fsformat.PageID]*page
+	evictable list.List // evictable holds the pages without a lease, least recently used first.
+	// bytes is the memory of all pages, and leasedBytes is the part that is in pages with a lease.
+	bytes, leasedBytes int64
 
 	shedding
-	neighborhoods
-	bulkRemoval
 }
 
 type pageState uint8
@@ -57,18 +54,22 @@ const (
 // committed yet, and Applied and revision describe the stored object.
 type page struct {
 	fetched
+
+	// These fields serve the [pageCache].
 	pageContent
 	arrivedAt time.Duration // arrivedAt is when the mount last received different content.
 	size      int64
-	element   *list.Element // element is the page's place in cache.evictable.
+	element   *list.Element // element is the page's place in pageCache.evictable.
 	// users counts the waiting calls that have used the page. The page is not evicted while it has users.
 	users int
 
+	// These fields serve the [loader].
 	loading   bool
 	wantSince time.Duration // wantSince is the validAt that calls are waiting for.
 	wantLease bool
 	blockedBy fsformat.SessionID // blockedBy is the session whose lease the load is waiting for, or 0.
 
+	// These fields serve the [leaseTable].
 	lease leaseState
 	// pins counts the waiting calls that need the lease. The lease is not released while the page has pins.
 	pins               int
@@ -78,6 +79,7 @@ type page struct {
 	contendedUntil     time.Duration // contendedUntil is how long the last recall counts as recent.
 	emptying           bool          // emptying reports that the lease is part of a [bulkRemoval].
 
+	// These fields serve the [journal] and the parts that store its changes.
 	changedIn   uint64              // changedIn is the slot of the last change.
 	committedIn uint64              // committedIn is the slot of the last committed change.
 	reservedIn  fsformat.Generation // reservedIn is the last generation in which space was reserved for a saved copy.
@@ -99,102 +101,102 @@ const (
 func (p *page) held() bool { return p.lease == leaseHeld || p.lease == leaseClosing }
 
 // page returns the cache entry of a page, and creates the entry if necessary.
-func (m *Machine) page(id fsformat.PageID) *page {
-	p := m.pages[id]
+func (pc *pageCache) page(id fsformat.PageID) *page {
+	p := pc.pages[id]
 	switch {
 	case p == nil:
 		p = &page{fetched: fetched{Page: fsformat.Page{ID: id}, validAt: longAgo}, wantSince: longAgo}
-		m.pages[id] = p
-		p.element = m.evictable.PushBack(p)
-		m.resize(p, pageOverhead)
+		pc.pages[id] = p
+		p.element = pc.evictable.PushBack(p)
+		pc.resize(p, pageOverhead)
 	case p.element != nil:
-		m.evictable.MoveToBack(p.element)
+		pc.evictable.MoveToBack(p.element)
 	}
-	if p.touchedAt = m.now; p.shedElement != nil {
-		m.sheddable.MoveToBack(p.shedElement)
+	if p.touchedAt = pc.now; p.shedElement != nil {
+		pc.sheddable.MoveToBack(p.shedElement)
 	}
 	return p
 }
 
-func (m *Machine) resize(p *page, size int64) {
-	m.cacheBytes += size - p.size
+func (pc *pageCache) resize(p *page, size int64) {
+	pc.bytes += size - p.size
 	if p.lease != noLease {
-		m.leasedBytes += size - p.size
+		pc.leasedBytes += size - p.size
 	}
 	p.size = size
 }
 
 // install replaces the cached content of a page that the mount does not lease.
-func (m *Machine) install(p *page, s fetched) {
+func (pc *pageCache) install(p *page, s fetched) {
 	if s.revision != p.revision || !s.revision.exists() {
-		p.arrivedAt = m.now
+		p.arrivedAt = pc.now
 	}
 	s.validAt = max(s.validAt, p.validAt)
 	p.fetched = s
-	m.measure(p)
-	m.markSheddable(p)
+	pc.measure(p)
+	pc.markSheddable(p)
 }
 
-func (m *Machine) measure(p *page) {
-	m.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)+shedOverhead*len(p.shed)+p.replayedBytes()))
+func (pc *pageCache) measure(p *page) {
+	pc.resize(p, int64(pageOverhead+fsformat.RowsSize(p.Rows)+rowOverhead*len(p.Rows)+shedOverhead*len(p.shed)+p.replayedBytes()))
 }
 
 // keepLeased exempts a page from eviction when its lease begins.
-func (m *Machine) keepLeased(p *page) {
-	m.evictable.Remove(p.element)
-	m.unmarkSheddable(p)
+func (pc *pageCache) keepLeased(p *page) {
+	pc.evictable.Remove(p.element)
+	pc.unmarkSheddable(p)
 	p.element = nil
-	m.leasedBytes += p.size
+	pc.leasedBytes += p.size
 }
 
 // allowEviction undoes keepLeased when the lease has ended.
-func (m *Machine) allowEviction(p *page) {
-	p.element = m.evictable.PushBack(p)
-	m.leasedBytes -= p.size
-	m.markSheddable(p)
-}
-
-// beginLease records that the mount has taken the lease of a page.
-func (m *Machine) beginLease(p *page) {
-	m.keepLeased(p)
-	p.lease, p.heldSince, p.usedAt, p.wantLease = leaseHeld, m.now, m.now, false
-	p.changedIn, p.committedIn, p.emptying = 0, 0, false
-	m.leased = append(m.leased, p)
-	m.reviewLeasesAt(m.now + m.cfg.IdleRelease)
-}
-
-// beginRelease records that the writes which release the leases of some pages are about to start.
-func (m *Machine) beginRelease(pages []*page) {
-	for _, p := range pages {
-		p.lease, p.validAt = leaseReleasing, min(m.now, m.leaseEnd())
-	}
-	m.leased = slices.DeleteFunc(m.leased, func(p *page) bool { return p.lease == leaseReleasing })
-}
-
-// endLease records that the mount has released the lease of a page.
-func (m *Machine) endLease(p *page) {
-	if p.promised {
-		p.yieldUntil = m.now + m.cfg.MinHold
-	}
-	p.lease, p.recalled, p.promised = noLease, false, false
-	m.allowEviction(p)
+func (pc *pageCache) allowEviction(p *page) {
+	p.element = pc.evictable.PushBack(p)
+	pc.leasedBytes -= p.size
+	pc.markSheddable(p)
 }
 
 // evict drops the least recently used content and pages until the cache fits its limit. Leased pages cannot be
 // dropped, so they count for at most half of the limit.
-func (m *Machine) evict() {
-	limit := m.cfg.CacheBytes + max(m.leasedBytes-m.cfg.CacheBytes/2, 0)
-	for e := m.evictable.Front(); e != nil && m.cacheBytes > limit; {
+func (pc *pageCache) evict() {
+	limit := pc.cfg.CacheBytes + max(pc.leasedBytes-pc.cfg.CacheBytes/2, 0)
+	for e := pc.evictable.Front(); e != nil && pc.bytes > limit; {
 		p, next := e.Value.(*page), e.Next()
-		if p.touchedAt > m.now-coldAfter && m.shedOldest() {
+		if p.touchedAt > pc.now-coldAfter && pc.shedOldest() {
 			continue
 		}
 		if p.users == 0 && !p.loading {
-			m.unmarkSheddable(p)
-			m.evictable.Remove(e)
-			delete(m.pages, p.ID)
-			m.cacheBytes -= p.size
+			pc.unmarkSheddable(p)
+			pc.evictable.Remove(e)
+			delete(pc.pages, p.ID)
+			pc.bytes -= p.size
 		}
 		e = next
 	}
+}
+
+// leaf follows the cached split pages of a directory towards a name hash. A split is permanent, so these
+// pages need no revalidation.
+func (pc *pageCache) leaf(dir Ino, hash uint64) fsformat.PageID {
+	id := dir.Page()
+	for pc.page(id).IsSplit() {
+		id = id.Child(id.ChildIndex(hash))
+	}
+	return id
+}
+
+// pageOf returns the page that holds an inode's rows, as far as the cached pages show.
+func (pc *pageCache) pageOf(ino Ino) fsformat.PageID {
+	if p := pc.pages[ino.Page()]; p != nil && p.HasMoved(ino) {
+		return ino.OwnPage()
+	}
+	return ino.Page()
+}
+
+// timeLeft returns how much longer the content of a page is within the attribute timeout.
+func (pc *pageCache) timeLeft(p *page) time.Duration {
+	if p.held() || p.validAt == never {
+		return pc.cfg.AttrTimeout
+	}
+	return max(p.validAt+pc.cfg.AttrTimeout-pc.now, 0)
 }

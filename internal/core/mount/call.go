@@ -71,7 +71,7 @@ func (m *Machine) Begin() *Call {
 	m.tick()
 	return &Call{
 		m: m, start: m.now, since: m.now - m.cfg.AttrTimeout, namesSince: longAgo,
-		losses: m.loss.count, staleLink: -1, progress: progress{restarts: m.restarts},
+		losses: m.files.loss.count, staleLink: -1, progress: progress{restarts: m.session.restarts},
 	}
 }
 
@@ -85,9 +85,9 @@ func (c *Call) End() {
 		p.users--
 	}
 	c.used = nil
-	if c.freezing && c.restarts == c.m.restarts {
+	if c.freezing && c.restarts == c.m.session.restarts {
 		c.freezing = false
-		c.m.wantStage(notFrozen)
+		c.m.freezer.wantStage(notFrozen)
 	}
 }
 
@@ -139,7 +139,7 @@ func (c *Call) waitFor(awaited *page, pin bool) {
 
 // suspend ends the attempt. It keeps the given leases, and keeps the pages that the attempt used in the cache.
 func (c *Call) suspend(keep []*page) {
-	c.require(!c.m.denied || c.unlocking, EACCES)
+	c.require(!c.m.retrier.denied || c.unlocking, EACCES)
 	c.pin(keep)
 	for _, p := range c.seen {
 		if !slices.Contains(c.used, p) {
@@ -157,7 +157,7 @@ func (c *Call) pin(pages []*page) {
 	}
 	for _, p := range c.pinned {
 		if p.pins--; p.pins == 0 && p.lease == leaseClosing {
-			c.m.reviewLeasesAt(c.m.now)
+			c.m.leases.requestReview(c.m.now)
 		}
 	}
 	c.pinned = pages
@@ -169,10 +169,10 @@ func (c *Call) enter() {
 	c.waitKind, c.waitHolder = "", 0
 	c.require(m.fatal == 0, m.fatal)
 	c.require(!m.closing, EBADF)
-	if c.restarts != m.restarts {
-		c.pinned, c.used, c.progress = nil, nil, progress{restarts: m.restarts}
+	if c.restarts != m.session.restarts {
+		c.pinned, c.used, c.progress = nil, nil, progress{restarts: m.session.restarts}
 	}
-	if !m.ready {
+	if !m.session.ready {
 		c.wait()
 	}
 }
@@ -188,18 +188,18 @@ func (c *Call) enterWritable() {
 func (c *Call) enterToChange() {
 	c.enterWritable()
 	m := c.m
-	if m.changesFrozen() && !(c.deleting && m.stallDelaysFreeze()) {
-		c.waitOn(WaitFreeze, m.freeze.Owner)
+	if m.freeze.stopsChanges() && !(c.deleting && m.freeze.waitsForStall()) {
+		c.waitOn(WaitFreeze, m.freeze.current.Owner)
 	}
 	if c.admitted || c.unlocking {
 		return
 	}
-	if c.batchIsFull() || m.farBehind() {
+	if c.batchIsFull() || m.checkpoints.farBehind() {
 		c.waitForStore()
 	}
-	if m.leasedBytes > m.cfg.CacheBytes {
-		m.relieveCache()
-		if m.leasedBytes > 2*m.cfg.CacheBytes && !(c.deleting && m.isStalled()) {
+	if m.cache.leasedBytes > m.cfg.CacheBytes {
+		m.leases.relieveCache()
+		if m.cache.leasedBytes > 2*m.cfg.CacheBytes && !(c.deleting && m.stall.active()) {
 			c.waitForStore()
 		}
 	}
@@ -220,10 +220,10 @@ func (c *Call) waitForStore() {
 // refusal returns the error for a call that would wait for writes to a full store, and 0 otherwise. A refused
 // block counts only once it has been refused again during the call, because the caller may just have freed space.
 func (c *Call) refusal() Errno {
-	if m := c.m; m.isStalled() && m.blockRefusedAt >= c.start {
-		return m.stalled
+	if m := c.m; m.stall.active() && m.stall.blockRefusedAt >= c.start {
+		return m.stall.errno
 	}
-	return c.m.stuck
+	return c.m.stall.stuck
 }
 
 // runJob runs body as a task, once for each session, and ends the attempt until the task has finished.
@@ -239,18 +239,18 @@ func (c *Call) runJob(body func(*task)) {
 // read returns a page that includes all operations before since. The page may be missing.
 func (c *Call) read(id fsformat.PageID, since time.Duration) *page {
 	m := c.m
-	p := m.page(id)
+	p := m.cache.page(id)
 	c.seen = append(c.seen, p)
 	if p.state == pageDamaged {
 		since = max(since, c.start)
 	}
 	switch {
 	case p.held():
-		if !m.leasesValid() {
+		if !m.session.leasesValid() {
 			c.wait()
 		}
 	case p.state == pageUnknown || p.validAt < since:
-		m.request(p, since, false)
+		m.loader.request(p, since, false)
 		c.waitFor(p, false)
 	}
 	c.require(p.state != pageDamaged, EIO)
@@ -260,11 +260,11 @@ func (c *Call) read(id fsformat.PageID, since time.Duration) *page {
 // lease returns a page that the call may change, or a missing page.
 func (c *Call) lease(id fsformat.PageID) *page {
 	m := c.m
-	p := m.page(id)
+	p := m.cache.page(id)
 	c.seen = append(c.seen, p)
 	switch {
 	case p.lease == leaseHeld || p.lease == leaseClosing && slices.Contains(c.pinned, p):
-		if !m.leasesValid() {
+		if !m.session.leasesValid() {
 			c.wait()
 		}
 		c.useContent(p)
@@ -275,7 +275,7 @@ func (c *Call) lease(id fsformat.PageID) *page {
 		c.waitFor(p, false)
 	case p.state == pageLoaded || p.state == pageUnknown || p.validAt < c.start:
 		p.pins++ // the request must see that a call is waiting
-		m.request(p, longAgo, true)
+		m.loader.request(p, longAgo, true)
 		p.pins--
 		c.waitFor(p, true)
 	}
@@ -285,7 +285,7 @@ func (c *Call) lease(id fsformat.PageID) *page {
 
 // prefetch starts to read a page unless the cached page is recent enough.
 func (c *Call) prefetch(id fsformat.PageID, since time.Duration) {
-	c.m.request(c.m.page(id), since, false)
+	c.m.loader.request(c.m.cache.page(id), since, false)
 }
 
 // retry makes the call accept only pages that are read from now on. A call uses retry when one page refers to
@@ -308,12 +308,12 @@ func (c *Call) retry(ino Ino, missing fsformat.PageID) {
 // therefore first waits for a heartbeat, which either succeeds or ends the session.
 func (c *Call) damaged(id fsformat.PageID) {
 	m := c.m
-	if !m.cfg.ReadOnly && m.stuck == 0 {
+	if !m.cfg.ReadOnly && m.stall.stuck == 0 {
 		if !c.doubting {
 			c.doubting, c.doubtedAt = true, m.now
-			m.requestBeat()
+			m.session.requestBeat()
 		}
-		if m.beatSent < c.doubtedAt {
+		if m.session.beatSent < c.doubtedAt {
 			c.wait()
 		}
 	}
@@ -325,14 +325,14 @@ func (c *Call) damaged(id fsformat.PageID) {
 // sessionAlive reports whether another session had not ended when the call began.
 func (c *Call) sessionAlive(id fsformat.SessionID) bool {
 	m := c.m
-	p := m.peer(id)
+	p := m.peers.get(id)
 	if !p.ended && p.checkedAt < c.start {
 		if c.job == nil || c.job.done {
 			c.job = m.spawn(func(t *task) {
 				if m.cfg.ReadOnly {
-					m.readPeer(t, p)
+					m.peers.read(t, p)
 				} else {
-					m.inspect(t, p)
+					m.recovery.inspect(t, p)
 				}
 			})
 		}

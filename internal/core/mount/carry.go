@@ -38,17 +38,18 @@ const (
 	checkInterval = 16
 )
 
-func (m *Machine) carryLimit() int64 { return min(m.cfg.MaxDirty/2, maxCarried) }
+func (u *uploader) carryLimit() int64 { return min(u.cfg.MaxDirty/2, maxCarried) }
 
 // mayCarry reports whether a batch may take n more bytes of data. Slots are exempt from the limits on space, so they
 // take no data while space is low.
-func (m *Machine) mayCarry(b *batch, n int) bool {
-	return m.format2() && !m.spaceIsLow() && b.partBytes+n <= maxSlotData && m.carriedBytes+int64(n) <= m.carryLimit()
+func (u *uploader) mayCarry(b *batch, n int) bool {
+	return u.catalog.format2() && !u.space.isLow() &&
+		b.partBytes+n <= maxSlotData && u.carriedBytes+int64(n) <= u.carryLimit()
 }
 
 // carriesTooMuch reports whether a checkpoint should store the carried blocks at once.
-func (m *Machine) carriesTooMuch() bool {
-	return m.carriedBytes > m.carryLimit()/2 || m.carriedBytes > 0 && m.spaceIsLow()
+func (u *uploader) carriesTooMuch() bool {
+	return u.carriedBytes > u.carryLimit()/2 || u.carriedBytes > 0 && u.space.isLow()
 }
 
 // carry adds a block's bytes to the batch, starting at an offset.
@@ -59,7 +60,7 @@ func (b *batch) carry(block *block, off int) {
 }
 
 // carryNewBlocks moves the blocks of a closed batch into its slot, if that leaves no upload to wait for.
-func (m *Machine) carryNewBlocks(b *batch) {
+func (u *uploader) carryNewBlocks(b *batch) {
 	b.blocks = slices.DeleteFunc(b.blocks, func(block *block) bool { return block.done })
 	size := 0
 	for _, block := range b.blocks {
@@ -68,39 +69,39 @@ func (m *Machine) carryNewBlocks(b *batch) {
 		}
 		size += len(block.data)
 	}
-	if !m.mayCarry(b, size) {
+	if !u.mayCarry(b, size) {
 		return
 	}
 	for _, block := range b.blocks {
-		m.setBlockData(block, append(make([]byte, 0, len(block.data)), block.data...))
+		u.setBlockData(block, append(make([]byte, 0, len(block.data)), block.data...))
 		block.carried = true
-		m.carriedBytes += int64(cap(block.data))
+		u.carriedBytes += int64(cap(block.data))
 		b.carry(block, 0)
 	}
 	b.blocks = nil
 }
 
 // attachParts adds the data of a closed batch to the changes of its slot.
-func (m *Machine) attachParts(b *batch, slot *fsformat.Slot) {
+func (u *uploader) attachParts(b *batch, slot *fsformat.Slot) {
 	for _, part := range b.parts {
 		// The slot may lack the page if the file's deletion was committed during a stall.
 		if change := findChange(slot, part.page); change != nil {
 			change.Parts = append(change.Parts, part.BlockPart)
 		}
-		if block := m.unstored[part.Block]; block != nil {
+		if block := u.unstored[part.Block]; block != nil {
 			if block.parts++; block.parts%checkInterval == 1 {
-				m.checkFragmentation(block.stripe)
+				u.defrag.check(block.stripe)
 			}
 		}
 	}
 }
 
 // commitCarried assigns the blocks that begin in a committed slot to their pages.
-func (m *Machine) commitCarried(slot *fsformat.Slot) {
+func (u *uploader) commitCarried(slot *fsformat.Slot) {
 	for _, change := range slot.Changes {
-		m.stats.BytesJournaled += uint64(change.DataSize())
+		u.stats.BytesJournaled += uint64(change.DataSize())
 		for _, part := range change.Parts {
-			if p, b := m.pages[change.Page], m.unstored[part.Block]; b != nil && part.Off == 0 {
+			if p, b := u.cache.pages[change.Page], u.unstored[part.Block]; b != nil && part.Off == 0 {
 				p.carried = append(p.carried, b)
 			}
 		}
@@ -109,11 +110,11 @@ func (m *Machine) commitCarried(slot *fsformat.Slot) {
 
 // dropCarried forgets the carried blocks among committed garbage, unless a checkpoint is storing them. It returns
 // the rest of the garbage.
-func (m *Machine) dropCarried(g fsformat.Garbage) fsformat.Garbage {
+func (u *uploader) dropCarried(g fsformat.Garbage) fsformat.Garbage {
 	var stored []fsformat.BlockID
 	for _, id := range g.Blocks {
-		if b := m.unstored[id]; b != nil && b.carried && !b.storing {
-			m.forgetBlock(b)
+		if b := u.unstored[id]; b != nil && b.carried && !b.storing {
+			u.forgetBlock(b)
 		} else {
 			stored = append(stored, id)
 		}
@@ -123,12 +124,12 @@ func (m *Machine) dropCarried(g fsformat.Garbage) fsformat.Garbage {
 }
 
 // storeCarried stores the carried blocks of some images. The task must not have waited since it took the images.
-func (m *Machine) storeCarried(t *task, images []image) {
+func (u *uploader) storeCarried(t *task, images []image) {
 	var blocks []*block
 	for _, im := range images {
 		for _, b := range im.page.carried {
 			if !b.done {
-				m.sealBlock(b)
+				u.sealBlock(b)
 				b.storing = true
 				blocks = append(blocks, b)
 			}
@@ -137,32 +138,21 @@ func (m *Machine) storeCarried(t *task, images []image) {
 	}
 	store := func(t *task) {
 		inParallel(t, blocks, func(t *task, b *block) {
-			t.until(m.leasesValid) // After a recovery the block may have been deleted, and another copy would leak.
-			m.putCommitted(t, Request{Kind: Put, Key: b.id.Key(), Data: b.data, Order: m.guess()})
-			m.forgetBlock(b)
+			t.until(u.session.leasesValid) // After a recovery the block may have been deleted, and another copy would leak.
+			u.space.putCommitted(t, Request{Kind: Put, Key: b.id.Key(), Data: b.data, Order: u.session.guess()})
+			u.forgetBlock(b)
 		})
 	}
 	if mutant.On(mutant.PageBeforeCarriedBlocks) {
-		m.spawn(store)
+		u.spawn(store)
 		return
 	}
 	store(t)
 }
 
-// putCommitted stores a block whose data is in committed slots. On a full store the block counts as metadata, because
-// deletions free no space until the slots are trimmed.
-func (m *Machine) putCommitted(t *task, put Request) {
-	if r, _ := t.do(put); r.Status.spaceErrno() != 0 {
-		m.refuseGrowth(r.Status.spaceErrno())
-		put.Priority = Essential
-		t.do(put)
-	}
-	m.stats.BlocksWritten++
-}
-
 // blockInMemory returns the content of a block that a page refers to, if the store may lack the block.
-func (m *Machine) blockInMemory(p *page, id fsformat.BlockID) []byte {
-	if b := m.unstored[id]; b != nil {
+func (u *uploader) blockInMemory(p *page, id fsformat.BlockID) []byte {
+	if b := u.unstored[id]; b != nil {
 		return b.data
 	}
 	return p.replayed[id]

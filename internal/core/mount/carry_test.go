@@ -48,7 +48,7 @@ type writeTally struct{ requests, bytes, blockBytes int }
 func (h *host) tallyWrites() *writeTally {
 	n := &writeTally{}
 	h.hold = func(r Request) bool {
-		if len(r.Data) > 0 && r.Key != h.id.Key() {
+		if len(r.Data) > 0 && r.Key != h.session.id.Key() {
 			n.requests, n.bytes = n.requests+1, n.bytes+len(r.Data)
 		}
 		if putsBlock(r) {

@@ -9,65 +9,56 @@ import (
 // catalogView is the mount's copy of the catalog. A writable mount reads the catalog when its session starts, at each
 // change of the freeze object, and in each pass of the janitor.
 type catalogView struct {
-	catalog         fsformat.Catalog // The slices of catalog are never modified, so callers may keep them.
-	catalogRevision revision
+	*env
+
+	current  fsformat.Catalog // The slices of current are never modified, so callers may keep them.
+	revision revision
 }
 
 // format2 reports whether the mount may use the features of format 2. An upgrade changes the result from false to
 // true, usually during a freeze.
-func (m *Machine) format2() bool { return m.catalog.Generation != 0 }
+func (v *catalogView) format2() bool { return v.current.Generation != 0 }
 
 // Format2 reports whether the file system is known to have format 2.
-func (c *Call) Format2() bool { return c.m.hasCatalog() }
+func (c *Call) Format2() bool { return c.m.catalog.exists() }
 
-// hasCatalog reports whether the file system must have a catalog, even if the mount has not read the catalog yet.
-func (m *Machine) hasCatalog() bool { return m.format2() || m.cfg.Super.Format2 }
+// exists reports whether the file system must have a catalog, even if the mount has not read the catalog yet.
+func (v *catalogView) exists() bool { return v.format2() || v.cfg.Super.Format2 }
 
-// readCatalog updates the mount's copy of the catalog. It returns false if the catalog is damaged.
-func (m *Machine) readCatalog(t *task) bool {
-	expected := m.hasCatalog()
-	obj := t.getChanged(fsformat.CatalogKey, m.catalogRevision)
+// read updates the mount's copy of the catalog. It returns false if the catalog is damaged.
+func (v *catalogView) read(t *task) bool {
+	expected := v.exists()
+	obj := t.getChanged(fsformat.CatalogKey, v.revision)
 	if obj.unchanged || obj.missing() && !expected {
 		return true
 	}
 	catalog, err := fsformat.DecodeCatalog(obj.data)
 	if err != nil {
-		m.reportDamage(fsformat.CatalogKey)
+		v.reportDamage(fsformat.CatalogKey)
 		return false
 	}
-	m.adoptCatalog(catalog, obj.revision)
+	v.adopt(catalog, obj.revision)
 	return true
 }
 
-// requireCatalog is like readCatalog, but waits until the catalog is intact. A mount that missed a snapshot would
-// overwrite that snapshot's pages. A mount that has no changes yet stops instead of waiting.
-func (m *Machine) requireCatalog(t *task) {
-	for !m.readCatalog(t) {
-		if !m.ready {
-			t.failMount(EIO)
-		}
-		t.sleep(m.cfg.Super.TTL)
+func (v *catalogView) adopt(c fsformat.Catalog, rev revision) {
+	if c.Edits >= v.current.Edits { // The responses to concurrent reads can arrive in any order.
+		v.current, v.revision = c, rev
 	}
 }
 
-func (m *Machine) adoptCatalog(c fsformat.Catalog, rev revision) {
-	if c.Edits >= m.catalog.Edits { // The responses to concurrent reads can arrive in any order.
-		m.catalog, m.catalogRevision = c, rev
-	}
-}
-
-// editCatalog changes the catalog by compare-and-set. The callback may run again on a catalog that already has its
+// edit changes the catalog by compare-and-set. The callback may run again on a catalog that already has its
 // change, because a write with an unknown outcome may have been applied.
-func (m *Machine) editCatalog(t *task, edit func(*fsformat.Catalog) Errno) Errno {
-	for m.readCatalog(t) {
-		next := m.catalog
+func (v *catalogView) edit(t *task, change func(*fsformat.Catalog) Errno) Errno {
+	for v.read(t) {
+		next := v.current
 		next.Snapshots = slices.Clone(next.Snapshots)
-		if errno := edit(&next); errno != 0 || slices.Equal(next.Encode(), m.catalog.Encode()) {
+		if errno := change(&next); errno != 0 || slices.Equal(next.Encode(), v.current.Encode()) {
 			return errno
 		}
 		next.Edits++
-		if rev, ok := t.swap(fsformat.CatalogKey, m.catalogRevision, next.Encode()); ok {
-			m.adoptCatalog(next, rev)
+		if rev, ok := t.swap(fsformat.CatalogKey, v.revision, next.Encode()); ok {
+			v.adopt(next, rev)
 			return 0
 		}
 	}
@@ -78,7 +69,7 @@ func (m *Machine) editCatalog(t *task, edit func(*fsformat.Catalog) Errno) Errno
 func (c *Call) editCatalog(edit func(*fsformat.Catalog) Errno) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()
-	c.runJob(func(t *task) { c.jobErrno = c.m.editCatalog(t, edit) })
+	c.runJob(func(t *task) { c.jobErrno = c.m.catalog.edit(t, edit) })
 	return c.jobErrno.asError()
 }
 
@@ -87,13 +78,13 @@ func (c *Call) Catalog() (catalog fsformat.Catalog, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.awaitCatalog()
-	return c.m.catalog, nil
+	return c.m.catalog.current, nil
 }
 
 // awaitCatalog ends the attempt until the mount has read the catalog during the call.
 func (c *Call) awaitCatalog() {
 	c.runJob(func(t *task) {
-		if !c.m.readCatalog(t) {
+		if !c.m.catalog.read(t) {
 			c.jobErrno = EIO
 		}
 	})

@@ -7,12 +7,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// defragmenter holds the state of the task that merges the blocks of a stripe. Without it, small writes
-// would make reads slow, and partly overwritten blocks would waste space.
+// defragmenter merges the blocks of a stripe. Without it, small writes would make reads slow, and partly overwritten
+// blocks would waste space.
 type defragmenter struct {
-	defragQueue  []stripeRef
-	fragmented   map[stripeRef]bool  // fragmented holds the stripes that are queued or being rewritten.
-	defragErrors map[stripeRef]Errno // defragErrors holds the reason why the last rewrite of a stripe failed.
+	*env
+	cache   *pageCache
+	journal *journal
+	calls   callSource
+
+	queue      []stripeRef
+	fragmented map[stripeRef]bool  // fragmented holds the stripes that are queued or being rewritten.
+	failures   map[stripeRef]Errno // failures holds the reason why the last rewrite of a stripe failed.
 }
 
 // The limits on the extents of a stripe, as multiples of Geometry.MaxExtents.
@@ -40,8 +45,8 @@ type blockUsage struct{ live, size int }
 //  2. Overwritten bytes waste space. The remedy is to replace the blocks that are mostly overwritten.
 //  3. Too many blocks make reads slow. The remedy is to merge the smaller half of the blocks. The merged block is
 //     much larger than its sources, so a byte is copied only a few times.
-func (m *Machine) planRewrite(extents []fsformat.Extent) rewritePlan {
-	limit := int(m.cfg.Super.MaxExtents)
+func (c *Config) planRewrite(extents []fsformat.Extent) rewritePlan {
+	limit := int(c.Super.MaxExtents)
 	if len(extents) == 0 || len(extents) > softExtentFactor*limit {
 		return rewritePlan{extents, true}
 	}
@@ -57,7 +62,7 @@ func (m *Machine) planRewrite(extents []fsformat.Extent) rewritePlan {
 	length := extents[len(extents)-1].End() - extents[0].Off
 	var keep func(blockUsage) bool
 	switch {
-	case wasted > max(length, int(m.cfg.Super.StripeSize)/4):
+	case wasted > max(length, int(c.Super.StripeSize)/4):
 		keep = func(u blockUsage) bool { return 2*u.live >= u.size }
 	case len(blocks) > limit:
 		slices.Sort(live)
@@ -72,25 +77,29 @@ func (m *Machine) planRewrite(extents []fsformat.Extent) rewritePlan {
 	return rewritePlan{old: old}
 }
 
-// checkFragmentation queues a stripe that the mount has written, if the stripe needs a rewrite.
-func (m *Machine) checkFragmentation(s stripeID) {
-	if p := m.pages[s.page]; p != nil && !m.fragmented[s.stripeRef] && len(m.planRewrite(fsformat.DecodeExtents(p.Get(s.key()))).old) > 0 {
-		m.queueRewrite(s.stripeRef)
+// check queues a stripe that the mount has written, if the stripe needs a rewrite.
+func (d *defragmenter) check(s stripeID) {
+	p := d.cache.pages[s.page]
+	if p == nil || d.fragmented[s.stripeRef] {
+		return
+	}
+	if plan := d.cfg.planRewrite(fsformat.DecodeExtents(p.Get(s.key()))); len(plan.old) > 0 {
+		d.queueRewrite(s.stripeRef)
 	}
 }
 
-func (m *Machine) queueRewrite(s stripeRef) {
-	if !m.fragmented[s] {
-		m.fragmented[s] = true
-		m.defragQueue = append(m.defragQueue, s)
-		m.wake()
+func (d *defragmenter) queueRewrite(s stripeRef) {
+	if !d.fragmented[s] {
+		d.fragmented[s] = true
+		d.queue = append(d.queue, s)
+		d.wake()
 	}
 }
 
-// takeDefragError returns and forgets the reason why the last rewrite of a stripe failed, or returns 0.
-func (m *Machine) takeDefragError(s stripeRef) Errno {
-	errno := m.defragErrors[s]
-	delete(m.defragErrors, s)
+// takeFailure returns and forgets the reason why the last rewrite of a stripe failed, or returns 0.
+func (d *defragmenter) takeFailure(s stripeRef) Errno {
+	errno := d.failures[s]
+	delete(d.failures, s)
 	return errno
 }
 
@@ -100,34 +109,35 @@ func (c *Call) limitFragmentation(s *stripe) {
 	if len(s.extents) <= hardExtentFactor*int(m.cfg.Super.MaxExtents) {
 		return
 	}
-	if errno := m.takeDefragError(s.stripeRef); errno != 0 {
+	if errno := m.defrag.takeFailure(s.stripeRef); errno != 0 {
 		c.fail(errno)
 	}
-	m.queueRewrite(s.stripeRef)
-	m.flushUpTo(m.lastSlot())
+	m.defrag.queueRewrite(s.stripeRef)
+	m.journal.flushUpTo(m.journal.lastSlot())
 	c.waitForStore()
 }
 
-func (m *Machine) defragment(t *task) {
+// run rewrites the queued stripes, one at a time.
+func (d *defragmenter) run(t *task) {
 	for {
-		t.until(func() bool { return len(m.defragQueue) > 0 })
-		ref := m.defragQueue[0]
-		m.defragQueue = m.defragQueue[1:]
-		slot := m.lastSlot()
-		t.until(func() bool { return m.committed >= slot })
-		delete(m.defragErrors, ref)
-		if errno, failed := errors.AsType[Errno](m.rewrite(t, ref)); failed && errno != ESTALE {
-			m.defragErrors[ref] = errno
+		t.until(func() bool { return len(d.queue) > 0 })
+		ref := d.queue[0]
+		d.queue = d.queue[1:]
+		slot := d.journal.lastSlot()
+		t.until(func() bool { return d.journal.committed >= slot })
+		delete(d.failures, ref)
+		if errno, failed := errors.AsType[Errno](d.rewrite(t, ref)); failed && errno != ESTALE {
+			d.failures[ref] = errno
 		}
-		delete(m.fragmented, ref)
+		delete(d.fragmented, ref)
 	}
 }
 
 // rewrite copies some extents of a stripe into one new block. Writes to the stripe continue meanwhile.
-func (m *Machine) rewrite(t *task, ref stripeRef) error {
+func (d *defragmenter) rewrite(t *task, ref stripeRef) error {
 	var plan rewritePlan
 	carried := map[fsformat.BlockID][]byte{}
-	err := t.call(func(c *Call) (err error) {
+	err := t.call(d.calls, func(c *Call) (err error) {
 		plan, err = c.beginRewrite(ref, carried)
 		return err
 	})
@@ -155,7 +165,7 @@ func (m *Machine) rewrite(t *task, ref stripeRef) error {
 			}
 		}
 	})
-	return t.call(func(c *Call) error { return c.installRewrite(ref, plan, data, unreadable) })
+	return t.call(d.calls, func(c *Call) error { return c.installRewrite(ref, plan, data, unreadable) })
 }
 
 // beginRewrite plans the rewrite of a stripe, without the blocks that wait for their upload. It adds the content of
@@ -165,15 +175,15 @@ func (c *Call) beginRewrite(ref stripeRef, carried map[fsformat.BlockID][]byte) 
 	m := c.m
 	c.enterToChange()
 	s := c.findStripe(c.leaseNode(ref.ino), ref.index, c.leaseMap)
-	plan = m.planRewrite(s.extents)
+	plan = m.cfg.planRewrite(s.extents)
 	for _, id := range blocksOf(plan.old) {
-		if b := m.unstored[id]; b != nil && b.carried {
-			m.sealBlock(b) // The copy would lack later writes to the block.
+		if b := m.uploads.unstored[id]; b != nil && b.carried {
+			m.uploads.sealBlock(b) // The copy would lack later writes to the block.
 			carried[id] = b.data
 		}
 	}
 	plan.old = slices.DeleteFunc(plan.old, func(e fsformat.Extent) bool {
-		return m.unstored[e.Block] != nil && carried[e.Block] == nil
+		return m.uploads.unstored[e.Block] != nil && carried[e.Block] == nil
 	})
 	return plan, nil
 }
@@ -194,7 +204,7 @@ func (c *Call) installRewrite(ref stripeRef, plan rewritePlan, data []byte, unre
 	if !slices.ContainsFunc(s.extents, func(e fsformat.Extent) bool { return copied[e.Block] }) {
 		return nil // everything has been overwritten
 	}
-	target := fsformat.Extent{Off: old[0].Off, Len: len(data), Block: fsformat.BlockID{Session: m.id, Seq: m.nextBlock}}
+	target := fsformat.Extent{Off: old[0].Off, Len: len(data), Block: m.uploads.nextBlockID()}
 	var merged []fsformat.Extent
 	var packed []byte
 	if plan.whole {
@@ -211,10 +221,10 @@ func (c *Call) installRewrite(ref stripeRef, plan rewritePlan, data []byte, unre
 		merged, _ = replaceRange(merged, e.Off, e.End(), e)
 	}
 	c.reserve(len(packed))
-	b := m.startBlock(stripeID{ref, s.page.ID})
-	m.setBlockData(b, packed)
+	b := m.uploads.startBlock(stripeID{ref, s.page.ID})
+	m.uploads.setBlockData(b, packed)
 	c.replaceExtents(n, &s, 0, fsformat.MaxBlockSize, false, merged...)
-	m.sealBlock(b)
+	m.uploads.sealBlock(b)
 	m.stats.StripesDefragmented++
 	return nil
 }

@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"slices"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -31,22 +30,12 @@ func (c *Call) checkName(name string) {
 	c.require(fsformat.ValidName(name), EINVAL)
 }
 
-// cachedLeaf follows the cached split pages of a directory towards a name hash. A split is permanent, so these
-// pages need no revalidation.
-func (m *Machine) cachedLeaf(dir Ino, hash uint64) fsformat.PageID {
-	id := dir.Page()
-	for m.page(id).IsSplit() {
-		id = id.Child(id.ChildIndex(hash))
-	}
-	return id
-}
-
 // leaf returns the page of a directory that holds a name hash. obtain reads or leases a page.
 func (c *Call) leaf(dir Ino, hash uint64, obtain func(fsformat.PageID) *page) *page {
 	c.require(dir.IsDir(), ENOTDIR)
 	id := dir.Page()
 	for {
-		p := c.m.page(id)
+		p := c.m.cache.page(id)
 		if p.IsSplit() {
 			c.seen = append(c.seen, p)
 		} else {
@@ -103,29 +92,8 @@ func (c *Call) setEntry(dir *node, at place, e fsformat.Entry) {
 	if at.Ino.IsDir() {
 		dir.Nlink = max(dir.Nlink-1, 2)
 	}
-	c.m.setRow(at.page, at.key, value)
+	c.m.journal.setRow(at.page, at.key, value)
 	c.modify(dir)
-}
-
-// splitIfFull moves the entries of a full directory page into new pages.
-func (m *Machine) splitIfFull(p *page) {
-	entries := p.WithPrefix(fsformat.EntryPrefix)
-	if len(entries) <= int(m.cfg.Super.PageEntries) || p.ID.Depth == fsformat.MaxDepth {
-		return
-	}
-	var children [fsformat.Fanout]*page
-	for i := range children {
-		children[i] = m.createPage(p.ID.Child(i))
-	}
-	entries = slices.Clone(entries)
-	for _, row := range entries {
-		m.setRow(children[p.ID.ChildIndex(row.EntryHash())], row.Key, row.Value)
-	}
-	for _, row := range slices.Backward(entries) {
-		m.setRow(p, row.Key, "")
-	}
-	p.Rows = slices.Clone(p.Rows) // frees the unused capacity
-	m.setRow(p, fsformat.SplitKey, fsformat.SplitValue)
 }
 
 // Lookup finds a name in a directory. A name that is not found is always checked against the store, because
@@ -151,11 +119,11 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 		n := nodeIn(c.pageOf(at.Ino, c.readRecent), at.Ino)
 		switch {
 		case n == nil:
-			c.retry(at.Ino, c.m.cachedPageOf(at.Ino))
+			c.retry(at.Ino, c.m.cache.pageOf(at.Ino))
 		case n.Nlink == 0 && !fresh:
 			c.Fresh()
 		default:
-			if f := c.m.files[dir]; f != nil {
+			if f := c.m.files.open[dir]; f != nil {
 				f.lookups++
 			}
 			return c.namedAttr(n, at.page), nil
@@ -194,7 +162,7 @@ func (c *Call) isEmptied(dir Ino) bool {
 		n := nodeIn(p, dir)
 		return p.IsSplit() && n != nil && n.Size == 0
 	}
-	return empty(c.m.page(dir.Page())) && empty(c.readListing(dir.Page()))
+	return empty(c.m.cache.page(dir.Page())) && empty(c.readListing(dir.Page()))
 }
 
 // minLookups is the number of lookups in an open directory after which the mount expects one for every entry.
@@ -203,14 +171,14 @@ const minLookups = 16
 // ExpectsLookups reports whether a listing of an open directory should load the entries' inodes. In a split directory,
 // that is worthwhile only after lookups have begun, because the inodes can be far larger than the names.
 func (c *Call) ExpectsLookups(dir Ino) bool {
-	f := c.m.files[dir]
-	return !c.m.page(dir.Page()).IsSplit() || f != nil && f.lookups >= minLookups
+	f := c.m.files.open[dir]
+	return !c.m.cache.page(dir.Page()).IsSplit() || f != nil && f.lookups >= minLookups
 }
 
 // listingSince returns the oldest validAt that a listing of a directory accepts. A listing sees all changes
 // from before the directory was opened.
 func (c *Call) listingSince(dir Ino) time.Duration {
-	if f := c.m.files[dir]; f != nil {
+	if f := c.m.files.open[dir]; f != nil {
 		return max(c.since, f.openedAt)
 	}
 	return c.since
@@ -222,7 +190,7 @@ func (c *Call) readListing(id fsformat.PageID) *page { return c.read(id, c.listi
 func (c *Call) prefetchLeaves(dir Ino, after uint64) {
 	_, lastHash := dir.Page().HashRange()
 	for i := 0; i < fsformat.Fanout && after < lastHash; i++ {
-		id := c.m.cachedLeaf(dir, after+1)
+		id := c.m.cache.leaf(dir, after+1)
 		c.prefetch(id, c.listingSince(dir))
 		_, after = id.HashRange()
 	}
@@ -230,9 +198,9 @@ func (c *Call) prefetchLeaves(dir Ino, after uint64) {
 
 // Prefetch starts to read the inodes of directory entries, for lookups that are about to follow.
 func (c *Call) Prefetch(entries []DirEntry) {
-	if m := c.m; m.ready && m.working() {
+	if m := c.m; m.session.ready && m.working() {
 		for _, e := range entries {
-			c.prefetch(m.cachedPageOf(e.Ino), c.since)
+			c.prefetch(m.cache.pageOf(e.Ino), c.since)
 		}
 	}
 }

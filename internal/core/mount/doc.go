@@ -21,4 +21,55 @@
 // same inputs always give the same outputs. Any state may change while a task waits.
 //
 // The package does no I/O and has no locks, clock or randomness.
+//
+// # Parts
+//
+// The Machine passes its inputs to the parts, and starts, ends and restarts sessions (lifecycle.go). Each part is a
+// type that owns the state listed here. A part marked with * keeps its state when the mount loses a session. All
+// other parts start again empty.
+//
+//	env *         the configuration, the counters and the limits; every part embeds a pointer to it
+//	scheduler *   the time, the tasks, the pending requests and the output; env embeds it
+//	pageCache     the cached pages, their memory and the order of eviction
+//	catalogView * the mount's copy of the snapshot catalog
+//	journal       the open batch of changes, and the numbers of the committed slots
+//	stall         the refusals of a full store
+//	session       the session's ID, its stored object and its heartbeat
+//	space *       the estimate of the store's free space
+//	trash         the request for a pass of the janitor; it also stores lists of garbage
+//	retrier       the store's denial of requests; it repeats failed requests
+//	peerTable *   the known state of other sessions
+//	pageStore     no state; it reads stored pages and saves their copies for snapshots
+//	recoverer     no state; it replays the journals of dead sessions
+//	freezeView    the mount's copy of the freeze object
+//	leaseTable    the leases on pages, the recalls received, and the time of the next release
+//	recaller      the recalls to send
+//	defragmenter  the stripes that need a rewrite
+//	uploader      the blocks of file data that are not stored yet
+//	checkpointer  the new pages and the slots that wait for a checkpoint
+//	openFiles *   the open files, their locks, and the reports of lost changes
+//	originals     the recently closed files whose deletion must stay in order
+//	allocator     the next page and inode numbers
+//	follower      a read-only mount's copies of other sessions' journals
+//	loader        the tasks that read pages and take leases, and the counts of expired pages
+//	nameLease     the right to trust cached names while the session is alone
+//	treeLease     the right to trust the cached names of directories
+//	tally         the count of inodes
+//	janitor       the progress of deleting garbage
+//	flusher       the batch that is being stored as a slot
+//	freezer       the freeze that this mount owns; it also acknowledges all freezes
+//	snapshotter   no state; it performs the steps of a snapshot
+//
+// The parts follow these rules:
+//
+//  1. Only a part's own methods change its fields. Other code may read them. The counters in [Stats] are shared.
+//  2. Parts pass records to each other: a page, a batch, a block, a peer and an open file. Any part or call that
+//     holds a record may change the record.
+//  3. A part has a field for each part that it uses, and uses only parts that are listed above it. There are three
+//     exceptions. The scheduler passes requests to the retrier, space wakes the janitor through trash, and four
+//     parts run calls through a callSource.
+//  4. A Call may use every part, and no part refers to the Machine except as its callSource.
+//
+// To add a part, give it a field in Machine, create it in wiring.go, and list it above. If the part has a task that
+// lasts as long as the session, spawn the task in startSession.
 package mount

@@ -24,6 +24,20 @@ type Handle struct {
 // Ino returns the handle's inode number.
 func (h *Handle) Ino() Ino { return h.ino }
 
+// openFiles holds the state of the open files, and remembers the changes and locks that they have lost.
+type openFiles struct {
+	*env
+	cache   *pageCache
+	journal *journal
+	leases  *leaseTable
+
+	open map[Ino]*openFile
+	loss lossReport
+	// incomplete holds the files that lost writes after they were closed, with the cause.
+	incomplete map[Ino]Errno
+	unlocks    uint64 // unlocks counts the session's changes of locks, to wake the calls that wait for a lock.
+}
+
 // openFile is the state that the handles of one inode share.
 type openFile struct {
 	handles   int
@@ -72,23 +86,23 @@ func (l *lossReport) reportAtClose(h *Handle, atBegin uint64) Errno {
 
 // loseSession marks the files that a lost session affects, before the mount discards the session's state. It returns
 // the error for the lost changes, or 0 if all changes are committed.
-func (m *Machine) loseSession() (errno Errno) {
-	if m.lastSlot() > m.committed {
-		errno = m.lost
-		m.loss = lossReport{count: m.loss.count + 1, errno: errno}
+func (fs *openFiles) loseSession() (errno Errno) {
+	if fs.journal.lastSlot() > fs.journal.committed {
+		errno = fs.lost
+		fs.loss = lossReport{count: fs.loss.count + 1, errno: errno}
 	}
-	m.noteIncomplete()
-	m.failHandles()
-	m.unlocks = 0
+	fs.noteIncomplete()
+	fs.failHandles()
+	fs.unlocks = 0
 	return errno
 }
 
 // failHandles disables the handles whose changes or locks end with the session.
-func (m *Machine) failHandles() {
-	for ino, f := range m.files {
-		if f.changedIn > m.committed || len(f.locks) > 0 {
-			f.lost = m.lost
-			delete(m.files, ino)
+func (fs *openFiles) failHandles() {
+	for ino, f := range fs.open {
+		if f.changedIn > fs.journal.committed || len(f.locks) > 0 {
+			f.lost = fs.lost
+			delete(fs.open, ino)
 		}
 		f.changedIn, f.kept, f.locks = 0, false, nil
 	}
@@ -99,11 +113,11 @@ const maxIncomplete = 1 << 16
 
 // noteIncomplete remembers the files that lose uncommitted writes when the session ends, and that have no open
 // handle to report the loss. The program that wrote such a file may be about to rename it over a good file.
-func (m *Machine) noteIncomplete() {
-	if len(m.incomplete) > maxIncomplete {
-		clear(m.incomplete)
+func (fs *openFiles) noteIncomplete() {
+	if len(fs.incomplete) > maxIncomplete {
+		clear(fs.incomplete)
 	}
-	for _, p := range m.leased {
+	for _, p := range fs.leases.pages {
 		for _, undo := range []map[string]string{p.undoOpen, p.undoFlushing} {
 			for key, old := range undo {
 				row := fsformat.Row{Key: key}
@@ -111,12 +125,13 @@ func (m *Machine) noteIncomplete() {
 					continue
 				}
 				ino := row.Ino(p.ID)
-				n, f := nodeIn(p, ino), m.files[ino]
-				if own := m.pages[ino.OwnPage()]; own != nil && p.HasMoved(ino) {
+				n, f := nodeIn(p, ino), fs.open[ino]
+				if own := fs.cache.pages[ino.OwnPage()]; own != nil && p.HasMoved(ino) {
 					n = nodeIn(own, ino)
 				}
-				if n != nil && n.Changes != fsformat.DecodeInode(old).Changes && (f == nil || f.changedIn <= m.committed) {
-					m.incomplete[ino] = m.lost
+				if n != nil && n.Changes != fsformat.DecodeInode(old).Changes &&
+					(f == nil || f.changedIn <= fs.journal.committed) {
+					fs.incomplete[ino] = fs.lost
 				}
 			}
 		}
@@ -124,41 +139,41 @@ func (m *Machine) noteIncomplete() {
 }
 
 // takeIncomplete returns and forgets the reason why a closed file has lost writes, or returns 0.
-func (m *Machine) takeIncomplete(ino Ino) Errno {
-	errno := m.incomplete[ino]
-	delete(m.incomplete, ino)
+func (fs *openFiles) takeIncomplete(ino Ino) Errno {
+	errno := fs.incomplete[ino]
+	delete(fs.incomplete, ino)
 	return errno
 }
 
 // newHandle opens a file for a call that began at the given time.
-func (m *Machine) newHandle(ino Ino, began time.Duration) *Handle {
-	f := m.files[ino]
+func (fs *openFiles) newHandle(ino Ino, began time.Duration) *Handle {
+	f := fs.open[ino]
 	if f == nil {
 		f = &openFile{}
-		m.files[ino] = f
+		fs.open[ino] = f
 	}
 	f.handles++
 	f.openedAt, f.lookups = max(f.openedAt, began), 0
-	return &Handle{ino: ino, file: f, losses: m.loss.count}
+	return &Handle{ino: ino, file: f, losses: fs.loss.count}
 }
 
 // closeHandle closes a handle. It reports whether that was the last handle of one of the [originals].
-func (m *Machine) closeHandle(h *Handle) (releasedOriginal bool) {
+func (fs *openFiles) closeHandle(h *Handle) (releasedOriginal bool) {
 	f := h.file
 	h.file = nil
 	f.handles--
-	if f.handles != 0 || m.files[h.ino] != f {
+	if f.handles != 0 || fs.open[h.ino] != f {
 		return false
 	}
-	delete(m.files, h.ino)
+	delete(fs.open, h.ino)
 	return f.original
 }
 
 // noteLockChange lets the calls that wait for a lock try again.
-func (m *Machine) noteLockChange() {
-	m.unlocks++
-	if m.callWake != never {
-		m.wake()
+func (fs *openFiles) noteLockChange() {
+	fs.unlocks++
+	if fs.callWake != never {
+		fs.wake()
 	}
 }
 
@@ -181,11 +196,11 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.Fresh()
-	c.prefetch(c.m.cachedPageOf(ino), c.since)
+	c.prefetch(c.m.cache.pageOf(ino), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)
-	h = c.m.newHandle(ino, c.start)
-	if !c.m.isStalled() && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
+	h = c.m.files.newHandle(ino, c.start)
+	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
 		h.file.original = true
 	}
 	return h, c.attr(n), nil
@@ -206,7 +221,7 @@ func (c *Call) checkPath(path []Link) {
 		c.require(l.Dir.IsDir(), ENOTDIR)
 		if c.certainName(l.Dir, l.Name) != l.Ino {
 			uncertain = append(uncertain, i)
-			c.prefetch(c.m.cachedLeaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
+			c.prefetch(c.m.cache.leaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
 		}
 	}
 	for _, i := range uncertain {
@@ -224,7 +239,7 @@ func (c *Call) StaleLink() int { return c.staleLink }
 func (c *Call) Sync(h *Handle) (err error) {
 	defer c.finish(&err)
 	c.require(h == nil || h.file != nil, EBADF)
-	if errno := c.m.loss.report(h, c.losses); errno != 0 {
+	if errno := c.m.files.loss.report(h, c.losses); errno != 0 {
 		return errno
 	}
 	c.enter()
@@ -247,10 +262,10 @@ func (c *Call) Drain() (err error) {
 func (c *Call) awaitEarlierChanges() {
 	m := c.m
 	if c.syncSlot == 0 {
-		c.syncSlot = m.lastSlot() + 1
+		c.syncSlot = m.journal.lastSlot() + 1
 	}
-	if slot := c.syncSlot - 1; m.committed < slot {
-		m.flushUpTo(slot)
+	if slot := c.syncSlot - 1; m.journal.committed < slot {
+		m.journal.flushUpTo(slot)
 		c.waitForStore()
 	}
 }
@@ -268,7 +283,7 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	}
 	c.dropOwnerLocks(h, owner)
 	if h.wrote {
-		if errno := c.m.loss.reportAtClose(h, c.losses); errno != 0 {
+		if errno := c.m.files.loss.reportAtClose(h, c.losses); errno != 0 {
 			return errno
 		}
 		c.require(c.m.fatal == 0, c.m.fatal)
@@ -280,7 +295,7 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 // because a close that fails must still drop its locks.
 func (c *Call) awaitFile(f *openFile) Errno {
 	m := c.m
-	if f.lost != 0 || f.changedIn <= m.committed {
+	if f.lost != 0 || f.changedIn <= m.journal.committed {
 		return 0
 	}
 	if !m.working() {
@@ -290,15 +305,15 @@ func (c *Call) awaitFile(f *openFile) Errno {
 		c.syncSlot = f.changedIn + 1
 	}
 	switch slot := c.syncSlot - 1; {
-	case slot <= m.committed:
-	case !m.cfg.SyncClose && !m.spaceIsLow():
-		m.noteUnflushedClose(slot)
-	case m.denied:
+	case slot <= m.journal.committed:
+	case !m.cfg.SyncClose && !m.space.isLow():
+		m.originals.noteUnflushedClose(slot)
+	case m.retrier.denied:
 		return EACCES
 	case c.refusal() != 0:
 		return c.refusal()
 	default:
-		m.flushUpTo(slot)
+		m.journal.flushUpTo(slot)
 		c.waitForStore()
 	}
 	return 0
@@ -313,8 +328,8 @@ func (c *Call) Release(h *Handle) error {
 	if err == ErrWait {
 		return err
 	}
-	if c.m.closeHandle(h) {
-		c.m.noteReleasedOriginal(h.ino)
+	if c.m.files.closeHandle(h) {
+		c.m.originals.noteReleased(h.ino)
 	}
 	return err
 }
@@ -330,13 +345,4 @@ func (c *Call) cleanUp(h *Handle) (err error) {
 		}
 	}
 	return nil
-}
-
-// working reports whether the mount still accepts calls.
-func (m *Machine) working() bool { return m.fatal == 0 && !m.closing }
-
-// beginClosing makes the mount reject further calls and end its session.
-func (m *Machine) beginClosing() {
-	m.closing = true
-	m.wake()
 }

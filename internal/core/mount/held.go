@@ -35,12 +35,12 @@ const (
 // such snapshot, so that the janitor does not read them again before that snapshot is removed. dispose returns the
 // pages that it has to try again, and the files that it could not delete together with their pages. The catalog
 // must have reached the trash's generation.
-func (m *Machine) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
-	h := holders(m.catalog.Before(g.Generation))
+func (j *janitor) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
+	h := holders(j.catalog.current.Before(g.Generation))
 	held := fsformat.Trash{Generation: g.Generation}
-	held.Blocks = m.deleteBlocks(t, g.Blocks, h)
+	held.Blocks = j.deleteBlocks(t, g.Blocks, h)
 	inParallel(t, g.Pages, func(t *task, id fsformat.PageID) {
-		switch m.deletePage(t, id, h) {
+		switch j.deletePage(t, id, h) {
 		case heldBySnapshot:
 			held.Pages = append(held.Pages, id)
 		case postponed:
@@ -52,14 +52,14 @@ func (m *Machine) dispose(t *task, g fsformat.Trash) (left fsformat.Garbage) {
 		data := held.Encode()
 		t.do(Request{Kind: Put, Key: fsformat.HeldKey(h[len(h)-1].Generation, data), Data: data, Priority: Essential})
 	}
-	left.Inodes = m.deleteWithPages(t, g.Inodes)
+	left.Inodes = j.deleteWithPages(t, g.Inodes)
 	return left
 }
 
 // deleteBlocks deletes the blocks that no snapshot needs, and returns the others.
-func (m *Machine) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (held []fsformat.BlockID) {
+func (j *janitor) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (held []fsformat.BlockID) {
 	for _, s := range h {
-		m.limits.spend(len(blocks), 1+len(s.NextBlocks))
+		j.limits.spend(len(blocks), 1+len(s.NextBlocks))
 	}
 	var unused []fsformat.BlockID
 	for _, b := range blocks {
@@ -69,7 +69,7 @@ func (m *Machine) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (h
 			unused = append(unused, b)
 		}
 	}
-	inParallel(t, unused, m.deleteBlock)
+	inParallel(t, unused, j.deleteBlock)
 	return held
 }
 
@@ -78,29 +78,29 @@ func (m *Machine) deleteBlocks(t *task, blocks []fsformat.BlockID, h holders) (h
 const freeIntervals = 60
 
 // freeSnapshots deletes the saved pages and the held garbage that only removed snapshots needed.
-func (m *Machine) freeSnapshots(t *task) {
-	m.freeAt, m.freedEdits = m.now+freeIntervals*m.cfg.JanitorInterval, m.catalog.Edits
-	if m.catalog.Generation <= 1 {
+func (j *janitor) freeSnapshots(t *task) {
+	j.freeAt, j.freedEdits = j.now+freeIntervals*j.cfg.JanitorInterval, j.catalog.current.Edits
+	if j.catalog.current.Generation <= 1 {
 		return
 	}
-	m.withheld = map[fsformat.PageID]bool{}
-	m.listUnneeded(t, fsformat.SavedPrefix, func(keys []string) { inParallel(t, keys, m.deleteGarbage) })
-	m.listUnneeded(t, fsformat.HeldPrefix, func(keys []string) {
+	j.withheld = map[fsformat.PageID]bool{}
+	j.listUnneeded(t, fsformat.SavedPrefix, func(keys []string) { inParallel(t, keys, j.deleteGarbage) })
+	j.listUnneeded(t, fsformat.HeldPrefix, func(keys []string) {
 		for _, key := range keys {
-			m.processTrash(t, key)
+			j.processTrash(t, key)
 		}
 	})
 }
 
 // listUnneeded lists a prefix, and passes f the keys whose span contains no snapshot. It skips over long runs of
 // other keys.
-func (m *Machine) listUnneeded(t *task, prefix string, f func(keys []string)) {
+func (j *janitor) listUnneeded(t *task, prefix string, f func(keys []string)) {
 	for after, more := "", true; more; {
 		r, _ := t.do(Request{Kind: List, Key: prefix, After: after, Limit: listLimit})
 		var unneeded []string
 		for _, key := range r.Keys {
 			after = key
-			if s, ok := fsformat.ParseSpanKey(prefix, key); ok && m.catalog.Needs(s) {
+			if s, ok := fsformat.ParseSpanKey(prefix, key); ok && j.catalog.current.Needs(s) {
 				after = max(key, s.KeyPrefix(prefix)+"~")
 			} else if ok {
 				unneeded = append(unneeded, key)
@@ -117,7 +117,7 @@ func (c *Call) FreeSnapshots() (err error) {
 	c.enterWritable()
 	m := c.m
 	c.runJob(func(t *task) {
-		m.asJanitor(t, func() { m.freeSnapshots(t) })
+		m.janitor.exclusively(t, func() { m.janitor.freeSnapshots(t) })
 	})
 	return nil
 }

@@ -195,7 +195,7 @@ func TestLeasedPagesKeepTheContentThatTheyShed(t *testing.T) {
 			for _, e := range entries[:crowdFiles/2] {
 				h.must(unlinking(e.Name))
 			}
-			check(t, "a leased page has shed content", slices.ContainsFunc(h.leased, func(p *page) bool { return p.shed != nil }), true)
+			check(t, "a leased page has shed content", slices.ContainsFunc(h.leases.pages, func(p *page) bool { return p.shed != nil }), true)
 			next(h, entries[crowdFiles/2:])
 			w.mount().expectCrowd(entries[crowdFiles/2:])
 		})

@@ -66,7 +66,10 @@ func (c *Call) storedLock(l Lock) fsformat.Lock {
 	if l.Flock {
 		l.Start, l.End = 0, math.MaxUint64
 	}
-	return fsformat.Lock{Session: c.m.id, Owner: l.Owner, Start: l.Start, End: l.End, PID: l.PID, Exclusive: l.Type == WriteLock, Flock: l.Flock}
+	return fsformat.Lock{
+		Session: c.m.session.id, Owner: l.Owner, Start: l.Start, End: l.End, PID: l.PID,
+		Exclusive: l.Type == WriteLock, Flock: l.Flock,
+	}
 }
 
 func sameOwner(a, b fsformat.Lock) bool {
@@ -81,7 +84,7 @@ func (n *node) locks() []fsformat.Lock {
 func (c *Call) conflict(locks []fsformat.Lock, want fsformat.Lock) (fsformat.Lock, bool) {
 	for _, l := range locks {
 		if l.Flock == want.Flock && !sameOwner(l, want) && l.Start <= want.End && want.Start <= l.End && (l.Exclusive || want.Exclusive) &&
-			(l.Session == c.m.id || c.sessionAlive(l.Session)) {
+			(l.Session == c.m.session.id || c.sessionAlive(l.Session)) {
 			return l, true
 		}
 	}
@@ -127,13 +130,15 @@ func withLock(locks []fsformat.Lock, want fsformat.Lock) []fsformat.Lock {
 // saveLocks stores a file's locks, without those of sessions that are known to have ended.
 func (c *Call) saveLocks(h *Handle, n *node, locks []fsformat.Lock) {
 	m := c.m
-	locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.id && m.peer(l.Session).ended })
+	locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool {
+		return l.Session != m.session.id && m.peers.get(l.Session).ended
+	})
 	key := n.ino.RowKey(fsformat.LocksRow)
 	if value := fsformat.EncodeLocks(locks); value != n.page.Get(key) {
-		m.setRow(n.page, key, value)
-		m.noteLockChange()
+		m.journal.setRow(n.page, key, value)
+		m.files.noteLockChange()
 	}
-	h.file.locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.id })
+	h.file.locks = slices.DeleteFunc(locks, func(l fsformat.Lock) bool { return l.Session != m.session.id })
 }
 
 // SetLock takes or releases a lock. On a conflict it waits if wait is set, and otherwise fails with EAGAIN. As
@@ -150,7 +155,7 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 	c.useHandle(h)
 	want := c.storedLock(l)
 	if w := &c.lockWait; w.attempts > 0 && w.until != longAgo {
-		if m.now < w.until && m.unlocks == w.unlocks {
+		if m.now < w.until && m.files.unlocks == w.unlocks {
 			m.wakeCallsAt(w.until)
 			c.wait()
 		}
@@ -167,7 +172,10 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 			c.unlock(h, n, locks, want)
 		}
 		c.require(wait, EAGAIN)
-		c.lockWait = lockWait{attempts: c.lockWait.attempts + 1, until: m.now + m.backoff(c.lockWait.attempts), unlocks: m.unlocks, holder: held.Session}
+		c.lockWait = lockWait{
+			attempts: c.lockWait.attempts + 1, until: m.now + m.cfg.backoff(c.lockWait.attempts),
+			unlocks: m.files.unlocks, holder: held.Session,
+		}
 		m.wakeCallsAt(c.lockWait.until)
 		c.wait()
 	}
@@ -194,7 +202,7 @@ func (c *Call) GetLock(h *Handle, l Lock) (conflict Lock, found bool, err error)
 	if held.Exclusive {
 		conflict.Type = WriteLock
 	}
-	if held.Session == c.m.id {
+	if held.Session == c.m.session.id {
 		conflict.PID = held.PID
 	}
 	return conflict, true, nil
@@ -211,7 +219,7 @@ func (c *Call) unlock(h *Handle, n *node, locks []fsformat.Lock, ranges ...fsfor
 
 // dropOwnerLocks releases all fcntl locks that an owner has on the handle's file.
 func (c *Call) dropOwnerLocks(h *Handle, owner uint64) {
-	all := fsformat.Lock{Session: c.m.id, Owner: owner, End: math.MaxUint64}
+	all := fsformat.Lock{Session: c.m.session.id, Owner: owner, End: math.MaxUint64}
 	if slices.ContainsFunc(h.file.locks, func(l fsformat.Lock) bool { return sameOwner(l, all) }) {
 		c.dropLocks(h, all)
 	}

@@ -25,47 +25,62 @@ const (
 	longAgo time.Duration = -never
 )
 
-// Machine is one mount. It is not safe for concurrent use.
+// Machine is one mount. It holds the parts that the package comment lists, and starts and ends sessions. It is
+// not safe for concurrent use.
 type Machine struct {
-	cfg  Config
-	now  time.Duration
-	wall int64
+	env
 
-	scheduler
-	*session // session holds everything that the mount discards when it loses its session.
+	// These parts keep their state when the mount loses a session.
+	catalog catalogView
+	space   space
+	peers   peerTable
+	files   openFiles
 
-	// restarts counts the sessions that the mount has lost.
-	restarts uint64
-	peers    map[fsformat.SessionID]*peer
-	files    map[Ino]*openFile
-	loss     lossReport
-	// incomplete holds the files that lost writes after they were closed, with the cause.
-	incomplete map[Ino]Errno
-	space      space
-	catalogView
-	stats  Stats
-	limits limits
+	// The remaining parts start again with each session.
+	session session
+	stall   stall
+	retrier retrier
 
-	closing bool  // closing reports that Shutdown has begun.
-	fatal   Errno // fatal is the error of every call once the mount has stopped working.
+	cache     pageCache
+	pages     pageStore
+	leases    leaseTable
+	recalls   recaller
+	loader    loader
+	follower  follower
+	allocator allocator
+
+	journal     journal
+	flusher     flusher
+	uploads     uploader
+	defrag      defragmenter
+	checkpoints checkpointer
+	originals   originals
+
+	recovery recoverer
+	trash    trash
+	janitor  janitor
+
+	freeze    freezeView
+	freezer   freezer
+	snapshots snapshotter
+	nameLease nameLease
+	treeLease treeLease
+	tally     tally
 }
 
 // New returns a mount that starts to open its session at the first Run.
 func New(cfg Config) *Machine {
-	m := &Machine{
-		cfg:        cfg.withDefaults(),
-		limits:     limits{enabled: cfg.Limited},
-		now:        -1,
-		scheduler:  newScheduler(),
-		session:    newSession(),
-		peers:      map[fsformat.SessionID]*peer{},
-		incomplete: map[Ino]Errno{},
-		files:      map[Ino]*openFile{},
-		space:      space{available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo, reportedAt: never},
+	m := &Machine{}
+	m.env = env{
+		cfg:       cfg.withDefaults(),
+		limits:    limits{enabled: cfg.Limited},
+		scheduler: newScheduler(&m.retrier, cfg.Limited),
 	}
+	m.initLastingParts()
+	m.resetSessionParts(0)
 	if m.cfg.ReadOnly {
-		m.markReady()
-		m.spawn(m.watchReadOnly)
+		m.session.markReady()
+		m.spawn(m.follower.run)
 	} else {
 		m.spawn(func(t *task) { m.startSession(t, 0) })
 	}
@@ -75,17 +90,6 @@ func New(cfg Config) *Machine {
 // SetTime sets the current time. The machine's time grows with every call, even if the clock is coarse,
 // because the order of times decides whether a cached page is fresh enough for an operation.
 func (m *Machine) SetTime(t Time) { m.setTime(t) }
-
-func (m *Machine) setTime(t Time) { m.now, m.wall = max(t.Mono, m.now+1), t.Wall }
-
-// tick returns a time that is later than all earlier times.
-func (m *Machine) tick() time.Duration {
-	m.now++
-	return m.now
-}
-
-// wake asks for a Run, because a task or a call may be able to continue.
-func (m *Machine) wake() { m.needsRun = true }
 
 // NeedsRun reports whether Run has work to do before [Output.Wake].
 func (m *Machine) NeedsRun() bool { return m.needsRun }
@@ -103,16 +107,8 @@ func (m *Machine) Run() Output {
 			m.restart()
 		}
 	}
-	m.evict()
+	m.cache.evict()
 	return m.takeOutput()
-}
-
-// takeOutput returns the effects since its last call.
-func (m *Machine) takeOutput() Output {
-	out := m.out
-	out.Wake = m.nextWake()
-	m.out = Output{}
-	return out
 }
 
 // Stop ends the mount without storing anything, and frees its coroutines.
@@ -121,23 +117,34 @@ func (m *Machine) Stop() {
 	m.stopTasks()
 }
 
-// fail stops the mount permanently.
-func (m *Machine) fail(errno Errno) {
-	if m.fatal == 0 {
-		m.fatal = errno
+// Deliver passes the result of a request to the machine. Call it exactly once for each request.
+func (m *Machine) Deliver(id uint64, r Response) { m.deliver(id, r) }
+
+// SetSpace reports how many more bytes the store can take, and the error for writes beyond that.
+func (m *Machine) SetSpace(available int64, full Errno) {
+	m.space.update(available, m.uploads.dirtyLength, full)
+	if m.uploads.carriesTooMuch() {
+		m.wake()
 	}
 }
 
+// WantsSpace reports whether the caller should measure the free space at once and call SetSpace. It reports each
+// request only once.
+func (m *Machine) WantsSpace() (wanted bool) { return m.space.takeReportRequest() }
+
+// Unanswered returns how long the oldest request has been without a response other than [Unavailable]. It ignores
+// requests that can be slow in a healthy cluster, which are [Await] and the uploads of blocks.
+func (m *Machine) Unanswered() (longest time.Duration) { return m.longestUnanswered() }
+
 // Position returns the journal slot that will hold a change which is made now.
-func (m *Machine) Position() (s fsformat.SessionID, slot uint64) { return m.id, m.batch.slot }
+func (m *Machine) Position() (s fsformat.SessionID, slot uint64) {
+	return m.session.id, m.journal.batch.slot
+}
 
 // Stats returns the current gauges and counters.
 func (m *Machine) Stats() Stats {
 	s := m.stats
-	s.Session, s.CachedPages, s.CacheBytes, s.Leases, s.DirtyBytes = m.id, len(m.pages), m.cacheBytes, len(m.leased), m.dirtyBytes
+	s.Session, s.Leases, s.DirtyBytes = m.session.id, len(m.leases.pages), m.uploads.dirtyBytes
+	s.CachedPages, s.CacheBytes = len(m.cache.pages), m.cache.bytes
 	return s
 }
-
-func (m *Machine) emit(e Event) { m.out.Events = append(m.out.Events, e) }
-
-func (m *Machine) reportDamage(key string) { m.emit(Event{Kind: ObjectDamaged, Key: key}) }

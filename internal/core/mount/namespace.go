@@ -30,7 +30,7 @@ func (c *Call) Create(dir Ino, name string, spec NewNode) (a Attr, err error) {
 func (c *Call) CreateFile(dir Ino, name string, spec NewNode) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	a = c.create(dir, name, spec)
-	h = c.m.newHandle(a.Ino, c.start)
+	h = c.m.files.newHandle(a.Ino, c.start)
 	h.changed = true
 	return h, a, nil
 }
@@ -52,7 +52,10 @@ func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
 	c.reserve(metadataCost + dir.inheritanceCost())
 
 	now := fsformat.TimestampOf(c.m.wall)
-	inode := fsformat.Inode{Mode: spec.Mode, UID: spec.UID, GID: spec.GID, Nlink: 1, Atime: now, Mtime: now, Ctime: now, Writer: c.m.id}
+	inode := fsformat.Inode{
+		Mode: spec.Mode, UID: spec.UID, GID: spec.GID, Nlink: 1,
+		Atime: now, Mtime: now, Ctime: now, Writer: c.m.session.id,
+	}
 	if dir.Mode&fsformat.ModeSetgid != 0 {
 		inode.GID = dir.GID
 	}
@@ -65,13 +68,13 @@ func (c *Call) create(dirIno Ino, name string, spec NewNode) Attr {
 	}
 	n := c.newNode(inode)
 	c.inherit(n, dir, spec.Umask)
-	c.m.addInodes(1)
+	c.m.tally.add(1)
 	if fileType == fsformat.ModeSymlink {
 		c.setInline(n, spec.Target)
 		n.Size = int64(len(spec.Target))
 	}
 	c.setEntry(dir, at, fsformat.Entry{Ino: n.ino, Mode: fileType})
-	c.m.splitIfFull(at.page)
+	c.m.allocator.splitIfFull(at.page)
 	return c.namedAttr(n, at.page)
 }
 
@@ -92,7 +95,7 @@ func (c *Call) Link(ino, dirIno Ino, name string) (a Attr, err error) {
 	n.Nlink++
 	c.touch(n)
 	c.setEntry(dir, at, fsformat.Entry{Ino: ino, Mode: n.Mode & fsformat.ModeType})
-	c.m.splitIfFull(at.page)
+	c.m.allocator.splitIfFull(at.page)
 	return c.namedAttr(n, at.page), nil
 }
 
@@ -112,15 +115,15 @@ func (c *Call) remove(dirIno Ino, name string, wantDir bool) (err error) {
 	at := c.locate(dirIno, name, c.lease)
 	c.require(at.exists(), ENOENT)
 	c.checkSticky(dir, at)
-	if mutant.On(mutant.RmdirWithoutLease) && wantDir && at.Ino.IsDir() && !c.m.page(at.Ino.Page()).held() {
+	if mutant.On(mutant.RmdirWithoutLease) && wantDir && at.Ino.IsDir() && !c.m.cache.page(at.Ino.Page()).held() {
 		c.require(c.readNode(at.Ino).Size == 0, ENOTEMPTY)
-		g := c.m.garbage(false)
+		g := c.m.journal.garbage(false)
 		g.Pages = append(g.Pages, at.Ino.Page())
 	} else {
 		n := c.leaseRemovable(at.Ino, wantDir)
 		c.dropName(n)
 		c.noteUnlink(Link{dirIno, name, n.ino}, at, n)
-		c.m.noteRemoval(at.page, n)
+		c.m.leases.noteRemoval(at.page, n)
 	}
 	c.setEntry(dir, at, fsformat.Entry{})
 	return nil
@@ -145,18 +148,18 @@ func (c *Call) dropName(n *node) {
 	c.touch(n)
 	if n.ino.IsDir() {
 		n.Nlink = 0
-		m.addInodes(-1)
-		g := m.garbage(false)
+		m.tally.add(-1)
+		g := m.journal.garbage(false)
 		g.Pages = append(g.Pages, n.page.ID)
 		return
 	}
 	if n.Nlink--; n.Nlink > 0 {
 		return
 	}
-	m.addInodes(-1)
-	if f := m.files[n.ino]; f != nil {
-		n.Keeper, f.kept = m.id, true
+	m.tally.add(-1)
+	if f := m.files.open[n.ino]; f != nil {
+		n.Keeper, f.kept = m.session.id, true
 	}
-	g := m.garbage(false)
+	g := m.journal.garbage(false)
 	g.Inodes = append(g.Inodes, n.ino)
 }

@@ -25,43 +25,37 @@ type neighborhood struct {
 const minExpired = 4
 
 // revalidateInBulk runs before the mount reads a page, and may make that read unnecessary.
-func (m *Machine) revalidateInBulk(t *task, p *page) {
-	timeout := m.cfg.AttrTimeout
-	if p.ID.Kind != fsformat.InodePage || !p.revision.exists() || p.wantLease || p.wantContent || timeout == 0 || p.validAt >= m.now-timeout {
+func (l *loader) revalidateInBulk(t *task, p *page) {
+	timeout := l.cfg.AttrTimeout
+	if p.ID.Kind != fsformat.InodePage || !p.revision.exists() || p.wantLease || p.wantContent || timeout == 0 || p.validAt >= l.now-timeout {
 		return
 	}
-	if m.now >= m.expiriesUntil {
-		m.expiries, m.expiriesUntil = map[string]*neighborhood{}, m.now+timeout
+	if l.now >= l.expiriesUntil {
+		l.expiries, l.expiriesUntil = map[string]*neighborhood{}, l.now+timeout
 	}
 	prefix := p.ID.NeighborPrefix()
-	n := m.expiries[prefix]
+	n := l.expiries[prefix]
 	if n == nil {
 		n = &neighborhood{}
-		m.expiries[prefix] = n
+		l.expiries[prefix] = n
 	}
 	if n.expired++; n.expired == minExpired {
-		n.listing = m.spawn(func(t *task) { m.listVersions(t, prefix) })
+		n.listing = l.spawn(func(t *task) { l.listVersions(t, prefix) })
 	}
 	if n.listing != nil {
 		// A listing needs more nodes than a read, so the read may succeed while the listing hangs.
-		t.wait(func() bool { return n.listing.done }, m.now+min(timeout/4, m.cfg.pollInterval()))
+		t.wait(func() bool { return n.listing.done }, l.now+min(timeout/4, l.cfg.pollInterval()))
 	}
 }
 
 // listVersions tries once to revalidate the cached pages whose keys have a prefix.
-func (m *Machine) listVersions(t *task, prefix string) {
-	asked := m.now
+func (l *loader) listVersions(t *task, prefix string) {
+	asked := l.now
 	r := t.send(Request{Kind: List, Key: prefix, Limit: listLimit})
 	for i, version := range r.Versions {
 		id, ok := fsformat.ParsePageKey(r.Keys[i])
-		if p := m.pages[id]; ok && p != nil && p.revision.version == version && m.isSettled(p) {
+		if p := l.cache.pages[id]; ok && p != nil && p.revision.version == version && l.peers.isSettled(p) {
 			p.validAt = max(p.validAt, asked)
 		}
 	}
-}
-
-// isSettled reports whether a cached page cannot change without a new version of its object.
-func (m *Machine) isSettled(p *page) bool {
-	s := p.fetched
-	return p.lease == noLease && m.settle(&s) == nil && s.state == pageLoaded && s.revision.exists()
 }

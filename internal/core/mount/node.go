@@ -1,7 +1,6 @@
 package mount
 
 import (
-	"math"
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -79,7 +78,7 @@ func (c *Call) tryLeaseNode(ino Ino) *node {
 // leaseNode is like tryLeaseNode, but fails with ESTALE. A removed directory counts as missing, because its
 // page may be deleted at any time.
 func (c *Call) leaseNode(ino Ino) *node {
-	if f := c.m.files[ino]; f != nil {
+	if f := c.m.files.open[ino]; f != nil {
 		f.changing = true
 	}
 	n := c.tryLeaseNode(ino)
@@ -91,7 +90,7 @@ func (c *Call) leaseNode(ino Ino) *node {
 func (c *Call) leaseTarget(ino Ino) *node {
 	n := c.tryLeaseNode(ino)
 	if n == nil || n.Nlink == 0 {
-		c.damaged(c.m.cachedPageOf(ino))
+		c.damaged(c.m.cache.pageOf(ino))
 	}
 	return n
 }
@@ -102,9 +101,9 @@ func (c *Call) saveNodes() {
 		if !n.changed {
 			continue
 		}
-		m.setRow(n.page, n.ino.RowKey(fsformat.InodeRow), n.Encode())
-		if f := m.files[n.ino]; f != nil && !n.ino.IsDir() {
-			f.changedIn = m.batch.slot
+		m.journal.setRow(n.page, n.ino.RowKey(fsformat.InodeRow), n.Encode())
+		if f := m.files.open[n.ino]; f != nil && !n.ino.IsDir() {
+			f.changedIn = m.journal.batch.slot
 		}
 	}
 }
@@ -117,38 +116,20 @@ func (c *Call) touch(n *node) { n.Ctime, n.changed = fsformat.TimestampOf(c.m.wa
 // modify records a change of the inode's content.
 func (c *Call) modify(n *node) {
 	c.touch(n)
-	c.m.countChange(&n.Inode)
-}
-
-// countChange records that this session has changed the inode's content at the inode's Ctime.
-func (m *Machine) countChange(n *fsformat.Inode) {
-	n.Mtime = n.Ctime
-	if n.Writer != m.id {
-		n.Writer = m.id
-		n.Epoch++
-	}
-	n.Changes++
+	c.m.session.countChange(&n.Inode)
 }
 
 func (c *Call) attr(n *node) Attr {
 	// The odd factors spread the three counters over the stamp, so that a change of one cannot cancel a change of another.
-	stamp := n.Epoch*0x9e3779b97f4a7c15 + c.m.restarts*0xc2b2ae3d27d4eb4f
-	if n.Writer != c.m.id {
+	stamp := n.Epoch*0x9e3779b97f4a7c15 + c.m.session.restarts*0xc2b2ae3d27d4eb4f
+	if n.Writer != c.m.session.id {
 		stamp += n.Changes + 1
 	}
 	return Attr{
 		Ino: n.ino, Mode: n.Mode, Nlink: n.Nlink, UID: n.UID, GID: n.GID, Rdev: n.Rdev, Size: n.Size, Used: n.Used,
-		Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime, Parent: n.Parent, Stamp: stamp, Valid: c.m.cacheTime(n.page),
+		Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime, Parent: n.Parent, Stamp: stamp, Valid: c.m.cache.timeLeft(n.page),
 		ACL: n.encodedACL(fsformat.AccessACL),
 	}
-}
-
-// cacheTime returns how much longer the content of a page is within the attribute timeout.
-func (m *Machine) cacheTime(p *page) time.Duration {
-	if p.held() || p.validAt == never {
-		return m.cfg.AttrTimeout
-	}
-	return max(p.validAt+m.cfg.AttrTimeout-m.now, 0)
 }
 
 // GetAttr describes an inode.
@@ -202,46 +183,4 @@ func assign[T any](field, value *T) {
 	if value != nil {
 		*field = *value
 	}
-}
-
-// allocator hands out the session's page and inode numbers.
-type allocator struct {
-	pagesCreated uint32
-	// inodePage is the page for the next new file. The mount adds inodes to a page only during the page's first
-	// lease, so a mount that finds the page empty may delete it.
-	inodePage *page
-	nextIndex int
-}
-
-// requireNumbers fails the call if the session has used up its page numbers. A new session has new numbers.
-func (c *Call) requireNumbers() {
-	c.require(c.m.pagesCreated < math.MaxUint32-fsformat.MaxBlockSize, ENOSPC)
-}
-
-func (m *Machine) newPage(kind fsformat.PageKind) *page {
-	m.pagesCreated++
-	return m.createPage(fsformat.PageID{Kind: kind, Num: fsformat.PageNumber(m.id, m.pagesCreated)})
-}
-
-// newInode returns an unused inode number and its leased page.
-func (m *Machine) newInode(isDir bool) (*page, Ino) {
-	if isDir {
-		p := m.newPage(fsformat.DirectoryPage)
-		return p, p.ID.Ino(0)
-	}
-	if p := m.inodePage; p == nil || p.lease != leaseHeld || p.Tenure != 0 || m.nextIndex == int(m.cfg.Super.PageInodes) {
-		m.inodePage, m.nextIndex = m.newPage(fsformat.InodePage), 0
-	}
-	p, ino := m.inodePage, m.inodePage.ID.Ino(m.nextIndex)
-	p.usedAt = m.now
-	m.nextIndex++
-	return p, ino
-}
-
-// newNode allocates an inode, which the attempt saves when it ends.
-func (c *Call) newNode(inode fsformat.Inode) *node {
-	n := &node{Inode: inode, changed: true}
-	n.page, n.ino = c.m.newInode(n.is(fsformat.ModeDir))
-	c.nodes = append(c.nodes, n)
-	return n
 }

@@ -14,14 +14,14 @@ import (
 //  3. The ballot of a seal has a later timestamp than that write.
 
 // guess returns the order for a write that may be applied twice.
-func (m *Machine) guess() version.Order { return version.Order{Guess: m.revision.version.Time} }
+func (s *session) guess() version.Order { return version.Order{Guess: s.revision.version.Time} }
 
 // slotOrder returns the order for a slot. The stored session object must announce the guesses to recovering mounts.
-func (m *Machine) slotOrder() version.Order {
-	if !m.stored.Format2 {
+func (s *session) slotOrder() version.Order {
+	if !s.stored.Format2 {
 		return version.Order{}
 	}
-	return m.guess()
+	return s.guess()
 }
 
 // sealOrder returns the order for a seal. dead is a revision of the session object from after its last heartbeat.
@@ -30,9 +30,4 @@ func sealOrder(id fsformat.SessionID, s *fsformat.Session, dead revision) versio
 		return version.Order{}
 	}
 	return version.Order{Above: dead.version, Anchor: id.Key()}
-}
-
-// removeSlot deletes a trimmed slot. The guess is newer than the slot, because a trim ends with a heartbeat.
-func (m *Machine) removeSlot(t *task, key string) {
-	t.do(Request{Kind: Remove, Key: key, Priority: Essential, Order: m.guess()})
 }

@@ -7,9 +7,16 @@ import "time"
 // [stall], because a crash would lose both files. The mount tracks opens instead of reads, because the kernel
 // serves reads from its cache.
 type originals struct {
+	*env
+	journal *journal
+	stall   *stall
+	files   *openFiles
+
 	// released and releasedEarlier hold the times at which the files were last open.
 	released, releasedEarlier map[Ino]time.Duration
-	// closedSince is no later than the oldest successful close that journal.closedIn covers.
+	// closedIn is the last slot with changes to a file whose close has succeeded without waiting.
+	closedIn uint64
+	// closedSince is no later than the oldest successful close that closedIn covers.
 	closedSince time.Duration
 }
 
@@ -21,33 +28,33 @@ const (
 )
 
 // noteUnflushedClose records that a close succeeds although the file's changes in a slot are not committed.
-func (m *Machine) noteUnflushedClose(slot uint64) {
-	if m.closedIn <= m.committed {
-		m.closedSince = m.now
+func (o *originals) noteUnflushedClose(slot uint64) {
+	if o.closedIn <= o.journal.committed {
+		o.closedSince = o.now
 	}
-	m.closedIn = max(m.closedIn, slot)
+	o.closedIn = max(o.closedIn, slot)
 }
 
-func (m *Machine) noteReleasedOriginal(ino Ino) {
-	if m.released == nil || len(m.released) >= maxOriginals {
-		m.released, m.releasedEarlier = map[Ino]time.Duration{}, m.released
+func (o *originals) noteReleased(ino Ino) {
+	if o.released == nil || len(o.released) >= maxOriginals {
+		o.released, o.releasedEarlier = map[Ino]time.Duration{}, o.released
 	}
-	m.released[ino] = m.now
+	o.released[ino] = o.now
 }
 
 // mayBeReplaced reports whether a closed file that is not durable may be the replacement for the given file. A
 // call that began before the stall is not an attempt to end the stall, so mayBeReplaced treats every file as an
 // original for such a call.
-func (m *Machine) mayBeReplaced(ino Ino, began time.Duration) bool {
-	if m.closedIn <= m.committed {
+func (o *originals) mayBeReplaced(ino Ino, began time.Duration) bool {
+	if o.closedIn <= o.journal.committed {
 		return false
 	}
-	if f := m.files[ino]; !m.isStalled() || began < m.stalledAt || f != nil && f.original {
+	if f := o.files.open[ino]; !o.stall.active() || began < o.stall.since || f != nil && f.original {
 		return true
 	}
-	at, ok := m.released[ino]
+	at, ok := o.released[ino]
 	if !ok {
-		at, ok = m.releasedEarlier[ino]
+		at, ok = o.releasedEarlier[ino]
 	}
-	return ok && at >= m.closedSince-originalAge
+	return ok && at >= o.closedSince-originalAge
 }

@@ -13,7 +13,10 @@ import (
 // and leaves a consistent tree if the mount crashes. A file loses its last committed name only if it has no
 // name in memory either.
 type overtaking struct {
-	m    *Machine
+	cache   *pageCache
+	journal *journal
+	session *session
+
 	rows map[fsformat.PageID]map[string]string
 	slot fsformat.Slot
 }
@@ -30,22 +33,25 @@ type unlink struct {
 // stays in order. So does the removal of one of the [originals].
 func (c *Call) noteUnlink(l Link, at place, n *node) {
 	m := c.m
-	if !m.spaceIsLow() || l.Ino.IsDir() || m.mayBeReplaced(l.Ino, c.start) {
+	if !m.space.isLow() || l.Ino.IsDir() || m.originals.mayBeReplaced(l.Ino, c.start) {
 		return
 	}
 	_, open := at.page.undoOpen[at.key]
 	if _, flushing := at.page.undoFlushing[at.key]; !open && !flushing {
-		m.noteUnlinked(unlink{l, at.page.ID, at.key, n.Inode})
+		m.journal.noteUnlinked(unlink{l, at.page.ID, at.key, n.Inode})
 	}
 }
 
 // overtake commits deletions of the open batch as slot n. No other batch may be uncommitted.
-func (m *Machine) overtake(t *task, n uint64, unlinks []unlink, reaped []Ino) {
-	o := overtaking{m, map[fsformat.PageID]map[string]string{}, fsformat.Slot{NextBlock: m.committedBlocks}}
-	m.emit(Event{Kind: BatchPostponed, Session: m.id, Slot: n})
+func (f *flusher) overtake(t *task, n uint64, unlinks []unlink, reaped []Ino) {
+	o := overtaking{
+		cache: f.cache, journal: f.journal, session: f.session,
+		rows: map[fsformat.PageID]map[string]string{}, slot: fsformat.Slot{NextBlock: f.checkpoints.committedBlocks},
+	}
+	f.emit(Event{Kind: BatchPostponed, Session: f.session.id, Slot: n})
 	for _, u := range unlinks {
 		if o.unlink(u) {
-			m.emit(Event{Kind: UnlinkOvertook, Session: m.id, Slot: n, Link: u.Link})
+			f.emit(Event{Kind: UnlinkOvertook, Session: f.session.id, Slot: n, Link: u.Link})
 		}
 	}
 	for _, ino := range reaped {
@@ -58,11 +64,11 @@ func (m *Machine) overtake(t *task, n uint64, unlinks []unlink, reaped []Ino) {
 		}
 		o.slot.Changes = append(o.slot.Changes, change)
 	}
-	if m.format2() {
-		o.slot.Inodes = m.record.Inodes - int64(len(o.slot.Delayed.Inodes))
+	if f.catalog.format2() {
+		o.slot.Inodes = f.session.record.Inodes - int64(len(o.slot.Delayed.Inodes))
 	}
-	m.storeSlot(t, n, &o.slot)
-	m.shrinkBatch(&o.slot)
+	f.storeSlot(t, n, &o.slot)
+	f.journal.shrinkBatch(&o.slot)
 }
 
 // get returns the committed value of a row, including the changes of the slot.
@@ -70,7 +76,7 @@ func (o *overtaking) get(id fsformat.PageID, key string) string {
 	if value, ok := o.rows[id][key]; ok {
 		return value
 	}
-	p := o.m.pages[id]
+	p := o.cache.pages[id]
 	if value, ok := p.undoOpen[key]; ok {
 		return value
 	}
@@ -86,7 +92,7 @@ func (o *overtaking) set(id fsformat.PageID, key, value string) {
 
 // pageOf returns the page that holds the committed rows of an inode. The open batch may have moved the inode since.
 func (o *overtaking) pageOf(ino Ino) fsformat.PageID {
-	if own := o.m.pages[ino.OwnPage()]; own != nil && own.held() && own.Born <= o.m.committed {
+	if own := o.cache.pages[ino.OwnPage()]; own != nil && own.held() && own.Born <= o.journal.committed {
 		return own.ID
 	}
 	return ino.Page()
@@ -107,7 +113,7 @@ func (o *overtaking) unlink(u unlink) bool {
 		o.slot.Delayed.Inodes = append(o.slot.Delayed.Inodes, u.Ino)
 	}
 	file.Ctime, dir.Ctime, dir.Size = u.after.Ctime, u.after.Ctime, max(dir.Size-1, 0)
-	o.m.countChange(&dir)
+	o.session.countChange(&dir)
 	o.set(u.leaf, u.key, "")
 	o.set(o.pageOf(u.Ino), u.Ino.RowKey(fsformat.InodeRow), file.Encode())
 	o.set(u.Dir.Page(), u.Dir.RowKey(fsformat.InodeRow), dir.Encode())
@@ -120,7 +126,7 @@ func (o *overtaking) reap(ino Ino) {
 		return
 	}
 	id, prefix, due := o.pageOf(ino), ino.RowPrefix(), &o.slot.Due
-	for _, key := range slices.Sorted(maps.Keys(o.m.pages[id].undoOpen)) {
+	for _, key := range slices.Sorted(maps.Keys(o.cache.pages[id].undoOpen)) {
 		row := fsformat.Row{Key: key, Value: o.get(id, key)}
 		switch {
 		case !strings.HasPrefix(key, prefix) || row.Value == "":
@@ -132,36 +138,4 @@ func (o *overtaking) reap(ino Ino) {
 		}
 		o.set(id, key, "")
 	}
-}
-
-// shrinkBatch takes an overtaking slot's changes out of the open batch. Any number of files can therefore be deleted,
-// and other mounts can lease the pages that have no further changes.
-func (m *Machine) shrinkBatch(slot *fsformat.Slot) {
-	b := m.batch
-	for _, change := range slot.Changes {
-		p := m.pages[change.Page]
-		for _, row := range change.Rows {
-			if p.undoOpen[row.Key] = row.Value; p.Get(row.Key) == row.Value {
-				delete(p.undoOpen, row.Key)
-			}
-		}
-		if p.committedIn = m.written; len(p.undoOpen) == 0 {
-			p.undoOpen, p.changedIn = nil, m.committed
-		}
-	}
-	b.pages = slices.DeleteFunc(b.pages, func(p *page) bool { return p.undoOpen == nil })
-	b.delayed.Inodes = without(b.delayed.Inodes, slot.Delayed.Inodes)
-	b.due.Blocks = without(b.due.Blocks, slot.Due.Blocks)
-	b.bytes = garbageBytes * (b.delayed.Len() + b.due.Len())
-	for _, p := range b.pages {
-		b.bytes += pageChangeBytes
-		for key := range p.undoOpen {
-			b.bytes += len(key) + len(p.Get(key))
-		}
-	}
-}
-
-func without[T comparable](items, unwanted []T) []T {
-	set := setOf(unwanted)
-	return slices.DeleteFunc(items, func(item T) bool { return set[item] })
 }

@@ -93,7 +93,7 @@ func TestDelayedReadSeesADeletionBeforeStalledChanges(t *testing.T) {
 	a.must(syncing(nil))
 	recalled := false
 	b.hold = func(r Request) bool {
-		recalled = recalled || r.Key == a.id.RecallKey()
+		recalled = recalled || r.Key == a.session.id.RecallKey()
 		return recalled && r.Key == fsformat.Root.Page().Key()
 	}
 	stat := b.Begin()

@@ -40,6 +40,6 @@ func (c *Call) dropPrivileges(n *node) {
 		n.Mode &^= fsformat.ModeSetgid
 	}
 	if key := c.xattrKey(n.ino, CapabilityXattr); n.page.Get(key) != "" {
-		c.m.setRow(n.page, key, "")
+		c.m.journal.setRow(n.page, key, "")
 	}
 }

@@ -19,7 +19,7 @@ func TestSuspendedMountReportsNoDamage(t *testing.T) {
 	b.must(unlinking("f"))
 	b.must(func(c *Call) error { return c.Reclaim(true) })
 
-	a.paused, a.beatSent = false, w.now // the clock has not counted the pause
+	a.paused, a.session.beatSent = false, w.now // the clock has not counted the pause
 	a.hold = func(r Request) bool { return strings.HasPrefix(r.Key, fsformat.SessionPrefix) }
 	check(t, "unlink before the heartbeat", a.try(w.super.TTL/4, unlinking("f")), ErrWait)
 	a.hold = nil

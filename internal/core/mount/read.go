@@ -49,7 +49,7 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 	if inline := n.inline(); off < int64(len(inline)) {
 		done = copy(buf, inline[off:])
 	}
-	for sp := range c.m.spans(off+int64(done), off+int64(len(buf))) {
+	for sp := range c.m.cfg.spans(off+int64(done), off+int64(len(buf))) {
 		s := c.findStripe(n, sp.index, c.readMap)
 		if !covers(s.extents, fsformat.Extent{Off: sp.from, Len: sp.to - sp.from}) {
 			c.confirmHole(n, s.page)
@@ -58,7 +58,7 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 			at := int(p.FileOff - off)
 			clear(buf[done:at])
 			done = at + p.Len
-			if data := c.m.blockInMemory(s.page, p.Block); p.BlockOff+p.Len <= len(data) {
+			if data := c.m.uploads.blockInMemory(s.page, p.Block); p.BlockOff+p.Len <= len(data) {
 				copy(buf[at:done], data[p.BlockOff:])
 			} else {
 				pieces = append(pieces, p)
@@ -110,21 +110,21 @@ func (s *stripe) pieces(sp span) []Piece {
 // starts to read a map page that it lacks.
 func (c *Call) Locate(h *Handle, off, length int64) (pieces []Piece) {
 	m := c.m
-	if !m.ready || !m.working() || off < 0 {
+	if !m.session.ready || !m.working() || off < 0 {
 		return nil
 	}
-	n := nodeIn(m.page(m.cachedPageOf(h.ino)), h.ino)
+	n := nodeIn(m.cache.page(m.cache.pageOf(h.ino)), h.ino)
 	if n == nil {
 		return nil
 	}
 	cachedMap := func(n *node, id fsformat.PageID) *page {
 		c.prefetch(id, n.page.arrivedAt)
-		return m.page(id)
+		return m.cache.page(id)
 	}
-	for sp := range m.spans(off, off+min(length, n.Size-off)) {
+	for sp := range m.cfg.spans(off, off+min(length, n.Size-off)) {
 		s := c.findStripe(n, sp.index, cachedMap)
 		for _, p := range s.pieces(sp) {
-			if m.blockInMemory(s.page, p.Block) == nil {
+			if m.uploads.blockInMemory(s.page, p.Block) == nil {
 				pieces = append(pieces, p)
 			}
 		}
@@ -180,7 +180,7 @@ func (c *Call) walkData(n *node, off int64, visit func(from, to int64) bool) {
 		return
 	}
 	for _, row := range n.page.WithPrefix(n.ino.RowKey(fsformat.MapRow)) {
-		if _, end := c.m.mapRange(row.Index()); end > off && !walkPage(c.readMap(n, fsformat.DecodeMapRef(row.Value).Page())) {
+		if _, end := c.m.cfg.mapRange(row.Index()); end > off && !walkPage(c.readMap(n, fsformat.DecodeMapRef(row.Value).Page())) {
 			return
 		}
 	}

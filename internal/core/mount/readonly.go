@@ -8,6 +8,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
+// follower reads pages for a read-only mount, and follows the journals of the sessions that lease those pages.
+type follower struct {
+	*env
+	cache   *pageCache
+	catalog *catalogView
+	peers   *peerTable
+	pages   *pageStore
+
+	tails map[fsformat.SessionID]*tail
+}
+
 // tail is a read-only mount's copy of the slots that another session has not checkpointed yet.
 type tail struct {
 	slotRange
@@ -15,48 +26,48 @@ type tail struct {
 	refreshing bool
 }
 
-// watchReadOnly does the periodic work of a read-only mount. The file system can be removed under such a mount,
+// run does the periodic work of a read-only mount. The file system can be removed under such a mount,
 // and a new one would reuse the numbers of the cached pages and blocks. A journal must be dropped once its session
 // has ended, even if no call reads one of its pages again.
-func (m *Machine) watchReadOnly(t *task) {
+func (f *follower) run(t *task) {
 	for {
-		t.sleep(m.cfg.Super.TTL)
+		t.sleep(f.cfg.Super.TTL)
 		obj := t.get(fsformat.SuperKey)
-		if super, err := fsformat.DecodeSuperblock(obj.data); obj.missing() || err == nil && super.ID != m.cfg.Super.ID {
+		if super, err := fsformat.DecodeSuperblock(obj.data); obj.missing() || err == nil && super.ID != f.cfg.Super.ID {
 			t.failRemoved()
 		}
-		m.confirmSnapshot(t)
-		for _, id := range slices.Sorted(maps.Keys(m.tails)) {
-			m.refreshTail(t, m.peer(id), m.now-m.cfg.Super.TTL)
+		f.catalog.confirmSnapshot(t)
+		for _, id := range slices.Sorted(maps.Keys(f.tails)) {
+			f.refreshTail(t, f.peers.get(id), f.now-f.cfg.Super.TTL)
 		}
 	}
 }
 
-// loadWithJournal reads a page for a read-only mount. Such a mount cannot recall a lease, so it applies the
+// load reads a page for a read-only mount. Such a mount cannot recall a lease, so it applies the
 // holder's committed slots to its own copy of the page.
-func (m *Machine) loadWithJournal(t *task, p *page) {
+func (f *follower) load(t *task, p *page) {
 	since := p.wantSince
-	s := m.fetchPage(t, p.ID, &p.fetched)
+	s := f.pages.fetch(t, p.ID, &p.fetched)
 	var sessions []fsformat.SessionID
-	if holder := m.settle(&s); holder != nil {
+	if holder := f.peers.settle(&s); holder != nil {
 		sessions = append(sessions, holder.id)
 	} else if s.state == pageMissing {
 		// The page may be so new that it exists only in another session's journal.
-		sessions = slices.Sorted(maps.Keys(m.tails))
+		sessions = slices.Sorted(maps.Keys(f.tails))
 	}
 	if len(sessions) == 0 {
-		m.install(p, s)
+		f.cache.install(p, s)
 		return
 	}
 	validAt := s.validAt
 	var tails []tail
 	for _, id := range sessions {
-		tails = append(tails, m.refreshTail(t, m.peer(id), since))
+		tails = append(tails, f.refreshTail(t, f.peers.get(id), since))
 	}
 	// A checkpoint may have deleted slots that the first read of the page did not include.
-	s = m.fetchPage(t, p.ID, &s)
+	s = f.pages.fetch(t, p.ID, &s)
 	for _, tail := range tails {
-		holder := m.peer(tail.session)
+		holder := f.peers.get(tail.session)
 		if s.state == pageMissing && tail.creation(p.ID) != 0 {
 			s.state, s.Holder = pageLoaded, tail.session
 		}
@@ -69,36 +80,36 @@ func (m *Machine) loadWithJournal(t *task, p *page) {
 			s = unusable(p.ID, pageDamaged, s.validAt)
 		case holder.record.Disowns(&s.Page) && holder.endedAt <= s.validAt:
 			s = unusable(p.ID, pageMissing, s.validAt)
-		case tail.apply(&s, &m.limits):
+		case tail.apply(&s, &f.limits):
 			s.revision = revision{}
 		}
 	}
 	s.validAt = validAt
-	m.install(p, s)
+	f.cache.install(p, s)
 }
 
 // refreshTail returns a session's slots as of the given time or later. An ended session has none.
-func (m *Machine) refreshTail(t *task, p *peer, since time.Duration) tail {
-	tl := m.tails[p.id]
+func (f *follower) refreshTail(t *task, p *peer, since time.Duration) tail {
+	tl := f.tails[p.id]
 	if tl == nil {
 		tl = &tail{slotRange: slotRange{session: p.id}, validAt: longAgo}
-		m.tails[p.id] = tl
+		f.tails[p.id] = tl
 	}
 	t.until(func() bool { return !tl.refreshing })
 	tl.refreshing = true
 	for tl.validAt < since || tl.validAt == longAgo {
-		asked := m.now
+		asked := f.now
 		end := atEmptySlot
 		if tl.first != 0 {
-			end = m.readSlots(t, &tl.slotRange)
+			end = f.peers.readSlots(t, &tl.slotRange)
 		}
 		// An empty slot is the end of the journal only if no checkpoint or recovery has deleted that slot.
-		m.readPeer(t, p)
+		f.peers.read(t, p)
 		p.damaged = p.damaged || end == atDamage && !p.ended
 		switch first := p.record.First; {
 		case p.ended:
 			tl.slots, tl.validAt = nil, asked
-			delete(m.tails, p.id)
+			delete(f.tails, p.id)
 		case p.damaged:
 			tl.validAt = asked
 		case first > tl.end():

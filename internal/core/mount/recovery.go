@@ -8,6 +8,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
+// recoverer detects dead sessions, replays their journals and deletes what they have left behind. It has no state of
+// its own, and records its progress in each [peer].
+type recoverer struct {
+	*env
+	catalog *catalogView
+	session *session
+	space   *space
+	trash   *trash
+	peers   *peerTable
+	pages   *pageStore
+}
+
 // slotRange is a sequence of consecutive slots of one session's journal.
 type slotRange struct {
 	session fsformat.SessionID
@@ -78,15 +90,15 @@ func (r *slotRange) pages() (ids []fsformat.PageID) {
 
 // recoverOwn recovers and sweeps a session that this mount has abandoned. It sweeps even if another mount
 // has done so, because this mount may have written blocks since then.
-func (m *Machine) recoverOwn(t *task, id fsformat.SessionID) {
-	p := m.peer(id)
-	for obj := m.readPeer(t, p); !p.ended && !p.damaged; obj = m.readPeer(t, p) {
-		if m.recover(t, p, obj); p.damaged {
+func (rc *recoverer) recoverOwn(t *task, id fsformat.SessionID) {
+	p := rc.peers.get(id)
+	for obj := rc.peers.read(t, p); !p.ended && !p.damaged; obj = rc.peers.read(t, p) {
+		if rc.recover(t, p, obj); p.damaged {
 			return
 		}
 	}
 	if p.record.State >= fsformat.Recovered {
-		m.sweep(t, p)
+		rc.sweep(t, p)
 	}
 }
 
@@ -100,7 +112,7 @@ func (m *Machine) recoverOwn(t *task, id fsformat.SessionID) {
 //  5. Mark the session recovered, which voids its leases and locks.
 //
 // If the session turns out to be alive, recover changes nothing.
-func (m *Machine) recover(t *task, p *peer, obj object) {
+func (rc *recoverer) recover(t *task, p *peer, obj object) {
 	record, _ := fsformat.DecodeSession(obj.data)
 	rev := obj.revision
 	if record.State == fsformat.Live {
@@ -114,23 +126,23 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 	if mutant.On(mutant.SealFromStart) {
 		journal.first = 1
 	}
-	intact := m.seal(t, &journal, sealOrder(p.id, &record, rev))
+	intact := rc.seal(t, &journal, sealOrder(p.id, &record, rev))
 	// A faster recovery deletes the slots after it has finished. The seal that this recovery has written may
 	// then be in the wrong slot.
-	if m.readPeer(t, p); p.ended || p.damaged {
+	if rc.peers.read(t, p); p.ended || p.damaged {
 		return
 	}
 	if p.damaged = !intact; p.damaged {
 		return
 	}
 	ids := journal.pages()
-	m.limits.spend(len(ids), len(journal.slots))
-	pages := m.createMissing(t, &journal, ids)
+	rc.limits.spend(len(ids), len(journal.slots))
+	pages := rc.createMissing(t, &journal, ids)
 	// The pages must have been read before this check; see fsformat.Session.Disowns.
-	if m.readPeer(t, p); p.ended || p.damaged {
+	if rc.peers.read(t, p); p.ended || p.damaged {
 		return
 	}
-	inParallel(t, pages, func(t *task, s *fetched) { m.replay(t, p, &journal, *s) })
+	inParallel(t, pages, func(t *task, s *fetched) { rc.replay(t, p, &journal, *s) })
 
 	var delayed, due fsformat.Garbage
 	if mutant.On(mutant.SweepCheckpointedBlocks) {
@@ -142,22 +154,22 @@ func (m *Machine) recover(t *task, p *peer, obj object) {
 		record.NextBlock, record.Inodes = s.NextBlock, s.Inodes
 		record.Format2 = record.Format2 || s.Inodes != 0 // The mount may have died right after an upgrade.
 	}
-	m.writeTrash(t, p.id, journal.end()-1, journal.generation(), delayed, due)
+	rc.trash.write(t, p.id, journal.end()-1, journal.generation(), delayed, due)
 	record.State, record.Seal = fsformat.Recovered, journal.end()
 	if _, ok := t.swap(p.id.Key(), rev, record.Encode()); ok {
-		m.stats.Recoveries++
-		m.emit(Event{Kind: SessionRecovered, Session: p.id})
+		rc.stats.Recoveries++
+		rc.emit(Event{Kind: SessionRecovered, Session: p.id})
 	}
-	if m.readPeer(t, p); p.record.State == fsformat.Recovered && m.ready {
-		m.spawn(func(t *task) { m.sweep(t, p) })
+	if rc.peers.read(t, p); p.record.State == fsformat.Recovered && rc.session.ready {
+		rc.spawn(func(t *task) { rc.sweep(t, p) })
 	}
 }
 
 // seal reads a journal into r and writes a seal into the first empty slot. It reports whether the slots were intact.
-func (m *Machine) seal(t *task, r *slotRange, order version.Order) bool {
+func (rc *recoverer) seal(t *task, r *slotRange, order version.Order) bool {
 	seal := (&fsformat.Slot{Seal: true}).Encode()
 	for {
-		switch m.readSlots(t, r) {
+		switch rc.peers.readSlots(t, r) {
 		case atSeal:
 			return true
 		case atDamage:
@@ -172,48 +184,9 @@ func (m *Machine) seal(t *task, r *slotRange, order version.Order) bool {
 	}
 }
 
-// journalEnd says why a journal has no further slot.
-type journalEnd uint8
-
-const (
-	atEmptySlot journalEnd = iota
-	atSeal
-	atDamage
-)
-
-// readSlots appends the following slots of the journal to r. It reads more slots at once as the journal
-// turns out to be long.
-func (m *Machine) readSlots(t *task, r *slotRange) journalEnd {
-	type read struct {
-		key string
-		obj object
-	}
-	for window := 1; ; window = min(2*window, maxParallel) {
-		reads := make([]*read, window)
-		for i := range reads {
-			reads[i] = &read{key: r.session.SlotKey(r.end() + uint64(i))}
-		}
-		inParallel(t, reads, func(t *task, r *read) { r.obj = t.get(r.key) })
-		for _, read := range reads {
-			slot, err := fsformat.DecodeSlot(read.obj.data)
-			switch {
-			case read.obj.missing():
-				return atEmptySlot
-			case err != nil:
-				m.reportDamage(read.key)
-				return atDamage
-			case slot.Seal:
-				return atSeal
-			}
-			m.limits.retainSlot(&slot, len(read.obj.data))
-			r.slots = append(r.slots, slot)
-		}
-	}
-}
-
 // createMissing reads the pages, and stores those that the journal created and that are missing. Such a page
 // starts empty and unconfirmed.
-func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.PageID) []*fetched {
+func (rc *recoverer) createMissing(t *task, journal *slotRange, ids []fsformat.PageID) []*fetched {
 	pages := make([]*fetched, len(ids))
 	for i, id := range ids {
 		pages[i] = &fetched{Page: fsformat.Page{ID: id}}
@@ -221,22 +194,22 @@ func (m *Machine) createMissing(t *task, journal *slotRange, ids []fsformat.Page
 	inParallel(t, pages, func(t *task, s *fetched) {
 		id := s.ID
 		var born uint64
-		if *s = m.fetchPage(t, id, nil); s.state == pageMissing {
+		if *s = rc.pages.fetch(t, id, nil); s.state == pageMissing {
 			born = journal.creation(id)
 		}
 		if born != 0 {
 			empty := fsformat.Page{ID: id, Holder: journal.session, Born: born, History: fsformat.History{Generation: journal.generation()}}
 			t.swap(id.Key(), revision{}, empty.Encode())
-			*s = m.fetchPage(t, id, nil)
+			*s = rc.pages.fetch(t, id, nil)
 		}
-		m.limits.retain(fsformat.RowsSize(s.Rows) + itemCost*(len(s.Rows)+len(s.Saved)))
+		rc.limits.retain(fsformat.RowsSize(s.Rows) + itemCost*(len(s.Rows)+len(s.Saved)))
 	})
 	return pages
 }
 
 // replay applies the journal to one page and confirms the page. The lease stays with the dead session, so
 // that other mounts see either none or all of the replayed changes.
-func (m *Machine) replay(t *task, p *peer, journal *slotRange, s fetched) {
+func (rc *recoverer) replay(t *task, p *peer, journal *slotRange, s fetched) {
 	for s.state == pageLoaded && !p.ended {
 		if s.Holder != journal.session {
 			if !mutant.On(mutant.ReplayWithoutLease) {
@@ -245,25 +218,25 @@ func (m *Machine) replay(t *task, p *peer, journal *slotRange, s fetched) {
 			s.Applied = 0
 		}
 		stored := s.Rows
-		if changed := journal.apply(&s, &m.limits); !changed && s.Born < journal.first {
+		if changed := journal.apply(&s, &rc.limits); !changed && s.Born < journal.first {
 			return
 		}
-		if span, needed := m.advance(&s.History, journal.generation()); needed && !mutant.On(mutant.ReplayWithoutSaving) {
-			m.savePage(t, s.ID, stored, span)
+		if span, needed := rc.catalog.advance(&s.History, journal.generation()); needed && !mutant.On(mutant.ReplayWithoutSaving) {
+			rc.pages.save(t, s.ID, stored, span)
 		}
-		m.storeReplayed(t, p, &s)
+		rc.storeReplayed(t, p, &s)
 		s.Born = 0
 		if _, ok := t.swap(s.ID.Key(), s.revision, s.Encode()); ok {
 			return
 		}
-		s = m.fetchPage(t, s.ID, nil)
-		m.readPeer(t, p)
+		s = rc.pages.fetch(t, s.ID, nil)
+		rc.peers.read(t, p)
 	}
 }
 
 // sweep deletes the slots and the uncommitted blocks of a recovered session. The seal and the session object
 // stay forever, because the old mount may still be running.
-func (m *Machine) sweep(t *task, p *peer) {
+func (rc *recoverer) sweep(t *task, p *peer) {
 	record := p.record
 	keep := p.id.SlotKey(record.Seal)
 	removeAll := func(keys []string) bool {
@@ -277,9 +250,87 @@ func (m *Machine) sweep(t *task, p *peer) {
 	t.list(p.id.BlockPrefix(), lastCommitted, removeAll)
 	t.list(p.id.JournalPrefix(), "", removeAll)
 	t.remove(p.id.RecallKey())
-	if obj := m.readPeer(t, p); p.record.State == fsformat.Recovered {
+	if obj := rc.peers.read(t, p); p.record.State == fsformat.Recovered {
 		record.State = fsformat.Swept
 		t.swap(p.id.Key(), obj.revision, record.Encode())
 		p.record = record
+	}
+}
+
+// inspect checks whether a session has ended, and recovers the session if its heartbeat has stopped. If
+// another task is already inspecting the session, inspect waits for that task instead.
+func (rc *recoverer) inspect(t *task, p *peer) {
+	if p.inspecting {
+		t.until(func() bool { return !p.inspecting })
+		return
+	}
+	if p.ended {
+		return
+	}
+	p.inspecting = true
+	defer func() { p.inspecting = false }()
+	obj := rc.peers.read(t, p)
+	// After an outage of the store, every session has missed heartbeats. The time therefore counts only
+	// while this mount's own heartbeats succeed.
+	expired := rc.session.leasesValid() && obj.asked-max(p.quietSince, rc.session.healthySince) >= rc.cfg.Super.TTL
+	if !p.ended && !p.damaged && (expired || p.record.State == fsformat.Dead) {
+		rc.recover(t, p, obj)
+	}
+}
+
+// watchPeer inspects a session until it has ended, it is damaged, or done reports true.
+func (rc *recoverer) watchPeer(t *task, p *peer, done func() bool) {
+	for polls := 0; ; polls++ {
+		if rc.inspect(t, p); p.ended || p.damaged || done() {
+			return
+		}
+		t.sleep(rc.cfg.backoff(polls))
+	}
+}
+
+func (rc *recoverer) awaitHeartbeat(t *task, p *peer) {
+	rc.inspect(t, p)
+	beat := p.record.Beat
+	rc.watchPeer(t, p, func() bool { return p.record.Beat != beat })
+}
+
+// watchSessions recovers dead sessions even if no call needs their leases, so that their space is freed. It
+// runs rarely, because every mount reads every live session.
+func (rc *recoverer) watchSessions(t *task) {
+	for {
+		t.sleep(3 * rc.cfg.JanitorInterval)
+		rc.cleanSessions(t, rc.inspect)
+	}
+}
+
+// cleanSessions runs check on all other sessions, and deletes what the ended ones have left behind.
+func (rc *recoverer) cleanSessions(t *task, check func(*task, *peer)) {
+	inParallel(t, rc.peers.list(t), func(t *task, p *peer) {
+		if check(t, p); p.record.State == fsformat.Recovered {
+			rc.sweep(t, p)
+		}
+	})
+	// A recall that races with the end of a session creates the session's recall list again.
+	t.list(fsformat.RecallPrefix, "", func(keys []string) bool {
+		for _, key := range keys {
+			if id, ok := fsformat.ParseRecallKey(key); ok && id != rc.session.id {
+				p := rc.peers.get(id)
+				if rc.inspect(t, p); p.ended {
+					t.remove(key)
+				}
+			}
+		}
+		return true
+	})
+}
+
+// confirmFileSystem stops the mount if its file system was removed while the mount was paused or cut off.
+// Only such a removal deletes the object of a lost session. The object must also describe this mount, because
+// a new or restored file system may have given the same ID to another mount.
+func (rc *recoverer) confirmFileSystem(t *task, id fsformat.SessionID, own fsformat.Session) {
+	obj := t.get(id.Key())
+	s, err := fsformat.DecodeSession(obj.data)
+	if obj.missing() || err == nil && (s.Started != own.Started || s.PID != own.PID || s.Host != own.Host) {
+		t.failRemoved()
 	}
 }

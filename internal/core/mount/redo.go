@@ -11,8 +11,8 @@ import (
 
 // logRow adds the new value of a row to a change. In format 2 it adds a patch for a stripe, if a patch can express
 // the change and is shorter.
-func (m *Machine) logRow(change *fsformat.PageChange, row fsformat.Row, old string) {
-	if m.format2() && row.Kind() == fsformat.StripeRow {
+func (j *journal) logRow(change *fsformat.PageChange, row fsformat.Row, old string) {
+	if j.catalog.format2() && row.Kind() == fsformat.StripeRow {
 		before, after := fsformat.DecodeExtents(old), fsformat.DecodeExtents(row.Value)
 		if patch := newExtents(before, after); len(patch) < len(after) && slices.Equal(applyPatch(before, patch), after) {
 			change.Patches = append(change.Patches, fsformat.Row{Key: row.Key, Value: fsformat.EncodeExtents(patch)})
@@ -113,11 +113,11 @@ func (s *fetched) replayedBytes() (n int) {
 }
 
 // storeReplayed stores the blocks that a page needs from the journal of a dead session.
-func (m *Machine) storeReplayed(t *task, dead *peer, s *fetched) {
+func (rc *recoverer) storeReplayed(t *task, dead *peer, s *fetched) {
 	ids := slices.SortedFunc(maps.Keys(s.replayed), func(a, b fsformat.BlockID) int { return cmp.Compare(a.Seq, b.Seq) })
 	inParallel(t, ids, func(t *task, id fsformat.BlockID) {
 		if !dead.ended && !mutant.On(mutant.ReplayWithoutBlocks) {
-			m.putCommitted(t, Request{Kind: Put, Key: id.Key(), Data: s.replayed[id]})
+			rc.space.putCommitted(t, Request{Kind: Put, Key: id.Key(), Data: s.replayed[id]})
 		}
 	})
 }

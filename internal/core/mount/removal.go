@@ -34,13 +34,13 @@ func (u *untrimmed) garbageItems() int {
 }
 
 // noteRemoval performs steps 1 and 2 after a name of a file was removed from a directory page.
-func (m *Machine) noteRemoval(from *page, n *node) {
-	p, g := n.page, &m.cfg.Super.Geometry
+func (lt *leaseTable) noteRemoval(from *page, n *node) {
+	p, g := n.page, &lt.cfg.Super.Geometry
 	if bulky := p.inlineBytes > int64(g.PageInodes)*int64(g.InlineSize)/8; !bulky {
 		return
 	}
 	if from.ID.Depth > 0 {
-		p.emptying, m.removedAt = true, m.now
+		p.emptying, lt.removedAt = true, lt.now
 	}
 	inUse := func(i fsformat.Inode) bool { return i.Nlink > 0 || i.Keeper != 0 }
 	for _, row := range slices.Backward(p.Rows) {
@@ -49,18 +49,18 @@ func (m *Machine) noteRemoval(from *page, n *node) {
 		}
 	}
 	if !inUse(n.Inode) {
-		m.giveUp(p)
+		lt.giveUp(p)
 	}
 }
 
 // deleteWithPages deletes each inode page whose files are all among the given files. It returns the remaining files.
-func (m *Machine) deleteWithPages(t *task, files []Ino) (left []Ino) {
+func (j *janitor) deleteWithPages(t *task, files []Ino) (left []Ino) {
 	byPage := map[fsformat.PageID][]Ino{}
 	for _, ino := range files {
 		byPage[ino.Page()] = append(byPage[ino.Page()], ino)
 	}
 	inParallel(t, slices.SortedFunc(maps.Keys(byPage), fsformat.PageID.Compare), func(t *task, id fsformat.PageID) {
-		if id.Kind != fsformat.InodePage || !m.deleteWithPage(t, id, byPage[id]) {
+		if id.Kind != fsformat.InodePage || !j.deleteWithPage(t, id, byPage[id]) {
 			left = append(left, byPage[id]...)
 		}
 	})
@@ -69,34 +69,37 @@ func (m *Machine) deleteWithPages(t *task, files []Ino) (left []Ino) {
 
 // deleteWithPage performs step 3, and reports whether it has deleted the page. The deletion is conditional, because a
 // mount that still has one of the files open may take the lease.
-func (m *Machine) deleteWithPage(t *task, id fsformat.PageID, files []Ino) bool {
+func (j *janitor) deleteWithPage(t *task, id fsformat.PageID, files []Ino) bool {
 	var p *page
-	err := m.janitorCall(t, id, func(c *Call) (err error) {
+	err := j.call(t, id, func(c *Call) (err error) {
 		defer c.finish(&err)
 		c.enter()
 		p = c.read(id, c.start)
 		return nil
 	})
 	// The cached catalog lists every snapshot that needs the files, unless there is a freeze or the page is newer.
-	if err != nil || m.freeze.Owner != 0 || p.Generation > m.catalog.Generation || holders(m.catalog.Snapshots).needPage(p) {
+	catalog := j.catalog.current
+	if err != nil || j.freeze.current.Owner != 0 || p.Generation > catalog.Generation ||
+		holders(catalog.Snapshots).needPage(p) {
 		return false
 	}
-	if !m.isSettled(p) || !m.holdsOnly(p, files) {
+	if !j.peers.isSettled(p) || !j.holdsOnly(p, files) {
 		return false
 	}
-	m.deleting++
+	j.deleting++
 	r, _ := t.do(Request{Kind: Remove, Key: id.Key(), Version: p.revision.version, Priority: Essential})
-	m.deleting--
+	j.deleting--
 	return r.Status == OK
 }
 
 // holdsOnly reports whether the inodes of a page are exactly the given files, are unused, and refer to no other objects.
-func (m *Machine) holdsOnly(p *page, files []Ino) bool {
+func (j *janitor) holdsOnly(p *page, files []Ino) bool {
 	for _, row := range p.Rows {
 		switch ino := row.Ino(p.ID); row.Kind() {
 		case fsformat.InlineRow, fsformat.XattrRow:
 		case fsformat.InodeRow:
-			if n := fsformat.DecodeInode(row.Value); n.Nlink > 0 || n.Keeper != 0 || m.files[ino] != nil || !slices.Contains(files, ino) {
+			n := fsformat.DecodeInode(row.Value)
+			if n.Nlink > 0 || n.Keeper != 0 || j.files.open[ino] != nil || !slices.Contains(files, ino) {
 				return false
 			}
 		default:

@@ -48,7 +48,7 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 	c.checkSticky(fromDir, from)
 	c.checkSticky(toDir, to)
 	source := c.leaseTarget(from.Ino)
-	if errno := c.m.takeIncomplete(from.Ino); errno != 0 {
+	if errno := c.m.files.takeIncomplete(from.Ino); errno != 0 {
 		c.fail(errno)
 	}
 	switch {
@@ -63,7 +63,7 @@ func (c *Call) Rename(fromIno Ino, fromName string, toIno Ino, toName string, fl
 	}
 	c.move(source, toIno)
 	c.setEntry(toDir, to, from.Entry)
-	c.m.splitIfFull(to.page)
+	c.m.allocator.splitIfFull(to.page)
 	return from.Ino, to.Ino, nil
 }
 

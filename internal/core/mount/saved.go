@@ -12,33 +12,33 @@ import (
 
 // advance updates the history of a page whose rows change in generation g. If a snapshot needs the stored rows,
 // advance returns the span under which the caller must save them first.
-func (m *Machine) advance(h *fsformat.History, g fsformat.Generation) (save fsformat.Span, needed bool) {
+func (v *catalogView) advance(h *fsformat.History, g fsformat.Generation) (save fsformat.Span, needed bool) {
 	if g <= h.Generation {
 		return save, false
 	}
 	save = fsformat.Span{From: h.Generation, To: g}
 	saved := append(slices.Clone(h.Saved), save)
-	*h = fsformat.History{Generation: g, Saved: slices.DeleteFunc(saved, func(s fsformat.Span) bool { return !m.catalog.Needs(s) })}
-	return save, m.catalog.Needs(save)
+	*h = fsformat.History{Generation: g, Saved: slices.DeleteFunc(saved, func(s fsformat.Span) bool { return !v.current.Needs(s) })}
+	return save, v.current.Needs(save)
 }
 
-// savePage stores a copy of a page for the snapshots in a span. All writers of a copy store the same rows, so the
+// save stores a copy of a page for the snapshots in a span. All writers of a copy store the same rows, so the
 // write needs no condition.
-func (m *Machine) savePage(t *task, id fsformat.PageID, rows []fsformat.Row, s fsformat.Span) {
+func (ps *pageStore) save(t *task, id fsformat.PageID, rows []fsformat.Row, s fsformat.Span) {
 	saved := fsformat.Page{ID: id, Rows: rows, History: fsformat.History{Generation: s.From}}
 	t.do(Request{Kind: Put, Key: id.SavedKey(s), Data: saved.Encode(), Priority: Essential})
-	m.stats.PagesSaved++
+	ps.stats.PagesSaved++
 }
 
 // saveStored saves the stored rows of a leased page, which the mount has overwritten in its memory.
-func (m *Machine) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
+func (ps *pageStore) saveStored(t *task, id fsformat.PageID, s fsformat.Span) {
 	// If the generation differs, a recovery has saved and replaced the rows, and the caller's write fails.
-	stored := m.fetchPage(t, id, nil)
+	stored := ps.fetch(t, id, nil)
 	if stored.state == pageDamaged {
 		t.abandon(EIO) // The page must not be replaced while a repair may still bring its rows back.
 	}
 	if stored.state == pageLoaded && stored.Generation == s.From {
-		m.savePage(t, id, stored.Rows, s)
+		ps.save(t, id, stored.Rows, s)
 	}
 }
 
@@ -49,15 +49,15 @@ const maxOverdraft = 4 << 20
 // reserveCopy accounts for the saved copy that a change of a leased page would cause.
 func (c *Call) reserveCopy(p *page) {
 	m := c.m
-	g := m.catalog.Generation
-	if p.reservedIn == g || !m.catalog.Needs(fsformat.Span{From: p.Generation, To: g}) {
+	g := m.catalog.current.Generation
+	if p.reservedIn == g || !m.catalog.current.Needs(fsformat.Span{From: p.Generation, To: g}) {
 		return
 	}
 	size := int64(fsformat.RowsSize(p.Rows)) + metadataCost
 	if p.shed != nil {
 		size += p.inlineBytes
 	}
-	if !m.takeForCopy(size, c.deleting, c.unlocking) {
+	if !m.space.takeForCopy(size, c.deleting, c.unlocking) {
 		c.awaitCatalog() // The user may just have removed the snapshot.
 		c.fail(ENOSPC)
 	}
@@ -66,47 +66,47 @@ func (c *Call) reserveCopy(p *page) {
 
 // takeForCopy takes the size of a saved copy from the available space or from the overdraft, and reports whether
 // there was room. A call that is unlocking always finds room.
-func (m *Machine) takeForCopy(size int64, deleting, unlocking bool) bool {
-	if size > m.space.available && m.space.errno == ENOSPC && !unlocking {
-		m.noteShortage()
-		if m.space.overdraft >= maxOverdraft || m.space.overdraft >= maxOverdraft/4 && !deleting {
+func (s *space) takeForCopy(size int64, deleting, unlocking bool) bool {
+	if size > s.available && s.errno == ENOSPC && !unlocking {
+		s.noteShortage()
+		if s.overdraft >= maxOverdraft || s.overdraft >= maxOverdraft/4 && !deleting {
 			return false
 		}
-		m.space.overdraft += size
+		s.overdraft += size
 	}
-	m.space.available = max(m.space.available-size, 0)
+	s.available = max(s.available-size, 0)
 	return true
 }
 
 // loadFromSnapshot reads a page for a mount of a snapshot. Such a mount ignores leases and journals, and never has
 // to revalidate a cached page.
-func (m *Machine) loadFromSnapshot(t *task, p *page) {
-	s := m.fetchAt(t, p.ID, m.cfg.Snapshot)
+func (l *loader) loadFromSnapshot(t *task, p *page) {
+	s := l.pages.fetchAt(t, p.ID, l.cfg.Snapshot)
 	if s.state == pageLoaded {
 		s.validAt = never
 	} else {
-		m.confirmSnapshot(t)
+		l.catalog.confirmSnapshot(t)
 		p.validAt = longAgo // The failure must not inherit the unlimited validity of a page that has shed its content.
 	}
-	m.install(p, s)
+	l.cache.install(p, s)
 }
 
 // fetchAt reads the rows that a page has in a snapshot.
-func (m *Machine) fetchAt(t *task, id fsformat.PageID, snapshot fsformat.Generation) fetched {
-	s := m.fetchPage(t, id, nil)
+func (ps *pageStore) fetchAt(t *task, id fsformat.PageID, snapshot fsformat.Generation) fetched {
+	s := ps.fetch(t, id, nil)
 	switch key, existed := s.KeyAt(snapshot); {
 	case !existed:
 		return unusable(id, pageMissing, s.validAt)
 	case key != id.Key() && !mutant.On(mutant.SnapshotReadsLivePage):
-		return m.decodePage(id, key, t.get(key))
+		return ps.decode(id, key, t.get(key))
 	}
 	return s
 }
 
 // confirmSnapshot stops a mount of a snapshot that has been removed.
-func (m *Machine) confirmSnapshot(t *task) {
-	if m.cfg.Snapshot != 0 && m.readCatalog(t) && m.catalog.Find(m.cfg.Snapshot) == nil {
-		m.emit(Event{Kind: SnapshotRemoved})
+func (v *catalogView) confirmSnapshot(t *task) {
+	if v.cfg.Snapshot != 0 && v.read(t) && v.current.Find(v.cfg.Snapshot) == nil {
+		v.emit(Event{Kind: SnapshotRemoved})
 		t.failMount(ESTALE)
 	}
 }

@@ -16,11 +16,11 @@ import (
 
 // separateFiles moves the open files that this mount changes out of a page, if another mount has recently recalled
 // the page. The mount must just have taken the lease, so that no call or task refers to the rows.
-func (m *Machine) separateFiles(p *page) {
-	if m.now >= p.contendedUntil || p.ID.Kind != fsformat.InodePage || p.ID.IsOwnPage() {
+func (a *allocator) separateFiles(p *page) {
+	if a.now >= p.contendedUntil || p.ID.Kind != fsformat.InodePage || p.ID.IsOwnPage() {
 		return
 	}
-	if !m.format2() || !m.working() || m.changesFrozen() || m.spaceIsLow() {
+	if !a.catalog.format2() || !a.working() || a.freeze.stopsChanges() || a.space.isLow() {
 		return
 	}
 	var files []Ino
@@ -30,35 +30,27 @@ func (m *Machine) separateFiles(p *page) {
 		}
 	}
 	for _, ino := range files {
-		if f := m.files[ino]; f != nil && f.changing && len(files) > 1 && m.batch.bytes < maxBatchBytes {
-			m.moveToOwnPage(p, ino)
+		if f := a.files.open[ino]; f != nil && f.changing && len(files) > 1 && a.journal.batch.bytes < maxBatchBytes {
+			a.moveToOwnPage(p, ino)
 		}
 	}
 }
 
-func (m *Machine) moveToOwnPage(shared *page, ino Ino) {
-	own := m.createPage(ino.OwnPage())
+func (a *allocator) moveToOwnPage(shared *page, ino Ino) {
+	own := a.createPage(ino.OwnPage())
 	for _, row := range slices.Clone(shared.WithPrefix(ino.RowPrefix())) {
-		m.setRow(own, row.Key, row.Value)
-		m.setRow(shared, row.Key, "")
+		a.journal.setRow(own, row.Key, row.Value)
+		a.journal.setRow(shared, row.Key, "")
 	}
 	if mutant.On(mutant.MovedRowWithoutJournal) {
 		shared.Set(ino.RowKey(fsformat.MovedRow), fsformat.MovedValue)
 	}
-	m.setRow(shared, ino.RowKey(fsformat.MovedRow), fsformat.MovedValue)
-}
-
-// cachedPageOf returns the page that holds an inode's rows, as far as the cached pages show.
-func (m *Machine) cachedPageOf(ino Ino) fsformat.PageID {
-	if p := m.pages[ino.Page()]; p != nil && p.HasMoved(ino) {
-		return ino.OwnPage()
-	}
-	return ino.Page()
+	a.journal.setRow(shared, ino.RowKey(fsformat.MovedRow), fsformat.MovedValue)
 }
 
 // pageOf returns the page that holds an inode's rows. obtain reads or leases a page.
 func (c *Call) pageOf(ino Ino, obtain func(fsformat.PageID) *page) *page {
-	if p := c.m.page(ino.Page()); p.HasMoved(ino) {
+	if p := c.m.cache.page(ino.Page()); p.HasMoved(ino) {
 		c.seen = append(c.seen, p)
 		return obtain(ino.OwnPage())
 	}
@@ -67,11 +59,11 @@ func (c *Call) pageOf(ino Ino, obtain func(fsformat.PageID) *page) *page {
 
 // discardPagesOf moves the pages that a reaped file leaves empty to the trash. The mount must lease both the shared
 // page and the file's own page, if there is one.
-func (m *Machine) discardPagesOf(ino Ino) {
-	shared := m.page(ino.Page())
+func (a *allocator) discardPagesOf(ino Ino) {
+	shared := a.cache.page(ino.Page())
 	if shared.HasMoved(ino) {
-		m.setRow(shared, ino.RowKey(fsformat.MovedRow), "")
-		m.discardIfEmpty(m.page(ino.OwnPage()))
+		a.journal.setRow(shared, ino.RowKey(fsformat.MovedRow), "")
+		a.discardIfEmpty(a.cache.page(ino.OwnPage()))
 	}
-	m.discardIfEmpty(shared)
+	a.discardIfEmpty(shared)
 }

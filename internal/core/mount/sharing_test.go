@@ -195,7 +195,7 @@ func TestStoppedClockDoesNotBreakTheTreeLease(t *testing.T) {
 		other.must(func(c *Call) error { c.Fresh(); return lookup(c) })
 		other.must(lookup)
 	}
-	sleeper.aloneUntil = w.now + time.Second
+	sleeper.nameLease.aloneUntil = w.now + time.Second
 	sleeper.must(func(c *Call) error { return c.Rmdir(fsformat.Root, "dir") })
 	check[error](t, "the lookup after the removal", other.do(lookup), ENOENT)
 }

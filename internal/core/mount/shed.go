@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -39,8 +38,8 @@ type pageContent struct {
 const coldAfter = time.Minute
 
 // markSheddable records the content of a page without a lease.
-func (m *Machine) markSheddable(p *page) {
-	if m.unmarkSheddable(p); p.ID.Kind != fsformat.InodePage || p.shed != nil {
+func (pc *pageCache) markSheddable(p *page) {
+	if pc.unmarkSheddable(p); p.ID.Kind != fsformat.InodePage || p.shed != nil {
 		return
 	}
 	p.inlineBytes, p.wantContent, p.contentUsed = 0, false, false
@@ -50,26 +49,26 @@ func (m *Machine) markSheddable(p *page) {
 		}
 	}
 	if p.inlineBytes > 0 {
-		p.shedElement = m.sheddable.PushBack(p)
-		m.sheddableBytes += p.inlineBytes
+		p.shedElement = pc.sheddable.PushBack(p)
+		pc.sheddableBytes += p.inlineBytes
 	}
 }
 
-func (m *Machine) unmarkSheddable(p *page) {
+func (pc *pageCache) unmarkSheddable(p *page) {
 	if p.shedElement != nil {
-		m.sheddable.Remove(p.shedElement)
-		m.sheddableBytes -= p.inlineBytes
+		pc.sheddable.Remove(p.shedElement)
+		pc.sheddableBytes -= p.inlineBytes
 		p.shedElement = nil
 	}
 }
 
 // shedOldest sheds the least recently used content, and reports whether it found any. An eighth of the cache stays
 // available for content, so that reading the files of a page one after another reads the page only once.
-func (m *Machine) shedOldest() bool {
-	for e := m.sheddable.Front(); e != nil && m.sheddableBytes > m.cfg.CacheBytes/8; e = e.Next() {
+func (pc *pageCache) shedOldest() bool {
+	for e := pc.sheddable.Front(); e != nil && pc.sheddableBytes > pc.cfg.CacheBytes/8; e = e.Next() {
 		if p := e.Value.(*page); p.users == 0 && !p.loading {
-			m.unmarkSheddable(p)
-			m.shedContent(p)
+			pc.unmarkSheddable(p)
+			pc.shedContent(p)
 			return true
 		}
 	}
@@ -77,11 +76,11 @@ func (m *Machine) shedOldest() bool {
 }
 
 // shedLeased frees memory by shedding the content of one leased page after another. It returns the shortfall in bytes.
-func (m *Machine) shedLeased(pages []*page, excess int64) int64 {
+func (pc *pageCache) shedLeased(pages []*page, excess int64) int64 {
 	for _, p := range pages {
 		if excess > 0 && p.inlineBytes > 0 && p.shed == nil && !p.contentUsed {
 			before := p.size
-			m.shedContent(p)
+			pc.shedContent(p)
 			excess -= before - p.size
 		}
 	}
@@ -89,7 +88,7 @@ func (m *Machine) shedLeased(pages []*page, excess int64) int64 {
 }
 
 // shedContent keeps the targets of symbolic links, because a long listing shows them.
-func (m *Machine) shedContent(p *page) {
+func (pc *pageCache) shedContent(p *page) {
 	var kept []fsformat.Row
 	regular := false
 	for _, row := range p.Rows {
@@ -104,7 +103,7 @@ func (m *Machine) shedContent(p *page) {
 		}
 	}
 	p.Rows = kept
-	m.measure(p)
+	pc.measure(p)
 }
 
 // lacksContent reports whether the inode's page has shed the inode's content.
@@ -118,10 +117,10 @@ func (c *Call) readFile(ino Ino) *node {
 	c.requireRegular(n)
 	if p := n.page; n.lacksContent() {
 		if p.held() {
-			c.m.restoreContent(p)
+			c.m.loader.restoreContent(p)
 		} else {
 			p.wantContent = true
-			c.m.request(p, c.since, false)
+			c.m.loader.request(p, c.since, false)
 		}
 		c.waitFor(p, slices.Contains(c.leases, p))
 	}
@@ -134,48 +133,24 @@ func (c *Call) useContent(p *page) {
 		return
 	}
 	if p.contentUsed = true; p.shed != nil {
-		c.m.restoreContent(p)
+		c.m.loader.restoreContent(p)
 		c.waitFor(p, true)
 	}
 }
 
 // restoreContent starts to read the rows that a leased page has shed.
-func (m *Machine) restoreContent(p *page) {
+func (l *loader) restoreContent(p *page) {
 	if p.contentUsed = true; p.restoring {
 		return
 	}
 	p.restoring = true
-	m.spawn(func(t *task) {
+	l.spawn(func(t *task) {
 		tenure, held := p.Tenure, p.held()
-		stored := m.fetchPage(t, p.ID, nil)
+		stored := l.pages.fetch(t, p.ID, nil)
 		if p.restoring = false; held && p.held() && p.Tenure == tenure {
-			m.copyShed(t, &p.Page, &stored, p.shed)
+			l.pages.copyShed(t, &p.Page, &stored, p.shed)
 			p.shed = nil
-			m.measure(p)
+			l.cache.measure(p)
 		}
 	})
-}
-
-// completeImage returns the encoding of an image, including the rows that its page had shed.
-func (m *Machine) completeImage(t *task, im image) []byte {
-	if im.shed == nil || mutant.On(mutant.CheckpointWithoutContent) {
-		return im.encoded
-	}
-	content, err := fsformat.DecodePage(im.page.ID, im.encoded)
-	if err != nil {
-		t.abandon(EIO)
-	}
-	stored := m.fetchPage(t, content.ID, nil)
-	m.copyShed(t, &content, &stored, im.shed)
-	return content.Encode()
-}
-
-// copyShed copies rows from a stored page. The session is lost if that page is unreadable or has another lease.
-func (m *Machine) copyShed(t *task, to *fsformat.Page, stored *fetched, keys []string) {
-	if stored.state != pageLoaded || stored.Holder != m.id || stored.Tenure != to.Tenure {
-		t.abandon(EIO)
-	}
-	for _, key := range keys {
-		to.Set(key, stored.Get(key))
-	}
 }

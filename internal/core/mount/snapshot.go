@@ -26,9 +26,9 @@ import (
 // harmless, because the snapshot between the two generations is never read.
 
 // recordSnapshot performs step 2. The snapshot s lacks its generation and its time.
-func (m *Machine) recordSnapshot(t *task, s fsformat.Snapshot) (fsformat.Snapshot, Errno) {
-	s.Time = m.wall
-	errno := m.editCatalog(t, func(c *fsformat.Catalog) Errno {
+func (f *freezer) recordSnapshot(t *task, s fsformat.Snapshot) (fsformat.Snapshot, Errno) {
+	s.Time = f.wall
+	errno := f.catalog.edit(t, func(c *fsformat.Catalog) Errno {
 		switch earlier := c.Find(s.Generation); {
 		case c.Generation == 0:
 			return EOPNOTSUPP
@@ -44,7 +44,7 @@ func (m *Machine) recordSnapshot(t *task, s fsformat.Snapshot) (fsformat.Snapsho
 		return 0
 	})
 	if !mutant.On(mutant.SnapshotWithoutHeartbeat) {
-		m.awaitNewBeat(t)
+		f.session.awaitNewBeat(t)
 	}
 	return s, errno
 }
@@ -55,12 +55,12 @@ func (c *Call) TakeSnapshot() (s fsformat.Snapshot, err error) {
 	defer c.finish(&err)
 	c.enterWritable()
 	m := c.m
-	c.require(m.freezeReached == frozen && m.freezeWanted == frozen, ESTALE)
-	m.requestSnapshot()
-	if m.taken.Owner == 0 {
+	c.require(m.freezer.reached == frozen && m.freezer.wanted == frozen, ESTALE)
+	m.freezer.requestSnapshot()
+	if m.freezer.taken.Owner == 0 {
 		c.wait()
 	}
-	return m.taken, m.freezeErr.asError()
+	return m.freezer.taken, m.freezer.errno.asError()
 }
 
 // RemoveSnapshot removes a snapshot if it exists. Call [Call.FreeSnapshots] afterwards to free its space at once.
@@ -75,32 +75,34 @@ func (c *Call) RemoveSnapshot(g fsformat.Generation) error {
 //
 // If a session has an ID but no object yet, a snapshot does not list it, and would keep all its future blocks.
 // tidyCatalog adds the mount's own session to such snapshots.
-func (m *Machine) tidyCatalog(t *task) {
-	if !m.readCatalog(t) {
+func (j *janitor) tidyCatalog(t *task) {
+	if !j.catalog.read(t) {
 		return
 	}
-	abandoned := func(s fsformat.Snapshot) bool { return s.Name == "" && s.Owner != m.id && m.peer(s.Owner).ended }
+	abandoned := func(s fsformat.Snapshot) bool {
+		return s.Name == "" && s.Owner != j.session.id && j.peers.get(s.Owner).ended
+	}
 	missesSession := func(s fsformat.Snapshot) bool {
-		return s.Generation < m.firstGeneration && s.Follows(fsformat.BlockID{Session: m.id})
+		return s.Generation < j.journal.firstGeneration && s.Follows(fsformat.BlockID{Session: j.session.id})
 	}
 	untidy := false
-	for _, s := range m.catalog.Snapshots {
-		if s.Name == "" && s.Owner != m.id {
-			m.inspect(t, m.peer(s.Owner))
+	for _, s := range j.catalog.current.Snapshots {
+		if s.Name == "" && s.Owner != j.session.id {
+			j.recovery.inspect(t, j.peers.get(s.Owner))
 		}
 		untidy = untidy || abandoned(s) || missesSession(s)
 	}
 	if !untidy {
 		return
 	}
-	m.editCatalog(t, func(c *fsformat.Catalog) Errno {
+	j.catalog.edit(t, func(c *fsformat.Catalog) Errno {
 		c.Snapshots = slices.DeleteFunc(c.Snapshots, abandoned)
 		for i, s := range c.Snapshots {
 			if missesSession(s) {
-				c.Snapshots[i].NextBlocks = append([]fsformat.BlockID{{Session: m.id}}, s.NextBlocks...)
+				c.Snapshots[i].NextBlocks = append([]fsformat.BlockID{{Session: j.session.id}}, s.NextBlocks...)
 			}
 		}
 		return 0
 	})
-	m.freeAt = longAgo
+	j.freeAt = longAgo
 }

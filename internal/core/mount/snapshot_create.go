@@ -52,98 +52,105 @@ type SnapshotResult struct {
 func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()
-	c.runJob(func(t *task) { c.jobErrno = c.m.createSnapshot(t, r, result) })
+	c.runJob(func(t *task) { c.jobErrno = c.m.snapshots.create(t, r, result) })
 	return c.jobErrno.asError()
 }
 
-func (m *Machine) createSnapshot(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
-	if errno := m.checkSnapshotRequest(t, r); errno != 0 {
+// snapshotter performs the steps of [Call.CreateSnapshot]. It has no state of its own.
+type snapshotter struct {
+	*env
+	catalog  *catalogView
+	stall    *stall
+	peers    *peerTable
+	recovery *recoverer
+	freezer  *freezer
+	calls    callSource
+}
+
+func (sn *snapshotter) create(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
+	if errno := sn.checkRequest(t, r); errno != 0 {
 		return errno
 	}
 	limit := cmp.Or(r.MaxPause, DefaultMaxPause)
-	errno := m.snapshotWithin(t, min(firstPause, limit), result)
+	errno := sn.takeWithin(t, min(firstPause, limit), result)
 	if errno == EAGAIN {
 		// The other mounts keep working during the TTL that it takes to detect a dead mount.
-		if errno = m.awaitHeartbeats(t); errno == 0 {
-			errno = m.snapshotWithin(t, limit, result)
+		if errno = sn.awaitHeartbeats(t); errno == 0 {
+			errno = sn.takeWithin(t, limit, result)
 		}
 	}
 	if errno != 0 || r.Kind == Temporary {
 		return errno
 	}
-	errno = m.editCatalog(t, func(c *fsformat.Catalog) (errno Errno) {
+	errno = sn.catalog.edit(t, func(c *fsformat.Catalog) (errno Errno) {
 		result.Name, errno = r.publish(c, result.Generation)
 		return errno
 	})
 	if errno != 0 {
-		_ = t.call(func(c *Call) error { return c.RemoveSnapshot(result.Generation) }) // It also ends with the session.
+		// If the removal fails, the snapshot still ends with the session.
+		_ = t.call(sn.calls, func(c *Call) error { return c.RemoveSnapshot(result.Generation) })
 	}
 	return errno
 }
 
-// checkSnapshotRequest tries a request on a copy of the catalog, so that a bad request pauses no mount.
-func (m *Machine) checkSnapshotRequest(t *task, r SnapshotRequest) (errno Errno) {
+// checkRequest tries a request on a copy of the catalog, so that a bad request pauses no mount.
+func (sn *snapshotter) checkRequest(t *task, r SnapshotRequest) (errno Errno) {
 	switch {
 	case r.Name != "" && (r.Kind != Manual || !fsformat.ValidName(r.Name) || strings.HasPrefix(r.Name, fsformat.ScheduledPrefix)):
 		return EINVAL
-	case !m.readCatalog(t):
+	case !sn.catalog.read(t):
 		return EIO
-	case !m.format2():
+	case !sn.catalog.format2():
 		return EOPNOTSUPP
 	case r.Kind != Temporary:
-		trial := m.catalog
-		trial.Snapshots = append(slices.Clone(trial.Snapshots), fsformat.Snapshot{Generation: trial.Generation, Time: m.wall})
+		trial := sn.catalog.current
+		trial.Snapshots = append(slices.Clone(trial.Snapshots), fsformat.Snapshot{Generation: trial.Generation, Time: sn.wall})
 		_, errno = r.publish(&trial, trial.Generation)
 	}
 	return errno
 }
 
-// snapshotWithin takes a temporary snapshot. It fails with EAGAIN if the mounts do not acknowledge the freeze within
+// takeWithin takes a temporary snapshot. It fails with EAGAIN if the mounts do not acknowledge the freeze within
 // the limit. The wait for another freeze does not count.
-func (m *Machine) snapshotWithin(t *task, limit time.Duration, result *SnapshotResult) Errno {
+func (sn *snapshotter) takeWithin(t *task, limit time.Duration, result *SnapshotResult) Errno {
 	began := never
-	err := t.call(func(c *Call) error {
+	err := t.call(sn.calls, func(c *Call) error {
 		if c.freezing && c.OwnsFreeze() {
-			began = min(began, m.now)
+			began = min(began, sn.now)
 		}
 		if err := c.Freeze(); err != ErrWait || began == never {
 			return err
 		}
-		if m.now-began >= limit {
+		if sn.now-began >= limit {
 			return EAGAIN // The end of the call cancels the freeze.
 		}
-		m.wakeCallsAt(began + limit)
+		sn.wakeCallsAt(began + limit)
 		return ErrWait
 	})
 	if err == nil {
-		err = t.call(func(c *Call) (err error) {
+		err = t.call(sn.calls, func(c *Call) (err error) {
 			result.Snapshot, err = c.TakeSnapshot()
 			return err
 		})
-		m.wantStage(notFrozen) // TakeSnapshot has already proved that the freeze lasted.
+		sn.freezer.wantStage(notFrozen) // TakeSnapshot has already proved that the freeze lasted.
 	}
-	freezes := m.freezes
-	t.until(func() bool { return !m.freezerRunning || m.freezes != freezes })
-	result.Paused += max(m.now-began, 0)
+	freezes := sn.freezer.count
+	t.until(func() bool { return !sn.freezer.running || sn.freezer.count != freezes })
+	result.Paused += max(sn.now-began, 0)
 	errno, _ := err.(Errno) // These calls return no other errors.
 	return errno
 }
 
 // awaitHeartbeats waits until every other session has sent a heartbeat or has been recovered. It fails with ENOSPC if
 // a mount is stalled.
-func (m *Machine) awaitHeartbeats(t *task) Errno {
-	peers := m.otherSessions(t)
-	inParallel(t, peers, m.awaitHeartbeat)
-	if m.isStalled() || slices.ContainsFunc(peers, func(p *peer) bool { return !p.ended && p.record.Frozen == fsformat.CannotFreeze }) {
+func (sn *snapshotter) awaitHeartbeats(t *task) Errno {
+	peers := sn.peers.list(t)
+	inParallel(t, peers, sn.recovery.awaitHeartbeat)
+	stalled := func(p *peer) bool { return !p.ended && p.record.Frozen == fsformat.CannotFreeze }
+	if sn.stall.active() || slices.ContainsFunc(peers, stalled) {
 		return ENOSPC
 	}
 	return 0
-}
-
-func (m *Machine) awaitHeartbeat(t *task, p *peer) {
-	m.inspect(t, p)
-	beat := p.record.Beat
-	m.watchPeer(t, p, func() bool { return p.record.Beat != beat })
 }
 
 // publish names a temporary snapshot, and returns the name. After an error, the caller must discard the catalog.

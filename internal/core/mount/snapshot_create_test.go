@@ -37,7 +37,7 @@ func TestBadSnapshotRequestPausesNobody(t *testing.T) {
 		check(t, name, h.do(creating(SnapshotRequest{Name: name}, s)), want)
 	}
 	check[error](t, "no schedule", h.do(creating(SnapshotRequest{Kind: Scheduled}, s)), EEXIST)
-	check(t, "freezes", h.freezes, 1)
+	check(t, "freezes", h.freezer.count, 1)
 }
 
 func TestDeadMountPausesTheOthersBriefly(t *testing.T) {

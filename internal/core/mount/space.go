@@ -5,6 +5,10 @@ import "time"
 // space is the mount's estimate of how much the store can still take. It lets a write fail before its
 // data is accepted, because data that finds no space delays all later changes.
 type space struct {
+	*env
+	stall *stall
+	trash *trash
+
 	available int64
 	errno     Errno         // errno is the error for a call that needs more than is available.
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
@@ -37,103 +41,97 @@ const (
 	dirtyShare, minDirty = 32, 2 << 20
 )
 
-// SetSpace reports how many more bytes the store can take, and the error for writes beyond that.
-func (m *Machine) SetSpace(available int64, full Errno) {
-	m.updateSpace(available, m.dirtyLength, full)
-	if m.carriesTooMuch() {
-		m.wake()
+// update handles a report of the free space. unstored is the size of the accepted data that still needs space.
+func (s *space) update(free, unstored int64, full Errno) {
+	wasShort := s.isShort()
+	if s.isLow() {
+		s.wake() // Calls may be waiting for this report.
 	}
-}
-
-// updateSpace handles a report of the free space. unstored is the size of the accepted data that still needs space.
-func (m *Machine) updateSpace(free, unstored int64, full Errno) {
-	wasShort := m.shortOfSpace()
-	if m.spaceIsLow() {
-		m.wake() // Calls may be waiting for this report.
-	}
-	m.space.noteReport(free, m.now)
-	m.space.available = max(free-unstored, 0)
-	if m.space.available > 0 {
-		m.space.overdraft = 0
+	s.noteReport(free)
+	s.available = max(free-unstored, 0)
+	if s.available > 0 {
+		s.overdraft = 0
 	}
 	if full != 0 {
-		m.space.errno = full
+		s.errno = full
 	}
-	if !wasShort && m.shortOfSpace() {
-		m.wakeJanitor()
+	if !wasShort && s.isShort() {
+		s.trash.wakeJanitor()
 	}
 }
 
-func (s *space) noteReport(free int64, now time.Duration) {
+func (s *space) noteReport(free int64) {
 	// Reports can follow each other quickly, so an earlier decline fades instead of being replaced.
-	elapsed := max(now-s.reportedAt, reportLife/30).Seconds() / reportLife.Seconds()
+	elapsed := max(s.now-s.reportedAt, reportLife/30).Seconds() / reportLife.Seconds()
 	s.decline = int64(min(max(float64(s.reported-free)/elapsed, float64(s.decline)*(1-elapsed), 0), 1<<60))
-	s.reported, s.reportedAt, s.doubtUntil = free, now, 0
+	s.reported, s.reportedAt, s.doubtUntil = free, s.now, 0
 }
 
-// WantsSpace reports whether the caller should measure the free space at once and call SetSpace. It reports each
-// request only once.
-func (m *Machine) WantsSpace() (wanted bool) { return m.takeReportRequest() }
-
-func (m *Machine) takeReportRequest() (wanted bool) {
-	wanted, m.space.reportWanted = m.space.reportWanted, false
+func (s *space) takeReportRequest() (wanted bool) {
+	wanted, s.reportWanted = s.reportWanted, false
 	return wanted
 }
 
-// certainSpace returns the space that other writers are unlikely to take before the next report.
-func (m *Machine) certainSpace() int64 {
-	if m.now < m.space.doubtUntil {
+// certain returns the space that other writers are unlikely to take before the next report.
+func (s *space) certain() int64 {
+	if s.now < s.doubtUntil {
 		return 0
 	}
-	return m.space.available - m.space.decline
+	return s.available - s.decline
 }
 
-// spaceIsLow reports whether the store might have no space for data that the mount accepts now.
-func (m *Machine) spaceIsLow() bool {
-	return m.certainSpace() < LowSpace || m.isStalled() || m.stuck != 0
-}
-
-// tooDirty reports whether writes must wait until more data is stored.
-func (m *Machine) tooDirty() bool {
-	return m.dirtyBytes >= m.cfg.MaxDirty || m.spaceIsLow() && m.dirtyLength >= max(m.certainSpace()/dirtyShare, minDirty)
+// isLow reports whether the store might have no space for data that the mount accepts now.
+func (s *space) isLow() bool {
+	return s.certain() < LowSpace || s.stall.active() || s.stall.stuck != 0
 }
 
 // refuseGrowth makes calls that need space fail until the next SetSpace.
-func (m *Machine) refuseGrowth(errno Errno) {
-	m.noteShortage()
-	m.space.available, m.space.errno = 0, errno
+func (s *space) refuseGrowth(errno Errno) {
+	s.noteShortage()
+	s.available, s.errno = 0, errno
 }
 
-func (m *Machine) noteShortage() {
-	if !m.shortOfSpace() {
-		m.wakeJanitor()
+func (s *space) noteShortage() {
+	if !s.isShort() {
+		s.trash.wakeJanitor()
 	}
-	m.space.refusedAt = m.now
+	s.refusedAt = s.now
 }
 
-// shortOfSpace reports whether the trash should be emptied without waiting for the grace period.
-func (m *Machine) shortOfSpace() bool {
-	return m.space.available < 2*m.cfg.MaxDirty || m.now < m.space.refusedAt+shortageMemory
+// isShort reports whether the trash should be emptied without waiting for the grace period.
+func (s *space) isShort() bool {
+	return s.available < 2*s.cfg.MaxDirty || s.now < s.refusedAt+shortageMemory
 }
 
-// takeSpace takes n bytes from the available space. It returns the error for the caller if there is no room.
-func (m *Machine) takeSpace(n int64) Errno {
-	if m.isStalled() {
-		return m.stalled
+// take takes n bytes from the available space. It returns the error for the caller if there is no room.
+func (s *space) take(n int64) Errno {
+	if s.stall.active() {
+		return s.stall.errno
 	}
-	if m.space.doubtUntil == 0 && m.now-m.space.reportedAt > reportLife {
-		m.space.doubtUntil, m.space.reportWanted = m.now+reportWait, true
+	if s.doubtUntil == 0 && s.now-s.reportedAt > reportLife {
+		s.doubtUntil, s.reportWanted = s.now+reportWait, true
 	}
-	if n > m.space.available {
-		m.noteShortage()
-		return m.space.errno
+	if n > s.available {
+		s.noteShortage()
+		return s.errno
 	}
-	m.space.available -= n
+	s.available -= n
 	return 0
 }
 
 // reserve takes n bytes from the available space, or fails the call. It must be a call's last check.
 func (c *Call) reserve(n int) {
-	errno := c.m.takeSpace(int64(n))
+	errno := c.m.space.take(int64(n))
 	c.require(errno == 0, errno)
+}
+
+// putCommitted stores a block whose data is in committed slots. On a full store the block counts as metadata, because
+// deletions free no space until the slots are trimmed.
+func (s *space) putCommitted(t *task, put Request) {
+	if r, _ := t.do(put); r.Status.spaceErrno() != 0 {
+		s.refuseGrowth(r.Status.spaceErrno())
+		put.Priority = Essential
+		t.do(put)
+	}
+	s.stats.BlocksWritten++
 }

@@ -29,58 +29,9 @@ type object struct {
 
 func (o *object) missing() bool { return !o.exists() && !o.damaged }
 
-const firstRetryDelay = 5 * time.Millisecond
-
-// backoff returns the pause after a number of failed attempts.
-func (m *Machine) backoff(failures int) time.Duration {
-	return min(firstRetryDelay<<min(failures, 20), m.cfg.pollInterval())
-}
-
 // do repeats a request until it has a definite result, and returns that result and the time of the last
 // attempt. A conditional write that reports Conflict may have been applied by an earlier attempt.
-func (t *task) do(r Request) (Response, time.Duration) { return t.m.repeat(t, r) }
-
-func (m *Machine) repeat(t *task, r Request) (Response, time.Duration) {
-	refused, deniedSince := false, never
-	for failures := 0; ; failures++ {
-		asked := m.now
-		response := t.send(r)
-		if response.Status != Denied && deniedSince != never {
-			deniedSince, m.denied = never, false
-		}
-		switch response.Status {
-		case Denied:
-			deniedSince = min(deniedSince, m.now)
-			m.noteDenial(t, deniedSince)
-		case NoSpace, OverQuota:
-			if r.Priority != Essential {
-				return response, asked
-			}
-			m.refuseGrowth(response.Status.spaceErrno())
-			m.setStuck(response.Status.spaceErrno())
-			refused = true
-		case Unavailable:
-		default:
-			if response.Status != Damaged || r.Kind == Get {
-				if refused {
-					m.setStuck(0)
-				}
-				return response, asked
-			}
-		}
-		t.sleep(m.backoff(failures))
-	}
-}
-
-// noteDenial handles a request that the store has denied since the given time. A mount that has never worked
-// stops. Any other mount keeps its changes and retries, because a denial can be temporary: a certificate may be
-// renewed, or a single node may have denied the request while there was no quorum.
-func (m *Machine) noteDenial(t *task, since time.Duration) {
-	if !m.ready && m.restarts == 0 {
-		t.failMount(EACCES)
-	}
-	m.denied = m.denied || m.now-since >= m.cfg.Super.TTL
-}
+func (t *task) do(r Request) (Response, time.Duration) { return t.sched.retrier.do(t, r) }
 
 func (t *task) get(key string) object { return t.getChanged(key, revision{}) }
 

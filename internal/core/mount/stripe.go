@@ -44,8 +44,8 @@ type span struct {
 }
 
 // spans cuts the file range [from, to) at the boundaries of stripes.
-func (m *Machine) spans(from, to int64) iter.Seq[span] {
-	size := int64(m.cfg.Super.StripeSize)
+func (c *Config) spans(from, to int64) iter.Seq[span] {
+	size := int64(c.Super.StripeSize)
 	return func(yield func(span) bool) {
 		for base := from - from%size; base < to && from < to; base += size {
 			if !yield(span{uint32(base / size), base, int(max(from-base, 0)), int(min(to-base, size))}) {
@@ -56,8 +56,8 @@ func (m *Machine) spans(from, to int64) iter.Seq[span] {
 }
 
 // maxFileSize keeps the index of every stripe within 32 bits.
-func (m *Machine) maxFileSize() int64 {
-	return min(fsformat.MaxFileSize, int64(m.cfg.Super.StripeSize)<<32)
+func (c *Config) maxFileSize() int64 {
+	return min(fsformat.MaxFileSize, int64(c.Super.StripeSize)<<32)
 }
 
 func (n *node) inline() string {
@@ -67,21 +67,21 @@ func (n *node) inline() string {
 
 func (c *Call) setInline(n *node, content string) {
 	n.Used = max(n.Used+int64(len(content)-len(n.inline())), 0)
-	c.m.setRow(n.page, n.ino.RowKey(fsformat.InlineRow), content)
+	c.m.journal.setRow(n.page, n.ino.RowKey(fsformat.InlineRow), content)
 }
 
 // mapKey returns the key of the row that refers to a stripe's map page, or "" if the stripe needs no map page.
-func (m *Machine) mapKey(s stripeRef) string {
-	if s.index < m.cfg.Super.DirectStripes {
+func (c *Config) mapKey(s stripeRef) string {
+	if s.index < c.Super.DirectStripes {
 		return ""
 	}
-	return s.ino.IndexKey(fsformat.MapRow, s.index/m.cfg.Super.MapStripes)
+	return s.ino.IndexKey(fsformat.MapRow, s.index/c.Super.MapStripes)
 }
 
 // findStripe returns a stripe of a file. obtain reads or leases a map page.
 func (c *Call) findStripe(n *node, index uint32, obtain func(*node, fsformat.PageID) *page) stripe {
 	s := stripe{stripeRef: stripeRef{n.ino, index}, page: n.page}
-	if key := c.m.mapKey(s.stripeRef); key != "" {
+	if key := c.m.cfg.mapKey(s.stripeRef); key != "" {
 		ref := n.page.Get(key)
 		if ref == "" {
 			s.page = nil
@@ -106,13 +106,13 @@ func (c *Call) ensureMap(n *node, s *stripe) {
 	if s.page != nil {
 		return
 	}
-	key := c.m.mapKey(s.stripeRef)
+	key := c.m.cfg.mapKey(s.stripeRef)
 	if ref := n.page.Get(key); ref != "" {
-		s.page = c.m.page(fsformat.DecodeMapRef(ref).Page()) // an earlier stripe of the same write has created it
+		s.page = c.m.cache.page(fsformat.DecodeMapRef(ref).Page()) // an earlier stripe of the same write has created it
 		return
 	}
-	s.page = c.m.newPage(fsformat.MapPage)
-	c.m.setRow(n.page, key, fsformat.MapRef{Num: s.page.ID.Num}.Encode())
+	s.page = c.m.allocator.newPage(fsformat.MapPage)
+	c.m.journal.setRow(n.page, key, fsformat.MapRef{Num: s.page.ID.Num}.Encode())
 }
 
 // replaceExtents replaces the range [from, to) of a stripe, and frees the blocks that become unused.
@@ -124,24 +124,24 @@ func (c *Call) replaceExtents(n *node, s *stripe, from, to int, due bool, with .
 	m.limits.spend(len(affected), len(s.extents))
 	for _, id := range blocksOf(affected) {
 		if !slices.ContainsFunc(s.extents, func(e fsformat.Extent) bool { return e.Block == id }) {
-			m.freeBlock(id, due)
+			m.uploads.freeBlock(id, due)
 		}
 	}
-	m.setRow(s.page, s.key(), fsformat.EncodeExtents(s.extents))
+	m.journal.setRow(s.page, s.key(), fsformat.EncodeExtents(s.extents))
 	growth := int64(extentBytes(s.extents) - before)
 	n.Used, n.changed = max(n.Used+growth, 0), true
-	if key := m.mapKey(s.stripeRef); key != "" {
+	if key := m.cfg.mapKey(s.stripeRef); key != "" {
 		ref := fsformat.DecodeMapRef(n.page.Get(key))
 		ref.Used = max(ref.Used+growth, 0)
-		m.setRow(n.page, key, ref.Encode())
+		m.journal.setRow(n.page, key, ref.Encode())
 	}
 }
 
 // mapRange returns the part of a file that a map page covers.
-func (m *Machine) mapRange(index uint32) (from, to int64) {
-	g := &m.cfg.Super.Geometry
+func (c *Config) mapRange(index uint32) (from, to int64) {
+	g := &c.Super.Geometry
 	first := min(int64(index)*int64(g.MapStripes), 1<<32)
-	return max(first, int64(g.DirectStripes)) * int64(g.StripeSize), min((first+int64(g.MapStripes))*int64(g.StripeSize), m.maxFileSize())
+	return max(first, int64(g.DirectStripes)) * int64(g.StripeSize), min((first+int64(g.MapStripes))*int64(g.StripeSize), c.maxFileSize())
 }
 
 // erase turns the file range [from, to) into a hole. A map page that lies within the range goes to the trash
@@ -152,7 +152,7 @@ func (c *Call) erase(n *node, from, to int64, due bool) {
 	pages := []*page{n.page}
 	var dropped []fsformat.Row
 	for _, row := range n.page.WithPrefix(n.ino.RowKey(fsformat.MapRow)) {
-		switch start, end := m.mapRange(row.Index()); {
+		switch start, end := m.cfg.mapRange(row.Index()); {
 		case from <= start && end <= to:
 			dropped = append(dropped, row)
 		case from < end && start < to:
@@ -162,8 +162,8 @@ func (c *Call) erase(n *node, from, to int64, due bool) {
 	for _, row := range dropped {
 		ref := fsformat.DecodeMapRef(row.Value)
 		n.Used = max(n.Used-ref.Used, 0)
-		m.setRow(n.page, row.Key, "")
-		g := m.garbage(due)
+		m.journal.setRow(n.page, row.Key, "")
+		g := m.journal.garbage(due)
 		g.Pages = append(g.Pages, ref.Page())
 	}
 	size := int64(m.cfg.Super.StripeSize)

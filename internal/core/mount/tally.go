@@ -17,44 +17,51 @@ import (
 //  3. The count is the sum of all balances and a constant. [Call.CountInodes] finds that constant for a file system
 //     that was upgraded or restored.
 type tally struct {
+	*env
+	catalog *catalogView
+	session *session
+	peers   *peerTable
+	pages   *pageStore
+
 	balance int64 // balance includes the changes that are not committed.
 
-	otherInodes  int64 // otherInodes is the count without this session's balance, if inodesKnown is set.
-	inodesKnown  bool
-	inodesExpire time.Duration
-	inodesReader *task
+	otherInodes int64 // otherInodes is the count without this session's balance, if known is set.
+	known       bool
+	expiry      time.Duration // expiry is when otherInodes must be read again.
+	reader      *task         // reader is the task that is reading otherInodes, or nil.
 }
 
 // inodesTimeout is how long the mount uses the balances of other sessions.
 const inodesTimeout = time.Second
 
-func (m *Machine) addInodes(n int64) {
-	if m.format2() {
-		m.balance += n
+// add changes the balance.
+func (ty *tally) add(n int64) {
+	if ty.catalog.format2() {
+		ty.balance += n
 	}
 }
 
-// readTally returns the zero value for a missing tally, and false for a damaged one.
-func (m *Machine) readTally(t *task) (fsformat.Tally, revision, bool) {
+// read returns the zero value for a missing tally, and false for a damaged one.
+func (ty *tally) read(t *task) (fsformat.Tally, revision, bool) {
 	obj := t.get(fsformat.TallyKey)
 	stored, err := fsformat.DecodeTally(obj.data)
 	return stored, obj.revision, err == nil || obj.missing()
 }
 
-// depositBalance performs step 2, after the session's last slot.
-func (m *Machine) depositBalance(t *task) {
-	for m.record.Inodes != 0 {
-		stored, rev, intact := m.readTally(t)
-		if !intact || slices.Contains(stored.Included, m.id) {
+// deposit performs step 2, after the session's last slot.
+func (ty *tally) deposit(t *task) {
+	for ty.session.record.Inodes != 0 {
+		stored, rev, intact := ty.read(t)
+		if !intact || slices.Contains(stored.Included, ty.session.id) {
 			return
 		}
-		included := []fsformat.SessionID{m.id}
-		for _, p := range m.otherSessions(t) {
+		included := []fsformat.SessionID{ty.session.id}
+		for _, p := range ty.peers.list(t) {
 			if slices.Contains(stored.Included, p.id) {
 				included = append(included, p.id)
 			}
 		}
-		stored.Ended, stored.Included = stored.Ended+m.record.Inodes, included
+		stored.Ended, stored.Included = stored.Ended+ty.session.record.Inodes, included
 		if _, ok := t.swap(fsformat.TallyKey, rev, stored.Encode()); ok {
 			return
 		}
@@ -62,17 +69,17 @@ func (m *Machine) depositBalance(t *task) {
 }
 
 // sumBalances returns the sum of the balances of all other sessions. It returns false if an object is damaged.
-func (m *Machine) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact bool) {
+func (ty *tally) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact bool) {
 	for {
 		var rev revision
-		if stored, rev, intact = m.readTally(t); !intact {
+		if stored, rev, intact = ty.read(t); !intact {
 			return 0, stored, false
 		}
 		sum = stored.Ended
-		inParallel(t, m.otherSessions(t), func(t *task, p *peer) {
+		inParallel(t, ty.peers.list(t), func(t *task, p *peer) {
 			record := p.record
 			if record.State < fsformat.Recovered {
-				record, _ = fsformat.DecodeSession(m.readPeer(t, p).data) // A missing session has no balance.
+				record, _ = fsformat.DecodeSession(ty.peers.read(t, p).data) // A missing session has no balance.
 				intact = intact && !p.damaged
 			}
 			if !slices.Contains(stored.Included, p.id) {
@@ -86,15 +93,15 @@ func (m *Machine) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact
 	}
 }
 
-// refreshInodes starts to read the balances of the other sessions, unless they are still valid at the given time.
-func (m *Machine) refreshInodes(at time.Duration) {
-	if m.inodesExpire > at || m.inodesReader != nil {
+// refresh starts to read the balances of the other sessions, unless they are still valid at the given time.
+func (ty *tally) refresh(at time.Duration) {
+	if ty.expiry > at || ty.reader != nil {
 		return
 	}
-	m.inodesReader = m.spawn(func(t *task) {
-		sum, stored, intact := m.sumBalances(t)
-		m.otherInodes, m.inodesKnown = stored.Initial+sum, intact && stored.Counted
-		m.inodesExpire, m.inodesReader = m.now+inodesTimeout, nil
+	ty.reader = ty.spawn(func(t *task) {
+		sum, stored, intact := ty.sumBalances(t)
+		ty.otherInodes, ty.known = stored.Initial+sum, intact && stored.Counted
+		ty.expiry, ty.reader = ty.now+inodesTimeout, nil
 	})
 }
 
@@ -104,19 +111,19 @@ func (m *Machine) refreshInodes(at time.Duration) {
 func (c *Call) Inodes(patience time.Duration) (count int64, err error) {
 	defer c.finish(&err)
 	m := c.m
-	if !m.ready {
+	if !m.session.ready {
 		return 0, nil
 	}
 	c.enter()
-	m.refreshInodes(c.start)
-	if m.inodesExpire <= c.start && m.now < c.start+patience {
+	m.tally.refresh(c.start)
+	if m.tally.expiry <= c.start && m.now < c.start+patience {
 		m.wakeCallsAt(c.start + patience)
 		c.wait()
 	}
-	if !m.inodesKnown {
+	if !m.tally.known {
 		return 0, nil
 	}
-	return max(m.otherInodes+m.balance, 1), nil // A removal can be reported before the creation.
+	return max(m.tally.otherInodes+m.tally.balance, 1), nil // A removal can be reported before the creation.
 }
 
 // Census holds the state of a count of all inodes. To count them:
@@ -131,11 +138,11 @@ func (c *Call) BeginCensus(census *Census) (err error) {
 	c.enterWritable()
 	m := c.m
 	c.runJob(func(t *task) {
-		if _, _, intact := m.readTally(t); !intact {
+		if _, _, intact := m.tally.read(t); !intact {
 			t.remove(fsformat.TallyKey)
 		}
-		sum, _, intact := m.sumBalances(t)
-		if census.balances = sum + m.balance; !intact {
+		sum, _, intact := m.tally.sumBalances(t)
+		if census.balances = sum + m.tally.balance; !intact {
 			c.jobErrno = EIO
 		}
 	})
@@ -150,8 +157,8 @@ func (c *Call) CountInodes(census *Census, snapshot fsformat.Generation) (err er
 	m := c.m
 	c.runJob(func(t *task) {
 		switch {
-		case m.recount(t, census, snapshot):
-		case m.readCatalog(t) && m.catalog.Find(snapshot) == nil:
+		case m.tally.recount(t, census, snapshot):
+		case m.catalog.read(t) && m.catalog.current.Find(snapshot) == nil:
 			c.jobErrno = ESTALE
 		default:
 			c.jobErrno = EIO
@@ -161,28 +168,28 @@ func (c *Call) CountInodes(census *Census, snapshot fsformat.Generation) (err er
 }
 
 // recount performs step 3, and reports whether it could read all objects.
-func (m *Machine) recount(t *task, census *Census, snapshot fsformat.Generation) bool {
-	count, intact := m.countNamed(t, snapshot)
+func (ty *tally) recount(t *task, census *Census, snapshot fsformat.Generation) bool {
+	count, intact := ty.countNamed(t, snapshot)
 	for done := false; intact && !done; {
-		stored, rev, ok := m.readTally(t)
+		stored, rev, ok := ty.read(t)
 		if intact = ok; intact {
 			stored.Counted, stored.Initial = true, count-census.balances
 			_, done = t.swap(fsformat.TallyKey, rev, stored.Encode())
 		}
 	}
-	m.inodesExpire = longAgo
+	ty.expiry = longAgo
 	return intact
 }
 
 // countNamed counts the inodes in the tree of a snapshot. It returns false if a directory cannot be read.
-func (m *Machine) countNamed(t *task, snapshot fsformat.Generation) (count int64, intact bool) {
+func (ty *tally) countNamed(t *task, snapshot fsformat.Generation) (count int64, intact bool) {
 	seen := map[Ino]uint64{} // seen is a sparse bitmap, because a file may have several names.
 	count, intact = 1, true
 	for next := []fsformat.PageID{fsformat.Root.Page()}; len(next) > 0 && intact; {
 		level := next
 		next = nil
 		inParallel(t, level, func(t *task, id fsformat.PageID) {
-			p := m.fetchAt(t, id, snapshot)
+			p := ty.pages.fetchAt(t, id, snapshot)
 			intact = intact && p.state == pageLoaded
 			for i := 0; i < fsformat.Fanout && p.IsSplit(); i++ {
 				next = append(next, id.Child(i))

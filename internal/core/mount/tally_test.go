@@ -42,7 +42,7 @@ func TestInodeCountSurvivesUnmountsAndCrashes(t *testing.T) {
 	b.expect("lost", "", ENOENT)
 	reader.expectInodes("after a crash", crowdFiles+3)
 
-	b.hold = func(r Request) bool { return r.Kind == Remove && r.Key == b.id.Key() }
+	b.hold = func(r Request) bool { return r.Kind == Remove && r.Key == b.session.id.Key() }
 	check(t, "unmount", b.try(time.Second, (*Call).Shutdown), ErrWait)
 	reader.expectInodes("during an unmount", crowdFiles+3)
 	check(t, "requests for pages", pages.requests, 0)

@@ -107,7 +107,7 @@ func TestReadOnlyMountForgetsEndedJournals(t *testing.T) {
 		a.must((*Call).Shutdown)
 	}
 	w.run(2 * w.super.TTL)
-	check(t, "journals in memory", len(reader.tails), 0)
+	check(t, "journals in memory", len(reader.follower.tails), 0)
 }
 
 func renaming(from, to string) func(*Call) error {

@@ -2,7 +2,6 @@ package mount
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -68,32 +67,19 @@ func (c *Call) Waiting() Wait {
 	case w.Kind == WaitPage && w.Session != 0:
 		w.Kind = WaitLease
 	case w.Session != 0:
-	case m.stuck != 0 || m.isStalled() && w.Kind == WaitJournal:
+	case m.stall.stuck != 0 || m.stall.active() && w.Kind == WaitJournal:
 		w.Kind = WaitSpace
-	case !m.cfg.ReadOnly && (!m.ready || !m.leasesValid()):
+	case !m.cfg.ReadOnly && (!m.session.ready || !m.session.leasesValid()):
 		w.Kind = WaitSession
 	case c.lockWait.attempts > 0: // The call polls the lock.
 		w.Kind, w.Session = WaitLock, c.lockWait.holder
 	case w.Kind == "":
 		w.Kind = WaitCluster
 	}
-	if p := m.peers[w.Session]; p != nil {
+	if p := m.peers.byID[w.Session]; p != nil {
 		w.Host, w.Path = p.record.Host, p.record.Path
-	} else if w.Session != 0 && w.Session == m.id {
+	} else if w.Session != 0 && w.Session == m.session.id {
 		w.Host, w.Path = m.cfg.Host, m.cfg.Path
 	}
 	return w
-}
-
-// Unanswered returns how long the oldest request has been without a response other than [Unavailable]. It ignores
-// requests that can be slow in a healthy cluster, which are [Await] and the uploads of blocks.
-func (m *Machine) Unanswered() (longest time.Duration) { return m.longestUnanswered() }
-
-func (m *Machine) longestUnanswered() (longest time.Duration) {
-	for _, t := range m.tasks {
-		if t.unanswered {
-			longest = max(longest, m.now-t.askedAt)
-		}
-	}
-	return longest
 }

@@ -36,7 +36,7 @@ func TestCallsSayWhatTheyWaitFor(t *testing.T) {
 		w := newSharedWorld(t, true)
 		h, other := w.mount(), w.mountWith(Config{Host: "other"})
 		if want.Host != "" {
-			want.Session = other.id
+			want.Session = other.session.id
 		}
 		blocked := setUp(h, other, h.create("f", "x"))
 		var got Wait

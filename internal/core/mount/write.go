@@ -33,10 +33,10 @@ func (c *Call) write(h *Handle, off int64, data []byte, onlyAtEnd bool) (end int
 	c.enterToChange()
 	c.useHandle(h)
 	c.require(off >= AtEnd && len(data) <= fsformat.MaxBlockSize, EINVAL)
-	if m.tooDirty() && len(c.pinned) == 0 {
-		c.require(m.stalled == 0, m.stalled)
-		if m.uploading == 0 {
-			m.flushUpTo(m.lastSlot())
+	if m.uploads.tooDirty() && len(c.pinned) == 0 {
+		c.require(m.stall.errno == 0, m.stall.errno)
+		if m.uploads.uploading == 0 {
+			m.journal.flushUpTo(m.journal.lastSlot())
 		}
 		c.waitForStore()
 	}
@@ -51,10 +51,10 @@ func (c *Call) write(h *Handle, off int64, data []byte, onlyAtEnd bool) (end int
 	if len(data) == 0 {
 		return off, nil
 	}
-	c.require(off <= m.maxFileSize()-int64(len(data)), EFBIG)
+	c.require(off <= m.cfg.maxFileSize()-int64(len(data)), EFBIG)
 	end = off + int64(len(data))
 	var stripes []stripe
-	for sp := range m.spans(off, end) {
+	for sp := range m.cfg.spans(off, end) {
 		s := c.findStripe(n, sp.index, c.leaseMap)
 		c.limitFragmentation(&s)
 		stripes = append(stripes, s)
@@ -89,7 +89,7 @@ func (c *Call) writeStripes(n *node, stripes []stripe, off int64, data []byte) {
 	}
 	size := int(m.cfg.Super.StripeSize)
 	growing := off == n.Size && off >= int64(size) && len(data) >= largeWrite
-	for sp := range m.spans(off, off+int64(len(data))) {
+	for sp := range m.cfg.spans(off, off+int64(len(data))) {
 		sizeHint := 0
 		if growing {
 			sizeHint = size - sp.from
@@ -102,22 +102,22 @@ func (c *Call) writeStripes(n *node, stripes []stripe, off int64, data []byte) {
 func (c *Call) writeExtent(n *node, s *stripe, off int, data []byte, sizeHint int) {
 	m := c.m
 	c.ensureMap(n, s)
-	e := m.appendToBlock(stripeID{s.stripeRef, s.page.ID}, off, data, sizeHint)
+	e := m.uploads.appendToBlock(stripeID{s.stripeRef, s.page.ID}, off, data, sizeHint)
 	c.replaceExtents(n, s, e.Off, e.End(), false, e)
 	if e.End() == int(m.cfg.Super.StripeSize) && e.Len >= largeWrite {
-		m.sealBlock(m.unstored[e.Block]) // a sequential writer is leaving the stripe
+		m.uploads.sealBlock(m.uploads.unstored[e.Block]) // a sequential writer is leaving the stripe
 	}
 }
 
 func (c *Call) truncate(n *node, size int64) {
 	c.requireRegular(n)
 	c.require(size >= 0, EINVAL)
-	c.require(size <= c.m.maxFileSize(), EFBIG)
+	c.require(size <= c.m.cfg.maxFileSize(), EFBIG)
 	if size < n.Size {
 		c.erase(n, size, fsformat.MaxFileSize, false)
 	}
 	if n.Size = size; size == 0 {
-		c.m.takeIncomplete(n.ino)
+		c.m.files.takeIncomplete(n.ino)
 	}
 	c.modify(n)
 }
@@ -130,7 +130,7 @@ func (c *Call) Fallocate(h *Handle, mode uint32, off, length int64) (err error) 
 	c.require(off >= 0 && length > 0, EINVAL)
 	action := mode &^ KeepSize
 	c.require(action == 0 || action == ZeroRange || mode == PunchHole|KeepSize, EOPNOTSUPP)
-	c.require(off <= c.m.maxFileSize()-length, EFBIG)
+	c.require(off <= c.m.cfg.maxFileSize()-length, EFBIG)
 	n := c.leaseNode(h.ino)
 	c.requireRegular(n)
 	end := off + length

@@ -61,7 +61,7 @@ func (c *Call) SetXattr(ino Ino, name string, value []byte, flags uint32) (err e
 	c.require(flags&XattrCreate == 0 || !exists, EEXIST)
 	c.require(flags&XattrReplace == 0 || exists, ENODATA)
 	c.reserveXattr(n, name, len(value))
-	c.m.setRow(n.page, key, fsformat.EncodeXattr(value))
+	c.m.journal.setRow(n.page, key, fsformat.EncodeXattr(value))
 	c.touch(n)
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *Call) RemoveXattr(ino Ino, name string) (err error) {
 	key := c.xattrKey(ino, name)
 	n := c.leaseNode(ino)
 	c.require(n.page.Get(key) != "", ENODATA)
-	c.m.setRow(n.page, key, "")
+	c.m.journal.setRow(n.page, key, "")
 	c.touch(n)
 	return nil
 }

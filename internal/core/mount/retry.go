@@ -1,0 +1,64 @@
+package mount
+
+import "time"
+
+// retrier repeats the requests of tasks, and records what their failures say about the store.
+type retrier struct {
+	*env
+	stall   *stall
+	session *session
+	space   *space
+
+	// denied is set once the store has denied a request for a whole TTL. Calls then fail instead of waiting.
+	denied bool
+}
+
+const firstRetryDelay = 5 * time.Millisecond
+
+// backoff returns the pause after a number of failed attempts.
+func (c *Config) backoff(failures int) time.Duration {
+	return min(firstRetryDelay<<min(failures, 20), c.pollInterval())
+}
+
+// do implements [task.do].
+func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
+	refused, deniedSince := false, never
+	for failures := 0; ; failures++ {
+		asked := rt.now
+		response := t.send(r)
+		if response.Status != Denied && deniedSince != never {
+			deniedSince, rt.denied = never, false
+		}
+		switch response.Status {
+		case Denied:
+			deniedSince = min(deniedSince, rt.now)
+			rt.noteDenial(t, deniedSince)
+		case NoSpace, OverQuota:
+			if r.Priority != Essential {
+				return response, asked
+			}
+			rt.space.refuseGrowth(response.Status.spaceErrno())
+			rt.stall.setStuck(response.Status.spaceErrno())
+			refused = true
+		case Unavailable:
+		default:
+			if response.Status != Damaged || r.Kind == Get {
+				if refused {
+					rt.stall.setStuck(0)
+				}
+				return response, asked
+			}
+		}
+		t.sleep(rt.cfg.backoff(failures))
+	}
+}
+
+// noteDenial handles a request that the store has denied since the given time. A mount that has never worked
+// stops. Any other mount keeps its changes and retries, because a denial can be temporary: a certificate may be
+// renewed, or a single node may have denied the request while there was no quorum.
+func (rt *retrier) noteDenial(t *task, since time.Duration) {
+	if !rt.session.ready && rt.session.restarts == 0 {
+		t.failMount(EACCES)
+	}
+	rt.denied = rt.denied || rt.now-since >= rt.cfg.Super.TTL
+}
