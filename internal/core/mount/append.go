@@ -18,7 +18,7 @@ func (c *Call) WriteIfAtEnd(h *Handle, off int64, data []byte) (end int64, err e
 // one TTL for that call.
 func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) {
 	m := c.m
-	if hold := h.hold; hold != nil && hold.restarts == m.restarts && c.restarts == m.restarts {
+	if hold := h.hold; hold != nil && hold.restarts == m.session.restarts && c.restarts == m.session.restarts {
 		if p := hold.pinned[0]; !slices.Contains(c.pinned, p) {
 			c.pin(slices.Concat(c.pinned, hold.pinned))
 		}
@@ -26,15 +26,15 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 	if end, err = c.Write(h, AtEnd, data); err == ErrWait {
 		return 0, err
 	}
-	m.endHold(h)
+	h.endHold()
 	if more && err == nil {
 		hold := m.Begin()
-		hold.pin([]*page{m.page(m.cachedPageOf(h.ino))})
+		hold.pin([]*page{m.cache.page(m.cache.pageOf(h.ino))})
 		h.hold = hold
 		m.spawn(func(t *task) {
 			t.wait(func() bool { return h.hold != hold || h.file == nil }, hold.start+m.cfg.Super.TTL)
 			if h.hold == hold {
-				m.endHold(h)
+				h.endHold()
 			}
 		})
 	}
@@ -42,7 +42,7 @@ func (c *Call) Append(h *Handle, data []byte, more bool) (end int64, err error) 
 }
 
 // endHold stops holding the file's lease for an incomplete append, so that other mounts can take the lease.
-func (m *Machine) endHold(h *Handle) {
+func (h *Handle) endHold() {
 	if h.hold != nil {
 		h.hold.End()
 		h.hold = nil

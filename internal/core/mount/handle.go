@@ -24,6 +24,20 @@ type Handle struct {
 // Ino returns the handle's inode number.
 func (h *Handle) Ino() Ino { return h.ino }
 
+// openFiles holds the state of the open files, and remembers the changes and locks that they have lost.
+type openFiles struct {
+	*env
+	cache   *pageCache
+	journal *journal
+	leases  *leaseTable
+
+	open map[Ino]*openFile
+	loss lossReport
+	// incomplete holds the files that lost writes after they were closed, with the cause.
+	incomplete map[Ino]Errno
+	unlocks    uint64 // unlocks counts the session's changes of locks, to wake the calls that wait for a lock.
+}
+
 // openFile is the state that the handles of one inode share.
 type openFile struct {
 	handles   int
@@ -49,10 +63,10 @@ type lossReport struct {
 	reported, reportedAtClose bool
 }
 
-// reportLoss returns the error of a loss that the call must report, or 0. The handle may be nil.
-func (c *Call) reportLoss(h *Handle) Errno {
-	l := &c.m.loss
-	if l.count == 0 || l.reported && c.losses == l.count && (h == nil || h.losses == l.count) {
+// report returns the error of a loss that a call must report, or 0. atBegin is the count when the call began. The
+// handle may be nil.
+func (l *lossReport) report(h *Handle, atBegin uint64) Errno {
+	if l.count == 0 || l.reported && atBegin == l.count && (h == nil || h.losses == l.count) {
 		return 0
 	}
 	if l.reported = true; h != nil {
@@ -61,22 +75,34 @@ func (c *Call) reportLoss(h *Handle) Errno {
 	return l.errno
 }
 
-// reportLossAtClose is like reportLoss, but leaves the loss for an fsync to report again.
-func (c *Call) reportLossAtClose(h *Handle) Errno {
-	l := &c.m.loss
-	if l.count == 0 || (l.reported || l.reportedAtClose) && c.losses == l.count && max(h.losses, h.lossesAtClose) == l.count {
+// reportAtClose is like report, but leaves the loss for an fsync to report again.
+func (l *lossReport) reportAtClose(h *Handle, atBegin uint64) Errno {
+	if l.count == 0 || (l.reported || l.reportedAtClose) && atBegin == l.count && max(h.losses, h.lossesAtClose) == l.count {
 		return 0
 	}
 	l.reportedAtClose, h.lossesAtClose = true, l.count
 	return l.errno
 }
 
+// loseSession marks the files that a lost session affects, before the mount discards the session's state. It returns
+// the error for the lost changes, or 0 if all changes are committed.
+func (fs *openFiles) loseSession() (errno Errno) {
+	if fs.journal.lastSlot() > fs.journal.committed {
+		errno = fs.lost
+		fs.loss = lossReport{count: fs.loss.count + 1, errno: errno}
+	}
+	fs.noteIncomplete()
+	fs.failHandles()
+	fs.unlocks = 0
+	return errno
+}
+
 // failHandles disables the handles whose changes or locks end with the session.
-func (m *Machine) failHandles() {
-	for ino, f := range m.files {
-		if f.changedIn > m.committed || len(f.locks) > 0 {
-			f.lost = m.lost
-			delete(m.files, ino)
+func (fs *openFiles) failHandles() {
+	for ino, f := range fs.open {
+		if f.changedIn > fs.journal.committed || len(f.locks) > 0 {
+			f.lost = fs.lost
+			delete(fs.open, ino)
 		}
 		f.changedIn, f.kept, f.locks = 0, false, nil
 	}
@@ -87,11 +113,11 @@ const maxIncomplete = 1 << 16
 
 // noteIncomplete remembers the files that lose uncommitted writes when the session ends, and that have no open
 // handle to report the loss. The program that wrote such a file may be about to rename it over a good file.
-func (m *Machine) noteIncomplete() {
-	if len(m.incomplete) > maxIncomplete {
-		clear(m.incomplete)
+func (fs *openFiles) noteIncomplete() {
+	if len(fs.incomplete) > maxIncomplete {
+		clear(fs.incomplete)
 	}
-	for _, p := range m.leased {
+	for _, p := range fs.leases.pages {
 		for _, undo := range []map[string]string{p.undoOpen, p.undoFlushing} {
 			for key, old := range undo {
 				row := fsformat.Row{Key: key}
@@ -99,28 +125,56 @@ func (m *Machine) noteIncomplete() {
 					continue
 				}
 				ino := row.Ino(p.ID)
-				n, f := nodeIn(p, ino), m.files[ino]
-				if own := m.pages[ino.OwnPage()]; own != nil && p.HasMoved(ino) {
+				n, f := nodeIn(p, ino), fs.open[ino]
+				if own := fs.cache.pages[ino.OwnPage()]; own != nil && p.HasMoved(ino) {
 					n = nodeIn(own, ino)
 				}
-				if n != nil && n.Changes != fsformat.DecodeInode(old).Changes && (f == nil || f.changedIn <= m.committed) {
-					m.incomplete[ino] = m.lost
+				if n != nil && n.Changes != fsformat.DecodeInode(old).Changes &&
+					(f == nil || f.changedIn <= fs.journal.committed) {
+					fs.incomplete[ino] = fs.lost
 				}
 			}
 		}
 	}
 }
 
-func (c *Call) newHandle(ino Ino) *Handle {
-	m := c.m
-	f := m.files[ino]
+// takeIncomplete returns and forgets the reason why a closed file has lost writes, or returns 0.
+func (fs *openFiles) takeIncomplete(ino Ino) Errno {
+	errno := fs.incomplete[ino]
+	delete(fs.incomplete, ino)
+	return errno
+}
+
+// newHandle opens a file for a call that began at the given time.
+func (fs *openFiles) newHandle(ino Ino, began time.Duration) *Handle {
+	f := fs.open[ino]
 	if f == nil {
 		f = &openFile{}
-		m.files[ino] = f
+		fs.open[ino] = f
 	}
 	f.handles++
-	f.openedAt, f.lookups = max(f.openedAt, c.start), 0
-	return &Handle{ino: ino, file: f, losses: m.loss.count}
+	f.openedAt, f.lookups = max(f.openedAt, began), 0
+	return &Handle{ino: ino, file: f, losses: fs.loss.count}
+}
+
+// closeHandle closes a handle. It reports whether that was the last handle of one of the [originals].
+func (fs *openFiles) closeHandle(h *Handle) (releasedOriginal bool) {
+	f := h.file
+	h.file = nil
+	f.handles--
+	if f.handles != 0 || fs.open[h.ino] != f {
+		return false
+	}
+	delete(fs.open, h.ino)
+	return f.original
+}
+
+// noteLockChange lets the calls that wait for a lock try again.
+func (fs *openFiles) noteLockChange() {
+	fs.unlocks++
+	if fs.callWake != never {
+		fs.wake()
+	}
 }
 
 func (c *Call) useHandle(h *Handle) {
@@ -142,11 +196,11 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
 	c.Fresh()
-	c.prefetch(c.m.cachedPageOf(ino), c.since)
+	c.prefetch(c.m.cache.pageOf(ino), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)
-	h = c.newHandle(ino)
-	if c.m.stalled == 0 && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
+	h = c.m.files.newHandle(ino, c.start)
+	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
 		h.file.original = true
 	}
 	return h, c.attr(n), nil
@@ -167,7 +221,7 @@ func (c *Call) checkPath(path []Link) {
 		c.require(l.Dir.IsDir(), ENOTDIR)
 		if c.certainName(l.Dir, l.Name) != l.Ino {
 			uncertain = append(uncertain, i)
-			c.prefetch(c.m.cachedLeaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
+			c.prefetch(c.m.cache.leaf(l.Dir, c.m.cfg.Super.NameHash(l.Name)), c.since)
 		}
 	}
 	for _, i := range uncertain {
@@ -185,7 +239,7 @@ func (c *Call) StaleLink() int { return c.staleLink }
 func (c *Call) Sync(h *Handle) (err error) {
 	defer c.finish(&err)
 	c.require(h == nil || h.file != nil, EBADF)
-	if errno := c.reportLoss(h); errno != 0 {
+	if errno := c.m.files.loss.report(h, c.losses); errno != 0 {
 		return errno
 	}
 	c.enter()
@@ -208,10 +262,10 @@ func (c *Call) Drain() (err error) {
 func (c *Call) awaitEarlierChanges() {
 	m := c.m
 	if c.syncSlot == 0 {
-		c.syncSlot = m.lastSlot() + 1
+		c.syncSlot = m.journal.lastSlot() + 1
 	}
-	if slot := c.syncSlot - 1; m.committed < slot {
-		m.flushUpTo(slot)
+	if slot := c.syncSlot - 1; m.journal.committed < slot {
+		m.journal.flushUpTo(slot)
 		c.waitForStore()
 	}
 }
@@ -229,7 +283,7 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 	}
 	c.dropOwnerLocks(h, owner)
 	if h.wrote {
-		if errno := c.reportLossAtClose(h); errno != 0 {
+		if errno := c.m.files.loss.reportAtClose(h, c.losses); errno != 0 {
 			return errno
 		}
 		c.require(c.m.fatal == 0, c.m.fatal)
@@ -241,7 +295,7 @@ func (c *Call) Flush(h *Handle, owner uint64) (err error) {
 // because a close that fails must still drop its locks.
 func (c *Call) awaitFile(f *openFile) Errno {
 	m := c.m
-	if f.lost != 0 || f.changedIn <= m.committed {
+	if f.lost != 0 || f.changedIn <= m.journal.committed {
 		return 0
 	}
 	if !m.working() {
@@ -251,15 +305,15 @@ func (c *Call) awaitFile(f *openFile) Errno {
 		c.syncSlot = f.changedIn + 1
 	}
 	switch slot := c.syncSlot - 1; {
-	case slot <= m.committed:
-	case !m.cfg.SyncClose && !m.spaceIsLow():
-		m.noteUnflushedClose(slot)
-	case m.denied:
+	case slot <= m.journal.committed:
+	case !m.cfg.SyncClose && !m.space.isLow():
+		m.originals.noteUnflushedClose(slot)
+	case m.retrier.denied:
 		return EACCES
 	case c.refusal() != 0:
 		return c.refusal()
 	default:
-		m.flushUpTo(slot)
+		m.journal.flushUpTo(slot)
 		c.waitForStore()
 	}
 	return 0
@@ -274,13 +328,9 @@ func (c *Call) Release(h *Handle) error {
 	if err == ErrWait {
 		return err
 	}
-	if h.file.handles--; h.file.handles == 0 && c.m.files[h.ino] == h.file {
-		delete(c.m.files, h.ino)
-		if h.file.original {
-			c.m.noteReleasedOriginal(h.ino)
-		}
+	if c.m.files.closeHandle(h) {
+		c.m.originals.noteReleased(h.ino)
 	}
-	h.file = nil
 	return err
 }
 
@@ -296,6 +346,3 @@ func (c *Call) cleanUp(h *Handle) (err error) {
 	}
 	return nil
 }
-
-// working reports whether the mount still accepts calls.
-func (m *Machine) working() bool { return m.fatal == 0 && !m.closing }
