@@ -1,0 +1,81 @@
+package layout
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"reflect"
+	"testing"
+)
+
+// goldenSum is the checksum that release 0.5.0 computes for the layouts in testdata/golden.
+const goldenSum = 0x48507c3b376018b2
+
+// golden reads a file that release 0.5.0 has written. The file level3.json has a layout that uses every field, and the
+// other files have the reduced forms of that layout. Never regenerate these files. For a new field, add a file.
+func golden(t *testing.T, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile("testdata/golden/" + name + ".json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func TestGoldenEncoding(t *testing.T) {
+	full := must(t)(Parse(golden(t, "level3")))
+	for protocol, name := range map[uint16]string{1: "level0", 2: "level0", 3: "protocol3", 4: "level1", 5: "level2", 6: "level2", 7: "level3"} {
+		l, want := full.Clone().ForProtocol(protocol), golden(t, name)
+		if got := encoded(t, l); got != string(want) {
+			t.Errorf("protocol %d: the encoding differs from %s.json:\n%s", protocol, name, got)
+		}
+		s := snapshot(t, l)
+		if s.Sum() != goldenSum {
+			t.Errorf("protocol %d: checksum %#x, want %#x", protocol, s.Sum(), uint64(goldenSum))
+		}
+		var compact bytes.Buffer
+		if err := json.Compact(&compact, want); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Compact(); err != nil || string(got) != compact.String()+"\n" {
+			t.Errorf("protocol %d: the compact encoding differs from %s.json (error %v):\n%s", protocol, name, err, got)
+		}
+		if got, err := json.Marshal(l); err != nil || string(got) != compact.String() {
+			t.Errorf("protocol %d: the result of json.Marshal differs from %s.json (error %v):\n%s", protocol, name, err, got)
+		}
+	}
+}
+
+func TestGoldenLayoutUsesEveryField(t *testing.T) {
+	var l Layout
+	if err := json.Unmarshal(golden(t, "level3"), &l); err != nil {
+		t.Fatal(err)
+	}
+	used := make(map[string]bool)
+	markUsedFields(reflect.ValueOf(l), used)
+	for field, isUsed := range used {
+		if !isUsed {
+			t.Errorf("no golden layout sets the field %s", field)
+		}
+	}
+}
+
+// markUsedFields records, for each exported field within v, whether the field is nonzero anywhere.
+func markUsedFields(v reflect.Value, used map[string]bool) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		markUsedFields(v.Elem(), used)
+	case reflect.Slice, reflect.Map:
+		for _, element := range v.Seq2() {
+			markUsedFields(element, used)
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.IsExported() {
+				name := v.Type().String() + "." + field.Name
+				used[name] = used[name] || !value.IsZero()
+				markUsedFields(value, used)
+			}
+		}
+	}
+}
